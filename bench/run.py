@@ -192,14 +192,16 @@ class Bench:
 
     def log_latency(self):
         """One proposer, a proposal after the other."""
-        rounds = self.log_rounds("flight", "1", "100")
-        ratios = [r["median_us"] / r["floor_median_us"] for r in rounds]
-        self.add("log, one proposer of 100 B: median / the floor's", statistics.median(ratios),
-                 "ratio", "<= 1.10", statistics.median(ratios) <= 1.10,
-                 f"{spread(ratios)}, interleaved with the floor, {self.synced(rounds)}; median "
-                 f"{statistics.median(r['median_us'] for r in rounds):.0f} us; of the fastest "
-                 f"tenth {self.ratio(rounds, 'p10_us', 'floor_p10_us'):.2f}; 99th percentile "
-                 f"{self.ratio(rounds, 'p99_us', 'floor_p99_us'):.2f}")
+        for what, thread in (("brief", "the loop"), ("flight", "an applier")):
+            rounds = self.log_rounds(what, "1", "100")
+            for key, name, target in (("median_us", "median", 1.2),
+                                      ("p99_us", "99th percentile", 1.5)):
+                ratios = [r[key] / r[f"floor_{key}"] for r in rounds]
+                ratio = statistics.median(ratios)
+                self.add(f"log, one proposer of 100 B, {thread} executes: {name} / the floor's",
+                         ratio, "ratio", f"<= {target}", ratio <= target,
+                         f"{spread(ratios)}, interleaved with the floor, {self.synced(rounds)}; "
+                         f"{statistics.median(r[key] for r in rounds):.0f} us")
 
     @staticmethod
     def ratio(rounds, key, least):

@@ -210,6 +210,9 @@ static void run_bytes(struct tn__kv *kv, struct tn__span command, struct tn__buf
     tn__arena_clear(&arena);
 }
 
+/* A longer command may have thousands of operations. */
+#define BRIEF_BYTES_MAX (16U << 10)
+
 static bool is_brief_txn(const struct tn__kv *kv, struct tn__span message)
 {
     struct tn__etcd_txn_request request = {0};
@@ -222,8 +225,12 @@ static bool is_brief_txn(const struct tn__kv *kv, struct tn__span message)
     return is_brief;
 }
 
-bool tn__kv_is_brief(void *kv, const void *command, size_t bytes)
+/* A short command that looks at single keys only is brief, however much the store has. */
+static bool is_brief_command(void *kv, const void *command, size_t bytes)
 {
+    if (bytes > BRIEF_BYTES_MAX) {
+        return false;
+    }
     struct tn__span span = {command, bytes};
     struct tn__kv_client client;
     (void)tn__kv_take_client(&span, &client);
@@ -264,6 +271,7 @@ void tn__kv_machine(struct tn__kv *kv, struct tn_state_machine *machine)
         .save = tn__kv_machine_save,
         .unpin = tn__kv_machine_unpin,
         .load = tn__kv_machine_load,
+        .is_brief = is_brief_command,
     };
 }
 

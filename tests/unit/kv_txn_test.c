@@ -267,7 +267,9 @@ static bool is_brief(struct stage *stage, enum tn__kv_command command, const voi
     stage->command.length = 0;
     tn__kv_command_from(&client, &memory, &stage->command);
     tn__kv_command(command, request, &memory, &stage->command);
-    return tn__kv_is_brief(stage->kv, stage->command.bytes, stage->command.length);
+    struct tn_state_machine machine;
+    tn__kv_machine(stage->kv, &machine);
+    return machine.is_brief(machine.data, stage->command.bytes, stage->command.length);
 }
 
 static void test_a_command_that_looks_at_single_keys_only_is_brief(void **state)
@@ -292,7 +294,9 @@ static void test_a_command_that_looks_at_single_keys_only_is_brief(void **state)
     struct tn__etcd_compare compare = {.key = text("a"), .range_end = text("b")};
     request = (struct tn__etcd_txn_request){.compare = {&compare, 1}, .success = {&one, 1}};
     assert_false(is_brief(&stage, TN_KV_TXN, &request));
-    assert_false(tn__kv_is_brief(stage.kv, "", 0));
+    static const uint8_t long_value[20000];
+    put.value = (struct tn__span){long_value, sizeof(long_value)};
+    assert_false(is_brief(&stage, TN_KV_PUT, &put));
     stage_close(&stage);
 }
 
