@@ -120,6 +120,11 @@
 #define TN_ONCE_CLIENTS_MAX 65536U
 #define TN_ONCE_BYTES_MAX (16U << 20)
 
+/* The key-value store: the highest limits that can be set for the bytes of a request, and for the
+ * operations in one list of a transaction. The loop reads and checks a request in one turn. */
+#define TN_STORE_REQUEST_BYTES_MAX TN_VALUE_BYTES_DEFAULT
+#define TN_STORE_TXN_OPS_MAX 10000U
+
 /* State machines of one group. */
 #define TN_MACHINES_MAX 16
 

@@ -199,6 +199,11 @@ struct tn_node_options {
     /* The store's keys and their history may take so many bytes. Beyond it the store accepts no new
      * values until an operator has made room: see docs/etcd_compatibility.md. [2 GiB] */
     uint64_t store_bytes_max;
+    /* This member refuses a request to the store that has more bytes, or a transaction with more
+     * operations in one list. At most TN_STORE_REQUEST_BYTES_MAX and TN_STORE_TXN_OPS_MAX. Members
+     * may differ in them. [1.5 MiB; 128] */
+    uint32_t store_request_bytes_max;
+    uint32_t store_txn_ops_max;
     /* The store deletes its history by itself, and keeps at least the revisions of this time, or
      * this number of revisions. Set one of the two. [0: clients do it, with kv/compaction] */
     tn_time store_history_ns;

@@ -182,6 +182,8 @@ static void accept_client(struct tn__api *api, struct tn__net *net, uv_stream_t 
     connection->sent_at = connection->at;
     tn__http_request_init(&connection->request);
     connection->request.large_paths = api->store != NULL ? TN_ETCD_PATHS : NULL;
+    connection->request.large_bytes_max = /* in base64, and 128 KiB around it */
+        api->node->config.store_request_bytes_max / 3 * 4 + (128U << 10);
     api->connections[connection->slot] = connection;
     api->connections_count++;
     api->counters.connections++;

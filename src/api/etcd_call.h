@@ -31,9 +31,6 @@
 #include "etcd/errors.h"
 #include "etcd/types.h"
 
-/* The longest command, as in etcd's servers (--max-request-bytes). */
-#define TN_ETCD_REQUEST_BYTES_MAX (3U << 19)
-
 /* Messages of a call, without the bytes that they point to. */
 #define TN_ETCD_ARENA_BYTES_MAX (64U << 20)
 
@@ -109,7 +106,8 @@ struct tn__etcd_call {
     bool is_asking;   /* `ask` is under way */
     bool is_parked;   /* the store is being opened */
     struct tn__arena arena;
-    void *request; /* its message; NULL: it has no fields */
+    const char *api_version; /* as the client has named it; NULL: it has not */
+    void *request;           /* its message; NULL: it has no fields */
 
     /* The client's user. The form sets the first two, before the call is served. */
     const char *token; /* as the client has sent it; NULL or "": none */

@@ -136,9 +136,9 @@ static bool is_refused(struct tn__grpc_call *own, const struct tn__grpc_prefix *
 {
     char text[80];
     struct tn__etcd_call *call = &own->call;
-    if (prefix->length > TN_GRPC_MESSAGE_BYTES_MAX) {
+    if (prefix->length > own->grpc->message_bytes_max) {
         snprintf(text, sizeof(text), "grpc: received message larger than max (%u vs. %u)",
-                 prefix->length, TN_GRPC_MESSAGE_BYTES_MAX);
+                 prefix->length, own->grpc->message_bytes_max);
         tn__etcd_refuse(call, TN_GRPC_RESOURCE_EXHAUSTED, text);
     } else if (prefix->is_compressed) {
         tn__etcd_refuse(call, TN_GRPC_UNIMPLEMENTED, "grpc: compressed messages are not supported");
@@ -368,7 +368,7 @@ static bool is_ready(const struct tn__grpc_call *own)
     const struct tn__etcd_route *route = own->call.route;
     bool takes_stream = route->request == NULL && (route->traits & TN_ETCD_STREAMS) != 0;
     (void)find_message(own, &prefix);
-    return takes_stream || own->has_all || prefix.length > TN_GRPC_MESSAGE_BYTES_MAX;
+    return takes_stream || own->has_all || prefix.length > own->grpc->message_bytes_max;
 }
 
 struct tn__grpc_call *tn__grpc_call_new(struct tn__grpc *grpc, int32_t id)
@@ -378,7 +378,6 @@ struct tn__grpc_call *tn__grpc_call_new(struct tn__grpc *grpc, int32_t id)
         own->grpc = grpc;
         own->id = id;
         tn__etcd_call_init(&own->call, &form, grpc->connection, NULL);
-        own->led_at = own->call.begun_at;
     }
     return own;
 }

@@ -10,6 +10,10 @@
  * Turns. A call that has work stands in a queue of its connection, and the connection stands in a
  * queue of the client port (api_turns.c). So a call delays neither other calls nor other clients.
  *
+ * Without a leader. When the store has had none for three election timeouts, calls that need one
+ * end, and the client gets GOAWAY. Its other calls go on. For new calls it connects again, and a
+ * load balancer can choose another member. A new connection to this member is served, too.
+ *
  * Bounds. nghttp2 takes bytes out of `out` only as far as the client allows it to send, and a
  * family writes no more before `out` is empty. What a client sends ahead is bounded for each
  * stream. All of it counts as the client's share of memory (tn__api_hold()). A client
@@ -21,8 +25,8 @@
 
 #include "api/etcd_call.h"
 
-/* The longest message that a client may send, as in etcd's servers. */
-#define TN_GRPC_MESSAGE_BYTES_MAX (TN_ETCD_REQUEST_BYTES_MAX + (512U << 10))
+/* A message of a client may be so much longer than the longest command, as in etcd's servers. */
+#define TN_GRPC_SPARE_BYTES (512U << 10)
 
 /* Status codes of gRPC for what is no error of etcd. */
 enum tn__grpc_code {
@@ -43,7 +47,6 @@ struct tn__grpc_call {
     bool is_grpc; /* by its type */
     bool is_page; /* a web page has sent it */
     bool needs_leader;
-    tn_time led_at; /* when the store was last seen to have a leader */
 
     /* Messages in. */
     struct tn__buffer in;
@@ -70,9 +73,11 @@ struct tn__grpc {
     nghttp2_session *session;
     struct tn__grpc_call *first; /* of the calls that have work */
     struct tn__grpc_call *last;
-    size_t bytes;           /* held for all calls */
-    uint32_t blocks;        /* TN_API_BLOCK_BYTES each, that they are counted with */
-    uint32_t useless_count; /* frames without a use; falls with time */
+    size_t bytes;               /* held for all calls */
+    uint32_t blocks;            /* TN_API_BLOCK_BYTES each, that they are counted with */
+    uint32_t useless_count;     /* frames without a use; falls with time */
+    uint32_t message_bytes_max; /* that the client may send */
+    tn_time led_at; /* when the store was last seen to have a leader, or the connection began */
 };
 
 /* A call for a stream that begins. NULL: no memory. */

@@ -8,14 +8,12 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/plain.h"
 #include "http/grpc.h"
+#include "os/clock.h"
 
 /* Calls at once on a connection. */
 #define STREAMS_MAX 1000U
-
-/* What a client may send ahead, on a stream and on the connection. nghttp2 opens the window again
- * when half of it was used. Even then the longest message fits. */
-#define WINDOW_BYTES (5U << 20)
 
 /* Names and values of a request's headers, and what each is counted with besides. */
 #define HEAD_BYTES_MAX (16U << 10)
@@ -53,6 +51,16 @@ static void refuse_path(struct tn__grpc_call *own, bool has_service)
     tn__etcd_refuse(&own->call, TN_GRPC_UNIMPLEMENTED, text);
 }
 
+static bool is_utf8(const char *text)
+{
+    uint32_t character;
+    size_t length = 1;
+    for (size_t at = 0, end = strlen(text); at < end && length > 0; at += length) {
+        length = tn__plain_decode(text + at, end - at, &character);
+    }
+    return length > 0;
+}
+
 /* The headers have come. Find the route, or refuse the call. */
 static void take_head(struct tn__grpc_call *own)
 {
@@ -72,6 +80,8 @@ static void take_head(struct tn__grpc_call *own)
         (void)nghttp2_submit_response(own->grpc->session, own->id, &status, 1, NULL);
     } else if (call->route == NULL) {
         refuse_path(own, has_service);
+    } else if (call->api_version != NULL && !is_utf8(call->api_version)) {
+        tn__etcd_fail(call, TN_ETCD_ERROR_INVALID_API_VERSION);
     } else if (connection->spare) {
         tn__etcd_fail(call, TN_ETCD_ERROR_TOO_MANY_REQUESTS);
     } else if (own->is_page ||
@@ -140,6 +150,8 @@ static void take_header(struct tn__grpc_call *own, struct tn__span name, struct 
         own->is_page = true;
     } else if (is_text(name, "hasleader")) {
         own->needs_leader = is_text(value, "true");
+    } else if (is_text(name, "client-api-version")) {
+        own->call.api_version = copy(own, value);
     } else if (is_text(name, "grpc-timeout")) {
         tn__etcd_call_limit(&own->call, value);
     }
@@ -248,9 +260,12 @@ static int on_over(nghttp2_session *session, int32_t id, uint32_t code, void *da
  * and refuses a call without `:path` or `:method`. */
 static int make_session(struct tn__grpc *grpc)
 {
-    static const nghttp2_settings_entry settings[] = {
+    /* What a client may send ahead, on a stream and on the connection. nghttp2 opens the window again
+ * when half of it was used. Even then the longest message fits. */
+    uint32_t window_bytes = 2 * (grpc->message_bytes_max + TN_GRPC_SPARE_BYTES);
+    const nghttp2_settings_entry settings[] = {
         {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, STREAMS_MAX},
-        {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, WINDOW_BYTES},
+        {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, window_bytes},
         {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, HEAD_BYTES_MAX},
         {NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1},
     };
@@ -278,7 +293,7 @@ static int make_session(struct tn__grpc *grpc)
     }
     if (error == 0) {
         error = nghttp2_session_set_local_window_size(grpc->session, NGHTTP2_FLAG_NONE, 0,
-                                                      WINDOW_BYTES);
+                                                      (int32_t)window_bytes);
     }
     return error;
 }
@@ -290,6 +305,8 @@ bool tn__grpc_begin(struct tn__connection *connection)
         return false;
     }
     grpc->connection = connection;
+    grpc->message_bytes_max = connection->api->store->request_bytes_max + TN_GRPC_SPARE_BYTES;
+    grpc->led_at = tn__clock_now();
     if (make_session(grpc) != 0) {
         nghttp2_session_del(grpc->session);
         free(grpc);
@@ -352,25 +369,29 @@ void tn__grpc_send(struct tn__connection *connection)
     }
 }
 
-/* A client may ask for an error when there is no leader. A short time without one is no error. */
-static bool lacks_leader(struct tn__grpc_call *own, tn_time now)
+/* See "Without a leader" in etcd_grpc.h. This GOAWAY names no last stream, so calls that are on
+ * their way are still served. nghttp2 sends it only once. */
+static void send_elsewhere(struct tn__connection *connection)
 {
-    const struct tn__etcd_store *store = own->call.store;
-    if (!own->needs_leader || !store->is_open || tn__etcd_is_led(store)) {
-        own->led_at = now;
+    for (struct tn__etcd_call *call = connection->calls; call != NULL; call = call->next_call) {
+        if (((struct tn__grpc_call *)(void *)call)->needs_leader) {
+            tn__etcd_fail(call, TN_ETCD_ERROR_NO_LEADER);
+        }
     }
-    return now >= own->led_at + 3 * store->election_ns;
+    (void)nghttp2_submit_shutdown_notice(connection->grpc->session); /* else: at the next sweep */
+    tn__api_touch(connection);
 }
 
 void tn__grpc_sweep(struct tn__connection *connection, tn_time now)
 {
-    uint32_t *useless_count = &connection->grpc->useless_count;
-    *useless_count -= *useless_count < USELESS_PER_SWEEP ? *useless_count : USELESS_PER_SWEEP;
-    for (struct tn__etcd_call *call = connection->calls; call != NULL; call = call->next_call) {
-        struct tn__grpc_call *own = (struct tn__grpc_call *)(void *)call;
-        if (lacks_leader(own, now)) {
-            tn__etcd_fail(call, TN_ETCD_ERROR_NO_LEADER);
-        }
+    struct tn__grpc *grpc = connection->grpc;
+    const struct tn__etcd_store *store = connection->api->store;
+    grpc->useless_count -=
+        grpc->useless_count < USELESS_PER_SWEEP ? grpc->useless_count : USELESS_PER_SWEEP;
+    if (!store->is_open || tn__etcd_is_led(store)) {
+        grpc->led_at = now;
+    } else if (now >= grpc->led_at + 3 * store->election_ns) {
+        send_elsewhere(connection);
     }
     tn__etcd_sweep(connection, now);
 }

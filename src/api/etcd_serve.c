@@ -198,7 +198,7 @@ static void propose_command(struct tn__etcd_call *call)
     tn__kv_command_from(&call->client, &tn__node_memory, &call->ask.command);
     tn__kv_command(call->command, call->request, &tn__node_memory, &call->ask.command);
     size_t length = call->ask.command.length;
-    if (length > TN_ETCD_REQUEST_BYTES_MAX) {
+    if (length > call->store->request_bytes_max) {
         tn__etcd_fail(call, TN_ETCD_ERROR_TOO_LARGE);
         return;
     }
@@ -311,11 +311,32 @@ void tn__etcd_call_limit(struct tn__etcd_call *call, struct tn__span timeout)
     }
 }
 
+/* A version becomes a label of a metric. So only the first few have a count of their own, and only
+ * if they are made of digits and dots. */
+static struct tn__etcd_version_count *find_version(const struct tn__etcd_call *call)
+{
+    struct tn__etcd_version_count *versions = call->store->counters.versions;
+    const char *name = call->api_version != NULL ? call->api_version : "";
+    size_t length = strspn(name, "0123456789.");
+    bool is_label = length > 0 && length <= TN_ETCD_VERSION_BYTES_MAX && name[length] == '\0';
+    for (uint32_t i = 1; is_label && i < TN_ETCD_VERSIONS_MAX; i++) {
+        if (versions[i].name[0] == '\0' || strcmp(versions[i].name, name) == 0) {
+            memcpy(versions[i].name, name, length + 1);
+            return &versions[i];
+        }
+    }
+    return &versions[0];
+}
+
 /* Count that the call begins, once. What has no route, like /health, is not counted: its place is
  * behind the last one. */
 static struct tn__etcd_method_count *count_begin(struct tn__etcd_call *call)
 {
-    struct tn__etcd_method_count *count = &call->store->methods[tn__etcd_route_place(call->route)];
+    uint32_t place = tn__etcd_route_place(call->route);
+    struct tn__etcd_method_count *count = &call->store->methods[place];
+    if (!call->is_begun && tn__etcd_route_at(place) != NULL) {
+        find_version(call)->begun[(call->route->traits & TN_ETCD_STREAMS) != 0] += 1;
+    }
     count->begun += call->is_begun ? 0 : 1;
     call->is_begun = true;
     return count;

@@ -26,9 +26,6 @@
 /* How often the keeper looks for leases that are over, and for history to compact or to free. */
 #define LOOK_NS (250 * TN_MILLISECOND)
 
-/* Operations in one list of a transaction, as in etcd's servers (--max-txn-ops). */
-#define TXN_OPS_MAX 128U
-
 /* Leases that end with one command, and commands of one look. */
 #define EXPIRED_MAX 500U
 #define EXPIRIES_MAX 20U
@@ -427,6 +424,7 @@ struct tn__etcd_store *tn__etcd_store_new(struct tn_node *node)
     const struct tn_lease_options *lease = &node->config.lease;
     store->node = node;
     store->election_ns = lease->tables[lease->tables_count - 1].proposer_ns;
+    store->request_bytes_max = node->config.store_request_bytes_max;
     store->notify_ns = node->config.store_notify_ns;
     store->history = (struct tn__kv_history){
         .keep_ns = node->config.store_history_ns,
@@ -444,7 +442,7 @@ struct tn__etcd_store *tn__etcd_store_new(struct tn_node *node)
         .lock = lock,
         .unlock = unlock,
         .changed = on_changed,
-        .txn_ops_max = TXN_OPS_MAX,
+        .txn_ops_max = node->config.store_txn_ops_max,
         .lease_ttl_min = (uint32_t)((tn__etcd_hold(store) + TN_SECOND - 1) / TN_SECOND),
     };
     store->kv = tn__kv_new(&store->host);

@@ -81,6 +81,15 @@ struct tn__etcd_method_count {
     tn_time spent;                             /* by all that have ended */
 };
 
+/* The calls of clients that name one version of the API, such as "3.5". */
+#define TN_ETCD_VERSIONS_MAX 8U
+#define TN_ETCD_VERSION_BYTES_MAX 15U
+
+struct tn__etcd_version_count {
+    char name[TN_ETCD_VERSION_BYTES_MAX + 1]; /* digits and dots; "": none */
+    uint64_t begun[2];                        /* [1]: streams */
+};
+
 /* What the store has done for the clients of this member, since its start. */
 struct tn__etcd_counters {
     uint64_t failed_commands; /* clients got an error, or no answer in time */
@@ -90,14 +99,16 @@ struct tn__etcd_counters {
     uint64_t renewed_again;   /* leases, without a command */
     uint64_t received_bytes;  /* messages over gRPC, with their prefixes */
     uint64_t sent_bytes;
+    struct tn__etcd_version_count versions[TN_ETCD_VERSIONS_MAX]; /* [0]: all others */
 };
 
 struct tn__etcd_store {
     struct tn_node *node;
     struct tn__kv_host host;
     struct tn__kv *kv;
-    pthread_mutex_t mutex; /* held while `kv` is used */
-    tn_time election_ns;   /* the lease time of the group's leader */
+    pthread_mutex_t mutex;      /* held while `kv` is used */
+    tn_time election_ns;        /* the lease time of the group's leader */
+    uint32_t request_bytes_max; /* of a command, and of a fragment for a watcher */
     struct tn__worker keeper;
     _Atomic bool is_wanted;
     _Atomic bool is_kept;               /* the keeper runs, and looks at `is_wanted` */

@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "etcd/protobuf.h"
 #include "os/clock.h"
 
 /* Watchers that look in one turn of their stream, changes that one looks at, and bytes of events,
@@ -23,14 +24,20 @@
 #define LOOKS_MAX 1000U
 #define EVENTS_BYTES (48U << 10)
 
+/* In protobuf, at most: the header and the other fields of a response; the tag and the length of an
+ * event. */
+#define AROUND_EVENTS_BYTES 64U
+#define AROUND_EVENT_BYTES 6U
+
 struct watcher {
     struct tn__kv_watcher place;
     uint32_t rights; /* tn__kv_rights() when it was found that the client may watch this */
     struct watcher *next;
     int64_t id;
-    bool notifies;   /* `progress_notify` was set */
-    tn_time told_at; /* when the last message was sent */
-    uint8_t keys[];  /* the bytes of its range */
+    bool notifies;        /* `progress_notify` was set */
+    bool takes_fragments; /* `fragment` was set */
+    tn_time told_at;      /* when the last message was sent */
+    uint8_t keys[];       /* the bytes of its range */
 };
 
 struct watch {
@@ -50,6 +57,30 @@ static void send_message(struct tn__etcd_call *call, struct tn__etcd_watch_respo
 {
     response->header = header;
     tn__etcd_result(call, &tn__etcd_watch_response_type, response, false);
+}
+
+/* Send the first events of a long response as fragments, until the rest is short enough or a single
+ * event. The rest stays in `response`, and must follow at once: a client joins a fragment with the
+ * next message of the stream, whichever watcher that is for. */
+static void send_fragments(struct tn__etcd_call *call, struct tn__etcd_watch_response *response,
+                           struct tn__etcd_header *header)
+{
+    struct tn__etcd_watch_response part = {.watch_id = response->watch_id, .fragment = true};
+    size_t bytes = AROUND_EVENTS_BYTES;
+    size_t count = response->events.count;
+    struct tn__etcd_event *events = response->events.at;
+    for (size_t i = 0; i < count; i++) {
+        size_t own = AROUND_EVENT_BYTES + tn__protobuf_size(&tn__etcd_event_type, &events[i]);
+        if (bytes + own > call->store->request_bytes_max && &events[i] > response->events.at) {
+            part.events.at = response->events.at;
+            part.events.count = (size_t)(&events[i] - part.events.at);
+            send_message(call, &part, header);
+            response->events.at = &events[i];
+            response->events.count = count - i;
+            bytes = AROUND_EVENTS_BYTES;
+        }
+        bytes += own;
+    }
 }
 
 static struct tn__span span_of(const char *text)
@@ -184,6 +215,7 @@ static void create_watcher(struct tn__etcd_call *call, struct tn__etcd_watch_cre
     made->id = id;
     made->rights = tn__kv_rights(kv);
     made->notifies = create->progress_notify;
+    made->takes_fragments = create->fragment;
     made->told_at = tn__clock_now();
     send_message(call, &(struct tn__etcd_watch_response){.watch_id = made->id, .created = true},
                  header);
@@ -252,6 +284,9 @@ static bool look(struct tn__etcd_call *call, struct watcher **link,
         header.revision = watcher->place.next - 1; /* a client may go on behind it */
         watcher->told_at = tn__clock_now();
         call->store->counters.events += response.events.count;
+        if (watcher->takes_fragments) {
+            send_fragments(call, &response, &header);
+        }
         send_message(call, &response, &header);
     } else if (outcome == TN_KV_WATCH_COMPACTED) {
         header.revision = 0;

@@ -255,20 +255,19 @@ static void write_calls(struct tn__text *text, const struct tn__etcd_metrics *me
     }
 }
 
-/* All calls by etcd's older name. etcd tells the versions of clients apart, too. */
+/* All calls, by the version of the API that their clients name. */
 static void write_requests(struct tn__text *text, const struct tn__etcd_metrics *metrics)
 {
     static const char name[] = "etcd_server_client_requests_total";
-    uint64_t counts[2] = {0};
-    const struct tn__etcd_route *route;
-    for (uint32_t i = 0; (route = tn__etcd_route_at(i)) != NULL; i++) {
-        counts[(route->traits & TN_ETCD_STREAMS) != 0] += metrics->methods[i].begun;
-    }
     tn__metric_head(text, name, counter, "calls of clients");
-    tn__text_add(text, "%s{type=\"unary\",client_api_version=\"unknown\"} %" PRIu64 "\n", name,
-                 counts[0]);
-    tn__text_add(text, "%s{type=\"stream\",client_api_version=\"unknown\"} %" PRIu64 "\n", name,
-                 counts[1]);
+    for (uint32_t i = 0; i < TN_ETCD_VERSIONS_MAX; i++) {
+        const struct tn__etcd_version_count *version = &metrics->counters.versions[i];
+        const char *label = i == 0 ? "unknown" : version->name;
+        for (uint32_t streams = 0; streams < 2 && label[0] != '\0'; streams++) {
+            tn__text_add(text, "%s{type=\"%s\",client_api_version=\"%s\"} %" PRIu64 "\n", name,
+                         streams != 0 ? "stream" : "unary", label, version->begun[streams]);
+        }
+    }
 }
 
 /* How long the calls took. */

@@ -8,8 +8,8 @@
 #include "base/base64.h"
 #include "os/clock.h"
 
-/* A key with its value has at most 1.5 MiB; a transaction in base64 a little more than 2 MiB. */
-#define INPUT_BYTES_MAX (4U << 20)
+/* More than the longest transaction that a server can accept, in base64. */
+#define INPUT_BYTES_MAX (2 * TN_STORE_REQUEST_BYTES_MAX)
 
 int tn__tool_store_refused(const struct tn__tool *tool, json_t *error)
 {
@@ -34,7 +34,10 @@ int tn__tool_store_refused(const struct tn__tool *tool, json_t *error)
         {"root user does not exist", "First: tenure user add root; tenure user grant root root",
          TN_CMD_FAILED},
         {"root user does not have root role", "First: tenure user grant root root", TN_CMD_FAILED},
-        {"request is too large", "A key with its value has at most 1.5 MiB", TN_CMD_FAILED},
+        {"request is too large",
+         "A key with its value has at most 1.5 MiB, unless the server has a higher "
+         "--max-request-bytes",
+         TN_CMD_FAILED},
     };
     char message[700];
     int status = TN_CMD_FAILED;
@@ -187,9 +190,9 @@ bool tn__tool_input(const struct tn__tool *tool, struct tn__tool_bytes *input)
     input->count = fread(input->at, 1, INPUT_BYTES_MAX + 1, stdin);
     if (ferror(stdin) != 0 || input->count > INPUT_BYTES_MAX) {
         tn__tool_fail(tool, TN_CMD_FAILED, "input", "%s",
-                      ferror(stdin) != 0 ? "standard input cannot be read"
-                                         : "standard input is too long: a key with its value has "
-                                           "at most 1.5 MiB");
+                      ferror(stdin) != 0
+                          ? "standard input cannot be read"
+                          : "standard input is too long: no server accepts more than 10 MiB");
         free(input->at);
         return false;
     }

@@ -51,7 +51,8 @@
     X(ROLE_EXISTS, 9, "role name already exists")                                                  \
     X(ROLE_NOT_FOUND, 9, "role name not found")                                                    \
     X(ROLE_NOT_GRANTED, 9, "role is not granted to the user")                                      \
-    X(PERMISSION_NOT_GRANTED, 9, "permission is not granted to the role")
+    X(PERMISSION_NOT_GRANTED, 9, "permission is not granted to the role")                          \
+    X(INVALID_API_VERSION, 3, "invalid client api version")
 
 enum tn__etcd_error {
 #define TN_ETCD_ERROR_ENUM(constant, code, message) TN_ETCD_ERROR_##constant,

@@ -139,6 +139,18 @@ static bool take_quota(struct tn__flags *flags, struct tn_node_options *options)
     return true;
 }
 
+/* Some charts give etcd limits that are far above what their clients send. The server starts with
+ * these, too. */
+static uint32_t take_limit(const struct tn__flags *flags, const char *option, uint32_t most)
+{
+    uint64_t limit = tn__flag_number(flags, option);
+    if (limit > most) {
+        tn__message(TN_LEVEL_WARNING, "--%s: this server uses its highest limit, which is %u",
+                    option, most);
+    }
+    return limit < most ? (uint32_t)limit : most;
+}
+
 static bool take_store(struct tn__node_flags *read, struct tn_node_options *options)
 {
     struct tn__flags *flags = &read->flags;
@@ -148,6 +160,9 @@ static bool take_store(struct tn__node_flags *read, struct tn_node_options *opti
     options->backup_dir = tn__flag_text(flags, "backup-to");
     options->backup_every_ns = tn__flag_duration(flags, "backup-every");
     options->backups_kept = (uint32_t)tn__flag_number(flags, "backup-keep");
+    options->store_request_bytes_max =
+        take_limit(flags, "max-request-bytes", TN_STORE_REQUEST_BYTES_MAX);
+    options->store_txn_ops_max = take_limit(flags, "max-txn-ops", TN_STORE_TXN_OPS_MAX);
     options->store_login_ns = tn__flag_number(flags, "auth-token-ttl") * TN_SECOND;
     options->store_notify_ns = tn__flag_duration(flags, "watch-progress-notify-interval");
     options->store_password_cost = (uint32_t)tn__flag_number(flags, "bcrypt-cost");

@@ -144,6 +144,11 @@ static const struct tn__flag option_table[] = {
               "size of the key-value store, with its history. A\nfull store accepts no new values. "
               "-1: no bound",
               .argument = "BYTES", .fallback = "2147483648"),
+    ETCD_FLAG(NUMBER, "max-request-bytes",
+              "the longest request to the key-value store, up to\n10485760", .argument = "BYTES",
+              .fallback = "1572864", .least = 1, .most = INT64_MAX),
+    ETCD_FLAG(NUMBER, "max-txn-ops", "operations in one list of a transaction, up to 10000",
+              .fallback = "128", .least = 1, .most = INT64_MAX),
     ETCD_FLAG(LISTEN, "listen-metrics-urls",
               "serve /metrics and /health here too, without TLS and\nwithout certificates of "
               "clients",
@@ -194,8 +199,6 @@ static const struct tn__flag option_table[] = {
     ETCD_UNUSED(TEXT, "experimental-warning-apply-duration",
                 "the metric etcd_server_slow_apply_total counts slow requests"),
     ETCD_UNUSED(TEXT, "feature-gates", "there are no such features"),
-    ETCD_UNUSED(NUMBER, "max-request-bytes", "a request has at most 1.5 MiB"),
-    ETCD_UNUSED(NUMBER, "max-txn-ops", "a transaction has at most 128 operations in a list"),
     ETCD_UNUSED(NUMBER, "max-concurrent-streams", "a connection has at most 1000 calls at a time"),
     ETCD_UNUSED(TEXT, "grpc-keepalive-min-time", "clients may ping as often as they want"),
     ETCD_UNUSED(TEXT, "grpc-keepalive-interval", "TCP finds connections that are gone"),

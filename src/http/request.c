@@ -181,15 +181,16 @@ static uint32_t body_limit(const struct tn__http_request *request)
 {
     const char *large = request->large_paths;
     return large != NULL && strncmp(request->target, large, strlen(large)) == 0
-               ? TN__HTTP_LARGE_BODY_BYTES_MAX
+               ? request->large_bytes_max
                : TN__HTTP_BODY_BYTES_MAX;
 }
 
 static void fail_body(struct tn__http_request *request)
 {
     fail_request(request, 413,
-                 body_limit(request) > TN__HTTP_BODY_BYTES_MAX ? "the body is larger than 2176 KiB"
-                                                               : "the body is larger than 64 KiB");
+                 body_limit(request) > TN__HTTP_BODY_BYTES_MAX
+                     ? "the body is larger than --max-request-bytes allows"
+                     : "the body is larger than 64 KiB");
 }
 
 static int on_request_headers(http_parser *parser)
@@ -315,6 +316,8 @@ void tn__http_request_next(struct tn__http_request *request)
 {
     tn_assert(request->state == TN__HTTP_STATE_DONE);
     const char *large_paths = request->large_paths;
+    uint32_t large_bytes_max = request->large_bytes_max;
     tn__http_request_init(request);
     request->large_paths = large_paths;
+    request->large_bytes_max = large_bytes_max;
 }

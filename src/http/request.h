@@ -33,9 +33,6 @@
 #define TN__HTTP_TARGET_BYTES_MAX 2048U
 #define TN__HTTP_BODY_BYTES_MAX 65536U
 
-/* The longest body where `large_paths` allows it: 1.5 MiB in base64, and 128 KiB around it. */
-#define TN__HTTP_LARGE_BODY_BYTES_MAX ((2U << 20) + (128U << 10))
-
 /* "https://", a DNS name, a colon and a port. */
 #define TN__HTTP_ORIGIN_BYTES_MAX 268U
 
@@ -83,8 +80,10 @@ struct tn__http_request {
     uint32_t target_length;
     uint32_t body_length;
     uint32_t body_bytes_max; /* from BODY on: 0 if none follows, else the bytes that may follow */
-    /* The caller's; static. Targets that begin with this text may have large bodies. NULL: none. */
+    /* The caller's. Targets that begin with this static text may have bodies of so many bytes.
+     * NULL: none. */
     const char *large_paths;
+    uint32_t large_bytes_max;
     char *body; /* the caller's, tn__http_request_give_body() */
     size_t body_size;
     uint32_t field_length; /* of the name of the header being read */
@@ -114,7 +113,7 @@ size_t tn__http_request_feed(struct tn__http_request *request, const char *bytes
 void tn__http_request_give_body(struct tn__http_request *request, char *body, size_t size);
 
 /* After DONE: begin the next request of the same connection. Forgets the body's memory, and keeps
- * `large_paths`. */
+ * `large_paths` and `large_bytes_max`. */
 void tn__http_request_next(struct tn__http_request *request);
 
 #endif

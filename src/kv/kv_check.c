@@ -9,9 +9,9 @@
 #include "kv/kv_internal.h"
 #include "kv/kv_range.h"
 
-/* All operations of a transaction, with those of inner ones, are at most so many times the limit of
- * one list. It bounds the work of the check. */
-#define LISTS_MAX 32U
+/* All operations of a transaction, with those of inner ones, are at most so many, or two full lists
+ * if that is more. It bounds the work of the check. */
+#define OPS_IN_ALL_MAX 4096U
 
 /* ---- Single requests ------------------------------------------------------------------------- */
 
@@ -195,7 +195,8 @@ enum tn__etcd_error tn__kv_check(const struct tn__kv_host *host, enum tn__kv_com
     if (command != TN_KV_TXN) {
         return TN_ETCD_ERROR_NONE;
     }
-    size_t ops_max = (size_t)LISTS_MAX * host->txn_ops_max;
+    size_t two_lists = 2 * (size_t)host->txn_ops_max;
+    size_t ops_max = two_lists > OPS_IN_ALL_MAX ? two_lists : OPS_IN_ALL_MAX;
     size_t ops_left = ops_max;
     enum tn__etcd_error error = check_txn(request, host->txn_ops_max, &ops_left);
     size_t ops_count = ops_max - ops_left;

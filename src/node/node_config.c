@@ -25,11 +25,13 @@
 #define LOG_SEGMENT_BYTES_DEFAULT (32ULL << 20)
 #define DRIFT_PPM_DEFAULT 500U
 #define STORE_BYTES_DEFAULT (2ULL << 30)
+#define STORE_REQUEST_BYTES_DEFAULT (3U << 19)
+#define STORE_TXN_OPS_DEFAULT 128U
 #define BACKUP_EVERY_NS_DEFAULT (3600 * TN_SECOND)
 #define BACKUPS_DEFAULT 24U
 #define STORE_LOGIN_NS_DEFAULT (300 * TN_SECOND)
 #define STORE_NOTIFY_NS_DEFAULT (600 * TN_SECOND)
-#define STORE_PASSWORD_COST_DEFAULT 10U
+#define PASSWORD_COST_DEFAULT 10U
 
 struct context {
     struct tn__node_config *config;
@@ -51,6 +53,11 @@ __attribute__((format(printf, 2, 3))) static int refuse(const struct context *co
 }
 
 /* Names of members, tables and clusters: what needs no quoting anywhere. */
+static uint64_t given_or(uint64_t option, uint64_t fallback)
+{
+    return option != 0 ? option : fallback;
+}
+
 static bool name_valid(const char *name, size_t bytes_max)
 {
     size_t length = strnlen(name, bytes_max + 1);
@@ -549,13 +556,11 @@ static int take_log(const struct context *context)
          options->catch_up_bytes_per_second > CATCH_UP_BYTES_MAX)) {
         return refuse(context, "catch_up_bytes_per_second: 1 MiB to 64 GiB");
     }
-    config->catch_up_bytes_per_second = options->catch_up_bytes_per_second != 0
-                                            ? options->catch_up_bytes_per_second
-                                            : CATCH_UP_BYTES_DEFAULT;
+    config->catch_up_bytes_per_second =
+        given_or(options->catch_up_bytes_per_second, CATCH_UP_BYTES_DEFAULT);
     config->appliers_count = options->appliers_count != 0 ? options->appliers_count : 1;
-    config->log_segment_bytes = options->log_segment_bytes != 0
-                                    ? options->log_segment_bytes / 4096 * 4096
-                                    : LOG_SEGMENT_BYTES_DEFAULT;
+    config->log_segment_bytes =
+        given_or(options->log_segment_bytes, LOG_SEGMENT_BYTES_DEFAULT) / 4096 * 4096;
     config->log_by_thread = options->log_by_thread != 0;
     return 0;
 }
@@ -570,24 +575,27 @@ static int take_store(const struct context *context)
     if (options->store_history_ns != 0 && options->store_history_revisions != 0) {
         return refuse(context, "store_history_ns and store_history_revisions: set one of the two");
     }
-    uint32_t cost = options->store_password_cost != 0 ? options->store_password_cost
-                                                      : STORE_PASSWORD_COST_DEFAULT;
-    if (cost < 4 || cost > 20) {
+    config->store_password_cost =
+        (uint32_t)given_or(options->store_password_cost, PASSWORD_COST_DEFAULT);
+    if (config->store_password_cost < 4 || config->store_password_cost > 20) {
         return refuse(context, "store_password_cost: 4 to 20");
     }
+    if (options->store_request_bytes_max > TN_STORE_REQUEST_BYTES_MAX ||
+        options->store_txn_ops_max > TN_STORE_TXN_OPS_MAX) {
+        return refuse(context, "store_request_bytes_max: at most 10 MiB; store_txn_ops_max: 10000");
+    }
     config->store = options->store != 0;
-    config->store_bytes_max =
-        options->store_bytes_max != 0 ? options->store_bytes_max : STORE_BYTES_DEFAULT;
+    config->store_request_bytes_max =
+        (uint32_t)given_or(options->store_request_bytes_max, STORE_REQUEST_BYTES_DEFAULT);
+    config->store_txn_ops_max =
+        (uint32_t)given_or(options->store_txn_ops_max, STORE_TXN_OPS_DEFAULT);
+    config->store_bytes_max = given_or(options->store_bytes_max, STORE_BYTES_DEFAULT);
     config->store_history_ns = options->store_history_ns;
     config->store_history_revisions = options->store_history_revisions;
-    config->store_login_ns =
-        options->store_login_ns != 0 ? options->store_login_ns : STORE_LOGIN_NS_DEFAULT;
-    config->store_password_cost = cost;
-    config->store_notify_ns =
-        options->store_notify_ns != 0 ? options->store_notify_ns : STORE_NOTIFY_NS_DEFAULT;
-    config->backup_every_ns =
-        options->backup_every_ns != 0 ? options->backup_every_ns : BACKUP_EVERY_NS_DEFAULT;
-    config->backups_kept = options->backups_kept != 0 ? options->backups_kept : BACKUPS_DEFAULT;
+    config->store_login_ns = given_or(options->store_login_ns, STORE_LOGIN_NS_DEFAULT);
+    config->store_notify_ns = given_or(options->store_notify_ns, STORE_NOTIFY_NS_DEFAULT);
+    config->backup_every_ns = given_or(options->backup_every_ns, BACKUP_EVERY_NS_DEFAULT);
+    config->backups_kept = (uint32_t)given_or(options->backups_kept, BACKUPS_DEFAULT);
     return take_file(context, config->backup_dir, sizeof(config->backup_dir), "backup_dir",
                      options->backup_dir);
 }
@@ -599,7 +607,7 @@ int tn__node_config_take(struct tn__node_config *config, const struct tn_node_op
     struct context context = {
         .config = config, .options = options, .why = why, .why_size = why_size};
     memset(config, 0, sizeof(*config));
-    config->drift_ppm = options->drift_ppm != 0 ? options->drift_ppm : DRIFT_PPM_DEFAULT;
+    config->drift_ppm = (uint32_t)given_or(options->drift_ppm, DRIFT_PPM_DEFAULT);
     config->diskless = options->data_dir == NULL;
     config->on_notice = options->on_notice;
     config->on_log = options->on_log;

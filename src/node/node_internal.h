@@ -87,6 +87,8 @@ struct tn__node_config {
     char permissions_file[1024]; /* "": every client may do everything */
     bool store;                  /* the client API serves a key-value store */
     uint64_t store_bytes_max;
+    uint32_t store_request_bytes_max;
+    uint32_t store_txn_ops_max;
     tn_time store_history_ns;         /* 0: no bound by time */
     uint64_t store_history_revisions; /* 0: no bound by number */
     char backup_dir[1024];            /* "": none */

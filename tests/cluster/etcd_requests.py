@@ -286,6 +286,7 @@ class Requests:
         self.some(message, "prev_kv", 2, True)
         self.some(message, "filters", 4, lambda: self.random.choice([
             ["NOPUT"], ["NODELETE"], ["NOPUT", "NODELETE"], []]))
+        self.some(message, "fragment", 3, True)
         self.some(message, "watch_id", 6, lambda: str(self.random.randint(0, 3)))
         return message
 

@@ -13,6 +13,7 @@
 
 #include "api/api.h"
 #include "api/etcd_grpc.h"
+#include "etcd/protobuf.h"
 #include "support/client_port.h"
 #include "support/grpc_client.h"
 
@@ -285,20 +286,151 @@ static void a_node_that_stops_finishes_its_commands(void **state)
     grpc_close(&client);
 }
 
-static void a_watch_that_needs_a_leader_ends_without_one(void **state)
+static void without_a_leader_clients_are_sent_elsewhere(void **state)
 {
     (void)state;
     struct grpc_client client;
     grpc_connect(&client, client_port_of(0), 0);
     struct grpc_stream *other = watch(&client, NULL, NULL);
     struct grpc_stream *stream = watch(&client, "hasleader", "true");
+    assert_false(client.is_told);
     cluster_stop(&client_port_cluster, 1);
     cluster_stop(&client_port_cluster, 2);
     assert_int_equal(grpc_await_status(&client, stream), 14);
     assert_string_equal(stream->message, "etcdserver: no leader");
+    while (!client.is_told) {
+        assert_true(grpc_exchange(&client));
+    }
     assert_false(other->is_over);
-    grpc_end(&client, stream);
     grpc_close(&client);
+    grpc_connect(&client, client_port_of(0), 0); /* a client that comes back is served */
+    stream = grpc_begin(&client, KV "Range", NULL, NULL);
+    grpc_send(&client, stream, &tn__etcd_range_request_type,
+              &(struct tn__etcd_range_request){.key = span_of("k"), .serializable = true}, true);
+    assert_int_equal(grpc_await_status(&client, stream), 0);
+    grpc_close(&client);
+}
+
+/* ---- Limits ---------------------------------------------------------------------------------- */
+
+/* Start the member again with these limits. */
+static void set_limits(struct grpc_client *client, uint32_t request_bytes, uint32_t txn_ops)
+{
+    cluster_stop(&client_port_cluster, 0);
+    client_port_cluster.nodes[0].options.store_request_bytes_max = request_bytes;
+    client_port_cluster.nodes[0].options.store_txn_ops_max = txn_ops;
+    cluster_start(&client_port_cluster, 0);
+    client_port_await_store(0);
+    grpc_connect(client, client_port_of(0), 0);
+}
+
+static int call_with(struct grpc_client *client, const char *method,
+                     const struct tn__etcd_type *type, const void *request)
+{
+    struct grpc_stream *stream = grpc_begin(client, method, NULL, NULL);
+    grpc_send(client, stream, type, request, true);
+    int status = grpc_await_status(client, stream);
+    grpc_end(client, stream);
+    return status;
+}
+
+static void the_limits_of_requests_can_be_raised(void **state)
+{
+    (void)state;
+    static const uint8_t value[TN_STORE_REQUEST_BYTES_MAX];
+    static struct tn__etcd_request_op ops[5001];
+    struct grpc_client client;
+    set_limits(&client, TN_STORE_REQUEST_BYTES_MAX, 5000);
+    struct tn__etcd_put_request request = {.key = span_of("k"), .value = {value, sizeof(value)}};
+    assert_int_equal(call_with(&client, KV "Put", &tn__etcd_put_request_type, &request), 3);
+    request.value.count -= 100;
+    assert_int_equal(call_with(&client, KV "Put", &tn__etcd_put_request_type, &request), 0);
+    struct tn__etcd_delete_range_request deletion = {.key = span_of("none")};
+    for (size_t i = 0; i < 5001; i++) {
+        ops[i] = (struct tn__etcd_request_op){.which = TN_ETCD_OP_DELETE_RANGE,
+                                              .request_delete_range = &deletion};
+    }
+    struct tn__etcd_txn_request txn = {.success = {ops, 5000}, .failure = {ops, 5000}};
+    assert_int_equal(call_with(&client, KV "Txn", &tn__etcd_txn_request_type, &txn), 0);
+    txn.success.count += 1;
+    assert_int_equal(call_with(&client, KV "Txn", &tn__etcd_txn_request_type, &txn), 3);
+    grpc_close(&client);
+    static char body[4000000];
+    snprintf(body, sizeof(body), "{\"key\": \"AAAA\", \"value\": \"%03900000d\"}", 0);
+    client_port_expect(0, "/v3/kv/put", body, 200, "");
+}
+
+/* The messages that a watcher gets for the deletion of ten pairs of 1,000 bytes. */
+static uint32_t count_messages(struct grpc_client *client, bool fragment, size_t bytes_max)
+{
+    struct tn__arena arena = arena_new();
+    struct tn__etcd_watch_response response;
+    struct tn__etcd_watch_create_request create = {.key = all_keys.key,
+                                                   .range_end = all_keys.range_end,
+                                                   .start_revision = 12,
+                                                   .prev_kv = true,
+                                                   .watch_id = 7,
+                                                   .fragment = fragment};
+    struct grpc_stream *stream = grpc_begin(client, WATCH, NULL, NULL);
+    grpc_send(client, stream, &tn__etcd_watch_request_type,
+              &(struct tn__etcd_watch_request){.which = 1, .create_request = &create}, false);
+    assert_true(grpc_receive(client, stream, &tn__etcd_watch_response_type, &arena, &response));
+    uint32_t messages = 0;
+    for (uint32_t events = 0; events < 10; messages++) {
+        assert_true(grpc_receive(client, stream, &tn__etcd_watch_response_type, &arena, &response));
+        assert_true(tn__protobuf_size(&tn__etcd_watch_response_type, &response) <= bytes_max);
+        assert_true(response.watch_id == 7 && response.header->revision == 12);
+        for (size_t i = 0; i < response.events.count; i++) {
+            assert_int_equal(response.events.at[i].prev_kv->value.at[0], events++);
+        }
+        assert_true(response.events.count > 0 && response.fragment == (events < 10));
+    }
+    grpc_end(client, stream);
+    tn__arena_clear(&arena);
+    return messages;
+}
+
+static void a_long_revision_comes_in_fragments_if_the_watcher_allows_it(void **state)
+{
+    (void)state;
+    struct grpc_client client;
+    set_limits(&client, 3500, 0);
+    put_many(&client, 10, 1000);
+    const struct tn__etcd_delete_range_request deletion = {.key = all_keys.key,
+                                                           .range_end = all_keys.range_end};
+    assert_int_equal(
+        call_with(&client, KV "DeleteRange", &tn__etcd_delete_range_request_type, &deletion), 0);
+    assert_int_equal(count_messages(&client, false, SIZE_MAX), 1);
+    assert_int_equal(count_messages(&client, true, 3500), 4);
+    grpc_close(&client);
+    set_limits(&client, 500, 0); /* an event is never cut */
+    assert_int_equal(count_messages(&client, true, 1200), 10);
+    grpc_close(&client);
+}
+
+static void calls_are_counted_by_the_version_of_their_client(void **state)
+{
+    (void)state;
+    static const char *const versions[] = {"3.5", "3.\"6", "\xff", "3.5", "1", "2",
+                                           "3",   "4",     "5",    "6",   "7"};
+    struct grpc_client client;
+    grpc_connect(&client, client_port_of(0), 0);
+    for (size_t i = 0; i < sizeof(versions) / sizeof(versions[0]); i++) {
+        struct grpc_stream *stream =
+            grpc_begin(&client, KV "Range", "client-api-version", versions[i]);
+        grpc_send(&client, stream, &tn__etcd_range_request_type, &all_keys, true);
+        assert_int_equal(grpc_await_status(&client, stream), i == 2 ? 3 : 0);
+        assert_string_equal(stream->message,
+                            i == 2 ? "etcdserver: invalid client api version" : "");
+        grpc_end(&client, stream);
+    }
+    grpc_close(&client);
+    struct http_answer metrics = client_port_call(0, "/metrics", NULL);
+    assert_non_null(strstr(metrics.text, "{type=\"unary\",client_api_version=\"3.5\"} 2\n"));
+    assert_non_null(strstr(metrics.text, "{type=\"unary\",client_api_version=\"6\"} 1\n"));
+    assert_null(strstr(metrics.text, "client_api_version=\"7\""));
+    assert_null(strstr(metrics.text, "3.\"6"));
+    http_answer_free(&metrics);
 }
 
 /* ---- Health ---------------------------------------------------------------------------------- */
@@ -379,7 +511,10 @@ int main(void)
         WITH_STORE(the_end_of_the_requests_ends_a_watch),
         WITH_STORE(a_node_that_stops_ends_its_calls_and_says_so),
         WITH_STORE(a_node_that_stops_finishes_its_commands),
-        WITH(client_port_start_three_stores, a_watch_that_needs_a_leader_ends_without_one),
+        WITH(client_port_start_three_stores, without_a_leader_clients_are_sent_elsewhere),
+        WITH_STORE(the_limits_of_requests_can_be_raised),
+        WITH_STORE(a_long_revision_comes_in_fragments_if_the_watcher_allows_it),
+        WITH_STORE(calls_are_counted_by_the_version_of_their_client),
         WITH_STORE(health_is_told_for_the_whole_server),
         WITH_STORE(the_server_may_have_any_name),
         WITH_STORE(bytes_that_are_no_frames_end_the_connection),

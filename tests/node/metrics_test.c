@@ -53,6 +53,10 @@ static size_t write_some(void)
     memset(&process, 0xff, sizeof(process));
     memset(&etcd.group, 0xff, sizeof(etcd.group));
     memset(&etcd.counters, 0xff, sizeof(etcd.counters));
+    for (uint32_t i = 0; i < TN_ETCD_VERSIONS_MAX; i++) {
+        snprintf(etcd.counters.versions[i].name, sizeof(etcd.counters.versions[i].name), "3.%013u",
+                 i);
+    }
     memset(&etcd.watches, 0xff, sizeof(etcd.watches));
     memset(&etcd.store.counters, 0xff, sizeof(etcd.store.counters));
     etcd.is_used = true;

@@ -46,7 +46,7 @@ int client_port_start_three(void **state)
 
 /* Until the restart wait is over, the store has no leader. Revoke a lease that there is not: that
  * is a command, and changes nothing. */
-static void await_store(uint32_t node)
+void client_port_await_store(uint32_t node)
 {
     tn_time since = 0;
     for (int status = 0; status != 404; assert_true(status == 404 || cluster_patience(&since))) {
@@ -60,7 +60,7 @@ int client_port_start_store(void **state)
 {
     (void)state;
     start(1, true);
-    await_store(0);
+    client_port_await_store(0);
     return 0;
 }
 
@@ -69,7 +69,7 @@ int client_port_start_three_stores(void **state)
     (void)state;
     start(3, true);
     for (uint32_t i = 0; i < 3; i++) {
-        await_store(i);
+        client_port_await_store(i);
     }
     return 0;
 }

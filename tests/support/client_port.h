@@ -19,6 +19,9 @@ int client_port_start_store(void **state);
 int client_port_start_three_stores(void **state);
 int client_port_end(void **state);
 
+/* Wait until the store of a node that was started can be used. */
+void client_port_await_store(uint32_t node);
+
 uint16_t client_port_of(uint32_t node);
 
 /* A field of an object: "" if it is no text; it must be a number. */

@@ -300,6 +300,18 @@ static void logins_and_passwords_of_the_store(void **state)
     refuses("--bcrypt-cost 3", "--bcrypt-cost");
 }
 
+static void limits_of_requests_are_at_most_the_highest_ones(void **state)
+{
+    (void)state;
+    assert_int_equal(take("--max-request-bytes 4000000 --max-txn-ops 1024"), TN_FLAGS_GO_ON);
+    assert_int_equal(options.store_request_bytes_max, 4000000);
+    assert_int_equal(options.store_txn_ops_max, 1024);
+    assert_int_equal(take("--max-request-bytes 4294967296 --max-txn-ops 10001"), TN_FLAGS_GO_ON);
+    assert_int_equal(options.store_request_bytes_max, 10 << 20);
+    assert_int_equal(options.store_txn_ops_max, 10000);
+    refuses("--max-txn-ops 0", "--max-txn-ops");
+}
+
 static void watchers_are_told_the_revision(void **state)
 {
     (void)state;
@@ -477,6 +489,7 @@ int main(void)
         cmocka_unit_test(metrics_have_addresses_of_their_own_without_tls),
         cmocka_unit_test(clients_may_have_a_unix_socket),
         cmocka_unit_test(logins_and_passwords_of_the_store),
+        cmocka_unit_test(limits_of_requests_are_at_most_the_highest_ones),
         cmocka_unit_test(watchers_are_told_the_revision),
         cmocka_unit_test(flags_without_effect_are_accepted),
         cmocka_unit_test(every_option_of_etcd_is_known),

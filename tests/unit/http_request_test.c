@@ -268,14 +268,15 @@ static void some_targets_may_have_large_bodies(void **state)
         uint32_t length;
         int status;
     } cases[] = {
-        {"/v3/kv/put", TN__HTTP_LARGE_BODY_BYTES_MAX, 0},
-        {"/v3/kv/put", TN__HTTP_LARGE_BODY_BYTES_MAX + 1, 413},
+        {"/v3/kv/put", 1000000, 0},
+        {"/v3/kv/put", 1000000 + 1, 413},
         {"/v1/acquire", TN__HTTP_BODY_BYTES_MAX + 1, 413},
         {"/v", TN__HTTP_BODY_BYTES_MAX + 1, 413},
     };
     struct tn__http_request request;
     tn__http_request_init(&request);
     request.large_paths = "/v3";
+    request.large_bytes_max = 1000000;
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         char text[128];
         int length = snprintf(text, sizeof(text), "POST %s HTTP/1.1\r\nContent-Length: %u\r\n\r\n",
@@ -289,6 +290,7 @@ static void some_targets_may_have_large_bodies(void **state)
     feed_all(&request, "GET /a HTTP/1.1\r\n\r\n", 19, SIZE_MAX);
     tn__http_request_next(&request);
     assert_string_equal(request.large_paths, "/v3");
+    assert_int_equal(request.large_bytes_max, 1000000);
 }
 
 static void the_body_is_bounded(void **state)

@@ -295,8 +295,9 @@ static void test_a_command_that_looks_at_single_keys_only_is_brief(void **state)
     request = (struct tn__etcd_txn_request){.compare = {&compare, 1}, .success = {&one, 1}};
     assert_false(is_brief(&stage, TN_KV_TXN, &request));
     static const uint8_t long_value[20000];
-    put.value = (struct tn__span){long_value, sizeof(long_value)};
-    assert_false(is_brief(&stage, TN_KV_PUT, &put));
+    const struct tn__etcd_put_request long_put = {.key = put.key,
+                                                  .value = {long_value, sizeof(long_value)}};
+    assert_false(is_brief(&stage, TN_KV_PUT, &long_put));
     stage_close(&stage);
 }
 
