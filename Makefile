@@ -18,8 +18,8 @@ TEST := python3 tools/test.py $(if $(ONLY),--only '$(ONLY)')
 INSTALLED := program_tenured program_tenure program_tenure_sim tenure_shared tenure_static
 
 .DEFAULT_GOAL := build
-.PHONY: help setup build run test bench sim explore mutants patroni kubernetes fuzz asan tsan \
-	clang format tidy exports amalgamation deb static install clean
+.PHONY: help setup build run test bench sim explore mutants patroni kubernetes clients fuzz asan \
+	tsan clang format tidy exports amalgamation deb static install clean
 
 help: ## this list
 	@sed -n 's/^\([a-z]*\):.*## /\1|/p' Makefile | awk -F'|' '{ printf "make %-12s %s\n", $$1, $$2 }'
@@ -39,6 +39,7 @@ run: setup ## three nodes on loopback, live, until Ctrl-C or for DURATION=n seco
 # A test that needs a package of the set "test" is skipped where that can't be installed.
 test: build ## every test that fits in ten minutes; ONLY=pattern runs some
 	@tools/setup.sh test || true
+	@tools/unpack.sh etcd || true
 	@$(TEST) --build build
 
 bench: build ## measure; the figures go to build/bench/results.json
@@ -61,6 +62,11 @@ patroni: build ## PostgreSQL with Patroni on three servers; SERVER=etcd tries et
 
 kubernetes: build ## a Kubernetes API server on three servers; SERVER=etcd tries etcd instead
 	@tests/cluster/kubernetes.py $(SERVER)
+
+clients: build ## the tests of python3-etcd3 and tooz on three servers; SERVER=etcd tries etcd instead
+	@tools/setup.sh clients
+	@tools/unpack.sh etcd3-tests
+	@tests/cluster/clients.py $(SERVER)
 
 fuzz: ## run each fuzz target for SECONDS=n, with sanitizers (needs clang)
 	@tools/setup.sh fuzz

@@ -3,7 +3,8 @@
 
 Both are started by etcd's command line. The load is `tenure bench`, over gRPC. Rounds alternate,
 because machines are shared and noisy: the ratio of a round's two figures counts. Prints a table:
-the median of the ratios and their spread, and the medians of both. Needs etcd in the PATH.
+the median of the ratios and their spread, and the medians of both. Needs etcd in the PATH, or from
+`tools/unpack.sh etcd`.
 """
 import argparse
 import base64

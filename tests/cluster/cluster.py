@@ -22,10 +22,10 @@ SOURCE = pathlib.Path(os.environ.get("TN_SOURCE_DIR",
 BUILD = pathlib.Path(os.environ.get("TN_BUILD_DIR", SOURCE / "build"))
 TENURE = str(BUILD / "bin" / "tenure")
 TENURED = str(BUILD / "bin" / "tenured")
+UNPACKED = SOURCE / "build" / "unpacked"  # by tools/unpack.sh
 PATIENCE = 30.0
 
-# A shell ignores SIGINT in what it runs in the background, and children inherit that.
-signal.signal(signal.SIGINT, signal.default_int_handler)
+os.environ["PATH"] += f"{os.pathsep}{UNPACKED / 'bin'}"
 
 started = []
 

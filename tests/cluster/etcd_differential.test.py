@@ -276,7 +276,7 @@ def play(suite, name, connect):
 def main():
     suite = tap.Suite()
     if shutil.which("etcd") is None:
-        suite.skip("answers_as_etcd_does", "there is no etcd (Debian's package etcd-server)")
+        suite.skip("answers_as_etcd_does", "there is no etcd (tools/unpack.sh etcd)")
         return suite.finish()
     print(f"# SEED={SEED} REQUESTS={REQUESTS}", flush=True)
     if FORM != "grpc":

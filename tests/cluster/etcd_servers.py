@@ -21,21 +21,22 @@ def ask(url, body=None):
 class Store:
     """Three servers of one cluster, started by etcd's command line, whichever they are."""
 
-    def __init__(self, program, folder, options=()):
+    def __init__(self, program, folder, options=(), ports=None):
         self.program = program
         self.folder = folder
         self.options = options
-        ports = free_ports(6)
+        ports = ports or free_ports(6)
+        self.names = ["s1", "s2", "s3"]
         self.peers = [f"http://127.0.0.1:{port}" for port in ports[:3]]
         self.hosts = [f"127.0.0.1:{port}" for port in ports[3:]]
         self.processes = [None] * 3
 
     def start(self, index):
-        listed = ",".join(f"s{i + 1}={url}" for i, url in enumerate(self.peers))
+        listed = ",".join(f"{name}={url}" for name, url in zip(self.names, self.peers))
         client = f"http://{self.hosts[index]}"
         with open(self.folder / f"s{index + 1}.log", "a", encoding="utf-8") as log:
             self.processes[index] = start(
-                [self.program, "--name", f"s{index + 1}",
+                [self.program, "--name", self.names[index],
                  "--data-dir", str(self.folder / f"s{index + 1}"),
                  "--listen-client-urls", client, "--advertise-client-urls", client,
                  "--listen-peer-urls", self.peers[index],

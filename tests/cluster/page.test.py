@@ -1,20 +1,18 @@
 #!/usr/bin/env python3
-"""The status page: its headers, and what a browser shows of a running member."""
-import os
+"""The status page: its headers, and what a browser shows of a running cluster."""
 import pathlib
 import re
 import shutil
-import subprocess
 import sys
 import tempfile
 import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "house"))
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
+import browser  # noqa: E402
 import cluster  # noqa: E402
 import tap  # noqa: E402
 
-BROWSERS = ("chromium", "chromium-browser", "google-chrome")
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="page-"))
 suite = tap.Suite()
 
@@ -25,21 +23,40 @@ def get(port, accept):
         return answer.headers, answer.read().decode()
 
 
-def show(browser, port):
-    """The document after some seconds of the page's own time."""
-    flags = ["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-sync",
-             "--disable-background-networking", "--disable-component-update",
-             f"--user-data-dir={SCRATCH}/browser", "--virtual-time-budget=7000", "--dump-dom"]
-    if os.geteuid() == 0:
-        flags.append("--no-sandbox")  # without it, Chromium does not start as root
-    done = subprocess.run([browser, *flags, f"http://127.0.0.1:{port}/"], stdout=subprocess.PIPE,
-                          stderr=subprocess.DEVNULL, timeout=cluster.PATIENCE, check=False)
-    return done.stdout.decode()
+def lock(members, name):
+    cluster.run([cluster.TENURE, "lock", "--detach", "--ttl", "60s", "--label", "<b>me</b>", name,
+                 "--endpoints", members.endpoint(0)])
+
+
+def look(window, members):
+    def shows(name, selector, pattern):
+        found = cluster.wait_for(lambda: re.search(pattern, window.text(selector), re.DOTALL))
+        suite.check(f"a_browser_shows_{name}", found, window.text("body"))
+
+    window.open(f"http://127.0.0.1:{members.client_ports[0]}/")
+    shows("the_member", "h1", "n1 of tenure")
+    shows("that_all_is_well", "#verdict", r"All is well\.")
+    shows("all_members", "#members", "n1.*n2.*n3")
+    shows("the_store_and_its_leader", "#groups", r"key-value store\s+n\d")
+    shows("a_lock_and_its_label_as_text", "#locks", "nightly.*<b>me</b>")
+    lock(members, "w" * 64)
+    shows("a_new_lock_without_a_reload", "#locks", "w" * 64)
+    suite.check("its_console_has_no_errors", not (errors := window.errors()), errors)
+    for width, scheme in ((1280, "light"), (360, "dark")):
+        window.pretend(width, scheme)
+        widths = window.value("[document.documentElement, ...document.querySelectorAll('.scroll')]"
+                              ".map(one => one.scrollWidth - one.clientWidth)")
+        suite.check(f"it_fits_{width}_pixels", not any(widths), widths)
+        page, text = (sum(map(int, re.findall(r"\d+", window.value(
+            f"getComputedStyle(document.body).{part}")))) for part in ("backgroundColor", "color"))
+        suite.check(f"it_has_{scheme}_colours", (page < text) == (scheme == "dark"), (page, text))
+    members.members[2].kill()
+    shows("a_member_that_has_failed", "#verdict", "n3")
 
 
 def main():
-    member = cluster.Cluster(1, scratch=SCRATCH).start_all().wait_ready()
-    port = member.client_ports[0]
+    members = cluster.Cluster(3, scratch=SCRATCH).start_all().wait_ready()
+    port = members.client_ports[0]
     headers, text = get(port, "text/html,application/xhtml+xml,*/*;q=0.8")
     policy = headers.get("Content-Security-Policy", "")
     suite.check("browsers_get_html", headers["Content-Type"].startswith("text/html"), headers)
@@ -49,18 +66,17 @@ def main():
     headers, text = get(port, "*/*")
     suite.check("others_get_a_few_lines", headers["Content-Type"].startswith("text/plain")
                 and text.startswith("n1 of cluster tenure") and len(text) < 500, text)
-    cluster.run([cluster.TENURE, "put", "a", "1", "--endpoints", member.endpoint(0)])
-    cluster.run([cluster.TENURE, "lock", "--detach", "--ttl", "60s", "--label", "<b>me</b>",
-                 "nightly", "--endpoints", member.endpoint(0)])
-    browser = next(filter(None, map(shutil.which, BROWSERS)), None)
-    if browser is None:
-        suite.skip("a_browser_shows_the_member", "no Chromium here")
+    cluster.run([cluster.TENURE, "put", "a", "1", "--endpoints", members.endpoint(0)])
+    lock(members, "nightly")
+    program = browser.find()
+    if program is None:
+        suite.skip("a_browser_shows_the_member", "no Chromium with chromedriver here")
     else:
-        shown = show(browser, port)
-        for name, part in (("the_member", "n1 of tenure"), ("that_all_is_well", "All is well."),
-                           ("the_store", "key-value store</td>"), ("a_lock", ">nightly</td>"),
-                           ("labels_as_text", "&lt;b&gt;me&lt;/b&gt;")):
-            suite.check(f"a_browser_shows_{name}", part in shown, shown[-6000:])
+        window = browser.Browser(program, SCRATCH / "browser")
+        try:
+            look(window, members)
+        finally:
+            window.close()
     cluster.stop_all()
     shutil.rmtree(SCRATCH, ignore_errors=True)
     sys.exit(suite.finish())

@@ -1,0 +1,47 @@
+#!/bin/sh
+# Fetches what tests need of Debian's archive and what is not to be installed, into build/unpacked.
+#
+#   tools/unpack.sh etcd            bin/etcd, unless there is one in the PATH. The package would
+#                                   also start a service on the port that tenured uses
+#   tools/unpack.sh etcd3-tests     the tests of python3-etcd3, which only its source has
+#
+# Silent and instant when it is there. It needs no root. Status 1: it could not be fetched.
+set -eu
+cd "$(dirname "$0")/.."
+to=$PWD/build/unpacked
+
+etcd() {
+    apt-get download -qq -o APT::Sandbox::User="$(id -un)" etcd-server
+    dpkg -x etcd-server_*.deb .
+    mkdir -p "$to/bin"
+    mv usr/bin/etcd "$to/bin/"
+}
+
+# The source lies beside the package, on the mirror that this machine uses.
+etcd3_tests() {
+    source=python-etcd3_0.12.0.orig.tar.xz
+    package=$(apt-get download --print-uris python3-etcd3 | cut -d "'" -f 2)
+    /usr/lib/apt/apt-helper -qq -o APT::Sandbox::User="$(id -un)" download-file \
+        "${package%/*}/$source" "$source" \
+        SHA256:112c2b7dc74667499183b7d8e45d3eda53fe96198f862d3577809a83ea9c32b3
+    tar -x -f "$source" --strip-components 1
+    mkdir "$to/etcd3-tests"
+    mv tests "$to/etcd3-tests/"
+}
+
+case "${1:-}" in
+etcd) ! command -v etcd >/dev/null && [ ! -x "$to/bin/etcd" ] || exit 0 ;;
+etcd3-tests) [ ! -d "$to/etcd3-tests" ] || exit 0 ;;
+*)
+    echo "usage: tools/unpack.sh etcd|etcd3-tests" >&2
+    exit 2
+    ;;
+esac
+
+mkdir -p "$to"
+scratch=$(mktemp -d)
+trap 'status=$?; rm -rf "$scratch"
+      [ $status -eq 0 ] || { echo "$1 was not fetched. Try: apt-get update" >&2; exit 1; }' EXIT
+cd "$scratch"
+echo "fetching: $1"
+if [ "$1" = etcd ]; then etcd; else etcd3_tests; fi
