@@ -172,7 +172,7 @@ static int begin(struct reader *reader, struct tn__kv *kv, char *why, size_t why
     tn__block_list_init(&reader->held);
     int error = tn__restore_state(&reader->file.record.members, 0, &reader->state);
     if (error == TN_OK) {
-        error = tn__checkpoints_open(&from, &place, reader->file.record.cluster_id, TN_STORE_GROUP,
+        error = tn__checkpoints_read(&from, &place, reader->file.record.cluster_id, TN_STORE_GROUP,
                                      &reader->state, why, why_size);
         error = error == TN_ERROR_NOT_FOUND ? TN_OK : error;
     }

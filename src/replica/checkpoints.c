@@ -317,6 +317,13 @@ static int open_named(struct tn_checkpoint **from, const struct tn__checkpoint_p
     return error;
 }
 
+int tn__checkpoints_read(struct tn_checkpoint **from, const struct tn__checkpoint_place *place,
+                         const uint8_t cluster_id[16], uint32_t key, struct tn__system_state *state,
+                         char *why, size_t why_size)
+{
+    return open_named(from, place, "", cluster_id, key, state, why, why_size);
+}
+
 int tn__checkpoints_open(struct tn_checkpoint **from, const struct tn__checkpoint_place *place,
                          const uint8_t cluster_id[16], uint32_t key, struct tn__system_state *state,
                          char *why, size_t why_size)
@@ -324,7 +331,21 @@ int tn__checkpoints_open(struct tn_checkpoint **from, const struct tn__checkpoin
     char name[TN_CHECKPOINT_NAME_BYTES];
     tn__checkpoint_name(name, key, TN_CHECKPOINT_RECEIVED); /* half a copy */
     (void)place->files.operations->unlink(place->files.context, place->directory, name);
-    return open_named(from, place, "", cluster_id, key, state, why, why_size);
+    int error = tn__checkpoints_read(from, place, cluster_id, key, state, why, why_size);
+    if (error != TN_OK) {
+        return error;
+    }
+    /* K1: an earlier process may have ended before the file's name was durable. */
+    error = place->files.operations->sync_directory(place->files.context, place->directory);
+    if (error != TN_OK) {
+        struct tn__text text;
+        tn__text_init(&text, why, why_size);
+        tn__text_add(&text, "the data directory can't be synced: %s. Check the disk",
+                     tn_strerror(error));
+        tn__checkpoint_close(*from);
+        *from = NULL;
+    }
+    return error;
 }
 
 int tn__checkpoints_receive(struct tn_checkpoint **from, const struct tn__checkpoint_place *place,

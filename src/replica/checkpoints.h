@@ -185,13 +185,19 @@ void tn__checkpoints_cancel(struct tn__checkpoints *checkpoints);
  * tn__checkpoint_open(), and TN_ERROR_MALFORMED: the file is whole, but its parts don't fit
  * together. After TN_ERROR_NOT_FOUND and TN_ERROR_DAMAGED `state` is as before, and the group has
  * no checkpoint. */
+int tn__checkpoints_read(struct tn_checkpoint **from, const struct tn__checkpoint_place *place,
+                         const uint8_t cluster_id[16], uint32_t key, struct tn__system_state *state,
+                         char *why, size_t why_size);
+
+/* The same for a group that goes on from it: the checkpoint is durable afterwards, and half a copy
+ * of another one is removed. Errors: as tn__checkpoints_read(), and those of the files. */
 int tn__checkpoints_open(struct tn_checkpoint **from, const struct tn__checkpoint_place *place,
                          const uint8_t cluster_id[16], uint32_t key, struct tn__system_state *state,
                          char *why, size_t why_size);
 
 /* K2: a copy of another member's checkpoint is on the disk, under the name of
  * TN_CHECKPOINT_RECEIVED. Check it, load its system state, and let it take the place of the group's
- * own. Errors: as tn__checkpoints_open(), and those of the files. */
+ * own. Errors: as tn__checkpoints_open(). */
 int tn__checkpoints_receive(struct tn_checkpoint **from, const struct tn__checkpoint_place *place,
                             const uint8_t cluster_id[16], uint32_t key,
                             struct tn__system_state *state, char *why, size_t why_size);

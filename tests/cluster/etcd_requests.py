@@ -293,6 +293,9 @@ class Requests:
     def watchers(self):
         """Messages that create watchers, and others that follow in the same stream."""
         watchers = [self.watcher() for _ in range(self.random.choice([1, 1, 2, 3]))]
+        if any(0 < int(watcher.get("start_revision", 0)) < self.compacted for watcher in watchers):
+            for watcher in watchers[1:]:  # only etcd keeps the id of a watcher that has ended
+                watcher.pop("watch_id", None)
         if any("start_revision" in watcher for watcher in watchers):
             return watchers, []
         others = [{"cancel_request": {"watch_id": str(self.random.randint(0, 3))}},

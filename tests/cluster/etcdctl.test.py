@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
 """etcd's own command line tool against tenured, over gRPC, and against etcd where it is installed.
 
-Both must print the same. Only numbers that a server chooses for itself may differ.
+Both must print the same. Only numbers that a server chooses for itself may differ. Left out:
+`check perf` and `check datascale`, which take a minute and judge by the clock, and the commands that
+read etcd's own files. etcd_members.test.py has the changes of members.
 """
 # timeout: 120
 import json
@@ -57,7 +59,21 @@ COMMANDS = [
     ("a_wrong_password", "get /app/a --user ann:secret", "",
      "Error: etcdserver: authentication failed, invalid user ID or password\n"),
     ("no_user", "get /app/a", "", "Error: etcdserver: user name is empty\n"),
+    ("user_passwd", "user passwd ann --interactive=false --user root:secret", "new\n",
+     "Password updated\n"),
+    ("the_new_password_counts", "get /app/a --user ann:new", "", "/app/a\n1\n"),
     ("auth_disable", "auth disable --user root:secret", "", "Authentication Disabled\n"),
+    ("user_list", "user list", "", "ann\nroot\n"),
+    ("user_get", "user get ann", "", "User: ann\nRoles: app\n"),
+    ("role_list", "role list", "", "app\n"),
+    ("role_get", "role get app", "", "Role app\nKV Read:\n\t[/app/, /app0) (prefix /app/)\n"
+     "KV Write:\n\t[/app/, /app0) (prefix /app/)\n"),
+    ("role_revoke_permission", "role revoke-permission app /app/ --prefix=true", "",
+     "Permission of range [/app/, /app0) is revoked from role app\n"),
+    ("user_revoke_role", "user revoke-role ann app", "", "Role app is revoked from user ann\n"),
+    ("role_delete", "role delete app", "", "Role app deleted\n"),
+    ("user_delete", "user delete ann", "", "User ann deleted\n"),
+    ("alarm_disarm", "alarm disarm", "", ""),
 ]
 
 
@@ -159,6 +175,42 @@ def locks(server):
     server.check("etcdctl_waits_for_the_service", waits and said == "held\n", (waits, said))
 
 
+def started(server, name, *words):
+    """A command that goes on, and a function that returns what it has printed."""
+    path = SCRATCH / f"{server.name}-{name}"
+    with open(path, "w", encoding="utf-8") as out:
+        process = cluster.start(server.command(*words), stdout=out, stderr=subprocess.DEVNULL,
+                                env=cluster.environment(ETCDCTL_API="3"))
+    return process, path.read_text
+
+
+def elections(server):
+    """The second candidate leads when the first has resigned. An observer sees both."""
+    first, first_said = started(server, "first", "elect", "/boss", "one")
+    wait_for(lambda: "one\n" in first_said())
+    observer, seen = started(server, "observer", "elect", "--listen", "/boss")
+    second, second_said = started(server, "second", "elect", "/boss", "two")
+    wait_for(lambda: "one\n" in seen() and "two\n" in server.run("get", "--prefix", "/boss/")[1])
+    server.check("the_second_candidate_waits", second_said() == "", second_said())
+    first.send_signal(signal.SIGINT)
+    server.check("and_leads_after_the_first", wait_for(
+        lambda: "two\n" in second_said() and seen().split()[1::2] == ["one", "two"]), seen())
+    for process in (observer, second):
+        process.send_signal(signal.SIGINT)
+
+
+def mirrors(server):
+    """make-mirror copies the keys that are there, and then each change."""
+    server.run("put", "/from/a", "1")
+    mirror, _ = started(server, "mirror", "make-mirror", "--prefix", "/from/", "--dest-prefix",
+                        "/to/", server.endpoints.split(",")[0])
+    wait_for(lambda: server.run("get", "/to/a")[1])
+    server.run("put", "/from/b", "2")
+    server.check("make_mirror", wait_for(
+        lambda: server.run("get", "--prefix", "/to/")[1] == "/to/a\n1\n/to/b\n2\n"))
+    mirror.kill()
+
+
 def endpoints(server, members):
     """What operators look at."""
     _, out, err = server.run("endpoint", "health")
@@ -168,7 +220,12 @@ def endpoints(server, members):
     hashes = {status["HashKV"]["hash"] for status in
               json.loads(server.run("endpoint", "hashkv", "-w", "json")[1])}
     server.check("all_members_have_the_same_data", len(hashes) == 1, hashes)
+    said = server.run("defrag")
+    server.check("defrag", said[1].count("Finished defragmenting") == members, said)
     listed = json.loads(server.run("member", "list", "-w", "json")[1])
+    one = listed["members"][0]
+    said = server.run("member", "update", f"{one['ID']:x}", "--peer-urls", one["peerURLs"][0])
+    server.check("member_update", "updated in cluster" in said[1], said)
     server.check("all_members_are_listed", len(listed["members"]) == members, listed)
 
 
@@ -242,6 +299,8 @@ def all_of(server, members):
     leases(server)
     watches(server)
     locks(server)
+    elections(server)
+    mirrors(server)
     endpoints(server, members)
 
 

@@ -172,6 +172,44 @@ static void K1_a_start_has_the_state_of_the_slot(void **unused)
                      TN_ERROR_NOT_FOUND);
 }
 
+static int restart_and_open(enum tn__sim_disk_crash crash, const struct tn__sim_disk_plan *plan)
+{
+    struct tn__checkpoint_place place = checkpoints.options.place;
+    struct tn_checkpoint *from;
+    char why[200];
+    tn__sim_disk_restart(disk, crash);
+    assert_int_equal(
+        place.files.operations->open_directory(place.files.context, "d", false, &place.directory),
+        0);
+    tn__sim_disk_arm(disk, plan);
+    int error = tn__checkpoints_open(&from, &place, checkpoints.options.cluster_id, 5, &state, why,
+                                     sizeof(why));
+    assert_true((from != NULL) == (error == 0));
+    tn__checkpoint_close(from);
+    return error;
+}
+
+/* The process has ended between the rename and the sync of the directory. */
+static void K1_what_a_start_has_found_outlasts_a_loss_of_power(void **unused)
+{
+    (void)unused;
+    const struct tn__checkpoint_place *place = &checkpoints.options.place;
+    const struct tn__file_operations *operations = place->files.operations;
+    const struct tn__sim_disk_plan well = {0};
+    char name[TN_CHECKPOINT_NAME_BYTES];
+    tn__checkpoint_name(name, 5, "");
+    tn__checkpoints_ask(&checkpoints, 9);
+    assert_true(tn__checkpoints_look(&checkpoints, 9, 5, 1, 1));
+    assert_int_equal(try_at(9, 5, 1), 0);
+    assert_int_equal(operations->rename(place->files.context, place->directory, name, "new"), 0);
+    assert_int_equal(operations->sync_directory(place->files.context, place->directory), 0);
+    assert_int_equal(operations->rename(place->files.context, place->directory, "new", name), 0);
+    assert_int_equal(restart_and_open(TN_SIM_DISK_PROCESS_ONLY, &well), 0);
+    assert_int_equal(restart_and_open(TN_SIM_DISK_LOSE_ALL, &well), 0);
+    const struct tn__sim_disk_plan last_fails = {.fail_at = tn__sim_disk_operations(disk)};
+    assert_int_equal(restart_and_open(TN_SIM_DISK_PROCESS_ONLY, &last_fails), TN_ERROR_IO);
+}
+
 static void plain_data_is_saved_and_loaded_by_the_group(void **unused)
 {
     (void)unused;
@@ -371,6 +409,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(K1_one_is_due_when_the_log_is_longer_than_64_mib_and_than_the_last),
         TEST(K1_a_start_has_the_state_of_the_slot),
+        TEST(K1_what_a_start_has_found_outlasts_a_loss_of_power),
         TEST(plain_data_is_saved_and_loaded_by_the_group),
         TEST(after_a_failure_it_pauses_unless_a_program_asks),
         TEST(K1_a_tail_of_long_values_is_short),
