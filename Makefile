@@ -63,7 +63,7 @@ patroni: build ## PostgreSQL with Patroni on three servers; SERVER=etcd tries et
 kubernetes: build ## a Kubernetes API server on three servers; SERVER=etcd tries etcd instead
 	@tests/cluster/kubernetes.py $(SERVER)
 
-clients: build ## the tests of python3-etcd3 and tooz on three servers; SERVER=etcd tries etcd instead
+clients: build ## python3-etcd3 and tooz run their tests; SERVER=etcd tries etcd instead
 	@tools/setup.sh clients
 	@tools/unpack.sh etcd3-tests
 	@tests/cluster/clients.py $(SERVER)

@@ -29,7 +29,18 @@ _tenured() {
         --experimental-peer-skip-client-san-verification --experimental-warning-apply-duration
         --feature-gates --enable-pprof --enable-grpc-gateway --cors --discovery-fallback
         --discovery-proxy --discovery-srv-name --proxy-failure-wait --proxy-refresh-interval
-        --proxy-dial-timeout --proxy-write-timeout --proxy-read-timeout --self-signed-cert-validity"
+        --proxy-dial-timeout --proxy-write-timeout --proxy-read-timeout --self-signed-cert-validity
+        --backend-bbolt-freelist-type --socket-reuse-port --socket-reuse-address --raft-read-timeout
+        --raft-write-timeout --v2-deprecation --client-cert-file --client-key-file
+        --enable-log-rotation --log-rotation-config-json --experimental-enable-distributed-tracing
+        --experimental-distributed-tracing-address --experimental-distributed-tracing-service-name
+        --experimental-distributed-tracing-instance-id
+        --experimental-distributed-tracing-sampling-rate
+        --experimental-enable-lease-checkpoint-persist --experimental-compaction-sleep-interval
+        --experimental-downgrade-check-time --experimental-memory-mlock
+        --experimental-txn-mode-write-with-shared-buffer
+        --experimental-bootstrap-defrag-threshold-megabytes
+        --experimental-stop-grpc-service-on-defrag --unsafe-no-fsync"
     case $previous in
     --data-dir | --backup-to)
         mapfile -t COMPREPLY < <(compgen -d -- "$word")

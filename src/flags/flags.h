@@ -18,7 +18,7 @@
 #include "flags/flag_values.h"
 
 /* Bounds: what one command line of ours may hold. */
-#define TN_FLAGS_MAX 128
+#define TN_FLAGS_MAX 160
 #define TN_FLAG_REPEATS_MAX 32
 #define TN_FLAGS_OWNED_MAX 256
 #define TN_FLAGS_COMPLAINT_BYTES 1024

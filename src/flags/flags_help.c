@@ -50,7 +50,7 @@ static void show_others(FILE *out, const struct tn__flags_program *program)
         if (option->means == NULL && !option->unused) {
             show_option(out, option);
         } else if (option->means == NULL) {
-            fprintf(out, "  --%-48s no effect\n", option->name);
+            fprintf(out, "  --%-47s  no effect\n", option->name);
         } else if (strcmp(option->means, option->name) != 0) {
             fprintf(out, "  --%-48s as --%s\n", option->name, option->means);
         }

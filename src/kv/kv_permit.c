@@ -2,8 +2,7 @@
  *
  *   range, compare, watch   READ on all keys of the range
  *   put                     WRITE on the key; READ, too, if the answer has the pair before. With a
- *                           lease: WRITE on all keys of the lease, because they end together. etcd
- *                           asks for that outside of transactions only
+ *                           lease: WRITE on all keys of the lease, because they end together
  *   deletion                WRITE on the range; READ, too, if the answer has the pairs
  *   transaction             all of these for both branches
  *   lease                   any user may grant one. Revoking needs WRITE on its keys
@@ -17,7 +16,15 @@
 struct rights {
     const struct tn__kv_store *store;
     const struct tn__kv_user *user; /* NULL: it may do everything */
+    /* Puts of this request whose lease was checked. A transaction may name one lease in thousands
+     * of puts, and the lease may have as many keys. */
+    struct tn__kv_tree leases;
 };
+
+static struct tn__kv_place place_of_put(const void *put)
+{
+    return tn__kv_lease_place(((const struct tn__etcd_put_request *)put)->lease);
+}
 
 /* ---- The user -------------------------------------------------------------------------------- */
 
@@ -117,11 +124,24 @@ static bool may_lease(const struct rights *rights, uint32_t type, int64_t lease)
 
 /* ---- Requests -------------------------------------------------------------------------------- */
 
-static bool may_put(const struct rights *rights, const struct tn__etcd_put_request *request)
+static bool may_attach(struct rights *rights, const struct tn__etcd_put_request *request)
+{
+    struct tn__kv_walk walk;
+    tn__kv_tree_seek(&rights->leases, place_of_put(request), &walk);
+    const struct tn__etcd_put_request *checked = tn__kv_tree_next(&walk);
+    if (checked != NULL && checked->lease == request->lease) {
+        return true; /* else the request was refused then */
+    }
+    tn__kv_tree_insert(&rights->leases, (void *)(uintptr_t)request);
+    return may_lease(rights, TN_ETCD_PERMISSION_WRITE, request->lease);
+}
+
+static bool may_put(struct rights *rights, const struct tn__etcd_put_request *request)
 {
     const struct tn__span none = {0};
     return may(rights, TN_ETCD_PERMISSION_WRITE, request->key, none) &&
-           (!request->prev_kv || may(rights, TN_ETCD_PERMISSION_READ, request->key, none));
+           (!request->prev_kv || may(rights, TN_ETCD_PERMISSION_READ, request->key, none)) &&
+           (request->lease == 0 || may_attach(rights, request));
 }
 
 static bool may_delete(const struct rights *rights,
@@ -132,9 +152,9 @@ static bool may_delete(const struct rights *rights,
             may(rights, TN_ETCD_PERMISSION_READ, request->key, request->range_end));
 }
 
-static bool may_txn(const struct rights *rights, const struct tn__etcd_txn_request *request);
+static bool may_txn(struct rights *rights, const struct tn__etcd_txn_request *request);
 
-static bool may_operation(const struct rights *rights, const struct tn__etcd_request_op *op)
+static bool may_operation(struct rights *rights, const struct tn__etcd_request_op *op)
 {
     switch (op->which) {
     case TN_ETCD_OP_RANGE:
@@ -151,7 +171,7 @@ static bool may_operation(const struct rights *rights, const struct tn__etcd_req
     }
 }
 
-static bool may_txn(const struct rights *rights, const struct tn__etcd_txn_request *request)
+static bool may_txn(struct rights *rights, const struct tn__etcd_txn_request *request)
 {
     bool allowed = true;
     for (size_t i = 0; i < request->compare.count && allowed; i++) {
@@ -177,9 +197,10 @@ enum tn__etcd_error tn__kv_permit(const struct tn__kv_store *store,
         return error;
     }
     bool allowed = false;
+    rights.leases =
+        (struct tn__kv_tree){.memory = store->attached.memory, .place_of = place_of_put};
     if (command == TN_KV_PUT) {
-        const struct tn__etcd_put_request *put = request;
-        allowed = may_put(&rights, put) && may_lease(&rights, TN_ETCD_PERMISSION_WRITE, put->lease);
+        allowed = may_put(&rights, request);
     } else if (command == TN_KV_DELETE_RANGE) {
         allowed = may_delete(&rights, request);
     } else if (command == TN_KV_TXN) {
@@ -193,6 +214,7 @@ enum tn__etcd_error tn__kv_permit(const struct tn__kv_store *store,
         const struct tn__etcd_alarm_request *alarm = request;
         allowed = alarm->action == TN_ETCD_ALARM_GET;
     }
+    tn__kv_tree_clear(&rights.leases);
     return allowed ? TN_ETCD_ERROR_NONE : TN_ETCD_ERROR_PERMISSION_DENIED;
 }
 

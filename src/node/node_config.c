@@ -31,7 +31,7 @@
 #define BACKUPS_DEFAULT 24U
 #define STORE_LOGIN_NS_DEFAULT (300 * TN_SECOND)
 #define STORE_NOTIFY_NS_DEFAULT (600 * TN_SECOND)
-#define PASSWORD_COST_DEFAULT 10U
+#define COST_DEFAULT 10U /* of passwords */
 
 struct context {
     struct tn__node_config *config;
@@ -575,8 +575,7 @@ static int take_store(const struct context *context)
     if (options->store_history_ns != 0 && options->store_history_revisions != 0) {
         return refuse(context, "store_history_ns and store_history_revisions: set one of the two");
     }
-    config->store_password_cost =
-        (uint32_t)given_or(options->store_password_cost, PASSWORD_COST_DEFAULT);
+    config->store_password_cost = (uint32_t)given_or(options->store_password_cost, COST_DEFAULT);
     if (config->store_password_cost < 4 || config->store_password_cost > 20) {
         return refuse(context, "store_password_cost: 4 to 20");
     }

@@ -179,7 +179,7 @@ class Server:
         connection.close()
         answer.pop("header", None)
         answer.get("result", {}).pop("header", None)
-        return answer["error"].replace("etcdserver: ", "") if "error" in answer else answer
+        return answer["message"].replace("etcdserver: ", "") if "code" in answer else answer
 
     def log_in(self, user, password="pw"):
         answer = self.ask(None, "auth/authenticate", {"name": user, "password": password})
@@ -246,7 +246,7 @@ def main():
     try:
         members = cluster.Cluster(3, scratch=folder, flags=["--bcrypt-cost", "4"]).start_all()
         servers = [("tenured", Server(members.client_ports), SET_UP)]
-        if shutil.which("etcd"):
+        if shutil.which("etcd") and etcd_pair.is_etcd_3_4():
             servers.append(("etcd", Server(etcd_pair.start_etcd(folder)), SET_UP))
         for name, server, set_up in servers:
             for port in server.ports:

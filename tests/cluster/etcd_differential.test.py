@@ -89,6 +89,7 @@ class Play:
     def __init__(self, etcd, ours, connect):
         self.takes_json = connect is etcd_pair.Connection
         self.has_users = False
+        self.is_3_4 = etcd_pair.is_etcd_3_4()
         self.requests = Requests(SEED, MEMBERS)
         self.members = ours
         self.down = None  # the member that was killed
@@ -153,7 +154,10 @@ class Play:
 
     def watch(self):
         if len(self.watches) < WATCHES_MAX:
-            watch = Watch(self.servers, *self.requests.watchers(), self.requests.compacted)
+            watchers, others = self.requests.watchers()
+            # Later releases do not answer a request for progress on a stream without watchers.
+            others = [other for other in others if self.is_3_4 or "progress_request" not in other]
+            watch = Watch(self.servers, watchers, others, self.requests.compacted)
             self.watches.append((watch, self.count + self.requests.random.randint(1, 2000)))
 
     def finish_watches(self, are_over):
@@ -279,7 +283,9 @@ def main():
         suite.skip("answers_as_etcd_does", "there is no etcd (tools/unpack.sh etcd)")
         return suite.finish()
     print(f"# SEED={SEED} REQUESTS={REQUESTS}", flush=True)
-    if FORM != "grpc":
+    if FORM != "grpc" and not etcd_pair.is_etcd_3_4():
+        suite.skip("answers_as_etcd_does", "the JSON of this etcd is not that of 3.4")
+    elif FORM != "grpc":
         play(suite, "answers_as_etcd_does", etcd_pair.Connection)
     if FORM == "json":
         return suite.finish()

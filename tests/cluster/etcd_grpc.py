@@ -53,6 +53,7 @@ METHODS = {
 STREAMS = {"lease/keepalive", "watch"}
 STATUS_OF = {3: 400, 11: 400, 16: 401, 7: 403, 5: 404, 9: 412, 8: 429, 12: 501, 14: 503}
 ANSWER_SECONDS = 30.0
+STREAM_SECONDS = 120.0  # a watch stays for up to 2,000 requests
 
 
 def read_messages():
@@ -146,7 +147,8 @@ class Connection:
         metadata = [("token", token)] if token else []
         if path not in STREAMS:
             return stub(messages[0] if messages else MESSAGES[request](), ANSWER_SECONDS, metadata)
-        return stub(self.stay(messages) if path == "watch" else iter(messages), metadata=metadata)
+        return stub(self.stay(messages) if path == "watch" else iter(messages), STREAM_SECONDS,
+                    metadata)
 
     def stay(self, messages):
         yield from messages

@@ -138,6 +138,11 @@ class Server:
         return OWN.sub("", text)
 
 
+def is_etcd_3_4():
+    """Later releases write other JSON, and need a user for more calls."""
+    return "Version: 3.4." in cluster.run(["etcd", "--version"])[1]
+
+
 def start_etcd(folder):
     port, peer = cluster.free_ports(2)
     client_url, peer_url = f"http://127.0.0.1:{port}", f"http://127.0.0.1:{peer}"

@@ -238,10 +238,12 @@ class Requests:
 
     def of_user(self):
         """A request of ann, who may not do everything. etcd 3.4 checks no transaction within
-        another one, checks `prev_kv` only for a put, and refuses some ranges without keys."""
+        another one, checks `prev_kv` and leases only for a put, and refuses some ranges without
+        keys."""
         make = self.random.choice([self.put, self.delete_range, self.range, self.txn])
         path, body = make()
-        while "request_txn" in body or has_empty_range(body):
+        while ("request_txn" in body or has_empty_range(body) or
+               (path == "kv/txn" and '"lease":' in body)):
             path, body = make()
         return f"ann:{path}", body if path == "kv/put" else body.replace(',"prev_kv":true', "")
 

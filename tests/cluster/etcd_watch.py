@@ -119,8 +119,9 @@ class Watch:
         created = [control for control in etcd.controls if control.get("created")]
         for message, control in zip(self.messages, created):
             filters = message.get("filters", [])
-            if control.get("canceled") or len(set(filters)) == 2:
-                continue
+            is_compacted = 0 < int(message.get("start_revision", 0)) < etcd.compacted
+            if control.get("canceled") or (len(set(filters)) == 2 and not is_compacted):
+                continue  # nothing more comes for it
             watcher = control.get("watch_id", "0")
             key = message["key"] or encode(b"\0")
             last = change("kv/put", pack({"key": key}))

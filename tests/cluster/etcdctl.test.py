@@ -2,8 +2,8 @@
 """etcd's own command line tool against tenured, over gRPC, and against etcd where it is installed.
 
 Both must print the same. Only numbers that a server chooses for itself may differ. Left out:
-`check perf` and `check datascale`, which take a minute and judge by the clock, and the commands that
-read etcd's own files. etcd_members.test.py has the changes of members.
+`check perf` and `check datascale`, which take a minute and judge by the clock, and the commands
+that read etcd's own files. etcd_members.test.py has the changes of members.
 """
 # timeout: 120
 import json

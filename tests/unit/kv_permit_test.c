@@ -120,7 +120,8 @@ static bool may_op(struct play *play, uint32_t user, const struct tn__etcd_reque
     if (op->which == TN_ETCD_OP_PUT) {
         const struct tn__etcd_put_request *put = op->request_put;
         return may_key(play, user, write, put->key) &&
-               (!put->prev_kv || may_key(play, user, read, put->key));
+               (!put->prev_kv || may_key(play, user, read, put->key)) &&
+               (put->lease == 0 || may_lease(play, user, write, put->lease));
     }
     if (op->which == TN_ETCD_OP_DELETE_RANGE) {
         const struct tn__etcd_delete_range_request *deletion = op->request_delete_range;
@@ -284,8 +285,6 @@ static void step_request(struct play *play)
             tn__kv_may_read(stage->kv, &client, op.request_range->key, op.request_range->range_end),
             allowed);
     } else if (op.which == TN_ETCD_OP_PUT) {
-        int64_t lease = op.request_put->lease; /* not looked at in a transaction */
-        allowed = allowed && (lease == 0 || may_lease(play, user, TN_ETCD_PERMISSION_WRITE, lease));
         judge(play, "put", stage_run_as(stage, &client, TN_KV_PUT, op.request_put, &response),
               allowed);
     } else if (op.which == TN_ETCD_OP_DELETE_RANGE) {
