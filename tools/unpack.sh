@@ -10,7 +10,7 @@ set -eu
 cd "$(dirname "$0")/.."
 to=$PWD/build/unpacked
 
-etcd() {
+fetch_etcd() {
     apt-get download -qq -o APT::Sandbox::User="$(id -un)" etcd-server
     dpkg -x etcd-server_*.deb .
     mkdir -p "$to/bin"
@@ -18,7 +18,7 @@ etcd() {
 }
 
 # The source lies beside the package, on the mirror that this machine uses.
-etcd3_tests() {
+fetch_etcd3_tests() {
     source=python-etcd3_0.12.0.orig.tar.xz
     package=$(apt-get download --print-uris python3-etcd3 | cut -d "'" -f 2)
     /usr/lib/apt/apt-helper -qq -o APT::Sandbox::User="$(id -un)" download-file \
@@ -44,4 +44,4 @@ trap 'status=$?; rm -rf "$scratch"
       [ $status -eq 0 ] || { echo "$1 was not fetched. Try: apt-get update" >&2; exit 1; }' EXIT
 cd "$scratch"
 echo "fetching: $1"
-if [ "$1" = etcd ]; then etcd; else etcd3_tests; fi
+if [ "$1" = etcd ]; then fetch_etcd; else fetch_etcd3_tests; fi
