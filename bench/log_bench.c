@@ -72,8 +72,11 @@ static void flight(uint32_t rounds, double seconds, uint32_t in_flight, uint32_t
                                         .value_bytes = bytes,
                                         .direct = direct,
                                         .seconds = seconds};
-        struct log_order order = {
-            .in_flight = in_flight, .value_bytes = bytes, .groups = 1, .seconds = seconds};
+        struct log_order order = {.in_flight = in_flight,
+                                  .value_bytes = bytes,
+                                  .groups = 1,
+                                  .quiet = 1,
+                                  .seconds = seconds};
         struct floor_result least = {0};
         struct log_result log;
         if (floor) {

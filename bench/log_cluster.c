@@ -43,6 +43,15 @@ static bool is_brief(void *data, const void *bytes, size_t count)
     return true;
 }
 
+/* The benchmark's own threads look at the page some hundred times a second. Each look can delay a
+ * proposal, which is enough for the 99th percentile. */
+static void rest(const struct log_page *page, uint32_t milliseconds)
+{
+    uint64_t now = cluster_now_ns();
+    uint64_t until = atomic_load(&page->quiet_until);
+    cluster_sleep_ms(milliseconds + (until > now ? (uint32_t)((until - now) / TN_MILLISECOND) : 0));
+}
+
 /* ---- Checkpoints ----------------------------------------------------------------------------- */
 
 #define PIECE_BYTES (1U << 20)
@@ -92,7 +101,7 @@ static void *keep_saving(void *argument)
         if (atomic_load(&cluster_of->page->saving) != 0) {
             (void)tn_group_checkpoint(member->groups[0], 60 * TN_SECOND);
         }
-        cluster_sleep_ms(10);
+        rest(cluster_of->page, 10);
     }
     return NULL;
 }
@@ -285,7 +294,11 @@ static void run(struct cluster *base, uint32_t index, bool first)
         }
         report(member, page, index);
         atomic_store(&page->cpu_ns[index], (uint64_t)(cluster_cpu_seconds() * 1e9) - cpu_base);
-        cluster_sleep_ms(atomic_load(&page->report_ms));
+        if (index == 0) { /* it has to see the next order */
+            cluster_sleep_ms(atomic_load(&page->report_ms));
+        } else {
+            rest(page, atomic_load(&page->report_ms));
+        }
     }
 }
 
@@ -373,6 +386,12 @@ void log_cluster_order(struct log_cluster *cluster, const struct log_order *orde
     uint64_t batches[2] = {atomic_load(&page->batches[0]), atomic_load(&page->batches[1])};
     page->order = *order;
     uint32_t number = atomic_fetch_add(&page->order_number, 1) + 1;
+    if (order->quiet != 0) {
+        cluster_sleep_ms(100); /* within the warm-up: all members have seen the order */
+        atomic_store(&page->quiet_until,
+                     cluster_now_ns() + (uint64_t)((order->seconds + 0.1) * 1e9));
+        rest(page, 0);
+    }
     for (uint32_t tries = 0; atomic_load(&page->done_number) != number; tries++) {
         if (tries > 20000) {
             fprintf(stderr, "bench: an order is not done after 200 s\n");
