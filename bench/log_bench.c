@@ -2,8 +2,7 @@
  *
  *   flight N BYTES   N proposals in flight, one group: the floor and the log. Before each round the
  *                    members make a checkpoint, so that they have segments to use again
- *   brief N BYTES    the same with a machine that lets the loop execute, as the floor does
- *   alone N BYTES    as flight without the floor, to look at with a profiler
+ *   alone N BYTES    the same without the floor, to look at with a profiler
  *   groups N [F]     F in flight over N groups, and over one [256]
  *   many N [F]       over N groups only, to look at with a profiler
  *   catchup BYTES    a member was away while a gibibyte (SECONDS 1: less) of such values came; how
@@ -58,11 +57,9 @@ static void grow_log(struct log_cluster *cluster)
     }
 }
 
-static void flight(uint32_t rounds, double seconds, uint32_t in_flight, uint32_t bytes,
-                   const char *what)
+static void flight(uint32_t rounds, double seconds, uint32_t in_flight, uint32_t bytes, bool floor)
 {
-    bool floor = strcmp(what, "alone") != 0;
-    struct log_cluster cluster = {.state_mib = 1, .is_brief = strcmp(what, "brief") == 0};
+    struct log_cluster cluster = {.state_mib = 1};
     log_cluster_start(&cluster, 1, 0);
     grow_log(&cluster);
     uint32_t direct = log_cluster_direct(&cluster);
@@ -336,8 +333,9 @@ int main(int argc, char **argv)
 {
     if (argc < 4) {
         fprintf(stderr,
-                "usage: log_bench flight|brief|alone|groups|many|catchup|idle|reads|checkpoints|"
-                "slow ROUNDS SECONDS [N [BYTES|F]]\n");
+                "usage: log_bench flight|alone|groups|many|catchup|idle|reads|checkpoints|slow "
+                "ROUNDS SECONDS [N "
+                "[BYTES|F]]\n");
         return 2;
     }
     uint32_t rounds = (uint32_t)strtoul(argv[2], NULL, 10);
@@ -348,9 +346,8 @@ int main(int argc, char **argv)
         fprintf(stderr, "log_bench: ROUNDS and SECONDS are positive, N is 1 to 1024\n");
         return 2;
     }
-    if (strcmp(argv[1], "flight") == 0 || strcmp(argv[1], "brief") == 0 ||
-        strcmp(argv[1], "alone") == 0) {
-        flight(rounds, seconds, number, bytes, argv[1]);
+    if (strcmp(argv[1], "flight") == 0 || strcmp(argv[1], "alone") == 0) {
+        flight(rounds, seconds, number, bytes, argv[1][0] == 'f');
     } else if (strcmp(argv[1], "groups") == 0 || strcmp(argv[1], "many") == 0) {
         groups(rounds, seconds, number, argc > 5 ? bytes : 256, argv[1][0] == 'g');
     } else if (strcmp(argv[1], "catchup") == 0) {
@@ -366,11 +363,10 @@ int main(int argc, char **argv)
     } else if (strcmp(argv[1], "slow") == 0) {
         slow(rounds, seconds);
     } else {
-        fprintf(
-            stderr,
-            "log_bench: %s is none of flight, brief, alone, groups, many, catchup, idle, reads, "
-            "checkpoints, slow\n",
-            argv[1]);
+        fprintf(stderr,
+                "log_bench: %s is none of flight, alone, groups, many, catchup, idle, reads, "
+                "checkpoints, slow\n",
+                argv[1]);
         return 2;
     }
     return 0;

@@ -37,12 +37,6 @@ static int execute(void *data, const struct tn_execution *execution)
     return TN_EXECUTED;
 }
 
-static bool is_brief(void *data, const void *bytes, size_t count)
-{
-    (void)data, (void)bytes, (void)count;
-    return true;
-}
-
 /* The benchmark's own threads look at the page some hundred times a second. Each look can delay a
  * proposal, which is enough for the 99th percentile. */
 static void rest(const struct log_page *page, uint32_t milliseconds)
@@ -235,7 +229,6 @@ static void run(struct cluster *base, uint32_t index, bool first)
     struct log_page *page = cluster_of->page;
     struct member *member = calloc(1, sizeof(*member));
     struct tn_state_machine machine = {.id = 1, .execute = execute, .data = member};
-    machine.is_brief = cluster_of->is_brief ? is_brief : NULL;
     if (cluster_of->state_mib > 0) {
         machine.pin = pin;
         machine.unpin = unpin;
@@ -306,8 +299,7 @@ void log_cluster_start(struct log_cluster *cluster, uint32_t groups, uint32_t by
 {
     static const struct tn_lease_table_options table = {.proposer_ns = 2 * TN_SECOND,
                                                         .names_max = 4096};
-    *cluster = (struct log_cluster){
-        .groups = groups, .state_mib = cluster->state_mib, .is_brief = cluster->is_brief};
+    *cluster = (struct log_cluster){.groups = groups, .state_mib = cluster->state_mib};
     cluster->page = mmap(NULL, sizeof(*cluster->page), PROT_READ | PROT_WRITE,
                          MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (cluster->page == MAP_FAILED) {

@@ -47,7 +47,6 @@ struct log_cluster {
     struct log_page *page;
     uint32_t groups;
     uint32_t state_mib; /* that a checkpoint has; set it before the start. 0: there are none */
-    bool is_brief;      /* the loop may execute; set it before the start */
     /* While an order is carried out: when `watched` has executed so much of group 0; 0: not yet. */
     uint32_t watched;
     uint64_t watched_target;

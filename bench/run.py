@@ -192,16 +192,14 @@ class Bench:
 
     def log_latency(self):
         """One proposer, a proposal after the other."""
-        for what, thread in (("brief", "the loop"), ("flight", "an applier")):
-            rounds = self.log_rounds(what, "1", "100")
-            for key, name, target in (("median_us", "median", 1.2),
-                                      ("p99_us", "99th percentile", 1.5)):
-                ratios = [r[key] / r[f"floor_{key}"] for r in rounds]
-                ratio = statistics.median(ratios)
-                self.add(f"log, one proposer of 100 B, {thread} executes: {name} / the floor's",
-                         ratio, "ratio", f"<= {target}", ratio <= target,
-                         f"{spread(ratios)}, interleaved with the floor, {self.synced(rounds)}; "
-                         f"{statistics.median(r[key] for r in rounds):.0f} us")
+        rounds = self.log_rounds("flight", "1", "100")
+        for key, name, target in (("median_us", "median", 1.2), ("p99_us", "99th percentile", 1.5)):
+            ratios = [r[key] / r[f"floor_{key}"] for r in rounds]
+            ratio = statistics.median(ratios)
+            self.add(f"log, one proposer of 100 B: {name} / the floor's", ratio, "ratio",
+                     f"<= {target}", ratio <= target,
+                     f"{spread(ratios)}, interleaved with the floor, {self.synced(rounds)}; "
+                     f"{statistics.median(r[key] for r in rounds):.0f} us")
 
     @staticmethod
     def ratio(rounds, key, least):

@@ -62,7 +62,7 @@ _SAVE = ctypes.CFUNCTYPE(_int, _pointer, _pointer, _pointer)
 _LOAD = ctypes.CFUNCTYPE(_int, _pointer, _u32, _pointer)
 _Machine = _struct("tn_state_machine", id=_u32, data_bytes=_u32, data=_pointer, execute=_EXECUTE,
                    before_propose=_pointer, covered=_pointer, pin=_pointer, save=_SAVE,
-                   unpin=_pointer, load=_LOAD, is_brief=_pointer)
+                   unpin=_pointer, load=_LOAD)
 _GroupOptions = _struct("tn_group_options", id=_u32, mode=_u32, lease_table=_text,
                         machines=ctypes.POINTER(_Machine), machines_count=_u32, window_slots=_u32,
                         value_bytes_max=_u64, waiting_max=_u32, priority=_u32, log_keep_slots=_u64,

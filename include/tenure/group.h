@@ -8,7 +8,7 @@
  * Threads. [any] and [not callback] have the same meaning as in node.h. State machines run on
  * *applier* threads, so a slow machine delays only its own group. Callbacks of proposals and reads
  * run on the same applier thread, or on the loop if a request is refused. They must not block for
- * long. A machine can let the loop stand in for the applier: see is_brief in state_machine.h.
+ * long.
  *
  * Outcomes of a proposal (N4):
  *   TN_OK             The value is committed in `slot`, and this member has executed it.

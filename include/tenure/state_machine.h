@@ -8,8 +8,6 @@
 #ifndef TENURE_STATE_MACHINE_H
 #define TENURE_STATE_MACHINE_H
 
-#include <stdbool.h>
-
 #include <tenure/export.h>
 #include <tenure/types.h>
 
@@ -55,8 +53,8 @@ struct tn_state_machine {
      * to it. The group then saves and loads it by itself. [0: save() and load() do it] */
     uint32_t data_bytes;
     void *data; /* passed to every function */
-    /* Execute a value and return an enum tn_execute_result. Runs on an applier thread, or on the
-     * loop (see is_brief). One group executes one value at a time. */
+    /* Execute a value and return an enum tn_execute_result. Runs on an applier thread.
+     * One group executes one value at a time. */
     int (*execute)(void *data, const struct tn_execution *execution);
     /* Change a value before it is proposed. Runs once for each value, at the member where the
      * program has proposed it. To change the value, write at most `capacity` bytes to `out` and
@@ -91,14 +89,6 @@ struct tn_state_machine {
      * tn_checkpoint_read(). If that fails, leave the state as it was. It is called before the
      * machine's first execution, or between two of them. */
     int (*load)(void *data, uint32_t group, struct tn_checkpoint *from);
-
-    /* For the lowest latency. Return true if execute() needs only microseconds for this value. If
-     * all machines of a group have this function, the node's loop executes a few such values by
-     * itself, and no thread has to wake up. The loop then also runs the group's callbacks. It
-     * renews all leases of the node, so none of these functions may block: not for a file, and not
-     * for a mutex that a thread holds while it calls this library. Runs on the loop, between two
-     * executions. [NULL: only applier threads execute] */
-    bool (*is_brief)(void *data, const void *bytes, size_t count);
 };
 
 /* Append bytes to the state that save() writes. There is no limit but the disk's. Call it from

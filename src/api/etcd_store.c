@@ -210,7 +210,8 @@ static int open_group(struct tn__etcd_store *store)
                                              .on_leader = on_leader,
                                              .data = store};
     char why[TN_WHY_BYTES_MAX + 1];
-    int error = tn__node_group_open(store->node, &options, &store->group, why, sizeof(why));
+    int error = tn__node_group_open(store->node, &options, tn__kv_is_brief, &store->group, why,
+                                    sizeof(why));
     if (error != 0 && error != TN_ERROR_CLOSED) {
         tn__node_log(store->node, TN_LEVEL_ERROR,
                      "the key-value store can't be opened: %s. This node tries it again every 5 s",

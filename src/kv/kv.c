@@ -225,8 +225,7 @@ static bool is_brief_txn(const struct tn__kv *kv, struct tn__span message)
     return is_brief;
 }
 
-/* A short command that looks at single keys only is brief, however much the store has. */
-static bool is_brief_command(void *kv, const void *command, size_t bytes)
+bool tn__kv_is_brief(void *kv, const void *command, size_t bytes)
 {
     if (bytes > BRIEF_BYTES_MAX) {
         return false;
@@ -271,7 +270,6 @@ void tn__kv_machine(struct tn__kv *kv, struct tn_state_machine *machine)
         .save = tn__kv_machine_save,
         .unpin = tn__kv_machine_unpin,
         .load = tn__kv_machine_load,
-        .is_brief = is_brief_command,
     };
 }
 

@@ -66,6 +66,10 @@ void tn__kv_free(struct tn__kv *kv);
 /* The state machine to register with a group. Its functions take the lock by themselves. */
 void tn__kv_machine(struct tn__kv *kv, struct tn_state_machine *machine);
 
+/* Is the execution of this command short, however much the store has? Then it looks at single keys
+ * only. `kv`: a struct tn__kv. */
+bool tn__kv_is_brief(void *kv, const void *command, size_t bytes);
+
 /* ---- Commands -------------------------------------------------------------------------------- */
 
 enum tn__kv_command {

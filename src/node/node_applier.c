@@ -15,9 +15,8 @@
  * most members, it wakes a little later, once for many commits.
  *
  * Standing in. To wake a thread, have it execute one command, and be woken by it takes longer than
- * the command. So while the applier sleeps and only one group has work, the loop itself executes
- * what is brief (is_brief in state_machine.h). The thread that holds `running` executes. The loop
- * never waits for it. */
+ * the command. So while the applier sleeps, the loop itself executes what is brief. The one of them
+ * that holds `running` executes. The loop never waits for it. */
 #define _GNU_SOURCE
 #include <stdlib.h>
 #include <time.h>
@@ -222,15 +221,17 @@ static bool stand_in(struct tn__applier *applier)
         return false;
     }
     take_given(applier);
-    const struct tn_group *group = applier->active;
-    bool is_brief =
-        group == NULL || (group->active_next == NULL && tn__executor_is_brief(group->executor));
+    bool is_brief = true;
+    for (struct tn_group *group = applier->active; group != NULL; group = group->active_next) {
+        is_brief = is_brief && group->is_brief != NULL &&
+                   tn__executor_is_brief(group->executor, group->is_brief);
+    }
     bool is_done = is_brief && run_groups(applier) == TN_TIME_NEVER;
     pthread_mutex_unlock(&applier->running);
     return is_done;
 }
 
-void tn__appliers_wake(struct tn__groups *groups, bool may_stand_in)
+void tn__appliers_wake(struct tn__groups *groups)
 {
     groups->appliers_due = TN_TIME_NEVER;
     for (uint32_t i = 0; i < groups->appliers_count; i++) {
@@ -243,9 +244,9 @@ void tn__appliers_wake(struct tn__groups *groups, bool may_stand_in)
             groups->appliers_due = due < groups->appliers_due ? due : groups->appliers_due;
             continue;
         }
-        applier->owed = false; /* before the callbacks, which may give the group again */
+        bool is_executed = stand_in(applier);
+        applier->owed = false;
         applier->hurried = false;
-        bool is_executed = may_stand_in && stand_in(applier);
         if (!is_executed && atomic_exchange(&applier->asleep, false)) {
             (void)sem_post(&applier->wanted);
         }

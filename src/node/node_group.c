@@ -208,7 +208,7 @@ static void abandon(struct tn_group *group)
 }
 
 static int open_group(struct tn_node *node, const struct tn_group_options *options,
-                      struct tn_group **group, char *why, size_t why_size)
+                      tn__is_brief *is_brief, struct tn_group **group, char *why, size_t why_size)
 {
     int error = 0;
     if (node->groups == NULL) {
@@ -231,6 +231,7 @@ static int open_group(struct tn_node *node, const struct tn_group_options *optio
         return TN_ERROR_NO_MEMORY;
     }
     made->groups = node->groups;
+    made->is_brief = is_brief;
     error = find_table(made, options, why, why_size);
     if (error == 0) {
         error = tn__group_recover(made, options, why, why_size);
@@ -253,11 +254,11 @@ int tn_group_open(struct tn_node *node, const struct tn_group_options *options,
         *group = NULL;
         return refuse(why, why_size, "id: at most 65533");
     }
-    return tn__node_group_open(node, options, group, why, why_size);
+    return tn__node_group_open(node, options, NULL, group, why, why_size);
 }
 
 int tn__node_group_open(struct tn_node *node, const struct tn_group_options *options,
-                        struct tn_group **group, char *why, size_t why_size)
+                        tn__is_brief *is_brief, struct tn_group **group, char *why, size_t why_size)
 {
     char unread[TN_WHY_BYTES_MAX + 1];
     bool read = why != NULL && why_size > 0;
@@ -275,7 +276,7 @@ int tn__node_group_open(struct tn_node *node, const struct tn_group_options *opt
     struct tn__signals signals;
     tn__thread_hold_signals(&signals);
     pthread_mutex_lock(&node->groups_mutex);
-    error = open_group(node, options, group, why, why_size);
+    error = open_group(node, options, is_brief, group, why, why_size);
     pthread_mutex_unlock(&node->groups_mutex);
     tn__thread_release_signals(&signals);
     if (error != 0 && why[0] == '\0') {

@@ -285,7 +285,7 @@ void tn__node_groups_turn_end(struct tn_node *node)
 void tn__node_groups_wake(struct tn_node *node)
 {
     if (node->groups != NULL && !node->groups->stopped) {
-        tn__appliers_wake(node->groups, true);
+        tn__appliers_wake(node->groups);
     }
 }
 
@@ -301,7 +301,7 @@ void tn__node_groups_turn_write(struct tn_node *node)
         wake(groups); /* left after the ops were taken, while others were waited for */
     }
     groups->crowd.reopened = false;
-    tn__appliers_wake(groups, false);
+    tn__appliers_wake(groups);
 }
 
 /* The machines' deadline as the slack moves it. */

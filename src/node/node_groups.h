@@ -115,9 +115,8 @@ void tn__apply_end(struct tn_group *group);
 
 /* The group's executor has work. `is_awaited`: wake its thread in this turn [loop]. */
 void tn__apply_wake(struct tn_group *group, bool is_awaited);
-/* After what may have committed, and when the turn ends [loop]. `may_stand_in`: the frames of this
- * turn have not left yet, so they can still carry what a callback requests. */
-void tn__appliers_wake(struct tn__groups *groups, bool may_stand_in);
+/* After what may have committed, and when the turn ends [loop]. */
+void tn__appliers_wake(struct tn__groups *groups);
 
 /* ---- The store ------------------------------------------------------------------------------- */
 
@@ -279,6 +278,7 @@ struct tn_group {
     _Atomic uint32_t reads_count;
     _Atomic uint64_t unknowns;
     struct tn__executor *executor;
+    tn__is_brief *is_brief; /* NULL: only the applier executes */
     struct tn__latest latest;
     struct tn__lease_words tenure; /* of this node, as the group's leader */
     _Atomic bool given;            /* to the applier, which has not taken it yet */

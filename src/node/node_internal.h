@@ -411,9 +411,11 @@ struct tn__groups;
 #define TN_CLUSTER_GROUP TN_GROUP_ID_MAX
 #define TN_STORE_GROUP (TN_GROUP_ID_MAX - 1)
 
-/* As tn_group_open(), also for these ids. */
+/* As tn_group_open(), also for these ids. The loop itself may execute what is brief, and then calls
+ * back. NULL: nothing is. */
 int tn__node_group_open(struct tn_node *node, const struct tn_group_options *options,
-                        struct tn_group **group, char *why, size_t why_size);
+                        tn__is_brief *is_brief, struct tn_group **group, char *why,
+                        size_t why_size);
 
 /* Something that another thread leaves for the loop: see node_groups.h. */
 struct tn__op {

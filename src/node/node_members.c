@@ -298,7 +298,7 @@ static int open_log(struct tn_node *node)
                                              .machines = &machine,
                                              .machines_count = 1};
     char why[TN_WHY_BYTES_MAX + 1];
-    int error = tn__node_group_open(node, &options, &node->members.log, why, sizeof(why));
+    int error = tn__node_group_open(node, &options, NULL, &node->members.log, why, sizeof(why));
     if (error != 0 && error != TN_ERROR_CLOSED) {
         tn__node_log(node, TN_LEVEL_ERROR,
                      "the log that decides who the members are can't be opened: %s. The members "

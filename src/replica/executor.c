@@ -373,7 +373,8 @@ tn_time tn__executor_run(struct tn__executor *executor, tn_time now, uint32_t li
     return 0;
 }
 
-static bool is_brief_item(const struct tn__executor *executor, const struct tn__executor_item *item)
+static bool is_brief_item(const struct tn__executor *executor, const struct tn__executor_item *item,
+                          tn__is_brief *is_brief)
 {
     const struct tn_log_value *value = &item->entry.value;
     const uint8_t *bytes = value->handle != 0 ? tn__payload_bytes(value->handle) : NULL;
@@ -381,30 +382,19 @@ static bool is_brief_item(const struct tn__executor *executor, const struct tn__
     uint32_t length = bytes != NULL ? tn__log_envelope_read(&envelope, bytes, value->bytes) : 0;
     uint32_t place =
         length > 0 ? find_machine(executor, envelope.machine) : executor->options.machines_count;
-    if (place == executor->options.machines_count) {
-        return true; /* no machine executes it */
-    }
-    const struct tn_state_machine *machine = &executor->machines[place];
-    return machine->is_brief(machine->data, bytes + length, value->bytes - length);
+    return place == executor->options.machines_count ||
+           is_brief(executor->machines[place].data, bytes + length, value->bytes - length);
 }
 
-bool tn__executor_is_brief(struct tn__executor *executor)
+bool tn__executor_is_brief(struct tn__executor *executor, tn__is_brief *is_brief)
 {
-    uint32_t count = executor->options.machines_count;
-    uint32_t willing = 0;
-    while (willing < count && executor->machines[willing].is_brief != NULL) {
-        willing++;
-    }
-    if (willing == 0 || willing < count) {
-        return false;
-    }
     struct tn__executor_place place = executor->next;
     uint64_t put = atomic_load_explicit(&executor->put, memory_order_acquire);
     bool is_little = put - place.position <= BRIEF_ITEMS_MAX && executor->retry_at == 0 &&
                      !tn__executor_has_work(executor) &&
                      !tn__checkpoints_are_wanted(&executor->checkpoints);
     for (; is_little && place.position < put; place.position++) {
-        is_little = is_brief_item(executor, tn__executor_item_at(&place));
+        is_little = is_brief_item(executor, tn__executor_item_at(&place), is_brief);
     }
     return is_little;
 }

@@ -208,6 +208,9 @@ struct tn__executor {
 /* A log never has so many slots. */
 #define TN_LEADER_NODE_ONE (1ULL << 48)
 
+/* Is the execution of this value by the machine with this `data` sure to be short? */
+typedef bool tn__is_brief(void *data, const void *bytes, size_t count);
+
 /* ---- Life ------------------------------------------------------------------------------------ */
 
 /* Errors: TN_ERROR_NO_MEMORY; TN_ERROR_INVALID: a machine would miss the slots between its own
@@ -297,9 +300,9 @@ void tn__executor_close(struct tn__executor *executor);
  * TN_TIME_NEVER: when something was put; else a machine has asked for a retry. */
 tn_time tn__executor_run(struct tn__executor *executor, tn_time now, uint32_t limit);
 
-/* May the loop run the executor now? It may if all machines have is_brief(), and little is to be
- * done: a few values, and each of them is brief. */
-bool tn__executor_is_brief(struct tn__executor *executor);
+/* Is little to be done: a few values, and each of them is brief? `is_brief` gets what a machine
+ * would execute. */
+bool tn__executor_is_brief(struct tn__executor *executor, tn__is_brief *is_brief);
 
 /* Is there anything for tn__executor_work() to do? [any] */
 bool tn__executor_has_work(const struct tn__executor *executor);

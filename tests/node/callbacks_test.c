@@ -1,5 +1,4 @@
 /* What callbacks and state machines may call, and what is refused before anything happens. */
-#define _GNU_SOURCE
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -9,7 +8,6 @@
 #include <string.h>
 #include <sys/resource.h>
 
-#include "node/node_internal.h"
 #include "support/group_cluster.h"
 
 static struct group_cluster cluster; /* too large for a stack */
@@ -128,61 +126,6 @@ static void nor_does_a_machine_that_is_saved(void **state)
     group_cluster_end(&cluster);
 }
 
-/* ---- The loop stands in ---------------------------------------------------------------------- */
-
-static bool begins_with_b(void *data, const void *bytes, size_t count)
-{
-    (void)data;
-    return count > 0 && *(const char *)bytes == 'b';
-}
-
-static void on_executed(void *data, const struct tn_proposal_result *result)
-{
-    struct called *called = data;
-    struct tn_group_status status;
-    bool is_served = result->error == TN_OK && tn_group_status(called->group, &status) == TN_OK &&
-                     call_all(called->group) == TN_ERROR_WRONG_THREAD;
-    bool is_loop = tn__node_on_loop(cluster.cluster.nodes[0].node);
-    atomic_store(&called->result, !is_served ? -1 : is_loop ? 'l' : 'a');
-}
-
-/* Of 20 proposals, one after the other: how many has the loop executed? */
-static uint32_t count_on_loop(struct tn_group *group, const char *value)
-{
-    const struct tn_propose_options to = {.machine = 1};
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < 20; i++) {
-        struct called called = {.group = group};
-        assert_int_equal(tn_group_propose(group, value, 1, &to, on_executed, &called, NULL), 0);
-        await_result(&called);
-        assert_int_not_equal(atomic_load(&called.result), -1);
-        count += atomic_load(&called.result) == 'l';
-    }
-    return count;
-}
-
-static void the_loop_executes_what_is_brief_if_all_machines_allow_it(void **state)
-{
-    (void)state;
-    group_cluster_make(&cluster, 1, TN_LOG_MODE_LEASED);
-    group_cluster_start_all(&cluster);
-    const struct tn_state_machine machines[] = {
-        {.id = 1, .execute = execute, .is_brief = begins_with_b}, {.id = 2, .execute = execute}};
-    for (uint32_t count = 1; count <= 2; count++) {
-        const struct tn_group_options options = {
-            .id = 4 + count, .machines = machines, .machines_count = count};
-        struct tn_group *group;
-        assert_int_equal(tn_group_open(cluster.cluster.nodes[0].node, &options, &group, NULL, 0),
-                         0);
-        assert_true((count_on_loop(group, "b") > 0) == (count == 1));
-        assert_int_equal(count_on_loop(group, "x"), 0);
-        assert_int_equal(tn_group_close(group), 0);
-    }
-    group_cluster_end(&cluster);
-}
-
-/* ---- Refusals -------------------------------------------------------------------------------- */
-
 static int open_with(const struct tn_state_machine *machine)
 {
     const struct tn_group_options options = {.id = 5, .machines = machine, .machines_count = 1};
@@ -251,7 +194,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_callback_of_a_proposal_calls_nothing_that_waits_for_it),
         cmocka_unit_test(nor_does_a_machine_that_is_saved),
-        cmocka_unit_test(the_loop_executes_what_is_brief_if_all_machines_allow_it),
         cmocka_unit_test(what_can_never_be_is_refused_at_once),
         cmocka_unit_test(a_node_without_descriptors_does_not_open),
     };

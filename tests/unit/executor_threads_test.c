@@ -55,7 +55,6 @@ struct race {
     uint64_t answered; /* likewise */
     uint64_t passed;   /* the loop's */
     bool is_stuck;     /* the machine asks for retries */
-    bool (*is_brief)(void *data, const void *bytes, size_t count);
 };
 
 static struct tn_log_entry entry_of(uint64_t slot)
@@ -127,8 +126,7 @@ static void *run(void *argument)
 static void begin(struct race *race)
 {
     tn__block_list_init(&race->held);
-    struct tn_state_machine machine = {
-        .id = MACHINE, .data = race, .execute = execute, .is_brief = race->is_brief};
+    struct tn_state_machine machine = {.id = MACHINE, .data = race, .execute = execute};
     const struct tn_log_options log = {.restart_word = WORD, .voters = 1, .window_slots = 1};
     struct tn__system_state system_state;
     tn__system_state_init(&system_state, &tn__memory_heap, &log, 1);
@@ -201,21 +199,21 @@ static bool is_below_six(void *data, const void *bytes, size_t count)
 static void a_few_values_are_brief_if_each_of_them_is(void **state)
 {
     (void)state;
-    struct race race = {.is_brief = is_below_six};
+    struct race race = {0};
     begin(&race);
     for (uint64_t slot = 1; slot <= 5; slot++) {
         commit(&race, slot);
-        assert_true(tn__executor_is_brief(race.executor) == (slot <= 4));
+        assert_true(tn__executor_is_brief(race.executor, is_below_six) == (slot <= 4));
     }
     assert_int_equal(tn__executor_run(race.executor, 0, 4), 0);
-    assert_true(tn__executor_is_brief(race.executor));
+    assert_true(tn__executor_is_brief(race.executor, is_below_six));
     race.is_stuck = true;
     assert_true(tn__executor_run(race.executor, 0, 1) != TN_TIME_NEVER);
-    assert_false(tn__executor_is_brief(race.executor));
+    assert_false(tn__executor_is_brief(race.executor, is_below_six));
     race.is_stuck = false;
     assert_int_equal(tn__executor_run(race.executor, TN_SECOND, 9), TN_TIME_NEVER);
     commit(&race, 6);
-    assert_false(tn__executor_is_brief(race.executor));
+    assert_false(tn__executor_is_brief(race.executor, is_below_six));
     end(&race);
 }
 

@@ -267,9 +267,7 @@ static bool is_brief(struct stage *stage, enum tn__kv_command command, const voi
     stage->command.length = 0;
     tn__kv_command_from(&client, &memory, &stage->command);
     tn__kv_command(command, request, &memory, &stage->command);
-    struct tn_state_machine machine;
-    tn__kv_machine(stage->kv, &machine);
-    return machine.is_brief(machine.data, stage->command.bytes, stage->command.length);
+    return tn__kv_is_brief(stage->kv, stage->command.bytes, stage->command.length);
 }
 
 static void test_a_command_that_looks_at_single_keys_only_is_brief(void **state)
@@ -298,6 +296,7 @@ static void test_a_command_that_looks_at_single_keys_only_is_brief(void **state)
     const struct tn__etcd_put_request long_put = {.key = put.key,
                                                   .value = {long_value, sizeof(long_value)}};
     assert_false(is_brief(&stage, TN_KV_PUT, &long_put));
+    assert_false(tn__kv_is_brief(stage.kv, "", 0));
     stage_close(&stage);
 }
 
