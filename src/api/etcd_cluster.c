@@ -478,12 +478,18 @@ static void answer_header(struct tn__etcd_call *call)
                     &(struct tn__etcd_header_response){.header = &header});
 }
 
-/* Freed memory is used again by itself, so there is nothing to do. */
+/* The answer has no field for a reason, so the first call leaves it in the log. */
 void tn__etcd_defragment(struct tn__etcd_call *call)
 {
-    if (tn__etcd_may_administer(call)) {
-        answer_header(call);
+    if (!tn__etcd_may_administer(call)) {
+        return;
     }
+    if (call->store->methods[tn__etcd_route_place(call->route)].ended[0] == 0) {
+        tn__node_log(call->store->node, TN_LEVEL_INFO,
+                     "defragment has nothing to do: a compaction frees the store's space by "
+                     "itself. You can remove the job that calls it");
+    }
+    answer_header(call);
 }
 
 void tn__etcd_move_leader(struct tn__etcd_call *call)

@@ -234,6 +234,15 @@ static void the_next_answer_follows_a_stream_without_messages(void **state)
     http_close(&client);
 }
 
+static void defragment_says_once_why_it_does_nothing(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 2; i++) {
+        client_port_expect(0, "/v3/maintenance/defragment", "{}", 200, "");
+    }
+    assert_int_equal(cluster_count_log(&client_port_cluster, 0, "has nothing to do"), 1);
+}
+
 /* ---- Errors of the port ---------------------------------------------------------------------- */
 
 static void a_body_that_is_no_message_is_refused(void **state)
@@ -516,6 +525,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(each_request_gets_the_answer_of_etcd,
                                         client_port_start_store, client_port_end),
         cmocka_unit_test_setup_teardown(the_next_answer_follows_a_stream_without_messages,
+                                        client_port_start_store, client_port_end),
+        cmocka_unit_test_setup_teardown(defragment_says_once_why_it_does_nothing,
                                         client_port_start_store, client_port_end),
         cmocka_unit_test_setup_teardown(a_body_that_is_no_message_is_refused,
                                         client_port_start_store, client_port_end),
