@@ -60,7 +60,9 @@ bool tn__buffer_add(struct tn__buffer *buffer, const void *bytes, size_t length)
     if (!tn__buffer_reserve(buffer, length)) {
         return false;
     }
-    memcpy(buffer->bytes + buffer->length, bytes, length);
+    if (length > 0) { /* an empty buffer may have no memory */
+        memcpy(buffer->bytes + buffer->length, bytes, length);
+    }
     buffer->length += length;
     return true;
 }

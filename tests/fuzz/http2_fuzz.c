@@ -49,7 +49,7 @@ struct sent {
 
 static void add(struct sent *sent, const void *bytes, size_t length)
 {
-    if (length <= SENT_BYTES_MAX - sent->length) {
+    if (length > 0 && length <= SENT_BYTES_MAX - sent->length) {
         memcpy(sent->bytes + sent->length, bytes, length);
         sent->length += length;
     }
