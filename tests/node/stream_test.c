@@ -21,6 +21,7 @@ struct side {
     struct tn__stream *stream;
     uint8_t *got; /* all bytes taken */
     size_t got_bytes;
+    size_t room;         /* of `got` */
     size_t took_at_most; /* in one call; 0: all */
     uint32_t opened;
     uint32_t closed;
@@ -66,7 +67,10 @@ static size_t on_bytes(void *owner, const uint8_t *bytes, size_t length)
     }
     size_t taken =
         side->took_at_most != 0 && length > side->took_at_most ? side->took_at_most : length;
-    side->got = realloc(side->got, side->got_bytes + taken + 1);
+    if (side->got_bytes + taken >= side->room) { /* doubled: a sanitizer copies at each realloc() */
+        side->room = 2 * (side->got_bytes + taken + 1);
+        side->got = realloc(side->got, side->room);
+    }
     memcpy(side->got + side->got_bytes, bytes, taken);
     side->got_bytes += taken;
     return taken;
@@ -104,7 +108,8 @@ static void on_accept(void *owner, struct tn__net *net, uv_stream_t *listening)
 static void on_impatience(uv_timer_t *timer)
 {
     (void)timer;
-    fail_msg("the loop did not come to its end");
+    print_error("the loop did not come to its end\n");
+    abort(); /* end() would wait for the same loop */
 }
 
 static int begin(void **state)
