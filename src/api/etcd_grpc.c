@@ -126,7 +126,7 @@ static bool find_message(const struct tn__grpc_call *own, struct tn__grpc_prefix
 {
     size_t left = own->in.length - own->in_at;
     *prefix = (struct tn__grpc_prefix){0};
-    return tn__grpc_prefix_read(prefix, own->in.bytes + own->in_at, left) &&
+    return left > 0 && tn__grpc_prefix_read(prefix, own->in.bytes + own->in_at, left) &&
            prefix->length <= left - TN__GRPC_PREFIX_BYTES;
 }
 

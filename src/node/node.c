@@ -120,7 +120,9 @@ static void close_handles(struct tn_node *node)
         uv_close((uv_handle_t *)&node->check, NULL);
         uv_close((uv_handle_t *)&node->calls.wake, NULL);
     }
+    pthread_mutex_lock(&node->groups_mutex); /* another thread may open the first group */
     tn__node_file_writer_stop(node);
+    pthread_mutex_unlock(&node->groups_mutex);
 }
 
 static void stop_on_loop(struct tn_node *node)

@@ -402,6 +402,9 @@ static struct tn__groups *make_groups(struct tn_node *node)
 
 int tn__groups_open(struct tn_node *node, char *why, size_t why_size)
 {
+    if (!node->file_writer.open) {
+        return TN_ERROR_CLOSED; /* the node has stopped, and has given up its data directory */
+    }
     struct tn__groups *groups = make_groups(node);
     if (groups == NULL) {
         return TN_ERROR_NO_MEMORY;

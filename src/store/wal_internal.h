@@ -99,9 +99,10 @@ struct tn__wal {
     uint64_t spare;         /* files from here up to `oldest` can become segments again */
     uint64_t expected;      /* atomic: bytes that the log needs before more is given up */
     uint64_t usual_first;   /* the first segment of this run with the usual length */
-    uint64_t pinned; /* atomic; W3: segments from here on stay until tn__wal_heal(); 0: none */
-    bool damaged;    /* W3: until then every group counts as damaged */
-    bool sealed;     /* the last batch holds nothing that a later one must confirm */
+    uint64_t pinned;     /* atomic; W3: segments from here on stay until tn__wal_heal(); 0: none */
+    uint64_t unreadable; /* atomic: a segment whose records could not be moved: it stays; 0: none */
+    bool damaged;        /* W3: until then every group counts as damaged */
+    bool sealed;         /* the last batch holds nothing that a later one must confirm */
     struct tn__wal_current current;
     struct tn__wal_next next;
     struct tn__wal_states states;

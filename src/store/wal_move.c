@@ -47,7 +47,6 @@ struct tn__wal_moves {
     uint32_t count;
     uint64_t segment; /* the one that is being emptied; `place` is where the search goes on */
     struct tn__wal_index_place place;
-    uint64_t unreadable; /* a segment that could not be read: it stays; 0: none */
     uint8_t *bytes;
     uint64_t capacity;
     struct move items[MOVES_MAX]; /* by group and slot */
@@ -71,7 +70,7 @@ bool tn__wal_should_move(const struct tn__wal *wal)
     }
     uint64_t oldest = tn__wal_index_needed(&wal->index);
     uint64_t pinned = __atomic_load_n(&wal->pinned, __ATOMIC_RELAXED);
-    bool stays = wal->moves != NULL && wal->moves->unreadable == oldest;
+    bool stays = __atomic_load_n(&wal->unreadable, __ATOMIC_RELAXED) == oldest;
     return !stays && (pinned == 0 || oldest < pinned); /* W3: damage is kept in any case */
 }
 
@@ -159,7 +158,7 @@ int tn__wal_move_read(struct tn__wal *wal)
     int error = read_moves(wal, moves);
     moves->state = error == TN_OK ? MOVE_READ : MOVE_NONE;
     if (error != TN_OK && error != TN_ERROR_NO_MEMORY) {
-        moves->unreadable = moves->items[0].run.segment;
+        __atomic_store_n(&wal->unreadable, moves->items[0].run.segment, __ATOMIC_RELAXED);
     }
     return error;
 }

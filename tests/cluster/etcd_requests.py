@@ -296,7 +296,7 @@ class Requests:
         """Messages that create watchers, and others that follow in the same stream."""
         watchers = [self.watcher() for _ in range(self.random.choice([1, 1, 2, 3]))]
         if any(0 < int(watcher.get("start_revision", 0)) < self.compacted for watcher in watchers):
-            for watcher in watchers[1:]:  # only etcd keeps the id of a watcher that has ended
+            for watcher in watchers:  # only etcd keeps the id of a watcher that has ended
                 watcher.pop("watch_id", None)
         if any("start_revision" in watcher for watcher in watchers):
             return watchers, []

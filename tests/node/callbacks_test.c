@@ -1,4 +1,5 @@
 /* What callbacks and state machines may call, and what is refused before anything happens. */
+#define _GNU_SOURCE
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -7,6 +8,7 @@
 
 #include <string.h>
 #include <sys/resource.h>
+#include <unistd.h>
 
 #include "support/group_cluster.h"
 
@@ -189,12 +191,39 @@ static void a_node_without_descriptors_does_not_open(void **state)
     }
 }
 
+static void *stop_later(void *microseconds)
+{
+    usleep(*(const uint32_t *)microseconds);
+    tn_node_stop(cluster.cluster.nodes[0].node);
+    return NULL;
+}
+
+/* The first opening makes the log's files. The stop comes before, in between, and after it. */
+static void a_node_may_stop_while_its_first_group_is_opened(void **state)
+{
+    (void)state;
+    for (uint32_t microseconds = 1; microseconds < 100000; microseconds *= 2) {
+        pthread_t stopper;
+        struct tn_group *group;
+        cluster_make(&cluster.cluster, 1, "127.0.0.1");
+        cluster_start_all(&cluster.cluster);
+        assert_int_equal(pthread_create(&stopper, NULL, stop_later, &microseconds), 0);
+        usleep(1000);
+        int error = tn_group_open(cluster.cluster.nodes[0].node, &(struct tn_group_options){0},
+                                  &group, NULL, 0);
+        pthread_join(stopper, NULL);
+        assert_true(error == TN_OK || error == TN_ERROR_CLOSED);
+        cluster_end(&cluster.cluster);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_callback_of_a_proposal_calls_nothing_that_waits_for_it),
         cmocka_unit_test(nor_does_a_machine_that_is_saved),
         cmocka_unit_test(what_can_never_be_is_refused_at_once),
+        cmocka_unit_test(a_node_may_stop_while_its_first_group_is_opened),
         cmocka_unit_test(a_node_without_descriptors_does_not_open),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

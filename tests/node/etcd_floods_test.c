@@ -294,11 +294,18 @@ static int start(void **state)
     return 0;
 }
 
+static int count_blocks(struct tn_node *node, void *unused)
+{
+    (void)unused;
+    const struct tn__api *api = node->front.context;
+    return (int)api->blocks.used;
+}
+
 /* What all calls of a client hold stays below its share, which is less than the answers have. */
 static void expect_little_memory(void)
 {
-    const struct tn__api *api = client_port_cluster.nodes[0].node->front.context;
-    assert_in_range(api->blocks.used, 1, TN_API_BLOCKS_MAX / 4);
+    int used = tn__node_call(client_port_cluster.nodes[0].node, count_blocks, NULL, true);
+    assert_in_range(used, 1, TN_API_BLOCKS_MAX / 4);
 }
 
 /* Ask for long answers, with a window of `window` bytes for each, and of the longest for all. */

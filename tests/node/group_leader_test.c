@@ -30,10 +30,8 @@ static void on_leader(struct tn_group *group, const struct tn_leader_change *cha
     assert_null(data);
     assert_int_equal(now.version,
                      change->is_made ? change->leader.version : change->former.version);
-    uint32_t member = 0;
-    while (cluster.cluster.nodes[member].node != group->node) {
-        member++;
-    }
+    const struct tn__node_config *config = &group->node->config;
+    uint32_t member = (uint32_t)(config->members[config->self].name[0] - 'a');
     struct heard *by = &heard[member]; /* one applier runs the group */
     assert_true(by->count < CHANGES_MAX);
     by->changes[by->count++] = *change;

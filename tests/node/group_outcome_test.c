@@ -271,13 +271,17 @@ static void start_narrow(void)
     narrow = *sound.operations;
     narrow.allocate = narrow_allocate;
     narrow.write = narrow_write;
+    pthread_mutex_lock(&node->groups_mutex);
     pthread_mutex_lock(&node->file_writer.writing);
     node->file_writer.node_file.files.operations = &narrow;
     pthread_mutex_unlock(&node->file_writer.writing);
+    pthread_mutex_unlock(&node->groups_mutex);
     group_cluster_open(&cluster, 0);
+    pthread_mutex_lock(&node->groups_mutex);
     pthread_mutex_lock(&node->file_writer.writing);
     node->file_writer.node_file.files = sound;
     pthread_mutex_unlock(&node->file_writer.writing);
+    pthread_mutex_unlock(&node->groups_mutex);
 }
 
 static void fill_up(void)

@@ -404,13 +404,17 @@ static void start_faulty(uint32_t index)
     faulty.allocate = faulty_allocate;
     faulty.sync = faulty_sync;
     faulty.data_sync = faulty_data_sync;
+    pthread_mutex_lock(&node->groups_mutex);
     pthread_mutex_lock(&node->file_writer.writing);
     files->operations = &faulty; /* for what is opened from now on: the log */
     pthread_mutex_unlock(&node->file_writer.writing);
+    pthread_mutex_unlock(&node->groups_mutex);
     group_cluster_open(&cluster, index);
+    pthread_mutex_lock(&node->groups_mutex);
     pthread_mutex_lock(&node->file_writer.writing);
     *files = sound;
     pthread_mutex_unlock(&node->file_writer.writing);
+    pthread_mutex_unlock(&node->groups_mutex);
 }
 
 static void W4_a_full_disk_stops_one_member_until_there_is_space(void **state)
