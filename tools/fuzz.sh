@@ -22,9 +22,12 @@ for program in "$build"/tests/*_fuzz; do
     [ -d "$seeds" ] || seeds=
     ran=$((ran + 1))
     echo "fuzz $target, $seconds s"
+    # http2 has a running node, whose mapped memory the search for leaks does not see. It is
+    # searched at the end, after the node was closed.
+    [ "$target" = http2 ] && leaks=0 || leaks=1
     if ! "$program" -max_total_time="$seconds" -timeout=10 -rss_limit_mb=2048 -max_len=70000 \
-        -artifact_prefix="$build/$target-" -print_final_stats=1 "$found" $seeds \
-        >"$build/$target.log" 2>&1 </dev/null; then
+        -artifact_prefix="$build/$target-" -print_final_stats=1 -detect_leaks=$leaks \
+        "$found" $seeds >"$build/$target.log" 2>&1 </dev/null; then
         failed=$((failed + 1))
         tail -n 40 "$build/$target.log"
         echo "FAILED: $target, log in $build/$target.log"

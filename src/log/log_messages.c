@@ -16,7 +16,7 @@ const struct tn_log_entry *tn__log_entries_of(const struct tn__log_turn *turn)
         return event->entries;
     }
     tn_assert(event->message != NULL);
-    return event->entries + event->message->entries_first;
+    return event->entries != NULL ? event->entries + event->message->entries_first : NULL;
 }
 
 tn_member_set tn__log_others(const struct tn_log *log)
