@@ -287,11 +287,7 @@ static void run(struct cluster *base, uint32_t index, bool first)
         }
         report(member, page, index);
         atomic_store(&page->cpu_ns[index], (uint64_t)(cluster_cpu_seconds() * 1e9) - cpu_base);
-        if (index == 0) { /* it has to see the next order */
-            cluster_sleep_ms(atomic_load(&page->report_ms));
-        } else {
-            rest(page, atomic_load(&page->report_ms));
-        }
+        rest(page, atomic_load(&page->report_ms));
     }
 }
 
