@@ -261,7 +261,7 @@ static int on_over(nghttp2_session *session, int32_t id, uint32_t code, void *da
 static int make_session(struct tn__grpc *grpc)
 {
     /* What a client may send ahead, on a stream and on the connection. nghttp2 opens the window
- * again when half of it was used. Even then the longest message fits. */
+     * again when half of it was used. Even then the longest message fits. */
     uint32_t window_bytes = 2 * (grpc->message_bytes_max + TN_GRPC_SPARE_BYTES);
     const nghttp2_settings_entry settings[] = {
         {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, STREAMS_MAX},
