@@ -26,9 +26,9 @@ struct log_page {
     _Atomic uint32_t order_number; /* rising; the leader answers with the same */
     _Atomic uint32_t done_number;
     _Atomic uint32_t enough;      /* 1: the watched member has executed enough */
-    _Atomic uint32_t leader;      /* index + 1 of the member that leads group 0; 0: nobody */
-    _Atomic uint32_t report_ms;   /* how often members say how they are */
-    _Atomic uint64_t quiet_until; /* of an order that is quiet */
+    _Atomic uint32_t leader;      /* index + 1 of the member that leads group 0; 0: none leads */
+    _Atomic uint32_t report_ms;   /* between two reports of a member */
+    _Atomic uint64_t quiet_until; /* the benchmark's threads sleep until this time, in ns */
     _Atomic uint64_t slow_ns[CLUSTER_MEMBERS];
     _Atomic uint64_t cpu_ns[CLUSTER_MEMBERS]; /* of the last order, from its beginning to its end */
     _Atomic uint64_t executed[CLUSTER_MEMBERS]; /* of group 0 */

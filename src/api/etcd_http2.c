@@ -305,7 +305,8 @@ bool tn__grpc_begin(struct tn__connection *connection)
         return false;
     }
     grpc->connection = connection;
-    grpc->message_bytes_max = connection->api->store->request_bytes_max + TN_GRPC_SPARE_BYTES;
+    grpc->message_bytes_max =
+        connection->api->node->config.store_request_bytes_max + TN_GRPC_SPARE_BYTES;
     grpc->led_at = tn__clock_now();
     if (make_session(grpc) != 0) {
         nghttp2_session_del(grpc->session);

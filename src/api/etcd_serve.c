@@ -198,7 +198,7 @@ static void propose_command(struct tn__etcd_call *call)
     tn__kv_command_from(&call->client, &tn__node_memory, &call->ask.command);
     tn__kv_command(call->command, call->request, &tn__node_memory, &call->ask.command);
     size_t length = call->ask.command.length;
-    if (length > call->store->request_bytes_max) {
+    if (length > call->store->node->config.store_request_bytes_max) {
         tn__etcd_fail(call, TN_ETCD_ERROR_TOO_LARGE);
         return;
     }

@@ -425,7 +425,6 @@ struct tn__etcd_store *tn__etcd_store_new(struct tn_node *node)
     const struct tn_lease_options *lease = &node->config.lease;
     store->node = node;
     store->election_ns = lease->tables[lease->tables_count - 1].proposer_ns;
-    store->request_bytes_max = node->config.store_request_bytes_max;
     store->notify_ns = node->config.store_notify_ns;
     store->history = (struct tn__kv_history){
         .keep_ns = node->config.store_history_ns,

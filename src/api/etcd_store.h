@@ -106,9 +106,8 @@ struct tn__etcd_store {
     struct tn_node *node;
     struct tn__kv_host host;
     struct tn__kv *kv;
-    pthread_mutex_t mutex;      /* held while `kv` is used */
-    tn_time election_ns;        /* the lease time of the group's leader */
-    uint32_t request_bytes_max; /* of a command, and of a fragment for a watcher */
+    pthread_mutex_t mutex; /* held while `kv` is used */
+    tn_time election_ns;   /* the lease time of the group's leader */
     struct tn__worker keeper;
     _Atomic bool is_wanted;
     _Atomic bool is_kept;               /* the keeper runs, and looks at `is_wanted` */

@@ -66,12 +66,13 @@ static void send_fragments(struct tn__etcd_call *call, struct tn__etcd_watch_res
                            struct tn__etcd_header *header)
 {
     struct tn__etcd_watch_response part = {.watch_id = response->watch_id, .fragment = true};
+    size_t bytes_max = call->store->node->config.store_request_bytes_max;
     size_t bytes = AROUND_EVENTS_BYTES;
     size_t count = response->events.count;
     struct tn__etcd_event *events = response->events.at;
     for (size_t i = 0; i < count; i++) {
         size_t own = AROUND_EVENT_BYTES + tn__protobuf_size(&tn__etcd_event_type, &events[i]);
-        if (bytes + own > call->store->request_bytes_max && &events[i] > response->events.at) {
+        if (bytes + own > bytes_max && &events[i] > response->events.at) {
             part.events.at = response->events.at;
             part.events.count = (size_t)(&events[i] - part.events.at);
             send_message(call, &part, header);

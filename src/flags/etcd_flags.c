@@ -139,8 +139,8 @@ static bool take_quota(struct tn__flags *flags, struct tn_node_options *options)
     return true;
 }
 
-/* Some charts give etcd limits that are far above what their clients send. The server starts with
- * these, too. */
+/* A limit above the highest one is lowered, and not refused. So command lines that were written for
+ * etcd still start the server. */
 static uint32_t take_limit(const struct tn__flags *flags, const char *option, uint32_t most)
 {
     uint64_t limit = tn__flag_number(flags, option);

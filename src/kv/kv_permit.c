@@ -130,7 +130,7 @@ static bool may_attach(struct rights *rights, const struct tn__etcd_put_request 
     tn__kv_tree_seek(&rights->leases, place_of_put(request), &walk);
     const struct tn__etcd_put_request *checked = tn__kv_tree_next(&walk);
     if (checked != NULL && checked->lease == request->lease) {
-        return true; /* else the request was refused then */
+        return true; /* a lease that is not allowed ends the whole check */
     }
     tn__kv_tree_insert(&rights->leases, (void *)(uintptr_t)request);
     return may_lease(rights, TN_ETCD_PERMISSION_WRITE, request->lease);

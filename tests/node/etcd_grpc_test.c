@@ -362,9 +362,17 @@ static void the_limits_of_requests_can_be_raised(void **state)
     grpc_close(&client);
     static char body[4000000];
     snprintf(body, sizeof(body), "{\"key\": \"AAAA\", \"value\": \"%03900000d\"}", 0);
-    struct http_answer answer = client_port_call(0, "/v3/kv/put", body);
-    assert_true(answer.status == 200 || answer.status == 503); /* it is not too large */
-    http_answer_free(&answer);
+    tn_time since = 0;
+    int status;
+    do {
+        struct http_answer answer = client_port_call(0, "/v3/kv/put", body);
+        status = answer.status;
+        http_answer_free(&answer);
+    } while (status == 503 && cluster_patience(&since));
+    assert_int_equal(status, 200);
+    cluster_stop(&client_port_cluster, 0);
+    client_port_cluster.nodes[0].options.store_request_bytes_max += 1;
+    cluster_start_refused(&client_port_cluster, 0, TN_ERROR_INVALID);
 }
 
 /* The messages that a watcher gets for the deletion of ten pairs of 1,000 bytes. */
