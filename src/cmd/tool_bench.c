@@ -313,7 +313,8 @@ static bool open_one(struct bench *bench, struct connection *connection)
 {
     struct tn__tool *tool = bench->tool;
     struct tn__tool_grpc *grpc = &connection->grpc;
-    struct epoll_event event = {.events = EPOLLIN | EPOLLOUT | EPOLLET, .data.ptr = connection};
+    struct epoll_event event = {.events = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET,
+                                .data.ptr = connection};
     int error = tn__tool_grpc_open(grpc, tool->nodes[connection->endpoint].endpoint, &tool->tls,
                                    tn__clock_now() + tool->timeout);
     if (error != TN_OK) {
@@ -350,9 +351,11 @@ static bool lose(struct bench *bench, struct connection *connection)
 }
 
 /* There is news for a connection. False: it has ended, and there is no other. */
-static bool serve(struct bench *bench, struct connection *connection)
+static bool serve(struct bench *bench, const struct epoll_event *event)
 {
-    bool goes_on = tn__tool_grpc_receive(&connection->grpc);
+    struct connection *connection = event->data.ptr;
+    /* A short read ends the receiving. So only the event shows an end that came with the bytes. */
+    bool goes_on = tn__tool_grpc_receive(&connection->grpc) && (event->events & EPOLLRDHUP) == 0;
     struct tn__tool_call *call;
     wait_to_send(bench, connection);
     while ((call = tn__tool_grpc_news(&connection->grpc)) != NULL) {
@@ -388,7 +391,7 @@ static bool turn(struct bench *bench)
         return false;
     }
     for (int i = 0; i < count; i++) {
-        if (!serve(bench, events[i].data.ptr)) {
+        if (!serve(bench, &events[i])) {
             return false;
         }
     }

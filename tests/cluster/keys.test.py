@@ -241,18 +241,23 @@ class Unreliable(socketserver.BaseRequestHandler):
         with contextlib.suppress(OSError):
             while data := server.recv(65536):
                 self.request.sendall(data)
+            # The end arrives in one packet with a frame that needs no answer: WINDOW_UPDATE.
+            self.request.sendall(bytes.fromhex("000004 08 00 00000000 00000001"), socket.MSG_MORE)
             self.request.shutdown(socket.SHUT_RDWR)
 
     def handle(self):
         with socket.create_connection(("127.0.0.1", self.server_port)) as server:
-            threading.Thread(target=self.send_back, args=(server,), daemon=True).start()
+            back = threading.Thread(target=self.send_back, args=(server,), daemon=True)
+            back.start()
             count, cut = 0, None
-            while (data := self.request.recv(65536)) and count != cut:
-                cut = next(self.cuts, None) if data.startswith(b"PRI") else cut
-                count += 1
-                server.sendall(data)
+            with contextlib.suppress(ConnectionResetError):  # the client has ended
+                while (data := self.request.recv(65536)) and count != cut:
+                    cut = next(self.cuts, None) if data.startswith(b"PRI") else cut
+                    count += 1
+                    server.sendall(data)
             with contextlib.suppress(OSError):
                 server.shutdown(socket.SHUT_RDWR)
+            back.join()
 
 
 def broken_connections(store):
@@ -262,10 +267,12 @@ def broken_connections(store):
     server = socketserver.ThreadingTCPServer(("127.0.0.1", 0), Unreliable)
     threading.Thread(target=server.serve_forever, daemon=True).start()
     other = Store("unreliable", f"127.0.0.1:{server.server_address[1]}")
-    status, out, err = other.run("bench", "put", "--clients", "3", "--count", "50", "--json")
+    # The clients share one connection, so each cut ends one request of each client.
+    status, out, err = other.run("bench", "put", "--clients", "3", "--connections", "1", "--count",
+                                 "100", "--json")
     result = {key: value for line in out.splitlines() for key, value in json.loads(line).items()}
     suite.check(f"{store.name}: bench_goes_on_after_a_connection_has_ended", status == 1
-                and result.get("requests") == 50 and result.get("failed") in (1, 2)
+                and result.get("requests") == 100 and result.get("failed") == 2 * 3
                 and "requests failed" in err and "has ended a connection" in err, out + err)
     server.shutdown()
 
