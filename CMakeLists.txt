@@ -224,16 +224,19 @@ tn_program(tenure tenure tool)
 tn_program(tenure-sim tenure_sim simulate)
 target_link_libraries(program_tenure_sim PRIVATE tenure_judges)
 
-# The server in one file, which needs nothing else on its machine: `make static`. The linker warns
-# of getaddrinfo(), but since glibc 2.34 that reads /etc/hosts and asks name servers without shared
-# files.
-add_executable(tenured_static EXCLUDE_FROM_ALL $<TARGET_OBJECTS:program_tenured>)
-set_target_properties(tenured_static PROPERTIES OUTPUT_NAME tenured LINKER_LANGUAGE C
-    RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/static)
-target_link_options(tenured_static PRIVATE -static-pie -Wl,--no-warnings)
-target_link_libraries(tenured_static PRIVATE $<TARGET_FILE:tenure_cmd_archive>
-    $<TARGET_FILE:tenure_static> uv_a uring nghttp2 ssl crypto jansson yaml http_parser crypt m)
-add_dependencies(tenured_static tenure_cmd_archive tenure_static)
+# The server and the command line, each in one file that needs nothing else on its machine:
+# `make static`. The linker warns of functions that libuv and OpenSSL have and tenure does not call.
+foreach(name tenured tenure)
+    add_executable(standalone_${name} EXCLUDE_FROM_ALL $<TARGET_OBJECTS:program_${name}>
+        src/cmd/static_resolver.c)
+    set_target_properties(standalone_${name} PROPERTIES OUTPUT_NAME ${name}
+        RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/static)
+    target_link_options(standalone_${name} PRIVATE -static-pie -Wl,--no-warnings)
+    target_link_libraries(standalone_${name} PRIVATE $<TARGET_FILE:tenure_cmd_archive>
+        $<TARGET_FILE:tenure_static> cares uv_a uring nghttp2 ssl crypto jansson yaml http_parser
+        crypt m)
+    add_dependencies(standalone_${name} tenure_cmd_archive tenure_static)
+endforeach()
 
 # tenure-sim runs for hours: what it plays is compiled for it alone. The tuning changes no
 # instruction set; it makes gcc clear small structs by plain stores, where its generic one begins a

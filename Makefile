@@ -8,6 +8,7 @@ SECONDS ?= 60
 DURATION ?=
 SERVER ?= build/bin/tenured
 ONLY ?=
+SUITE ?= bookworm
 JOBS ?= $(shell nproc)
 
 MAKEFLAGS += --no-print-directory
@@ -19,7 +20,7 @@ INSTALLED := program_tenured program_tenure program_tenure_sim tenure_shared ten
 
 .DEFAULT_GOAL := build
 .PHONY: help setup build run test bench sim explore mutants patroni kubernetes clients fuzz asan \
-	tsan clang format tidy exports amalgamation deb static install clean
+	tsan clang format tidy exports amalgamation deb static fresh install clean
 
 help: ## this list
 	@sed -n 's/^\([a-z]*\):.*## /\1|/p' Makefile | awk -F'|' '{ printf "make %-12s %s\n", $$1, $$2 }'
@@ -111,9 +112,13 @@ deb: setup ## build/deb/*.deb: the Debian packages, checked by lintian and by an
 	@lintian --fail-on error --suppress-tags initial-upload-closes-no-bugs build/deb/*.deb
 	@tests/install/packages.sh build/deb
 
-static: setup ## build/static/tenured, one file that needs nothing else on its machine
+static: setup ## build/static/tenured and tenure, which need nothing else on their machine
 	@test -f build/build.ninja || cmake --preset release $(CONFIGURE)
-	@cmake --build build -j $(JOBS) --target tenured_static
+	@cmake --build build -j $(JOBS) --target standalone_tenured standalone_tenure
+
+fresh: ## as root: install each form on a fresh Debian and try it; SUITE=trixie for another one
+	@tools/setup.sh fresh
+	@tests/install/fresh.sh $(SUITE)
 
 install: setup ## install below PREFIX (/usr/local), staged below DESTDIR
 	@test -f build/build.ninja || cmake --preset release $(CONFIGURE)

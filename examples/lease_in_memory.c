@@ -8,8 +8,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#if __has_include("tenure_core.h") /* the core as one source: `make amalgamation` */
+#include "tenure_core.h"
+#else
 #include <tenure/error.h>
 #include <tenure/lease.h>
+#endif
 
 #define NODES 3
 #define MAIL_MAX 256

@@ -14,8 +14,12 @@
 #include <time.h>
 #include <unistd.h>
 
+#if __has_include("tenure_core.h") /* the core as one source: `make amalgamation` */
+#include "tenure_core.h"
+#else
 #include <tenure/error.h>
 #include <tenure/lease.h>
+#endif
 
 #define NODES 3
 #define ROUNDS_MAX 20000

@@ -1,0 +1,136 @@
+#!/bin/bash
+# Each of the four forms is installed on a system of its own that has only Debian's essential
+# packages, and runs the first example that its page gives. `make fresh` calls it, as root. TAP.
+#
+#   tests/install/fresh.sh [SUITE]      bookworm if it is left out
+#
+# A further such system builds the forms from the last commit, and begins with nothing but make. The
+# examples are cut out of the pages, so they run as they are printed.
+set -u
+cd "$(dirname "$0")/../.." || exit 1
+[ "$(id -u)" -eq 0 ] || { echo "run it as root: it makes systems by debootstrap" >&2; exit 2; }
+folder=$(mktemp -d)
+trap 'rm -rf --one-file-system "$folder"' EXIT
+built=$folder/builder/root/tenure
+count=0
+failed=0
+
+check() { # check FUNCTION: one test; its output is shown when it fails.
+    count=$((count + 1))
+    if "$1" >"$folder/said" 2>&1; then
+        echo "ok $count - fresh_$1"
+    else
+        failed=$((failed + 1))
+        echo "not ok $count - fresh_$1"
+        tail -n 60 "$folder/said" | sed 's/^/# /'
+    fi
+}
+
+# inside SYSTEM COMMAND [OPTION OF unshare]: all its processes and mounts end with the command.
+inside() {
+    # shellcheck disable=SC2016
+    timeout 1800 unshare --mount --pid --fork --kill-child ${3:+"$3"} sh -ec '
+        [ -z "$3" ] || ip link set lo up
+        mount -t proc proc "$1/proc"
+        mount --rbind /dev "$1/dev"
+        exec chroot "$1" env -i HOME=/root PATH=/usr/sbin:/usr/bin:/usr/local/bin \
+            DEBIAN_FRONTEND=noninteractive bash -c "cd; $2"' sh "$folder/$1" "$2" "${3:-}" </dev/null
+}
+
+offline() { # offline SYSTEM COMMAND: with a loopback of its own. The output is kept for `printed`.
+    inside "$1" "$2" --net >"$folder/output" 2>&1
+    cat "$folder/output"
+}
+
+printed() { # printed PATTERN...
+    local pattern
+    for pattern; do
+        grep -q -E "$pattern" "$folder/output" || { echo "not printed: $pattern"; return 1; }
+    done
+}
+
+system() { # system NAME PACKAGE...: a fresh one, with these packages
+    cp -a "$folder/base" "$folder/$1" &&
+        inside "$1" "apt-get install -y -q --no-install-recommends ${*:2}"
+}
+
+block() { # block PAGE TITLE N: the Nth block of code behind this title
+    awk -v title="$2" -v n="$3" '$0 == title { on = 1 } on && /^```/ { fences++; next }
+                                 fences == 2 * n - 1' "$1"
+}
+
+first_example() { # first_example SYSTEM: README.md, "Try it", with the programs in the PATH
+    offline "$1" "$(block README.md '## Try it' 2 | sed 's|build/bin/||')" &&
+        printed '^token [1-9]' 'nightly.*token [1-9]' '"token": ?[1-9]' && ! printed '^twice'
+}
+
+system_is_made() {
+    debootstrap --variant=minbase "$suite" "$folder/base" && cp /etc/hosts "$folder/base/etc/" &&
+        inside base 'apt-get update -q'
+}
+
+forms_are_built() {
+    system builder make && git archive --prefix=tenure/ HEAD | tar -x -C "$folder/builder/root" &&
+        inside builder 'cd tenure && make amalgamation static deb'
+}
+
+one_file_elects_an_owner() {
+    system file gcc libc6-dev &&
+        cp "$built"/build/tenure_core.[ch] examples/lease_in_memory.c "$folder/file/root/" &&
+        offline file 'cc lease_in_memory.c tenure_core.c && ./a.out && echo done' && printed '^done'
+}
+
+one_program_runs_the_first_example() {
+    system program curl && cp "$built"/build/static/* "$folder/program/usr/local/bin/" &&
+        first_example program
+}
+
+one_package_runs_the_first_example() {
+    system package curl && cp "$built"/build/deb/*.deb "$folder/package/tmp/" &&
+        inside package 'apt-get install -y -q /tmp/tenure_*.deb' && first_example package
+}
+
+library_of_the_packages_is_embedded() {
+    block README.md '## Embed it' 1 >"$folder/package/root/embed.c" &&
+        inside package 'apt-get install -y -q --no-install-recommends gcc pkg-config /tmp/lib*.deb' &&
+        offline package 'cc embed.c $(pkg-config --cflags --libs tenure) && ./a.out && echo done' &&
+        printed '^done'
+}
+
+packages_are_removed() {
+    inside package 'apt-get purge -y -q tenure libtenure0 libtenure-dev' &&
+        ! find "$folder/package"/{usr,etc} -not -type d -iname '*tenure*' | grep .
+}
+
+python_locks() { # the page leaves three things to its reader: the servers, parts and store()
+    system python python3 && cp python/*.py "$folder/python/root/" &&
+        cp "$built/build/static/tenured" "$folder/python/usr/local/bin/" && {
+        echo 'parts, store = [1], lambda part, token: print("token", token)'
+        block docs/python.md '# Locks from Python' 1 | sed 's/db1:.*db3:/localhost:/'
+    } >"$folder/python/root/example.py" &&
+        offline python 'tenured --lease 1s & sleep 2; python3 example.py' && printed '^token [1-9]'
+}
+
+python_replicates_a_counter() {
+    cp "$built"/build/deb/libtenure0_*.deb "$folder/python/tmp/" &&
+        cp examples/counter.py "$folder/python/root/" &&
+        inside python 'apt-get install -y -q /tmp/libtenure0_*.deb' &&
+        offline python 'for i in a b c; do
+            timeout 30 python3 counter.py $i a=127.0.0.1:7101,b=127.0.0.1:7102,c=127.0.0.1:7103 &
+        done; wait' && printed 'total 10$'
+}
+
+suite=${1:-bookworm}
+check system_is_made
+[ $failed -eq 0 ] && check forms_are_built
+if [ $failed -eq 0 ]; then
+    check one_file_elects_an_owner
+    check one_program_runs_the_first_example
+    check one_package_runs_the_first_example
+    check library_of_the_packages_is_embedded
+    check packages_are_removed
+    check python_locks
+    check python_replicates_a_counter
+fi
+echo "1..$count"
+exit $((failed > 0))
