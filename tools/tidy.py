@@ -111,6 +111,7 @@ UNTESTED = {
     "src/cmd/tenure.c": "main(): run by the tests of the programs",
     "src/cmd/tenure_sim.c": "main(): run by the tests of the programs",
     "src/cmd/cmd_tls.c": "secure connections of the tool: run by the tests of the programs",
+    "src/cmd/static_resolver.c": "only in the static programs: run by tests/install/static.test.py",
     **{f"src/cmd/tool_{part}.c": "a command of tenure: run by the tests of the programs"
        for part in ("auth backup bench calls durable grpc keeper keys leader lease lock lock_run "
                    "members migrate options recover restore salvage screen show store top txn "
