@@ -148,12 +148,15 @@ static void deliver(uint32_t from, uint32_t to)
 
 static void sync_disk(struct node *node)
 {
+    static struct tn__replica_write writes[TN_GROUPS_MAX];
+    uint32_t count = 0;
     for (uint32_t group = 0; group < groups_count; group++) {
         if (node->durable[group] < node->written[group]) {
             node->durable[group] = node->written[group];
-            tn__replica_written(node->replica, group, node->written[group], now, now);
+            writes[count++] = (struct tn__replica_write){group, node->written[group]};
         }
     }
+    tn__replica_written(node->replica, writes, count, now, now);
 }
 
 /* Until nobody has anything to say. */

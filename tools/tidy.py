@@ -64,7 +64,7 @@ OUTSIDE = {
                                "crypt.h"},
     "sim": VALUE_HEADERS | {"errno.h", "math.h", "stdlib.h", "xxhash.h"},
     "flags": SYSTEM_HEADERS | {"yaml.h"},
-    "cmd": SYSTEM_HEADERS | {"uv.h", "openssl/", "jansson.h", "nghttp2/"},
+    "cmd": SYSTEM_HEADERS | {"uv.h", "openssl/", "jansson.h", "nghttp2/", "ares.h"},
 }
 
 # ---- sizes
@@ -224,7 +224,7 @@ def check_outside_headers(tree):
                 yield path, number, f"a public header does not need <{header}>"
     for path in tree.below("examples"):
         for number, quote, header in includes(tree, path):
-            if quote != "<":
+            if quote != "<" and header != "tenure_core.h":  # the amalgamation
                 yield path, number, f'an example uses what is installed, not "{header}"'
 
 

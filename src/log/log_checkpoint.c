@@ -48,7 +48,6 @@ static void pass(struct tn__log_turn *turn, const struct tn_log_recovered *found
     log->durable = slot;
     log->marked_committed = slot;
     log->named = log->marked_named = log->named_durably = slot;
-    *tn__log_sum(log, slot) = log->committed_sum;
     tn__log_reads_again(log);
     tn_assert(log->proposer.phase == TN__LOG_IDLE);
 }

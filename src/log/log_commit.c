@@ -54,7 +54,6 @@ static void commit_one(struct tn__log_turn *turn)
         tn__log_proposer_committed(&log->proposer, tn__log_proposals(log), slot);
     }
     log->committed_sum += value->bytes;
-    *tn__log_sum(log, slot) = log->committed_sum;
     log->retained_bytes += value->bytes;
     log->counters.committed++;
     tn__log_entry(turn, slot, tn__log_slot_at(&log->acceptor, slots, slot)->ballot, value);

@@ -16,6 +16,7 @@
  *   log_holders.c     read leases: granted as a leader, held as a replica         R1-R7
  *   log_checksum.c    comparing chains                                            C3
  *   log_stored.c      how far a majority has the log on its disks                 G3
+ *   log_prefetch.c    memory of the next step, for a node with many groups
  *   log_view.c        status, counters, values
  *   log_check.c       the check of everything, and of what a step may have changed
  *
@@ -210,18 +211,18 @@ struct tn_log {
     uint64_t said_committed;          /* so many slots are committed */
     struct tn_log_configurations configurations;
     struct tn_log_options options;
+    struct tn_log_counters counters;
+    uint64_t passed;      /* K2: a checkpoint has taken the place of all slots up to here ... */
+    uint64_t passed_said; /* ... and a record says so of these */
+    uint64_t token;       /* N1: of the tenure */
     struct tn__log_proposer proposer;
     struct tn__log_read_grants grants;
     tn_time ask_at; /* R1: no request for a read lease before */
     struct tn__log_peer peers[TN_LOG_NODES_MAX + 1];
-    struct tn_log_counters counters;
 
     uint64_t applied;
-    uint64_t passed;       /* K2: a checkpoint has taken the place of all slots up to here ... */
-    uint64_t passed_said;  /* ... and a record says so of these */
     uint64_t recovery_end; /* the highest slot that the last Phase 1 reported */
     uint64_t stamps;    /* the newest given to a forward (N4) or a read's try: never used again */
-    uint64_t token;     /* N1: of the tenure */
     tn_time begin_at;   /* no Phase 1 before */
     tn_time forward_at; /* no forward before */
     tn_time resolve_at; /* Reads 3: when RESOLVE is repeated */
@@ -264,7 +265,7 @@ static inline struct tn__log_proposal *tn__log_proposals(const struct tn_log *lo
     return tn__log_part(log, log->proposals_at);
 }
 
-/* Payload bytes of this run up to a slot: known from the last committed slots on. */
+/* Leader: payload bytes of this run up to a slot, from the slot before its first proposal on. */
 static inline uint64_t *tn__log_sum(const struct tn_log *log, uint64_t slot)
 {
     uint64_t *sums = tn__log_part(log, log->sums_at);

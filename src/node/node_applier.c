@@ -22,6 +22,7 @@
 #include <time.h>
 
 #include "base/assert.h"
+#include "base/prefetch.h"
 #include "node/node_groups.h"
 #include "os/clock.h"
 #include "os/thread.h"
@@ -49,6 +50,11 @@ static void leave(struct tn__applier *applier, struct tn_group *group)
 static void take_given(struct tn__applier *applier)
 {
     uint32_t put = atomic_load_explicit(&applier->put, memory_order_acquire);
+    for (uint32_t i = applier->taken; i != put; i++) {
+        const struct tn_group *group = applier->given[i % TN_GIVEN_MAX].group;
+        TN__PREFETCH_MEMBERS(group, given, execute_at);
+        TN__PREFETCH_MEMBERS(group, node, executor);
+    }
     for (; applier->taken != put; applier->taken++) {
         const struct tn__given *given = &applier->given[applier->taken % TN_GIVEN_MAX];
         struct tn_group *group = given->group;
@@ -95,6 +101,16 @@ static void run_group(struct tn_group *group, tn_time now)
     }
 }
 
+/* Have the memory of the next three groups fetched, in stages (replica/sweep.h). */
+static void prefetch_behind(const struct tn_group *group)
+{
+    static void (*const stages[])(const struct tn__executor *) = {
+        tn__executor_prefetch_values, tn__executor_prefetch_items, tn__executor_prefetch_machines};
+    for (uint32_t i = 0; i < 3 && (group = group->active_next) != NULL; i++) {
+        stages[i](group->executor);
+    }
+}
+
 /* Run each group that has work now. Returns when the next one has. */
 static tn_time run_groups(struct tn__applier *applier)
 {
@@ -102,6 +118,7 @@ static tn_time run_groups(struct tn__applier *applier)
     struct tn_group **link = &applier->active;
     while (*link != NULL) {
         struct tn_group *group = *link;
+        prefetch_behind(group);
         if (group->execute_at != 0) { /* a machine has asked for a retry */
             applier->now = tn__clock_now();
         }

@@ -231,10 +231,11 @@ void tn__groups_written(struct tn__groups *groups, const struct tn__store_batch 
     tn_time now = node->now;
     tn__crowd_written(&groups->crowd, now);
     for (uint32_t i = 0; i < batch->groups_count; i++) {
-        tn__recovery_written(&groups->store.recovery, batch->groups[i], batch->writes[i]);
-        tn__replica_written(node->replica, batch->groups[i], batch->writes[i], now,
-                            tn__random_next(&node->random));
+        tn__recovery_written(&groups->store.recovery, batch->writes[i].group,
+                             batch->writes[i].write);
     }
+    tn__replica_written(node->replica, batch->writes, batch->groups_count, now,
+                        tn__random_next(&node->random));
 }
 
 void tn__groups_disk(struct tn__groups *groups, enum tn__log_disk disk)

@@ -124,8 +124,7 @@ void tn__appliers_wake(struct tn__groups *groups);
 struct tn__store_batch {
     struct tn__wal_batch *wal;
     uint32_t groups_count;
-    uint32_t groups[TN_GROUPS_MAX]; /* ids */
-    uint64_t writes[TN_GROUPS_MAX]; /* the last write of each */
+    struct tn__replica_write writes[TN_GROUPS_MAX]; /* the last one of each group */
 };
 
 /* A range of slots that is read back from the log, for one reader. */
@@ -253,19 +252,25 @@ void tn__group_end_saving(struct tn_group *group);
 /* ---- Groups ---------------------------------------------------------------------------------- */
 
 struct tn_group {
+    /* Each commit reads these, and they seldom change. A sweep fetches `latest`. */
+    struct tn__latest latest;
+    uint32_t key;
+    bool ending; /* loop: the applier does not get it again */
     struct tn_node *node;
+    struct tn__applier *applier;
+    struct tn__executor *executor;
+
     struct tn__groups *groups;
     struct tn_group *next; /* loop: in groups->first */
     uint32_t id;
-    uint32_t key;
     uint32_t mode;
     uint32_t priority;
     int32_t table; /* LEASED: of the lease */
     uint32_t calls_max;
     uint64_t calls_bytes_max;
     uint64_t value_bytes_max;
-    struct tn_state_machine machines[TN_MACHINES_MAX];
     uint32_t machines_count;
+    struct tn_state_machine machines[TN_MACHINES_MAX];
     void (*on_notice)(struct tn_group *group, const struct tn_log_notice *notice, void *data);
     void (*on_leader)(struct tn_group *group, const struct tn_leader_change *change, void *data);
     _Atomic tn_time led_since; /* when the applier executed the last leader record; 0: never */
@@ -277,14 +282,21 @@ struct tn_group {
     _Atomic uint64_t calls;
     _Atomic uint32_t reads_count;
     _Atomic uint64_t unknowns;
-    struct tn__executor *executor;
-    tn__is_brief *is_brief; /* NULL: only the applier executes */
-    struct tn__latest latest;
+    tn__is_brief *is_brief;        /* NULL: only the applier executes */
     struct tn__lease_words tenure; /* of this node, as the group's leader */
-    _Atomic bool given;            /* to the applier, which has not taken it yet */
     _Atomic bool told; /* `executed` was left for the loop, which has not taken it yet */
     struct tn__op executed;
     sem_t ended; /* posted when the applier has released the group */
+
+    /* Each commit changes these. A sweep fetches `held`. */
+    struct tn__block held; /* loop */
+    _Atomic bool given;    /* to the applier, which has not taken it yet */
+
+    /* With applier->running. */
+    bool active; /* in applier->active: it has work now, or at execute_at */
+    bool passed_over_told;
+    struct tn_group *active_next;
+    tn_time execute_at;
 
     /* Checkpoints: under the saver's mutex. */
     struct tn__checkpoints *saving; /* by the saver, or in its queue; NULL: none is */
@@ -299,19 +311,10 @@ struct tn_group {
     struct tn_log *log;
     void *log_memory;
     size_t log_bytes;
-    bool here; /* known to the replica */
-    struct tn__block held;
+    bool here;            /* known to the replica */
     tn_time other_key_at; /* a member with another key is not reported before */
-    bool ending;          /* the applier does not get it again */
     bool unreadable_told; /* the log could not be read back */
     bool unloadable_told; /* a machine can't load the checkpoint of another member */
-    struct tn__applier *applier;
-
-    /* With applier->running. */
-    bool active; /* in applier->active: it has work now, or at execute_at */
-    struct tn_group *active_next;
-    tn_time execute_at;
-    bool passed_over_told;
 };
 
 #define TN_CALLS_ONE (1ULL << 40)

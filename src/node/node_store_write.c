@@ -54,10 +54,10 @@ void tn__store_append(struct tn__store *store, const struct tn_log_record *recor
     uint16_t *place = &store->places[record->group & TN_GROUP_ID_MAX];
     if (*place == 0) {
         tn_assert(batch->groups_count < TN_GROUPS_MAX);
-        batch->groups[batch->groups_count++] = record->group;
+        batch->writes[batch->groups_count++].group = record->group;
         *place = (uint16_t)batch->groups_count;
     }
-    batch->writes[*place - 1] = record->write;
+    batch->writes[*place - 1].write = record->write;
 }
 
 void tn__store_retain(struct tn__store *store, uint32_t group, uint64_t slot)
@@ -173,7 +173,7 @@ static void close_batch(struct tn__store *store, const struct tn__store_batch *b
 {
     struct tn_node_counters *counters = &store->groups->node->counters;
     for (uint32_t i = 0; i < batch->groups_count; i++) {
-        store->places[batch->groups[i] & TN_GROUP_ID_MAX] = 0;
+        store->places[batch->writes[i].group & TN_GROUP_ID_MAX] = 0;
     }
     counters->log_batches += 1;
     atomic_store_explicit(&store->groups->saver.log_batches, counters->log_batches,

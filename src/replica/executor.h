@@ -158,14 +158,9 @@ struct tn__executor_loading {
     struct tn_log_recovered found; /* DONE: what the log machine goes on from */
 };
 
+/* What each commit and each execution reads stands together, at the beginning (sweep.h). */
 struct tn__executor {
     struct tn__executor_options options;
-    struct tn_state_machine machines[TN_MACHINES_MAX];
-    uint64_t covered[TN_MACHINES_MAX]; /* by each machine's own durable state, at the start */
-    uint64_t covered_most;
-    struct tn__checkpoints checkpoints; /* of its owner at the time */
-    struct tn__transfer transfer;       /* likewise */
-    struct tn__executor_loading loading;
 
     /* The loop writes these. */
     _Atomic uint64_t put;
@@ -201,8 +196,15 @@ struct tn__executor {
     uint32_t retries; /* of the next slot */
     tn_time delay;
     tn_time retry_at;
-    struct tn__system_state state;
     struct tn__once_result reply; /* of the execution under way */
+    struct tn__system_state state;
+
+    struct tn__executor_loading loading;
+    struct tn_state_machine machines[TN_MACHINES_MAX];
+    uint64_t covered[TN_MACHINES_MAX]; /* by each machine's own durable state, at the start */
+    uint64_t covered_most;
+    struct tn__checkpoints checkpoints; /* of its owner at the time */
+    struct tn__transfer transfer;       /* likewise */
 };
 
 /* A log never has so many slots. */
@@ -316,6 +318,20 @@ void tn__executor_begin_checkpoint(struct tn__executor *executor);
 
 /* How many items the executor is done with. */
 uint64_t tn__executor_taken(const struct tn__executor *executor);
+
+/* ---- Fetching ahead (sweep.h) ---------------------------------------------------------------- */
+
+/* For a commit, in this order: the fields; the items that are released or put; the calls and
+ * payloads of those that are released [loop]. */
+void tn__executor_prefetch_state(const struct tn__executor *executor);
+void tn__executor_prefetch_queue(const struct tn__executor *executor);
+void tn__executor_prefetch_released(const struct tn__executor *executor);
+
+/* For tn__executor_run(), in this order: the fields; the next items; their calls and payloads
+ * [executor]. */
+void tn__executor_prefetch_machines(const struct tn__executor *executor);
+void tn__executor_prefetch_items(const struct tn__executor *executor);
+void tn__executor_prefetch_values(const struct tn__executor *executor);
 
 /* ---- Looking --------------------------------------------------------------------------------- */
 

@@ -22,6 +22,7 @@
 #include <stdint.h>
 
 #include "base/buffer.h"
+#include "base/prefetch.h"
 
 struct tn__block {
     _Atomic uint32_t references;
@@ -60,6 +61,16 @@ struct tn__block *tn__block_of(uint64_t handle);
 static inline const void *tn__payload_bytes(uint64_t handle)
 {
     return (const void *)(uintptr_t)handle; /* NOLINT: that is what a handle is */
+}
+
+/* Have the beginning of a payload fetched, with its lead. The first payload of a block has the
+ * block's counts just before. 0 is allowed. */
+static inline void tn__payload_prefetch(uint64_t handle)
+{
+    size_t before = sizeof(struct tn__block) + TN_PAYLOAD_LEAD_BYTES;
+    if (handle != 0) {
+        tn__prefetch((const uint8_t *)tn__payload_bytes(handle) - before, before + 1);
+    }
 }
 
 void tn__block_retain(struct tn__block *block, uint32_t count);

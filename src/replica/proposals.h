@@ -66,17 +66,17 @@ struct tn__proposals_options {
 struct tn__proposals {
     struct tn__proposals_options options;
     struct tn__call_list lists[TN_CALL_PLACES];
-    struct tn__call *buckets[TN_PROPOSALS_BUCKETS]; /* GIVEN and CANCELLING, by number */
-    uint64_t numbers;                               /* the last that was given to a call */
-    uint64_t assigned;                              /* the highest slot of a call */
-    uint64_t suspect; /* the leader has changed: up to this slot, calls may have lost theirs */
-    uint64_t loaded;  /* K2: what was chosen up to this slot is not known one by one */
+    uint64_t numbers;  /* the last that was given to a call */
+    uint64_t assigned; /* the highest slot of a call */
+    uint64_t suspect;  /* the leader has changed: up to this slot, calls may have lost theirs */
+    uint64_t loaded;   /* K2: what was chosen up to this slot is not known one by one */
     tn_time deadline;
     tn_time parked_until;
     bool closed;
     bool disk_full; /* the world sets these two when they change */
     bool disk_failed;
     bool is_alone; /* the cluster has one member; set before each notice REFUSED */
+    struct tn__call *buckets[TN_PROPOSALS_BUCKETS]; /* GIVEN and CANCELLING, by number */
 };
 
 void tn__proposals_init(struct tn__proposals *proposals,

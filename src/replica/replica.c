@@ -43,7 +43,7 @@ size_t tn__replica_size(uint32_t groups_max)
     tn_assert(groups_max <= TN_GROUPS_MAX);
     return padded(sizeof(struct tn__replica)) +
            padded(groups_max * sizeof(struct tn__replica_group)) +
-           3 * padded(groups_max * sizeof(uint32_t)) +
+           2 * padded(groups_max * sizeof(uint32_t)) +
            padded(groups_max * sizeof(struct tn__heap_entry)) +
            ring_bytes(waiting_slots(groups_max), groups_max == 0 ? 0 : WAITING_ENTRIES) +
            ring_bytes(OWN_MESSAGES, groups_max == 0 ? 0 : OWN_ENTRIES);
@@ -118,7 +118,6 @@ struct tn__replica *tn__replica_init(void *memory, const struct tn__replica_opti
     replica->groups_max = groups_max;
     replica->groups = carve(&rest, groups_max * sizeof(struct tn__replica_group));
     replica->order = carve(&rest, groups_max * sizeof(uint32_t));
-    replica->due = carve(&rest, groups_max * sizeof(uint32_t));
     replica->heap_places = carve(&rest, groups_max * sizeof(uint32_t));
     replica->heap_entries = carve(&rest, groups_max * sizeof(struct tn__heap_entry));
     memset(replica->groups, 0, (size_t)(rest - (uint8_t *)replica->groups));

@@ -18,7 +18,8 @@
  *
  * A turn of the world: give all events that are ready, give the timers that are due, then call
  * tn__replica_turn_end() and tn__replica_flush(), and write all records that were asked for as one
- * batch.
+ * batch. A frame, a batch and the end of a turn are one event each, for any number of groups
+ * (sweep.h).
  *
  * One proposal at the leader of three members:
  *   1. tn__replica_propose() gathers the call. tn__replica_turn_end() gives it to the log machine.
@@ -76,6 +77,7 @@
 #include "replica/proposals.h"
 #include "replica/reads.h"
 #include "replica/recovery.h"
+#include "replica/sweep.h"
 
 /* An executor with work is looked at after so long, unless it reports earlier. */
 #define TN_REPLICA_LOOK_NS (20 * TN_MILLISECOND)
@@ -245,11 +247,11 @@ struct tn__replica {
     uint32_t heap_count;
     struct tn__replica_group *groups;
     uint32_t *order; /* groups_count places in `groups`, by rising id */
-    uint32_t *due;
     struct tn__heap_entry *heap_entries;
     uint32_t *heap_places;
 
     /* Written before they are read. */
+    struct tn__sweep sweep;
     struct tn_message items[TN_FRAME_ITEMS_MAX]; /* a frame that has arrived, or the node's own */
     struct tn_effects effects;
     const uint8_t *payloads[TN_LOG_RUN_MAX]; /* of a message that has arrived, with `entries` */
@@ -434,9 +436,15 @@ void tn__replica_await(struct tn__replica *replica, uint32_t group, bool is_awai
 /* Any other event. If the group is not here, the entries' references are given back. */
 void tn__replica_log(struct tn__replica *replica, uint32_t group, const struct tn_log_event *event);
 
-/* Every record of the group up to write number `write` is durable, and in the log's index. */
-void tn__replica_written(struct tn__replica *replica, uint32_t group, uint64_t write, tn_time now,
-                         uint64_t random);
+/* Every record of the group up to this write number. */
+struct tn__replica_write {
+    uint32_t group;
+    uint64_t write;
+};
+
+/* A batch is durable, and in the log's index: these writes, of at most TN_GROUPS_MAX groups. */
+void tn__replica_written(struct tn__replica *replica, const struct tn__replica_write *writes,
+                         uint32_t count, tn_time now, uint64_t random);
 /* The disk has no space, has space again, or has failed: then no record of any group is written any
  * more. */
 void tn__replica_disk(struct tn__replica *replica, enum tn__log_disk disk, tn_time now,

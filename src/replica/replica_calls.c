@@ -356,8 +356,11 @@ void tn__replica_propose(struct tn__replica *replica, uint32_t group, struct tn_
         replica->ended = call;
         return;
     }
+    bool is_earliest = call->deadline < here->proposals->deadline;
     tn__proposals_submit(here->proposals, call);
-    tn__replica_follow(replica, here);
+    if (is_earliest) { /* else the log machine and the executor need not be read yet */
+        tn__replica_follow(replica, here);
+    }
     gather(here);
 }
 
@@ -401,10 +404,14 @@ uint32_t tn__replica_turn_end(struct tn__replica *replica, bool waits, tn_time n
 {
     uint32_t assigned = 0;
     tn__replica_enter(replica, now, replica->random);
-    while (!waits && replica->gathered != NULL) {
-        struct tn__replica_group *group = replica->gathered;
+    struct tn__replica_group *group;
+    tn__sweep_begin(&replica->sweep, TN_LOG_EVENT_PROPOSE);
+    while (!waits && (group = replica->gathered) != NULL) {
         tn_assert(group->has_gathered && group->presence == TN__GROUP_HERE);
         leave_gathered(group);
+        tn__sweep_add(&replica->sweep, group);
+    }
+    while ((group = tn__sweep_next(&replica->sweep)) != NULL) {
         assigned += tn__proposals_flush(group->proposals);
         tn__replica_follow(replica, group);
     }

@@ -12,7 +12,6 @@
 
 #include "base/assert.h"
 #include "base/random.h"
-#include "wire/log_codec.h"
 
 /* ---- Groups ---------------------------------------------------------------------------------- */
 
@@ -476,13 +475,9 @@ void tn__replica_log(struct tn__replica *replica, uint32_t group, const struct t
     tn__replica_run(replica);
 }
 
-void tn__replica_written(struct tn__replica *replica, uint32_t group, uint64_t write, tn_time now,
-                         uint64_t random)
+static void take_written(struct tn__replica *replica, struct tn__replica_group *written,
+                         uint64_t write)
 {
-    struct tn__replica_group *written = group_with_id(replica, group);
-    if (written == NULL) {
-        return;
-    }
     tn_assert(write <= written->line.appended);
     if (written->presence == TN__GROUP_LEAVING) {
         if (write == written->line.appended) {
@@ -493,7 +488,6 @@ void tn__replica_written(struct tn__replica *replica, uint32_t group, uint64_t w
     if (write <= written->line.durable) {
         return;
     }
-    tn__replica_enter(replica, now, random);
     struct tn_log_event event = {.kind = TN_LOG_EVENT_WRITTEN, .number = write};
     /* The machine first: it knows what is durable before its own votes come back to it. */
     tn__outbox_written(&replica->outbox, &written->line, write);
@@ -501,6 +495,22 @@ void tn__replica_written(struct tn__replica *replica, uint32_t group, uint64_t w
     tn__replica_calls_written(written, write);
     tn__replica_drop_due(written);
     tn__replica_follow(replica, written);
+}
+
+void tn__replica_written(struct tn__replica *replica, const struct tn__replica_write *writes,
+                         uint32_t count, tn_time now, uint64_t random)
+{
+    tn__replica_enter(replica, now, random);
+    tn__sweep_begin(&replica->sweep, TN_LOG_EVENT_WRITTEN);
+    for (uint32_t i = 0; i < count; i++) {
+        tn__sweep_add(&replica->sweep, group_with_id(replica, writes[i].group));
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        struct tn__replica_group *group = tn__sweep_next(&replica->sweep);
+        if (group != NULL) {
+            take_written(replica, group, writes[i].write);
+        }
+    }
 }
 
 void tn__replica_disk(struct tn__replica *replica, enum tn__log_disk disk, tn_time now,
@@ -548,13 +558,13 @@ bool tn__replica_log_timers(struct tn__replica *replica, tn_time now, uint64_t r
     tn__replica_enter(replica, now, random);
     /* First take out the groups that are due, then step each once. So a group that has work left
      * over, and is due again at once, does not keep the others waiting. */
-    uint32_t count = 0;
-    while (count < limit && tn__replica_log_deadline(replica) <= now) {
-        replica->due[count++] = replica->heap_entries[0].record;
+    tn__sweep_begin(&replica->sweep, TN_LOG_EVENT_TIMER);
+    while (replica->sweep.count < limit && tn__replica_log_deadline(replica) <= now) {
+        tn__sweep_add(&replica->sweep, &replica->groups[replica->heap_entries[0].record]);
         tn__heap_remove(heap_of(replica), replica->heap_entries[0].record);
     }
-    for (uint32_t i = 0; i < count; i++) {
-        struct tn__replica_group *group = &replica->groups[replica->due[i]];
+    struct tn__replica_group *group;
+    while ((group = tn__sweep_next(&replica->sweep)) != NULL) {
         struct tn_log_event event = {.kind = TN_LOG_EVENT_TIMER};
         if (tn_log_deadline(group->log) <= replica->now) {
             event.number = group->latest != NULL && tn__latest_was_read(group->latest) ? 1 : 0;
@@ -585,84 +595,6 @@ void tn__replica_connected_bulk(struct tn__replica *replica, uint32_t member, tn
             tn__replica_event(replica, group, &event);
         }
     }
-}
-
-/* The payloads of the message that was read go into one block, which the group's list holds, and
- * their handles into the entries. False: no memory; the message is lost, as on any network. */
-static bool take_payloads(struct tn__replica *replica, const struct tn__replica_group *group,
-                          uint32_t count)
-{
-    struct tn_log_entry *entries = replica->entries;
-    size_t bytes = 0;
-    uint32_t held = 0;
-    for (uint32_t i = 0; i < count; i++) {
-        if (entries[i].value.kind == TN_LOG_VALUE_PAYLOAD) {
-            bytes += TN_PAYLOAD_LEAD_BYTES + entries[i].value.bytes;
-            held += 1;
-        }
-    }
-    if (held == 0) {
-        return true;
-    }
-    struct tn__block *block = tn__block_make(replica->frames.options.memory, bytes);
-    if (block == NULL) {
-        return false;
-    }
-    uint8_t *at = tn__block_bytes(block);
-    for (uint32_t i = 0; i < count; i++) {
-        struct tn_log_value *value = &entries[i].value;
-        if (value->kind == TN_LOG_VALUE_PAYLOAD) {
-            value->handle = tn__block_place(block, at);
-            memcpy(at + TN_PAYLOAD_LEAD_BYTES, replica->payloads[i], value->bytes);
-            at += TN_PAYLOAD_LEAD_BYTES + value->bytes;
-        }
-    }
-    tn__block_hold(group->held, block, held);
-    tn__block_release(block);
-    return true;
-}
-
-enum tn__frame_fault tn__replica_take_messages(struct tn__replica *replica, uint32_t member,
-                                               const uint8_t *bytes,
-                                               const struct tn__frame_header *header)
-{
-    struct tn_node_counters *counters = replica->frames.options.counters;
-    struct tn__log_reader reader;
-    struct tn_log_message message;
-    tn__log_reader_begin(&reader, bytes, header);
-    while (tn__log_reader_next(&reader, &message, replica->entries, replica->payloads)) {
-        struct tn__replica_group *group = tn__replica_here(replica, message.group);
-        if (group == NULL && replica->world.stray != NULL) {
-            replica->world.stray(replica->world.context, member, message.group);
-        }
-        message.from = (uint8_t)member;
-        if (group != NULL && message.kind >= TN_LOG_CHECKPOINT_ASK) {
-            tn__replica_transfer_message(group, &message, replica->payloads[0],
-                                         message.entries_count > 0 ? replica->entries[0].value.bytes
-                                                                   : 0);
-            counters->log_messages_in += 1;
-            continue;
-        }
-        if (group != NULL && message.kind == TN_LOG_FETCH) {
-            tn__replica_transfer_message(group, &message, NULL, 0);
-        }
-        if (group == NULL || !tn__replica_counts(group, member, message.kind) ||
-            !take_payloads(replica, group, message.entries_count)) {
-            counters->log_messages_stray += 1;
-            continue;
-        }
-        struct tn_log_event event = {
-            .kind = TN_LOG_EVENT_MESSAGE,
-            .from = member,
-            .restart_word = header->restart_word,
-            .message = &message,
-            .entries = replica->entries,
-            .entries_count = message.entries_count,
-        };
-        tn__replica_event(replica, group, &event);
-        counters->log_messages_in += 1;
-    }
-    return reader.fault;
 }
 
 /* ---- Checks ---------------------------------------------------------------------------------- */

@@ -95,11 +95,9 @@ struct tn__receiver {
     uint64_t asked;      /* all pieces below were asked for */
     uint64_t kept;       /* all pieces below are written */
     uint64_t committed;  /* of the log machine; the checkpoint must be above */
-    tn_time again_at;    /* then it is asked again; NEVER: no */
     uint64_t copies;     /* files that were copied as a whole */
     uint64_t discarded;  /* pieces that failed a check, since the start */
 
-    _Atomic uint32_t job; /* enum tn__transfer_job */
     struct tn__piece pieces[TN_TRANSFER_WINDOW];
     uint64_t job_end;  /* write the pieces from `kept` to before this one */
     uint64_t job_slot; /* the checkpoint must be above */
@@ -108,6 +106,10 @@ struct tn__receiver {
     bool job_whole;    /* the last piece is written and synced */
     struct tn__checkpoint_head head;
     tn__file file; /* open while pieces are written */
+
+    /* Each step reads these two, and the first fields of the sender behind them. */
+    tn_time again_at;     /* the loop's: then the member is asked again; NEVER: no */
+    _Atomic uint32_t job; /* enum tn__transfer_job */
 };
 
 /* What a member has asked for. */
@@ -120,7 +122,6 @@ struct tn__transfer_wish {
 
 struct tn__sender {
     /* The loop. */
-    struct tn__transfer_wish wishes[TN__FRAMES_MEMBERS_MAX];
     uint32_t turn;     /* the member that was served last */
     uint64_t id;       /* of the file that is open; 0: none is */
     uint64_t slot;     /* of it */
@@ -139,6 +140,8 @@ struct tn__sender {
     struct tn__piece pieces[TN_TRANSFER_READ_MAX];
     struct tn__checkpoint_head head;
     tn__file file; /* open for reading; it may have another name by now, or none */
+
+    struct tn__transfer_wish wishes[TN__FRAMES_MEMBERS_MAX]; /* the loop's */
 };
 
 struct tn__transfer {

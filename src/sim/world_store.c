@@ -427,10 +427,15 @@ static void report_written(struct tn__world_process *process, const struct tn__w
         process->data.vouched = process->data.latest;
         process->data.latest = latest;
     }
+    struct tn__replica_write writes[TN_WORLD_GROUPS_MAX];
+    uint32_t count = 0;
     for (uint32_t g = 0; g < TN_WORLD_GROUPS_MAX; g++) {
         if (highest[g] != 0) {
-            TN__GIVE(process, tn__replica_written, g, highest[g]);
+            writes[count++] = (struct tn__replica_write){.group = g, .write = highest[g]};
         }
+    }
+    if (count > 0) {
+        TN__GIVE(process, tn__replica_written, writes, count);
     }
 }
 

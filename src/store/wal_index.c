@@ -190,7 +190,7 @@ static uint64_t run_bound(const struct tn__wal_runs *runs, uint64_t slot)
 {
     uint64_t low = runs->first;
     uint64_t high = runs->end;
-    if (low < high && run_end(&runs->items[high - 1]) <= slot) {
+    if (runs->slot_end <= slot) {
         return high; /* as a rule slots rise: no search through memory long out of sight */
     }
     while (low < high) {
@@ -240,6 +240,7 @@ void tn__wal_index_add(struct tn__wal_index *index, uint32_t group, const struct
             (runs->end - end) * sizeof(runs->items[0]));
     memcpy(&runs->items[first], pieces, count * sizeof(pieces[0]));
     runs->end = runs->end - end + first + count;
+    runs->slot_end = run_end(run) > runs->slot_end ? run_end(run) : runs->slot_end;
     for (uint64_t i = 0; i < count; i++) {
         count_run(index, &pieces[i]);
     }
@@ -397,7 +398,7 @@ void tn__wal_index_check(const struct tn__wal_index *index)
         tn_assert(i == 0 || index->groups[i - 1].group < runs->group);
         for (uint64_t j = runs->first; j < runs->end; j++) {
             const struct tn__wal_run *run = &runs->items[j];
-            tn_assert(run->count > 0);
+            tn_assert(run->count > 0 && run_end(run) <= runs->slot_end);
             tn_assert(j == runs->first || run_end(&runs->items[j - 1]) <= run->slot_first);
             uint64_t at = segment_bound(index, run->segment);
             tn_assert(at < index->segments_count && index->segments[at].number == run->segment);

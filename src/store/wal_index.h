@@ -30,6 +30,7 @@ struct tn__wal_runs {
     uint64_t first;
     uint64_t end;
     uint64_t capacity;
+    uint64_t slot_end; /* no run has this slot or a higher one */
 };
 
 struct tn__wal_segment_runs {

@@ -310,6 +310,11 @@ static bool get_fields(struct tn__log_reader *reader, uint32_t has, struct tn_lo
     return true;
 }
 
+static uint32_t group_of_message(const uint8_t *lead)
+{
+    return tn__get_u16(lead + 4) | (uint32_t)tn__get_u16(lead + 10) << 16;
+}
+
 static bool get_message(struct tn__log_reader *reader, struct tn_log_message *message)
 {
     const uint8_t *at = reader->at;
@@ -320,7 +325,7 @@ static bool get_message(struct tn__log_reader *reader, struct tn_log_message *me
     message->kind = at[0];
     message->flags = at[1];
     message->reason = at[2];
-    message->group = tn__get_u16(at + 4) | (uint32_t)tn__get_u16(at + 10) << 16;
+    message->group = group_of_message(at);
     message->entries_count = tn__get_u16(at + 6);
     uint32_t has = tn__get_u16(at + 8);
     if (message->kind == 0 || message->kind >= TN_LOG_MESSAGE_KINDS_END ||
@@ -415,6 +420,35 @@ bool tn__log_reader_next(struct tn__log_reader *reader, struct tn_log_message *m
     for (uint32_t i = 0; i < message->entries_count; i++) {
         if (!get_entry(reader, &expected, &entries[i], &payloads[i])) {
             return fail_message(reader);
+        }
+    }
+    reader->left -= 1;
+    return true;
+}
+
+static bool pass_bytes(struct tn__log_reader *reader, uint64_t bytes)
+{
+    if (room(reader) < bytes) {
+        return fail_message(reader);
+    }
+    reader->at += bytes;
+    return true;
+}
+
+bool tn__log_reader_skip(struct tn__log_reader *reader, uint32_t *group)
+{
+    const uint8_t *at = reader->at;
+    if (reader->fault != TN_FRAME_FAULT_NONE || reader->left == 0 ||
+        !pass_bytes(reader, MESSAGE_LEAD_BYTES) ||
+        !pass_bytes(reader, presence_bytes(tn__get_u16(at + 8)))) {
+        return false;
+    }
+    *group = group_of_message(at);
+    for (uint32_t left = tn__get_u16(at + 6); left > 0; left--) {
+        at = reader->at;
+        if (!pass_bytes(reader, ENTRY_LEAD_BYTES) ||
+            !pass_bytes(reader, entry_presence_bytes(at[1]) + (uint64_t)tn__get_u32(at + 4))) {
+            return false;
         }
     }
     reader->left -= 1;

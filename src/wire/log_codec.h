@@ -77,4 +77,8 @@ void tn__log_reader_begin(struct tn__log_reader *reader, const uint8_t *bytes,
 bool tn__log_reader_next(struct tn__log_reader *reader, struct tn_log_message *message,
                          struct tn_log_entry *entries, const uint8_t **payloads);
 
+/* Pass over the next message, and only find its group. Only lengths are checked, so a message that
+ * tn__log_reader_next() refuses may pass. False at the end, or if the message is cut off. */
+bool tn__log_reader_skip(struct tn__log_reader *reader, uint32_t *group);
+
 #endif

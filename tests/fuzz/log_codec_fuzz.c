@@ -37,7 +37,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     tn__log_reader_begin(&reader, frame, &header);
     const uint8_t *at = reader.at;
     struct tn_log_message message;
+    struct tn__log_reader ahead = reader;
+    uint32_t group;
     while (tn__log_reader_next(&reader, &message, entries, payloads)) {
+        tn_assert(tn__log_reader_skip(&ahead, &group));
+        tn_assert(group == message.group && ahead.at == reader.at);
         for (uint32_t i = 0; i < message.entries_count; i++) {
             entries[i].value.handle = i;
         }
@@ -47,6 +51,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         tn_assert(tn__log_message_write(again, &message, entries, payload, NULL) == bytes);
         tn_assert(memcmp(again, at, bytes) == 0);
         at = reader.at;
+    }
+    while (tn__log_reader_skip(&ahead, &group)) {
+        tn_assert(ahead.at <= ahead.end);
     }
     free(again);
     free(frame);

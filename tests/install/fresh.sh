@@ -34,7 +34,8 @@ inside() {
         mount -t proc proc "$1/proc"
         mount --rbind /dev "$1/dev"
         exec chroot "$1" env -i HOME=/root PATH=/usr/sbin:/usr/bin:/usr/local/bin \
-            DEBIAN_FRONTEND=noninteractive bash -c "cd; $2"' sh "$folder/$1" "$2" "${3:-}" </dev/null
+            DEBIAN_FRONTEND=noninteractive bash -c "cd; $2"
+        ' sh "$folder/$1" "$2" "${3:-}" </dev/null
 }
 
 offline() { # offline SYSTEM COMMAND: with a loopback of its own. The output is kept for `printed`.
@@ -92,7 +93,7 @@ one_package_runs_the_first_example() {
 
 library_of_the_packages_is_embedded() {
     block README.md '## Embed it' 1 >"$folder/package/root/embed.c" &&
-        inside package 'apt-get install -y -q --no-install-recommends gcc pkg-config /tmp/lib*.deb' &&
+        inside package 'apt-get install -y -q gcc pkg-config /tmp/lib*.deb' &&
         offline package 'cc embed.c $(pkg-config --cflags --libs tenure) && ./a.out && echo done' &&
         printed '^done'
 }

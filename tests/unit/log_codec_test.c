@@ -170,6 +170,9 @@ static void a_message_cut_anywhere_is_refused(void **state)
         size_t length = write_random(&random, &message, 4);
         for (size_t cut = 0; cut < length; cut++) {
             struct tn__log_reader reader = reader_of(frame + TN_FRAME_HEADER_BYTES, cut, 1);
+            struct tn__log_reader ahead = reader;
+            assert_false(tn__log_reader_skip(&ahead, &message.group));
+            assert_true(ahead.at <= ahead.end);
             assert_false(tn__log_reader_next(&reader, &message, read_entries, read_payloads));
             assert_int_equal(reader.fault, TN_FRAME_FAULT_ITEM);
         }
@@ -314,10 +317,16 @@ static void many_messages_share_a_frame(void **state)
     struct tn__log_reader reader;
     struct tn_log_message read;
     tn__log_reader_begin(&reader, frame, &header);
+    struct tn__log_reader ahead = reader;
+    uint32_t group;
     for (uint32_t i = 0; i < 50; i++) {
         assert_true(tn__log_reader_next(&reader, &read, read_entries, read_payloads));
         assert_memory_equal(&read, &messages[i], sizeof(read));
+        assert_true(tn__log_reader_skip(&ahead, &group));
+        assert_int_equal(group, read.group);
+        assert_ptr_equal(ahead.at, reader.at);
     }
+    assert_false(tn__log_reader_skip(&ahead, &group));
     assert_false(tn__log_reader_next(&reader, &read, read_entries, read_payloads));
     assert_int_equal(reader.fault, TN_FRAME_FAULT_NONE);
 }

@@ -38,7 +38,7 @@ static void give(struct tn__replica *replica, struct tn_log_event event)
     tn__replica_log(replica, 0, &event);
     while (done < asked) {
         done = asked;
-        tn__replica_written(replica, 0, done, TN_SECOND, 1);
+        tn__replica_written(replica, &(struct tn__replica_write){0, done}, 1, TN_SECOND, 1);
     }
 }
 

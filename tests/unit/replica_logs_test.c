@@ -1,6 +1,6 @@
 /* The replica with logs, over a machine made for the test, which says what it is told to say: what
  * waits for which write, what loops back, what a failed write takes with it, who holds which
- * reference. The machine's symbols are this file's, so log.c is not linked. */
+ * reference. The machine is in support/scripted_log.h. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -16,108 +16,7 @@
 #include "base/random.h"
 #include "replica/replica.h"
 #include "support/replica_world.h"
-
-#define SELF 1U
-#define SELF_BIT (1U << SELF)
-#define OTHERS 5U
-#define SEEN_MAX 8192U
-#define HANDLES_MAX 64U
-
-/* ---- The machine ----------------------------------------------------------------------------- */
-
-typedef void reaction(struct tn_log *log, const struct tn_log_event *event,
-                      struct tn_log_effects *effects);
-
-struct tn_log {
-    uint32_t id;
-    tn_time deadline;
-    uint64_t writes;
-    uint32_t steps;
-    uint64_t written; /* of the last WRITTEN */
-    bool failed;
-    reaction *react;
-};
-
-struct seen {
-    char what; /* (a)ppend, (s)end, (c)ommit, (n)otice, (l)oad, (m)essage to itself, (t)imer */
-    uint32_t group;
-    uint64_t number; /* id of a message, write of a record, slot of a commit */
-    uint32_t count;
-};
-
-static struct seen seen[SEEN_MAX];
-static uint32_t seen_count;
-
-/* Payloads by number, from 1 on. The test has one reference to each, all else is held. */
-static uint64_t handles[HANDLES_MAX];
-static struct tn__block held;
-
-static uint32_t references(uint32_t payload)
-{
-    return tn__block_of(handles[payload])->held;
-}
-
-static void refer(uint32_t payload, uint32_t count)
-{
-    tn__block_hold(&held, tn__block_of(handles[payload]), count);
-}
-
-static void see(char what, uint32_t group, uint64_t number, uint32_t count)
-{
-    assert_true(seen_count < SEEN_MAX);
-    seen[seen_count++] = (struct seen){what, group, number, count};
-}
-
-static void expect_seen(uint32_t at, char what, uint32_t group, uint64_t number)
-{
-    assert_true(at < seen_count);
-    assert_int_equal(seen[at].what, what);
-    assert_int_equal(seen[at].group, group);
-    assert_int_equal(seen[at].number, number);
-}
-
-void tn_log_step(struct tn_log *log, const struct tn_log_event *event,
-                 struct tn_log_effects *effects)
-{
-    memset(effects, 0, offsetof(struct tn_log_effects, records));
-    log->steps++;
-    if (event->kind == TN_LOG_EVENT_WRITTEN) {
-        assert_true(event->number > log->written);
-        log->written = event->number;
-    }
-    log->failed = log->failed || event->kind == TN_LOG_EVENT_WRITE_FAILED;
-    if (event->kind == TN_LOG_EVENT_TIMER) {
-        see('t', log->id, event->now, 0);
-    }
-    if (event->kind == TN_LOG_EVENT_MESSAGE && event->message->from == SELF) {
-        see('m', log->id, event->message->id, event->message->entries_count);
-        assert_int_equal(event->restart_word, 77);
-        assert_true(log->written >= event->message->after);
-        for (uint32_t i = 0; i < event->message->entries_count; i++) {
-            assert_int_equal(event->entries[event->message->entries_first + i].slot,
-                             event->message->id + i);
-        }
-    }
-    if (log->react != NULL) {
-        log->react(log, event, effects);
-    }
-    /* A reference that came with the event is given back at once, or nothing is ever freed here. */
-    for (uint32_t i = 0; i < event->entries_count; i++) {
-        effects->forgets[effects->forgets_count++] = event->entries[i].value.handle;
-    }
-}
-
-tn_time tn_log_deadline(const struct tn_log *log)
-{
-    return log->deadline;
-}
-
-/* Of recovery, which belongs to the same archive as the replica. */
-bool tn_log_restore(struct tn_log *log, const struct tn_log_entry *entry, uint64_t *forgotten)
-{
-    fail();
-    return log == NULL && entry == NULL && forgotten == NULL;
-}
+#include "support/scripted_log.h"
 
 /* ---- The world ------------------------------------------------------------------------------- */
 
@@ -168,7 +67,6 @@ static bool on_read(void *context, uint32_t group, const struct tn_log_load *loa
 
 static const struct tn__memory heap = {.allocate = test_allocate};
 
-static struct tn_log logs[TN_GROUPS_MAX];
 static void *memory;
 
 static struct tn__replica *replica_new(uint32_t groups_max)
@@ -243,7 +141,7 @@ static void give(struct tn__replica *replica, uint32_t group, uint64_t number)
 
 static void written(struct tn__replica *replica, uint32_t group, uint64_t write)
 {
-    tn__replica_written(replica, group, write, 6, 1);
+    tn__replica_written(replica, &(struct tn__replica_write){group, write}, 1, 6, 1);
     tn__replica_check(replica);
 }
 
@@ -677,6 +575,39 @@ static void each_message_leaves_once_and_when_its_write_is_durable(void **state)
     }
 }
 
+/* ---- Sweeps ---------------------------------------------------------------------------------- */
+
+static void react_with_a_record(struct tn_log *log, const struct tn_log_event *event,
+                                struct tn_log_effects *effects)
+{
+    if (event->kind == TN_LOG_EVENT_READ) {
+        add_record(log, effects);
+    }
+}
+
+/* The batch also names a group that was never here (20), and one that has left (7). */
+static void a_batch_is_one_event_that_fetches_each_group_before_its_step(void **state)
+{
+    (void)state;
+    struct tn__replica *replica = replica_new(16);
+    struct tn__replica_write writes[13];
+    for (uint32_t id = 0; id < 12; id++) {
+        logs[id].react = react_with_a_record;
+        assert_int_equal(add(replica, id, &logs[id]), TN_OK);
+        give(replica, id, 0);
+        writes[id + (id >= 5)] = (struct tn__replica_write){.group = id, .write = 1};
+    }
+    writes[5] = (struct tn__replica_write){.group = 20, .write = 1};
+    assert_int_equal(tn__replica_remove(replica, 7, 6, 1), 1);
+    tn__replica_written(replica, writes, 13, 6, 1);
+    for (uint32_t id = 0; id < 12; id++) {
+        assert_int_equal(logs[id].written, id == 7 ? 0 : 1);
+        assert_int_equal(logs[id].fetched_before_step, id < 3 || id == 7 ? 0 : 2);
+    }
+    assert_int_equal(add(replica, 7, &logs[7]), TN_OK); /* its id is free again */
+    replica_end(replica);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -694,6 +625,7 @@ int main(void)
         cmocka_unit_test(the_earliest_deadline_of_all_groups_is_known),
         cmocka_unit_test(a_group_with_work_left_over_does_not_keep_the_others_waiting),
         cmocka_unit_test(each_message_leaves_once_and_when_its_write_is_durable),
+        cmocka_unit_test(a_batch_is_one_event_that_fetches_each_group_before_its_step),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
