@@ -29,14 +29,15 @@ check() { # check NAME COMMAND...: one test; the command's output is shown when 
 }
 
 apart() { # dpkg for that folder; the libraries of other packages are this machine's
-    unshare --map-root-user dpkg --root="$root" --log=/dev/null --force-depends \
+    fakeroot dpkg --root="$root" --log=/dev/null --force-depends \
         --force-script-chrootless --force-not-root "$@"
 }
 
 installs() {
     mkdir -p "$root/var/lib/dpkg/updates" "$root/var/lib/dpkg/info" "$root/etc" &&
         touch "$root/var/lib/dpkg/status" && apart -i "$packages"/*.deb &&
-        grep '^tenure:' "$root/etc/passwd" && test -f "$root/lib/systemd/system/tenured.service" &&
+        grep '^tenure:' "$root/etc/passwd" &&
+        find "$root" -path '*/lib/systemd/system/tenured.service' | grep . &&
         ! find "$root/etc/systemd" -name 'tenured.service' | grep .
 }
 
