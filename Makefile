@@ -106,6 +106,7 @@ amalgamation: setup ## build/tenure_core.c and .h: the core as one source, for y
 
 deb: setup ## build/deb/*.deb: the Debian packages, checked by lintian and by an installation
 	@tools/setup.sh deb
+	@command -v systemd-sysusers >/dev/null || tools/setup.sh sysusers
 	@test -f build/build.ninja || cmake --preset release $(CONFIGURE)
 	@cmake --build build -j $(JOBS) --target $(INSTALLED)
 	@tools/deb.sh build

@@ -7,6 +7,7 @@
 # dpkg keeps its records in that folder too, and runs the packages' scripts with DPKG_ROOT. So
 # nothing outside the folder changes, and root is not needed.
 set -u
+PATH=$PATH:/usr/sbin:/sbin # dpkg looks for ldconfig
 packages=$(realpath "${1:?}")
 folder=$(mktemp -d)
 root=$folder/root
