@@ -226,15 +226,17 @@ target_link_libraries(program_tenure_sim PRIVATE tenure_judges)
 
 # The server and the command line, each in one file that needs nothing else on its machine:
 # `make static`. The linker warns of functions that libuv and OpenSSL have and tenure does not call.
+# Leave these warnings on: with --no-warnings, GNU ld 2.44 also ignores a missing library.
+pkg_check_modules(TN_STANDALONE QUIET libuv-static libcares liburing libnghttp2 libssl libcrypto
+    jansson yaml-0.1)
 foreach(name tenured tenure)
     add_executable(standalone_${name} EXCLUDE_FROM_ALL $<TARGET_OBJECTS:program_${name}>
         src/cmd/static_resolver.c)
     set_target_properties(standalone_${name} PROPERTIES OUTPUT_NAME ${name}
         RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/static)
-    target_link_options(standalone_${name} PRIVATE -static-pie -Wl,--no-warnings)
+    target_link_options(standalone_${name} PRIVATE -static-pie)
     target_link_libraries(standalone_${name} PRIVATE $<TARGET_FILE:tenure_cmd_archive>
-        $<TARGET_FILE:tenure_static> cares uv_a uring nghttp2 ssl crypto jansson yaml http_parser
-        crypt m)
+        $<TARGET_FILE:tenure_static> ${TN_STANDALONE_STATIC_LDFLAGS} http_parser crypt m)
     add_dependencies(standalone_${name} tenure_cmd_archive tenure_static)
 endforeach()
 

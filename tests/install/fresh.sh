@@ -29,7 +29,7 @@ check() { # check FUNCTION: one test; its output is shown when it fails.
 # inside SYSTEM COMMAND [OPTION OF unshare]: all its processes and mounts end with the command.
 inside() {
     # shellcheck disable=SC2016
-    timeout 1800 unshare --mount --pid --fork --kill-child ${3:+"$3"} sh -ec '
+    timeout --signal KILL 1800 unshare --mount --pid --fork --kill-child ${3:+"$3"} sh -ec '
         [ -z "$3" ] || ip link set lo up
         mount -t proc proc "$1/proc"
         mount --rbind /dev "$1/dev"
@@ -109,7 +109,8 @@ python_locks() { # the page leaves three things to its reader: the servers, part
         echo 'parts, store = [1], lambda part, token: print("token", token)'
         block docs/python.md '# Locks from Python' 1 | sed 's/db1:.*db3:/localhost:/'
     } >"$folder/python/root/example.py" &&
-        offline python 'tenured --lease 1s & sleep 2; python3 example.py' && printed '^token [1-9]'
+        offline python 'tenured --lease 1s & sleep 2; timeout 30 python3 example.py' &&
+        printed '^token [1-9]'
 }
 
 python_replicates_a_counter() {
