@@ -102,7 +102,7 @@ static void run_group(struct tn_group *group, tn_time now)
 }
 
 /* Have the memory of the next three groups fetched, in stages (replica/sweep.h). */
-static void prefetch_behind(const struct tn_group *group)
+static void prefetch_following(const struct tn_group *group)
 {
     static void (*const stages[])(const struct tn__executor *) = {
         tn__executor_prefetch_values, tn__executor_prefetch_items, tn__executor_prefetch_machines};
@@ -118,7 +118,7 @@ static tn_time run_groups(struct tn__applier *applier)
     struct tn_group **link = &applier->active;
     while (*link != NULL) {
         struct tn_group *group = *link;
-        prefetch_behind(group);
+        prefetch_following(group);
         if (group->execute_at != 0) { /* a machine has asked for a retry */
             applier->now = tn__clock_now();
         }

@@ -442,7 +442,7 @@ struct tn__replica_write {
     uint64_t write;
 };
 
-/* A batch is durable, and in the log's index: these writes, of at most TN_GROUPS_MAX groups. */
+/* A batch is durable, and in the log's index: one write for each of its groups. */
 void tn__replica_written(struct tn__replica *replica, const struct tn__replica_write *writes,
                          uint32_t count, tn_time now, uint64_t random);
 /* The disk has no space, has space again, or has failed: then no record of any group is written any

@@ -508,6 +508,7 @@ void tn__replica_written(struct tn__replica *replica, const struct tn__replica_w
     for (uint32_t i = 0; i < count; i++) {
         struct tn__replica_group *group = tn__sweep_next(&replica->sweep);
         if (group != NULL) {
+            tn_assert(group->id == writes[i].group);
             take_written(replica, group, writes[i].write);
         }
     }

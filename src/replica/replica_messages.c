@@ -40,12 +40,13 @@ static bool take_payloads(struct tn__replica *replica, const struct tn__replica_
     return true;
 }
 
-/* Find the groups that the frame names. */
+/* Find the groups that the frame names. A single message has no later one to fetch for. */
 static void begin_sweep(struct tn__replica *replica, struct tn__log_reader reader)
 {
     uint32_t id;
+    bool is_many = reader.left > 1;
     tn__sweep_begin(&replica->sweep, TN_LOG_EVENT_MESSAGE);
-    while (reader.left + replica->sweep.count > 1 && tn__log_reader_skip(&reader, &id)) {
+    while (is_many && tn__log_reader_skip(&reader, &id)) {
         tn__sweep_add(&replica->sweep, tn__replica_here(replica, id));
     }
 }

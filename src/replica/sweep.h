@@ -19,7 +19,7 @@
  *   4 groups ahead   the group's record in the replica
  *   3 groups ahead   the fields of its log machine, its executor and its proposals
  *   2 groups ahead   the places of their rings and queues
- *   1 group ahead    the calls and payloads that these point to
+ *   1 group ahead    for a frame: the calls and payloads that these point to
  *
  * Fetching only reads. It changes no outcome. */
 #ifndef TN_REPLICA_SWEEP_H
@@ -41,7 +41,7 @@ struct tn__sweep {
 
 void tn__sweep_begin(struct tn__sweep *sweep, enum tn_log_event_kind kind);
 
-/* Before the first tn__sweep_next(). `group` may be NULL, or leave before its turn. */
+/* Before the first tn__sweep_next(). `group` may be NULL, or one that leaves. */
 void tn__sweep_add(struct tn__sweep *sweep, struct tn__replica_group *group);
 
 /* The group whose turn it is, as it was added. NULL also after the last one. */
