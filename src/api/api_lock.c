@@ -364,7 +364,8 @@ static bool take_wish(struct tn__api_call *call, struct wish *wish)
         return false;
     }
     if (tn__node_lease_is_reserved(wish->name.text, wish->name.bytes)) {
-        tn__api_fail(call->connection, TN_API_ERROR_RESERVED, NULL, tn_strerror(TN_ERROR_RESERVED));
+        tn__api_fail(call->connection, TN_API_ERROR_RESERVED, NULL, "%s",
+                     tn_strerror(TN_ERROR_RESERVED));
         return false;
     }
     if (tn__node_lease_find(call->api->node, wish->name.table, wish->name.text, wish->name.bytes) !=

@@ -75,6 +75,23 @@ void tn__log_queue_trim(struct tn_log *log, struct tn__log_queue *queue)
     }
 }
 
+/* A forward without an answer stays at the head for seconds, while later proposals come and go.
+ * Close the gaps that these have left. The order stays. */
+static void pack_queue(struct tn_log *log, struct tn__log_queue *queue)
+{
+    uint64_t end = queue->head;
+    for (uint64_t i = queue->head; i < queue->tail; i++) {
+        const struct tn__log_waiting *waiting = tn__log_waiting_at(log, queue, i);
+        if (waiting->state != TN__LOG_GONE) {
+            *tn__log_waiting_at(log, queue, end++) = *waiting;
+        }
+    }
+    queue->tail = end;
+    queue->next = queue->head;
+    tn__log_queue_trim(log, queue);
+    tn_assert(queue->tail - queue->head == queue->count);
+}
+
 /* ---- What the caller asks -------------------------------------------------------------------- */
 
 static void refuse_number(struct tn__log_turn *turn, uint64_t number, uint32_t count,
@@ -104,6 +121,10 @@ void tn__log_on_propose(struct tn__log_turn *turn)
     } else if (log->full != 0 && tn__log_takes_guests(log, turn->now)) {
         reason = TN_LOG_REASON_DISK_FULL; /* W4 */
     } else {
+        uint64_t places = log->own.tail - log->own.head;
+        if (places > log->own.count && places + event->entries_count > log->own.capacity) {
+            pack_queue(log, &log->own);
+        }
         while (taken < event->entries_count &&
                tn__log_queue_takes(log, &log->own, event->entries[taken].value.bytes)) {
             tn__log_queue_put(log, &log->own, tn__log_self(log), event->number + taken, 0,

@@ -178,7 +178,9 @@ static int dial(void)
     tn_assert(file >= 0);
     setsockopt(file, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit));
     tn_assert(bind(file, (const struct sockaddr *)&from, sizeof(from)) == 0);
-    tn_assert(connect(file, (const struct sockaddr *)&to, sizeof(to)) == 0);
+    while (connect(file, (const struct sockaddr *)&to, sizeof(to)) != 0 && errno != EISCONN) {
+        tn_assert(errno == EINTR); /* the fuzzer looks at its limit of time by a signal */
+    }
     return file;
 }
 

@@ -362,6 +362,32 @@ static void N6_past_the_bounds_is_busy_and_what_was_taken_is_proposed(void **sta
     cluster_free(cluster);
 }
 
+/* The queue has 16 places, and the first one stays in use. */
+static void N6_forwards_without_an_answer_take_only_their_own_places(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(&(struct tn_log_options){.waiting_max = 16});
+    uint64_t lost[2];
+    for (uint32_t round = 0; round < 20; round++) {
+        if (round == 0 || round == 2) {
+            lost[round / 2] = cluster_propose(cluster, 1, 2);
+            cluster_drop(cluster, cluster_find(cluster, TN_LOG_FORWARD, 1, 0));
+        }
+        cluster_propose(cluster, 1, 3); /* under way while the next ones come */
+        cluster_propose(cluster, 1, 4);
+        cluster_run(cluster, cluster->now + 10 * MS);
+    }
+    assert_int_equal(cluster_counters(cluster, 1).busy, 0);
+    assert_int_equal(cluster->committed, 20 * 7);
+    cluster_propose(cluster, 1, 13); /* the bound itself holds */
+    assert_int_equal(cluster_counters(cluster, 1).busy, 1);
+    cluster_run(cluster, cluster->now + 5 * TN_SECOND);
+    for (uint32_t i = 0; i < 4; i++) {
+        assert_int_equal(cluster->nodes[1].proposals[lost[i / 2] + i % 2].fate, CLUSTER_LOST);
+    }
+    cluster_free(cluster);
+}
+
 static void N6_guests_are_bounded_too_and_wait_again_where_they_came_from(void **state)
 {
     (void)state;
@@ -539,6 +565,7 @@ int main(void)
         cmocka_unit_test(N4_a_leader_that_steps_down_refuses_its_guests_and_keeps_its_own),
         cmocka_unit_test(N5_a_run_gets_one_slot_each_in_its_order_by_one_message),
         cmocka_unit_test(N6_past_the_bounds_is_busy_and_what_was_taken_is_proposed),
+        cmocka_unit_test(N6_forwards_without_an_answer_take_only_their_own_places),
         cmocka_unit_test(N6_guests_are_bounded_too_and_wait_again_where_they_came_from),
         cmocka_unit_test(N3_the_window_bounds_slots_and_bytes_in_flight),
         cmocka_unit_test(ceph_flaw_1_a_dead_member_does_not_hold_up_the_others),
