@@ -32,14 +32,15 @@
  * before.
  *
  * A read is an item too. It is answered when its slot is executed: in its turn, or earlier if the
- * slot was executed when the executor first sees the read.
+ * slot was executed when the executor first sees the read. A queue that is full for entries still
+ * takes `items_max` reads. A read keeps its place until its turn, also when it was answered before.
  *
  * The executor stores `executed` before it answers, so a caller that gets its answer finds the
  * status up to date. The slot that tn__executor_turn() returns follows after the answers, so the
  * loop never takes a call for lost whose answer is on its way.
  *
  * Invariants (tn__executor_check):
- *   1. released <= taken <= put, and at most `items_max` items are between the first and the last.
+ *   1. released <= taken <= put, and at most 2 * `items_max` items lie between released and put.
  *   2. Slots come one after the other without a gap (P8): the entries between `taken` and `put` are
  *      those from executed + 1 to `queued`.
  *   3. queued <= committed. No entry is read back while queued = committed.
@@ -90,7 +91,7 @@ struct tn__executor_options {
     struct tn__checkpoints_options checkpoints; /* its group is `group` */
     uint64_t committed;                         /* the slots up to here are in the log */
     uint64_t bytes_max; /* of values in the queue; a longer value is alone in it [64 MiB] */
-    uint32_t items_max; /* in the queue [4,096] */
+    uint32_t items_max; /* in the queue, until it takes only reads [4,096] */
     uint32_t machines_count;
     const struct tn_state_machine *machines; /* copied */
     struct tn__block *held;                  /* the group's list of payloads */

@@ -192,12 +192,18 @@ static void release_entries(struct tn__executor *executor, uint64_t end)
 
 /* ---- Putting --------------------------------------------------------------------------------- */
 
-/* Room for the next item. NULL: the queue is full, or there is no memory. */
-static struct tn__executor_item *find_room(struct tn__executor *executor)
+/* Entries fill the queue while a machine stands still. So reads have as many places again. */
+static uint64_t places_for_reads(const struct tn__executor *executor)
+{
+    return 2ULL * executor->options.items_max;
+}
+
+/* Room for the next item. NULL: so many places are in use, or there is no memory. */
+static struct tn__executor_item *find_room(struct tn__executor *executor, uint64_t places)
 {
     struct tn__executor_place *last = &executor->last;
     struct tn__executor_block *block = last->block;
-    if (last->position - executor->oldest.position >= executor->options.items_max) {
+    if (last->position - executor->oldest.position >= places) {
         return NULL;
     }
     if (last->position - block->first == TN_EXECUTOR_BLOCK_ITEMS) {
@@ -224,7 +230,8 @@ static void queue_entries(struct tn__executor *executor, const struct tn_log_ent
         tn_assert(value->kind != TN_LOG_VALUE_NONE);
         bool fits =
             executor->bytes == 0 || executor->bytes + value->bytes <= executor->options.bytes_max;
-        struct tn__executor_item *item = fits ? find_room(executor) : NULL;
+        struct tn__executor_item *item =
+            fits ? find_room(executor, executor->options.items_max) : NULL;
         if (item == NULL) {
             break;
         }
@@ -277,7 +284,8 @@ void tn__executor_written(struct tn__executor *executor, uint64_t write)
 bool tn__executor_read(struct tn__executor *executor, uint64_t slot, void *caller)
 {
     tn_assert(caller != NULL);
-    struct tn__executor_item *item = slot <= executor->queued ? find_room(executor) : NULL;
+    struct tn__executor_item *item =
+        slot <= executor->queued ? find_room(executor, places_for_reads(executor)) : NULL;
     if (item == NULL) {
         return false;
     }
@@ -489,7 +497,7 @@ void tn__executor_check(const struct tn__executor *executor)
     tn_assert(executor->oldest.position <= taken); /* invariant 1 */
     tn_assert(taken <= executor->last.position && taken == executor->next.position);
     tn_assert(atomic_load(&executor->put) == executor->last.position);
-    tn_assert(executor->last.position - executor->oldest.position <= executor->options.items_max);
+    tn_assert(executor->last.position - executor->oldest.position <= places_for_reads(executor));
     tn_assert(executor->passed <= tn__executor_executed(executor));
     tn_assert(tn__executor_executed(executor) <= executor->queued);
     tn_assert(executor->queued <= committed && executor->readable <= committed); /* invariant 3 */

@@ -416,7 +416,8 @@ static void Reads_4_a_member_that_lags_is_as_old_as_what_it_lacks(void **state)
     assert_int_equal(group_cluster_try(&cluster, 0, 'r', 1, NULL, &committed), 0);
     tn_time lacks_since = tn__clock_now();
     tn_time lag = 0;
-    while (lag < 2 * TN_SECOND) { /* it hears of new commits all the time */
+    /* It gets new commits all the time, and more than the queue of its executor takes. */
+    for (uint32_t count = 0; lag < 2 * TN_SECOND || count < 4200; count++) {
         assert_int_equal(group_cluster_try(&cluster, 0, 'r', 1, NULL, NULL), 0);
         lag = tn__clock_now() - lacks_since;
     }

@@ -564,6 +564,9 @@ static void a_full_queue_takes_no_more_and_the_rest_is_read_back(void **state)
         }
         assert_true(tn__executor_is_behind(member.executor));
         assert_int_equal(atomic_load(&payloads), 8); /* a machine that stands still costs no more */
+        for (uint32_t i = 0; i <= 8 && by_bytes == 0; i++) { /* reads have 8 further places */
+            assert_int_equal(tn__executor_read(member.executor, 0, &member), i < 8);
+        }
         while (tn__executor_executed(member.executor) < 500) {
             member.answered_number = 0;
             execute_until(&member, tn__executor_executed(member.executor) + 1);
