@@ -225,7 +225,7 @@ tn_program(tenure-sim tenure_sim simulate)
 target_link_libraries(program_tenure_sim PRIVATE tenure_judges)
 
 # The server and the command line, each in one file that needs nothing else on its machine:
-# `make static`. The linker warns of functions that libuv and OpenSSL have and tenure does not call.
+# `make static`. The linker warns of functions in the libraries that tenure does not call.
 # Leave these warnings on: with --no-warnings, GNU ld 2.44 also ignores a missing library.
 pkg_check_modules(TN_STANDALONE QUIET libuv-static libcares liburing libnghttp2 libssl libcrypto
     jansson yaml-0.1)
