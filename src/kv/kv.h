@@ -176,6 +176,7 @@ struct tn__kv_counters {
     uint64_t leases_renewed;
     uint64_t leases_ended; /* revoked by clients, or over */
     uint64_t leases_expired;
+    uint64_t looks; /* nodes and versions that walks over ranges have looked at: units of work */
 };
 
 struct tn__kv_status {

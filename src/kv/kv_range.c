@@ -4,14 +4,18 @@
 
 #include "base/assert.h"
 
+static bool is_open_range(struct tn__kv_range range)
+{
+    return range.end.count == 1 && range.end.at[0] == 0;
+}
+
 /* Is a key behind the range? It is not before it. */
 static bool is_behind(struct tn__kv_range range, struct tn__span key)
 {
     if (range.end.count == 0) {
         return tn__span_compare(key, range.key) != 0;
     }
-    bool open = range.end.count == 1 && range.end.at[0] == 0;
-    return !open && tn__span_compare(key, range.end) >= 0;
+    return !is_open_range(range) && tn__span_compare(key, range.end) >= 0;
 }
 
 bool tn__kv_range_has(struct tn__kv_range range, struct tn__span key)
@@ -20,16 +24,59 @@ bool tn__kv_range_has(struct tn__kv_range range, struct tn__span key)
 }
 
 void tn__kv_range_begin(const struct tn__kv_store *store, struct tn__kv_range range,
-                        struct tn__kv_range_walk *walk)
+                        struct tn__span from, int64_t revision, struct tn__kv_range_walk *walk)
 {
     walk->range = range;
-    tn__kv_tree_seek(&store->keys, tn__kv_key_place(range.key), &walk->walk);
+    walk->revision = revision;
+    walk->versions_count = 0;
+    tn__kv_tree_seek(&store->keys, tn__kv_key_place(from), &walk->walk);
 }
 
-const struct tn__kv_key *tn__kv_range_next(struct tn__kv_range_walk *walk)
+/* As tn__kv_version_at(), but it counts. */
+static void find_walk_version(struct tn__kv_range_walk *walk)
 {
-    const struct tn__kv_key *key = tn__kv_tree_next(&walk->walk);
-    return key != NULL && !is_behind(walk->range, tn__kv_key_span(key)) ? key : NULL;
+    const struct tn__kv_version *version = walk->key->last;
+    walk->versions_count += 1;
+    while (version->mod_revision > walk->revision && version->before != NULL) {
+        version = version->before;
+        walk->versions_count += 1;
+    }
+    walk->version =
+        version->mod_revision <= walk->revision && version->version > 0 ? version : NULL;
+}
+
+bool tn__kv_range_next(struct tn__kv_range_walk *walk)
+{
+    uint64_t none = 0;
+    walk->key = walk->range.end.count == 0
+                    ? tn__kv_tree_next(&walk->walk)
+                    : tn__kv_tree_pass(&walk->walk, NULL, walk->revision, &none);
+    if (walk->key == NULL || is_behind(walk->range, tn__kv_key_span(walk->key))) {
+        return false;
+    }
+    find_walk_version(walk);
+    return true;
+}
+
+const struct tn__kv_walk *tn__kv_range_end(const struct tn__kv_store *store,
+                                           struct tn__kv_range range, struct tn__kv_walk *end)
+{
+    tn_assert(range.end.count > 0);
+    if (is_open_range(range)) {
+        return NULL;
+    }
+    tn__kv_tree_seek(&store->keys, tn__kv_key_place(range.end), end);
+    return end;
+}
+
+bool tn__kv_range_pass(struct tn__kv_range_walk *walk, const struct tn__kv_walk *end,
+                       uint64_t *keys_left)
+{
+    walk->key = tn__kv_tree_pass(&walk->walk, end, walk->revision, keys_left);
+    if (walk->key != NULL) {
+        find_walk_version(walk);
+    }
+    return walk->key != NULL;
 }
 
 /* ---- Responses ------------------------------------------------------------------------------- */

@@ -19,15 +19,38 @@ struct tn__kv_range {
 
 bool tn__kv_range_has(struct tn__kv_range range, struct tn__span key);
 
-/* A walk over a range. Deleted keys are in it, too: see tn__kv_version_at(). */
+/* A walk over a range at one revision. It skips the keys that were deleted by then. */
 struct tn__kv_range_walk {
     struct tn__kv_range range;
+    int64_t revision;
     struct tn__kv_walk walk;
+    const struct tn__kv_key *key;         /* that was found last */
+    const struct tn__kv_version *version; /* its version; NULL: it has none at the revision */
+    uint64_t versions_count;              /* that were looked at */
 };
 
+/* Begin with the first key that is not before `from`, which is not before the range. */
 void tn__kv_range_begin(const struct tn__kv_store *store, struct tn__kv_range range,
-                        struct tn__kv_range_walk *walk);
-const struct tn__kv_key *tn__kv_range_next(struct tn__kv_range_walk *walk); /* NULL: the end */
+                        struct tn__span from, int64_t revision, struct tn__kv_range_walk *walk);
+
+/* Find the next key. False: the end. */
+bool tn__kv_range_next(struct tn__kv_range_walk *walk);
+
+/* Where a range of several keys ends. Returns `end`, or NULL if the range is open. */
+const struct tn__kv_walk *tn__kv_range_end(const struct tn__kv_store *store,
+                                           struct tn__kv_range range, struct tn__kv_walk *end);
+
+/* As tn__kv_range_next(), but first pass up to `*keys_left` keys without a look, and subtract them.
+ * A key that was created or deleted after the revision is found, never passed. The walk is not
+ * behind `end`. */
+bool tn__kv_range_pass(struct tn__kv_range_walk *walk, const struct tn__kv_walk *end,
+                       uint64_t *keys_left);
+
+/* The work of a walk so far: see struct tn__kv_counters. */
+static inline uint64_t tn__kv_range_looks(const struct tn__kv_range_walk *walk)
+{
+    return walk->walk.entered + walk->versions_count;
+}
 
 /* The pair of a version; it points into the store. */
 struct tn__etcd_pair tn__kv_pair(const struct tn__kv_version *version);

@@ -1,7 +1,12 @@
 /* Reading a range in steps.
  *
  *   WALK --> SORT --> GIVE       with a sort order
- *   WALK                         in the order of keys: each step gives what it has found
+ *   WALK --> COUNT --> GIVE      in the order of keys: each step gives what it has found
+ *   WALK --> COUNT --> COUNT --> WALK --> SORT --> GIVE       the last keys, in descending order
+ *
+ * WALK looks at each key, until the response has all its pairs. COUNT takes the number of the other
+ * keys from the tree, and looks only at those that were created or deleted after the revision. So a
+ * page costs its own keys. For the last keys of a range, a second COUNT passes all before them.
  *
  * A scan that sorts keeps the versions in a heap with the last one of its order on top, so it never
  * holds more than `limit`. SORT takes them off the top and fills the array from its end. Versions
@@ -16,7 +21,7 @@
 /* What a pair costs in a response, beside its key and value, about. */
 #define PAIR_BYTES 48U
 
-enum scan_state { WALK, SORT, GIVE };
+enum scan_state { WALK, COUNT, SORT, GIVE };
 
 struct tn__kv_scan {
     struct tn__kv_store *store;
@@ -26,14 +31,22 @@ struct tn__kv_scan {
     int64_t present;  /* the store's when the scan began */
     enum scan_state state;
     bool sorts;
-    struct tn__buffer next; /* WALK: the key to go on with; empty: the range's first */
+    struct tn__buffer next; /* WALK, COUNT: the key to go on with; empty: the range's first */
     const struct tn__kv_version **found;
     size_t found_count;
     size_t found_capacity;
     size_t heap_count; /* SORT: what is not in its place yet */
     size_t given_count;
-    int64_t count;   /* keys in the range */
-    int64_t matches; /* those that pass the filters */
+    int64_t count;   /* keys in the range, before `next` */
+    int64_t matches; /* those that WALK has found, and that pass the filters */
+    int64_t skipped; /* keys before the last `limit`; 0: no second COUNT has begun */
+    uint64_t looks;  /* that the store's counters do not have yet */
+};
+
+/* What a step may still do. */
+struct scan_step {
+    uint64_t looks;
+    size_t bytes;
 };
 
 static void begin_scan(struct tn__kv_scan *scan, struct tn__kv_store *store,
@@ -164,55 +177,144 @@ static size_t pair_bytes(const struct tn__kv_scan *scan, const struct tn__kv_ver
     return PAIR_BYTES + version->key->count + (scan->request->keys_only ? 0 : version->value_count);
 }
 
-/* The next step begins behind this key. The next possible key is the same with a zero byte. */
-static void pause_behind(struct tn__kv_scan *scan, const struct tn__kv_key *key)
+/* The next step begins with this key, or behind it. The next possible key is the same with a zero
+ * byte. */
+static void go_on_at(struct tn__kv_scan *scan, const struct tn__kv_key *key, bool is_behind)
 {
     scan->next.length = 0;
     bool room = tn__buffer_make_room(&scan->next, scan->store->memory, (size_t)key->count + 1);
     tn_assert(room);
     memcpy(scan->next.bytes, key->bytes, key->count);
     scan->next.bytes[key->count] = 0;
-    scan->next.length = (size_t)key->count + 1;
+    scan->next.length = (size_t)key->count + (is_behind ? 1 : 0);
 }
 
-static void walk(struct tn__kv_scan *scan, uint32_t keys_max, size_t bytes_max)
+static void begin_walk(const struct tn__kv_scan *scan, struct tn__kv_range_walk *walk)
+{
+    struct tn__kv_range range = {scan->request->key, scan->request->range_end};
+    struct tn__span next = {scan->next.bytes, scan->next.length};
+    tn__kv_range_begin(scan->store, range, next.count > 0 ? next : range.key, scan->revision, walk);
+}
+
+static void end_walk(struct tn__kv_scan *scan, const struct tn__kv_range_walk *walk,
+                     struct scan_step *step)
+{
+    scan->looks += tn__kv_range_looks(walk);
+    step->looks -= tn__smaller(step->looks, walk->versions_count);
+}
+
+static bool has_more(const struct tn__kv_scan *scan)
+{
+    const struct tn__etcd_range_request *request = scan->request;
+    return request->limit > 0 && !request->count_only &&
+           (scan->matches > request->limit || scan->skipped > 0);
+}
+
+/* Can the pairs of the response be found without a look at each key of the range? */
+static bool is_page(const struct tn__kv_scan *scan)
+{
+    const struct tn__etcd_range_request *request = scan->request;
+    bool filters = request->min_mod_revision != 0 || request->max_mod_revision != 0 ||
+                   request->min_create_revision != 0 || request->max_create_revision != 0;
+    return request->range_end.count > 0 && scan->skipped == 0 &&
+           (request->count_only || !scan->sorts ||
+            (request->sort_target == TN_ETCD_SORT_KEY && !filters));
+}
+
+static void walk_keys(struct tn__kv_scan *scan, struct scan_step *step)
 {
     struct tn__kv_range_walk walk;
-    struct tn__kv_range range = {scan->request->key, scan->request->range_end};
-    tn__kv_range_begin(scan->store, range, &walk);
-    if (scan->next.length > 0) {
-        struct tn__span next = {scan->next.bytes, scan->next.length};
-        tn__kv_tree_seek(&scan->store->keys, tn__kv_key_place(next), &walk.walk);
-    }
-    size_t bytes = 0;
-    for (uint32_t i = 0; i < keys_max && bytes < bytes_max; i++) {
-        const struct tn__kv_key *key = tn__kv_range_next(&walk);
-        if (key == NULL) {
+    bool may_count = is_page(scan);
+    begin_walk(scan, &walk);
+    for (;;) {
+        if (!tn__kv_range_next(&walk)) {
             scan->heap_count = scan->found_count;
             scan->state = scan->sorts ? SORT : GIVE;
-            return;
+            break;
         }
         size_t kept = scan->found_count;
-        const struct tn__kv_version *version = tn__kv_version_at(key, scan->revision);
-        scan->count += version != NULL ? 1 : 0;
-        if (version != NULL && passes(scan->request, version)) {
-            keep(scan, version);
+        scan->count += walk.version != NULL ? 1 : 0;
+        if (walk.version != NULL && passes(scan->request, walk.version)) {
+            keep(scan, walk.version);
         }
-        bytes += !scan->sorts && scan->found_count > kept ? pair_bytes(scan, version) : 0;
-        if (i + 1 == keys_max || bytes >= bytes_max) {
-            pause_behind(scan, key);
+        if (!scan->sorts && scan->found_count > kept) {
+            step->bytes -= (size_t)tn__smaller(step->bytes, pair_bytes(scan, walk.version));
+        }
+        scan->state = may_count && (scan->request->count_only || has_more(scan)) ? COUNT : WALK;
+        if (scan->state == COUNT || walk.versions_count >= step->looks || step->bytes == 0) {
+            go_on_at(scan, walk.key, true);
+            break;
         }
     }
+    end_walk(scan, &walk, step);
 }
 
-static void sort(struct tn__kv_scan *scan, uint32_t keys_max)
+/* All keys are counted. If the response has the last ones, begin anew to find them. */
+static void end_count(struct tn__kv_scan *scan)
 {
-    for (uint32_t i = 0; i < keys_max && scan->heap_count > 1; i++) {
+    tn_assert(scan->skipped == 0);
+    if (!scan->sorts || scan->request->count_only) {
+        scan->state = GIVE;
+        return;
+    }
+    scan->skipped = scan->count - scan->request->limit;
+    scan->count = 0;
+    scan->matches = 0;
+    scan->found_count = 0;
+    scan->next.length = 0;
+}
+
+static void count_keys(struct tn__kv_scan *scan, struct scan_step *step)
+{
+    struct tn__kv_range_walk walk;
+    struct tn__kv_walk last = {0};
+    int64_t count_max = scan->skipped > 0 ? scan->skipped : INT64_MAX;
+    begin_walk(scan, &walk);
+    const struct tn__kv_walk *end = tn__kv_range_end(scan->store, walk.range, &last);
+    for (;;) {
+        uint64_t left = (uint64_t)(count_max - scan->count);
+        bool has_key = tn__kv_range_pass(&walk, end, &left);
+        scan->count = count_max - (int64_t)left;
+        if (!has_key) {
+            end_count(scan);
+            break;
+        }
+        if (left == 0) {
+            scan->state = WALK;
+            go_on_at(scan, walk.key, false);
+            break;
+        }
+        scan->count += walk.version != NULL ? 1 : 0;
+        if (walk.versions_count >= step->looks) {
+            go_on_at(scan, walk.key, true);
+            break;
+        }
+    }
+    scan->looks += last.entered;
+    end_walk(scan, &walk, step);
+}
+
+static void sort(struct tn__kv_scan *scan, struct scan_step *step)
+{
+    for (; step->looks > 0 && scan->heap_count > 1; step->looks--) {
         scan->heap_count -= 1;
         swap(scan, 0, scan->heap_count);
         sift_found_down(scan, scan->heap_count);
     }
     scan->state = scan->heap_count > 1 ? SORT : GIVE;
+}
+
+static void take_scan_step(struct tn__kv_scan *scan, struct scan_step step)
+{
+    while (scan->state != GIVE && step.looks > 0 && step.bytes > 0) {
+        if (scan->state == WALK) {
+            walk_keys(scan, &step);
+        } else if (scan->state == COUNT) {
+            count_keys(scan, &step);
+        } else {
+            sort(scan, &step);
+        }
+    }
 }
 
 static void give(struct tn__kv_scan *scan, size_t bytes_max, struct tn__arena *arena,
@@ -239,11 +341,9 @@ bool tn__kv_scan_next(struct tn__kv_scan *scan, uint32_t keys_max, size_t bytes_
 {
     tn_assert(keys_max > 0 && bytes_max > 0);
     *part = (struct tn__etcd_range_response){.header = tn__kv_new_header(arena, scan->present)};
-    if (scan->state == WALK) {
-        walk(scan, keys_max, bytes_max);
-    } else if (scan->state == SORT) {
-        sort(scan, keys_max);
-    }
+    take_scan_step(scan, (struct scan_step){keys_max, bytes_max});
+    scan->store->counters.looks += scan->looks;
+    scan->looks = 0;
     if (!scan->sorts || scan->state == GIVE) {
         give(scan, bytes_max, arena, part);
     }
@@ -255,9 +355,8 @@ bool tn__kv_scan_next(struct tn__kv_scan *scan, uint32_t keys_max, size_t bytes_
         }
         return true;
     }
-    const struct tn__etcd_range_request *request = scan->request;
     part->count = scan->count;
-    part->more = request->limit > 0 && scan->matches > request->limit && !request->count_only;
+    part->more = has_more(scan);
     return false;
 }
 

@@ -201,8 +201,11 @@ static void replace(struct tn__kv_store *store, struct tn__kv_key *key, struct t
     if (last->lease != 0 && lease != last->lease) {
         tn__kv_tree_insert(&store->attached, key);
     }
-    store->keys_count += (last->version > 0 ? 1U : 0U);
-    store->keys_count -= (before != NULL && before->version > 0 ? 1U : 0U);
+    bool is_live = last->version > 0;
+    if (is_live != (before != NULL && before->version > 0)) {
+        tn__kv_tree_mark(&store->keys, key, is_live, last->mod_revision); /* inv.K5 */
+        store->keys_count = is_live ? store->keys_count + 1 : store->keys_count - 1;
+    }
     store->bytes_alive += alive_bytes(last) - alive_bytes(before);
 }
 

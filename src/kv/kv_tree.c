@@ -4,24 +4,34 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/numbers.h"
 
-#define ITEMS_MAX 64U
+/* So a leaf fits into 1 KiB. */
+#define ITEMS_MAX 63U
 
 /* A node with fewer looks for a neighbour to join, and both together may have so many. */
 #define ITEMS_FEW (ITEMS_MAX / 4)
 #define ITEMS_JOINED_MAX (ITEMS_MAX * 3 / 4)
 
+struct tn__kv_child {
+    struct tn__kv_node *node;
+    uint64_t live; /* items below it */
+};
+
 struct tn__kv_node {
     uint32_t count;
     uint32_t level; /* 0: a leaf */
     void *items[ITEMS_MAX];
-    struct tn__kv_node *children[]; /* ITEMS_MAX of them, but for leaves */
+    /* In a leaf: twice the revision of the mark, and 1 more if the item is live. In an inner node:
+     * no mark below the child is higher. */
+    uint64_t marks[ITEMS_MAX];
+    struct tn__kv_child children[]; /* ITEMS_MAX of them, but for leaves */
 };
 
 static struct tn__kv_node *new_node(const struct tn__kv_tree *tree, uint32_t level)
 {
     struct tn__kv_node *node;
-    size_t bytes = sizeof(*node) + (level > 0 ? sizeof(node) * ITEMS_MAX : 0);
+    size_t bytes = sizeof(*node) + (level > 0 ? sizeof(node->children[0]) * ITEMS_MAX : 0);
     node = tree->memory->allocate(tree->memory->context, NULL, bytes);
     node->count = 0;
     node->level = level;
@@ -64,9 +74,29 @@ static void copy(struct tn__kv_node *to, uint32_t to_at, const struct tn__kv_nod
                  uint32_t from_at, uint32_t count)
 {
     memmove(to->items + to_at, from->items + from_at, count * sizeof(to->items[0]));
+    memmove(to->marks + to_at, from->marks + from_at, count * sizeof(to->marks[0]));
     if (to->level > 0) {
         memmove(to->children + to_at, from->children + from_at, count * sizeof(to->children[0]));
     }
+}
+
+static uint64_t live_at(const struct tn__kv_node *node, uint32_t at)
+{
+    return node->level > 0 ? node->children[at].live : node->marks[at] & 1;
+}
+
+/* Make anew what an inner node has about a child. */
+static void sum_up(struct tn__kv_node *parent, uint32_t at)
+{
+    const struct tn__kv_node *child = parent->children[at].node;
+    uint64_t live = 0;
+    uint64_t mark = 0;
+    for (uint32_t i = 0; i < child->count; i++) {
+        live += live_at(child, i);
+        mark = tn__larger(mark, child->marks[i]);
+    }
+    parent->children[at].live = live;
+    parent->marks[at] = mark;
 }
 
 /* ---- Inserting ------------------------------------------------------------------------------- */
@@ -90,8 +120,10 @@ static struct tn__kv_node *add_item(const struct tn__kv_tree *tree, struct tn__k
     }
     copy(node, at + 1, node, at, node->count - at);
     node->items[at] = item;
+    node->marks[at] = 0;
     if (node->level > 0) {
-        node->children[at] = child;
+        node->children[at].node = child;
+        sum_up(node, at);
     }
     node->count += 1;
     return right;
@@ -99,39 +131,49 @@ static struct tn__kv_node *add_item(const struct tn__kv_tree *tree, struct tn__k
 
 bool tn__kv_tree_follows(const struct tn__kv_tree *tree, struct tn__kv_place place)
 {
-    const struct tn__kv_gap *gap = &tree->gap;
-    if (gap->leaf == NULL || compare_item(tree, gap->leaf->items[gap->at - 1], place) >= 0) {
+    const struct tn__kv_walk *gap = &tree->gap;
+    if (gap->levels == 0 || compare_item(tree, gap->nodes[0]->items[gap->at[0] - 1], place) >= 0) {
         return false;
     }
-    const void *next = gap->at < gap->leaf->count ? gap->leaf->items[gap->at] : gap->end;
-    return next == NULL || compare_item(tree, next, place) > 0;
+    for (uint32_t level = 0; level < gap->levels; level++) {
+        uint32_t next = gap->at[level] + (level > 0 ? 1 : 0);
+        if (next < gap->nodes[level]->count) {
+            return compare_item(tree, gap->nodes[level]->items[next], place) > 0;
+        }
+    }
+    return true;
 }
 
-/* `end`: the first item behind the node, or NULL. */
 static struct tn__kv_node *insert_below(struct tn__kv_tree *tree, struct tn__kv_node *node,
-                                        struct tn__kv_place place, void *item, const void *end)
+                                        struct tn__kv_place place, void *item)
 {
     uint32_t at = rank(tree, node, place, true);
+    tree->gap.nodes[node->level] = node;
     if (node->level == 0) {
         struct tn__kv_node *right = add_item(tree, node, at, item, NULL);
-        tree->gap = (struct tn__kv_gap){right == NULL ? node : NULL, at + 1, end};
+        tree->gap.at[0] = at + 1;
+        tree->gap.levels = right == NULL ? tree->root->level + 1 : 0;
         return right;
     }
-    at = at > 0 ? at : 1;
-    end = at < node->count ? node->items[at] : end;
-    struct tn__kv_node *child = node->children[at - 1];
-    struct tn__kv_node *right = insert_below(tree, child, place, item, end);
-    node->items[at - 1] = child->items[0];
-    return right != NULL ? add_item(tree, node, at, right->items[0], right) : NULL;
+    at = at > 0 ? at - 1 : 0;
+    tree->gap.at[node->level] = at;
+    struct tn__kv_node *child = node->children[at].node;
+    struct tn__kv_node *right = insert_below(tree, child, place, item);
+    node->items[at] = child->items[0];
+    if (right == NULL) {
+        return NULL;
+    }
+    sum_up(node, at);
+    return add_item(tree, node, at + 1, right->items[0], right);
 }
 
 void tn__kv_tree_insert(struct tn__kv_tree *tree, void *item)
 {
-    struct tn__kv_gap *gap = &tree->gap;
+    struct tn__kv_walk *gap = &tree->gap;
     struct tn__kv_place place = tree->place_of(item);
-    if (gap->leaf != NULL && gap->leaf->count < ITEMS_MAX && tn__kv_tree_follows(tree, place)) {
-        (void)add_item(tree, gap->leaf, gap->at, item, NULL);
-        gap->at += 1;
+    if (gap->levels > 0 && gap->nodes[0]->count < ITEMS_MAX && tn__kv_tree_follows(tree, place)) {
+        (void)add_item(tree, gap->nodes[0], gap->at[0], item, NULL);
+        gap->at[0] += 1;
         tree->count += 1;
         return;
     }
@@ -139,7 +181,7 @@ void tn__kv_tree_insert(struct tn__kv_tree *tree, void *item)
         tree->root = new_node(tree, 0);
     }
     struct tn__kv_node *left = tree->root;
-    struct tn__kv_node *right = insert_below(tree, left, place, item, NULL);
+    struct tn__kv_node *right = insert_below(tree, left, place, item);
     if (right != NULL) {
         tn_assert(left->level + 1 < TN_KV_TREE_LEVELS_MAX);
         tree->root = new_node(tree, left->level + 1);
@@ -147,6 +189,37 @@ void tn__kv_tree_insert(struct tn__kv_tree *tree, void *item)
         (void)add_item(tree, tree->root, 1, right->items[0], right);
     }
     tree->count += 1;
+}
+
+/* ---- Marking --------------------------------------------------------------------------------- */
+
+/* A key is marked when it was inserted, and the keys of a range one after the other. Neither needs
+ * a search. */
+static void move_gap_behind(struct tn__kv_tree *tree, const void *item)
+{
+    struct tn__kv_walk *gap = &tree->gap;
+    if (gap->levels > 0 &&
+        (gap->nodes[0]->items[gap->at[0] - 1] == item || tn__kv_tree_next(gap) == item)) {
+        return;
+    }
+    tn__kv_tree_seek(tree, tree->place_of(item), gap);
+    const void *found = tn__kv_tree_next(gap);
+    tn_assert(found == item);
+}
+
+void tn__kv_tree_mark(struct tn__kv_tree *tree, const void *item, bool is_live, int64_t revision)
+{
+    move_gap_behind(tree, item);
+    const struct tn__kv_walk *gap = &tree->gap;
+    uint64_t mark = 2 * (uint64_t)revision + (is_live ? 1 : 0);
+    uint64_t before = live_at(gap->nodes[0], gap->at[0] - 1);
+    gap->nodes[0]->marks[gap->at[0] - 1] = mark;
+    for (uint32_t level = 1; level < gap->levels; level++) {
+        struct tn__kv_node *node = gap->nodes[level];
+        uint32_t at = gap->at[level];
+        node->children[at].live = node->children[at].live + (mark & 1) - before;
+        node->marks[at] = tn__larger(node->marks[at], mark);
+    }
 }
 
 /* ---- Removing -------------------------------------------------------------------------------- */
@@ -164,13 +237,14 @@ static void join_neighbours(const struct tn__kv_tree *tree, struct tn__kv_node *
     if (at + 1 >= parent->count) {
         return;
     }
-    struct tn__kv_node *left = parent->children[at];
-    struct tn__kv_node *right = parent->children[at + 1];
+    struct tn__kv_node *left = parent->children[at].node;
+    struct tn__kv_node *right = parent->children[at + 1].node;
     if (left->count + right->count <= ITEMS_JOINED_MAX) {
         copy(left, left->count, right, 0, right->count);
         left->count += right->count;
         free_node(tree, right);
         take_out_item(parent, at + 1);
+        sum_up(parent, at);
     }
 }
 
@@ -181,11 +255,11 @@ static void remove_below(const struct tn__kv_tree *tree, struct tn__kv_node *nod
     tn_assert(at > 0);
     at -= 1;
     if (node->level == 0) {
-        tn_assert(node->items[at] == item);
+        tn_assert(node->items[at] == item && live_at(node, at) == 0);
         take_out_item(node, at);
         return;
     }
-    struct tn__kv_node *child = node->children[at];
+    struct tn__kv_node *child = node->children[at].node;
     remove_below(tree, child, place, item);
     if (child->count == 0) {
         free_node(tree, child);
@@ -201,13 +275,13 @@ static void remove_below(const struct tn__kv_tree *tree, struct tn__kv_node *nod
 void tn__kv_tree_remove(struct tn__kv_tree *tree, const void *item)
 {
     tn_assert(tree->root != NULL);
-    tree->gap.leaf = NULL;
+    tree->gap.levels = 0;
     remove_below(tree, tree->root, tree->place_of(item), item);
     tree->count -= 1;
     while (tree->root != NULL &&
            (tree->root->count == 0 || (tree->root->level > 0 && tree->root->count == 1))) {
         struct tn__kv_node *root = tree->root;
-        tree->root = root->count == 0 ? NULL : root->children[0];
+        tree->root = root->count == 0 ? NULL : root->children[0].node;
         free_node(tree, root);
     }
 }
@@ -215,7 +289,7 @@ void tn__kv_tree_remove(struct tn__kv_tree *tree, const void *item)
 static void free_below(const struct tn__kv_tree *tree, struct tn__kv_node *node)
 {
     for (uint32_t i = 0; node->level > 0 && i < node->count; i++) {
-        free_below(tree, node->children[i]);
+        free_below(tree, node->children[i].node);
     }
     free_node(tree, node);
 }
@@ -227,7 +301,7 @@ void tn__kv_tree_clear(struct tn__kv_tree *tree)
     }
     tree->root = NULL;
     tree->count = 0;
-    tree->gap.leaf = NULL;
+    tree->gap.levels = 0;
 }
 
 /* ---- Walking --------------------------------------------------------------------------------- */
@@ -235,15 +309,16 @@ void tn__kv_tree_clear(struct tn__kv_tree *tree)
 void tn__kv_tree_seek(const struct tn__kv_tree *tree, struct tn__kv_place place,
                       struct tn__kv_walk *walk)
 {
-    const struct tn__kv_node *node = tree->root;
+    struct tn__kv_node *node = tree->root;
     walk->levels = node != NULL ? node->level + 1 : 0;
+    walk->entered = walk->levels;
     while (node != NULL) {
         uint32_t at = rank(tree, node, place, false);
         /* The last child that begins before the place may have it, too. */
         at = node->level > 0 && at > 0 ? at - 1 : at;
         walk->nodes[node->level] = node;
         walk->at[node->level] = at;
-        node = node->level > 0 ? node->children[at] : NULL;
+        node = node->level > 0 ? node->children[at].node : NULL;
     }
 }
 
@@ -261,8 +336,43 @@ void *tn__kv_tree_next(struct tn__kv_walk *walk)
         return NULL;
     }
     for (; level > 0; level--) {
-        walk->nodes[level - 1] = walk->nodes[level]->children[walk->at[level]];
+        walk->nodes[level - 1] = walk->nodes[level]->children[walk->at[level]].node;
         walk->at[level - 1] = 0;
     }
     return walk->nodes[0]->items[walk->at[0]++];
+}
+
+void *tn__kv_tree_pass(struct tn__kv_walk *walk, const struct tn__kv_walk *end, int64_t revision,
+                       uint64_t *live_left)
+{
+    tn_assert(revision >= 0);
+    for (uint32_t level = 0; level < walk->levels;) {
+        const struct tn__kv_node *node = walk->nodes[level];
+        bool has_end = end != NULL && end->nodes[level] == node;
+        uint32_t count = has_end ? end->at[level] : node->count; /* that lie whole before the end */
+        uint32_t at = walk->at[level];
+        uint64_t left = *live_left;
+        for (; at < count && node->marks[at] / 2 <= (uint64_t)revision && live_at(node, at) <= left;
+             at++) {
+            left -= live_at(node, at);
+        }
+        *live_left = left;
+        walk->at[level] = at;
+        if (level == 0 && at < count) {
+            return node->items[walk->at[0]++];
+        }
+        if (level == 0 && has_end) {
+            break;
+        }
+        if (at < count || has_end) {
+            level -= 1;
+            walk->nodes[level] = node->children[at].node;
+            walk->at[level] = 0;
+            walk->entered += 1;
+        } else if (++level < walk->levels) {
+            walk->at[level] += 1;
+        }
+    }
+    walk->levels = 0;
+    return NULL;
 }

@@ -9,7 +9,12 @@
  *     leaves:  a b d f       k m p                items
  *
  * Keys are often written in ascending order. So the tree remembers the gap behind the item that was
- * inserted last. An item that belongs there needs no search.
+ * inserted or marked last. An item that belongs there needs no search.
+ *
+ * Marks. An item is *live* or not, since some revision. For each child an inner node has the number
+ * of live items below it, and the latest of their revisions. If that one is not above the revision
+ * of a read, the child is *settled*: the number holds for the read, too. So a read counts a settled
+ * child at once, and skips it if the number is 0.
  *
  * Memory: host memory never fails, see kv.h. */
 #ifndef TN_KV_KV_TREE_H
@@ -30,11 +35,14 @@ struct tn__kv_place {
     struct tn__span bytes;
 };
 
-/* The place behind the item that was inserted last. */
-struct tn__kv_gap {
-    struct tn__kv_node *leaf; /* NULL: it is not known */
-    uint32_t at;              /* in the leaf, at least 1 */
-    const void *end;          /* the first item behind the leaf; NULL: there is none */
+/* A walk in ascending order. It is valid until an item is inserted or removed. */
+#define TN_KV_TREE_LEVELS_MAX 16U
+
+struct tn__kv_walk {
+    uint32_t levels;                    /* 0: at the end */
+    uint32_t at[TN_KV_TREE_LEVELS_MAX]; /* by level, 0: the leaf */
+    struct tn__kv_node *nodes[TN_KV_TREE_LEVELS_MAX];
+    uint64_t entered; /* nodes, by the seek and by tn__kv_tree_pass() */
 };
 
 struct tn__kv_tree {
@@ -42,29 +50,25 @@ struct tn__kv_tree {
     struct tn__kv_place (*place_of)(const void *item);
     struct tn__kv_node *root; /* NULL: the tree is empty */
     uint64_t count;
-    struct tn__kv_gap gap;
+    struct tn__kv_walk gap; /* behind an item of its leaf; no levels: it is not known */
 };
 
-/* Is the place in the gap behind the item that was inserted last? Then no item has it. */
+/* Is the place in the gap? Then no item has it. */
 bool tn__kv_tree_follows(const struct tn__kv_tree *tree, struct tn__kv_place place);
 
-/* Items with equal places are kept in the order in which they were inserted. */
+/* Items with equal places are kept in the order in which they were inserted. The item is not live,
+ * since revision 0. */
 void tn__kv_tree_insert(struct tn__kv_tree *tree, void *item);
 
-/* Remove an item. It is in the tree, and no other has its place. */
+/* The item is live from this revision on, or no longer. It is in the tree, and no other has its
+ * place. */
+void tn__kv_tree_mark(struct tn__kv_tree *tree, const void *item, bool is_live, int64_t revision);
+
+/* Remove an item that is not live. It is in the tree, and no other has its place. */
 void tn__kv_tree_remove(struct tn__kv_tree *tree, const void *item);
 
 /* Remove all items. */
 void tn__kv_tree_clear(struct tn__kv_tree *tree);
-
-/* A walk in ascending order. It is valid until the tree changes. */
-#define TN_KV_TREE_LEVELS_MAX 16U
-
-struct tn__kv_walk {
-    uint32_t levels;                    /* 0: at the end */
-    uint32_t at[TN_KV_TREE_LEVELS_MAX]; /* by level, 0: the leaf */
-    const struct tn__kv_node *nodes[TN_KV_TREE_LEVELS_MAX];
-};
 
 /* Begin with the first item that is not before the place. */
 void tn__kv_tree_seek(const struct tn__kv_tree *tree, struct tn__kv_place place,
@@ -72,5 +76,12 @@ void tn__kv_tree_seek(const struct tn__kv_tree *tree, struct tn__kv_place place,
 
 /* The next item; NULL: there is none. */
 void *tn__kv_tree_next(struct tn__kv_walk *walk);
+
+/* As tn__kv_tree_next(), but first pass the items that were not marked after `revision`, with up to
+ * `*live_left` live ones among them, which are subtracted. So the item that is returned is one live
+ * item too many, or was marked later. The walk ends at `end`, which is not before it; NULL: at the
+ * end of the tree. */
+void *tn__kv_tree_pass(struct tn__kv_walk *walk, const struct tn__kv_walk *end, int64_t revision,
+                       uint64_t *live_left);
 
 #endif

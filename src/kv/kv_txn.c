@@ -57,15 +57,28 @@ enum tn__etcd_error tn__kv_put(struct tn__kv_store *store,
     return error;
 }
 
-/* The next key of a walk that is not deleted; NULL: the end. */
+/* The version of the next key of a walk; NULL: the end. */
 static const struct tn__kv_version *next_alive(struct tn__kv_range_walk *walk)
 {
-    const struct tn__kv_version *version = NULL;
-    const struct tn__kv_key *key;
-    while (version == NULL && (key = tn__kv_range_next(walk)) != NULL) {
-        version = tn__kv_version_at(key, INT64_MAX);
+    while (tn__kv_range_next(walk)) {
+        if (walk->version != NULL) {
+            return walk->version;
+        }
     }
-    return version;
+    return NULL;
+}
+
+/* The pairs that the changes from a place of the journal on have deleted. */
+static void list_deleted(struct tn__kv_store *store, uint64_t first, struct tn__arena *arena,
+                         struct tn__etcd_delete_range_response *response)
+{
+    size_t count = (size_t)response->deleted;
+    response->prev_kvs.at = tn__kv_take(arena, count * sizeof(response->prev_kvs.at[0]));
+    response->prev_kvs.count = count;
+    for (size_t i = 0; i < count; i++) {
+        response->prev_kvs.at[i] =
+            tn__kv_pair(tn__kv_journal_at(&store->journal, first + i)->before);
+    }
 }
 
 void tn__kv_delete_range(struct tn__kv_store *store,
@@ -74,22 +87,16 @@ void tn__kv_delete_range(struct tn__kv_store *store,
 {
     struct tn__kv_range range = {request->key, request->range_end};
     struct tn__kv_range_walk walk;
-    const struct tn__kv_version *version;
-    tn__kv_range_begin(store, range, &walk);
-    while (next_alive(&walk) != NULL) {
+    uint64_t first = store->journal.end;
+    tn__kv_range_begin(store, range, range.key, tn__kv_present(store), &walk);
+    for (const struct tn__kv_version *version; (version = next_alive(&walk)) != NULL;) {
+        tn__kv_delete_key(store, version->key); /* it stays in the tree, so the walk goes on */
         response->deleted += 1;
     }
     if (request->prev_kv && response->deleted > 0) {
-        size_t bytes = (size_t)response->deleted * sizeof(response->prev_kvs.at[0]);
-        response->prev_kvs.at = tn__kv_take(arena, bytes);
+        list_deleted(store, first, arena, response);
     }
-    tn__kv_range_begin(store, range, &walk); /* deleted keys stay in the tree: it is not changed */
-    while ((version = next_alive(&walk)) != NULL) {
-        if (request->prev_kv) {
-            response->prev_kvs.at[response->prev_kvs.count++] = tn__kv_pair(version);
-        }
-        tn__kv_delete_key(store, version->key);
-    }
+    store->counters.looks += tn__kv_range_looks(&walk);
     store->counters.deletes += 1;
     response->header = tn__kv_new_header(arena, tn__kv_present(store));
 }
@@ -140,15 +147,17 @@ static bool holds_for(const struct tn__etcd_compare *compare, const struct tn__k
 }
 
 /* A compare of a range holds if it holds for each key in it. */
-static bool holds(const struct tn__kv_store *store, const struct tn__etcd_compare *compare)
+static bool holds(struct tn__kv_store *store, const struct tn__etcd_compare *compare)
 {
     struct tn__kv_range_walk walk;
-    tn__kv_range_begin(store, (struct tn__kv_range){compare->key, compare->range_end}, &walk);
+    struct tn__kv_range range = {compare->key, compare->range_end};
+    tn__kv_range_begin(store, range, range.key, tn__kv_present(store), &walk);
     const struct tn__kv_version *version = next_alive(&walk);
     bool held = holds_for(compare, version);
     while (held && version != NULL && (version = next_alive(&walk)) != NULL) {
         held = holds_for(compare, version);
     }
+    store->counters.looks += tn__kv_range_looks(&walk);
     return held;
 }
 
@@ -165,7 +174,7 @@ static struct operations branch(const struct tn__etcd_txn_request *request, bool
                      : (struct operations){request->failure.at, request->failure.count};
 }
 
-static void decide(const struct tn__kv_store *store, const struct tn__etcd_txn_request *request,
+static void decide(struct tn__kv_store *store, const struct tn__etcd_txn_request *request,
                    struct tn__arena *arena, struct tn__etcd_txn_response *response)
 {
     response->succeeded = true;

@@ -8,6 +8,8 @@
 struct item {
     uint64_t number;
     bool in;
+    bool is_live;
+    int64_t marked_at;
 };
 
 static struct tn__kv_place place_of(const void *item)
@@ -33,12 +35,42 @@ static void check_from(const struct tn__kv_tree *tree, const struct item *items,
     }
 }
 
+/* Each call of tn__kv_tree_pass() stops where a look at each item would stop. */
+static void check_passing(const struct tn__kv_tree *tree, const struct item *items, uint64_t from,
+                          uint64_t to, int64_t revision, uint64_t live_max)
+{
+    struct tn__kv_walk walk;
+    struct tn__kv_walk end;
+    tn__kv_tree_seek(tree, (struct tn__kv_place){.number = from}, &walk);
+    tn__kv_tree_seek(tree, (struct tn__kv_place){.number = to}, &end);
+    uint64_t expected = live_max;
+    for (uint64_t i = from; i <= to; i++) {
+        if (i < to && items[i].marked_at <= revision && items[i].is_live <= expected) {
+            expected -= items[i].is_live;
+            continue;
+        }
+        uint64_t left = live_max;
+        assert_ptr_equal(tn__kv_tree_pass(&walk, to < NUMBERS ? &end : NULL, revision, &left),
+                         i < to ? &items[i] : NULL);
+        assert_int_equal(left, expected);
+        expected = live_max;
+    }
+}
+
+static void mark(struct tn__kv_tree *tree, struct item *item, bool is_live, int64_t revision)
+{
+    tn__kv_tree_mark(tree, item, is_live, revision);
+    item->is_live = is_live;
+    item->marked_at = revision;
+}
+
 static void change(struct tn__kv_tree *tree, struct item *item, bool in)
 {
     assert_false(item->in && tn__kv_tree_follows(tree, place_of(item)));
     if (in && !item->in) {
         tn__kv_tree_insert(tree, item);
     } else if (!in && item->in) {
+        mark(tree, item, false, 0);
         tn__kv_tree_remove(tree, item);
     }
     item->in = in;
@@ -62,6 +94,15 @@ static void test_a_tree_has_what_was_inserted_and_not_removed(void **state)
         at = tn__random_below(&random, 4) == 0 ? tn__random_below(&random, NUMBERS)
                                                : (at + 1 + tn__random_below(&random, 3)) % NUMBERS;
         change(&tree, &items[at], in);
+        if (items[at].in && tn__random_below(&random, 4) > 0) {
+            mark(&tree, &items[at], at % 5000 < 2500 && step % 3 > 0, step);
+        }
+        if (step % 1024 == 1023) {
+            uint64_t to = step % 5 == 0 ? NUMBERS : tn__random_below(&random, NUMBERS);
+            check_passing(&tree, items, tn__random_below(&random, to + 1), to,
+                          (int64_t)(step - tn__random_below(&random, 1000)),
+                          tn__random_below(&random, 1U << tn__random_below(&random, 15)));
+        }
         if (step % 64 == 0) {
             check_from(&tree, items, tn__random_below(&random, NUMBERS), 10);
         }
