@@ -347,12 +347,27 @@ void tn__kv_status(const struct tn__kv *kv, struct tn__kv_status *status)
     };
 }
 
-bool tn__kv_has_room(const struct tn__kv *kv, uint64_t bytes, uint64_t quota_bytes)
+bool tn__kv_fits_memory(const struct tn__kv *kv, uint64_t bound_bytes)
 {
     struct tn__kv_status status;
     tn__kv_status(kv, &status);
-    return status.bytes + bytes <= quota_bytes ||
-           (status.bytes_alive + bytes <= quota_bytes && tn__kv_store_can_sweep(kv->store));
+    return status.bytes <= bound_bytes ||
+           (status.bytes_alive <= bound_bytes && tn__kv_store_can_sweep(kv->store));
+}
+
+bool tn__kv_has_room(const struct tn__kv *kv, uint64_t bytes, uint64_t quota_bytes)
+{
+    if (bytes > quota_bytes) {
+        return false;
+    }
+    if (tn__kv_fits_memory(kv, quota_bytes - bytes)) {
+        return true;
+    }
+    const struct tn__kv_journal *journal = &kv->store->journal;
+    uint64_t kept = tn__kv_journal_find(journal, kv->store->compacted + 1);
+    struct tn__kv_status status;
+    tn__kv_status(kv, &status);
+    return status.bytes_alive + tn__kv_journal_history(journal, kept) <= quota_bytes - bytes;
 }
 
 void tn__kv_alarms(const struct tn__kv *kv, struct tn__arena *arena,

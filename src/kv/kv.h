@@ -193,8 +193,12 @@ struct tn__kv_status {
 
 void tn__kv_status(const struct tn__kv *kv, struct tn__kv_status *status);
 
-/* Do so many more bytes fit into the quota? History does not count while a compaction is being
+/* Is the store within a bound on its memory? History does not count while a compaction is being
  * freed. Members free at different times, so no result of a command may depend on this. */
+bool tn__kv_fits_memory(const struct tn__kv *kv, uint64_t bound_bytes);
+
+/* Do so many more bytes fit into the quota? As above, but compacted history never counts, even if a
+ * checkpoint or a scan keeps it. */
 bool tn__kv_has_room(const struct tn__kv *kv, uint64_t bytes, uint64_t quota_bytes);
 
 /* All alarms that are raised. */

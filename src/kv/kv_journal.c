@@ -12,7 +12,8 @@
 
 struct tn__kv_journal_block {
     struct tn__kv_version *versions[CHANGES];
-    uint32_t hashes[CHANGES]; /* after each */
+    uint32_t hashes[CHANGES];    /* after each */
+    uint64_t histories[CHANGES]; /* bytes, of each and all before it */
 };
 
 static const struct tn__kv_journal_block *block_of(const struct tn__kv_journal *journal,
@@ -49,6 +50,25 @@ static uint32_t hash_after(uint32_t hash, const struct tn__kv_version *version)
     return tn__crc32c(hash, version->value, version->value_count);
 }
 
+static uint64_t history_before(const struct tn__kv_journal *journal, uint64_t place)
+{
+    return place == journal->first ? journal->history_before
+                                   : block_of(journal, place - 1)->histories[(place - 1) % CHANGES];
+}
+
+uint64_t tn__kv_journal_history(const struct tn__kv_journal *journal, uint64_t place)
+{
+    return history_before(journal, journal->end) - history_before(journal, place);
+}
+
+static uint64_t history_of(const struct tn__kv_version *version)
+{
+    const struct tn__kv_version *before = version->before;
+    return (before != NULL && before->version > 0 ? sizeof(*before) + before->value_count : 0) +
+           (version->version == 0 ? sizeof(*version) + sizeof(*version->key) + version->key->count
+                                  : 0);
+}
+
 static void add_journal_block(struct tn__kv_journal *journal)
 {
     const struct tn__memory *memory = journal->memory;
@@ -64,12 +84,14 @@ static void add_journal_block(struct tn__kv_journal *journal)
 void tn__kv_journal_append(struct tn__kv_journal *journal, struct tn__kv_version *version)
 {
     uint32_t hash = tn__kv_journal_hash(journal, journal->end);
+    uint64_t history = history_before(journal, journal->end);
     if (journal->end / CHANGES - journal->first / CHANGES == journal->blocks_count) {
         add_journal_block(journal);
     }
     struct tn__kv_journal_block *block = journal->blocks[journal->blocks_count - 1];
     block->versions[journal->end % CHANGES] = version;
     block->hashes[journal->end % CHANGES] = hash_after(hash, version);
+    block->histories[journal->end % CHANGES] = history + history_of(version);
     journal->end += 1;
 }
 
@@ -84,6 +106,7 @@ static void free_first_block(struct tn__kv_journal *journal)
 void tn__kv_journal_take(struct tn__kv_journal *journal)
 {
     journal->hash_before = tn__kv_journal_hash(journal, journal->first + 1);
+    journal->history_before = history_before(journal, journal->first + 1);
     journal->first += 1;
     if (journal->first % CHANGES == 0) {
         free_first_block(journal);

@@ -18,9 +18,10 @@ struct tn__kv_journal {
     struct tn__kv_journal_block **blocks;
     uint32_t blocks_count;
     uint32_t blocks_capacity;
-    uint64_t first;       /* the place of the first change that is kept */
-    uint64_t end;         /* the place of the next change */
-    uint32_t hash_before; /* of all changes before the first one */
+    uint64_t first;          /* the place of the first change that is kept */
+    uint64_t end;            /* the place of the next change */
+    uint32_t hash_before;    /* of all changes before the first one */
+    uint64_t history_before; /* bytes of history that these changes have made */
 };
 
 void tn__kv_journal_append(struct tn__kv_journal *journal, struct tn__kv_version *version);
@@ -38,5 +39,9 @@ uint64_t tn__kv_journal_find(const struct tn__kv_journal *journal, int64_t revis
 
 /* The hash of all changes before a place, first <= place <= end. */
 uint32_t tn__kv_journal_hash(const struct tn__kv_journal *journal, uint64_t place);
+
+/* The bytes of history that the changes from a place on have made, first <= place <= end: the
+ * versions that they have replaced, and deletions with their keys. */
+uint64_t tn__kv_journal_history(const struct tn__kv_journal *journal, uint64_t place);
 
 #endif

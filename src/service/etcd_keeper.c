@@ -46,7 +46,7 @@ static void make_chore_command(struct tn__service *service, enum tn__kv_command 
 /* Stop the writes of all members before this one runs out of memory. */
 static void guard_memory(struct tn__service *service)
 {
-    if (!tn__kv_has_room(service->kv, 0, service->options.quota->bound_bytes)) {
+    if (!tn__kv_fits_memory(service->kv, service->options.quota->bound_bytes)) {
         const struct tn__etcd_alarm_request alarm = {
             .action = TN_ETCD_ALARM_ACTIVATE,
             .member_id = tn__etcd_member_number(service, TN__HOST(service, roster).self),

@@ -96,6 +96,36 @@ static void test_there_is_room_as_soon_as_the_compaction_is_answered(void **stat
     stage_close(&stage);
 }
 
+/* The quota counts what a sweep would leave. But the memory is still in use. */
+static void test_history_that_only_a_pin_keeps_takes_no_room(void **state)
+{
+    (void)state;
+    struct stage pinned;
+    struct stage swept;
+    struct stage *both[] = {&pinned, &swept};
+    stage_open(&pinned);
+    stage_open(&swept);
+    struct tn__kv_copy *copy = tn__kv_copy_begin(pinned.kv);
+    for (uint32_t i = 0; i < 2; i++) {
+        fill(both[i], "first");
+        fill(both[i], "second");
+        assert_int_equal(delete_range(both[i], "k0100", "k0200"), 100);
+        int64_t revision = revision_of(both[i]);
+        fill(both[i], "third");
+        assert_int_equal(delete_range(both[i], "k0300", "k0400"), 100);
+        assert_int_equal(compact(both[i], revision), NONE);
+        sweep(both[i]);
+    }
+    uint64_t quota = status_of(&swept).bytes;
+    assert_true(tn__kv_has_room(pinned.kv, 0, quota));
+    assert_false(tn__kv_has_room(pinned.kv, 1, quota)); /* later history counts */
+    assert_false(tn__kv_fits_memory(pinned.kv, quota));
+    tn__kv_copy_end(pinned.kv, copy);
+    assert_true(tn__kv_fits_memory(pinned.kv, quota));
+    stage_close(&pinned);
+    stage_close(&swept);
+}
+
 /* As at a start, when the log is executed and no thread sweeps. */
 static void test_commands_alone_keep_compacted_history_small(void **state)
 {
@@ -118,6 +148,7 @@ int main(void)
         cmocka_unit_test(test_a_compaction_at_a_deletion_empties_the_store),
         cmocka_unit_test(test_clients_see_the_same_before_and_after_the_sweep),
         cmocka_unit_test(test_there_is_room_as_soon_as_the_compaction_is_answered),
+        cmocka_unit_test(test_history_that_only_a_pin_keeps_takes_no_room),
         cmocka_unit_test(test_commands_alone_keep_compacted_history_small),
     };
     return cmocka_run_group_tests(tests, NULL, no_block_is_lost);
