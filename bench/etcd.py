@@ -37,6 +37,7 @@ LOADS = {
     "lock-1": ("lock", 1, "", ("median_us", "cpu_us")),
     "range-1": ("range", 1, "", ("median_us", "cpu_us")),
     "range-64": ("range", 64, "", ("per_second", "cpu_us")),
+    "keep-alive-1": ("keep-alive", 1, "", ("median_us", "cpu_us")),
     "keep-alive-64": ("keep-alive", 64, "", ("per_second", "cpu_us")),
     "watch-1": ("watch", 1, "--watchers 100", ("events_per_second", "p99_us")),
     "watch-16": ("watch", 16, "--watchers 100", ("events_per_second", "p99_us")),

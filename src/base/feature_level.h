@@ -50,4 +50,7 @@
 /* Members may ask for different lease times (lease/lease_times.h). */
 #define TN_FEATURE_LEASE_TIMES 2U
 
+/* Renewals of keys' leases are held in memory, by notes (service/etcd_renewals.h). */
+#define TN_FEATURE_HELD_RENEWALS 2U
+
 #endif

@@ -30,6 +30,7 @@ enum tn__fact {
     TN_FACT_NO_LEADER,       /* of a store that has had one */
     TN_FACT_NO_LEADER_YET,   /* the store is not in use, or has its first election */
     TN_FACT_NOTHING_COMMITS, /* struct tn__commit_watch */
+    TN_FACT_UNSURE,          /* Y9: of the ages of leases */
     TN_FACT_NO_READ,         /* a read of the latest state has failed just now */
     TN_FACT_LACKS_VOTE,      /* it is meant to have one */
     TN_FACT_NO_VOTER,        /* it is a learner or a follower, as meant or not */

@@ -14,6 +14,7 @@ struct tn__kv *tn__kv_new(const struct tn__kv_host *host)
 {
     struct tn__kv *kv = host->memory->allocate(host->memory->context, NULL, sizeof(*kv));
     *kv = (struct tn__kv){.host = *host, .store = tn__kv_store_new(host->memory)};
+    kv->store->drift_ppm = host->drift_ppm;
     return kv;
 }
 
@@ -173,6 +174,7 @@ static enum tn__etcd_error run_request(struct tn__kv *kv, const struct tn__kv_cl
     case TN_KV_LEASE_REVOKE:
     case TN_KV_LEASE_RENEW:
     case TN_KV_LEASE_EXPIRE:
+    case TN_KV_LEASE_END:
         return tn__kv_run_lease(kv, command, request, arena, response);
     default:
         return tn__kv_run_auth(store, command, request, arena, response);
@@ -219,6 +221,10 @@ static bool read_committed(const struct tn_execution *execution, struct tn__aren
     bool is_read = tn__protobuf_read_noting(committed->types.request, command.at + 1,
                                             command.count - 1, arena, request, &unknown);
     committed->request = is_read ? request : NULL;
+    if (committed->code == TN_KV_LEASE_EXPIRE &&
+        execution->feature_level >= TN_FEATURE_HELD_RENEWALS) {
+        *(struct tn__kv_expiries *)request = (struct tn__kv_expiries){0}; /* it has left no mark */
+    }
     return !unknown.field && !(is_strict && unknown.value);
 }
 

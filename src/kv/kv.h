@@ -7,13 +7,11 @@
  *     gateway --- tn__kv_command() ---> log ---> execute() ---> result ---> gateway
  *     gateway --- tn__kv_scan_..., tn__kv_watch_...  (with the lock) ---> the store's pairs
  *
- * Time. The store has no clock, and no result depends on one. But each member remembers when it has
- * executed the last grant or renewal of a lease, on its own clock. A lease that is due by that is
- * ended by a command, which the leader proposes and which names the renewal that it has seen. So a
- * lease is never ended early, and its remaining time survives a change of leader. After a restart
- * or a checkpoint the time of all leases begins anew. Some clients renew a lease again and again.
- * So it ends TN_KV_GRACE_NS late, and a renewal that follows another one within that time needs no
- * command.
+ * Time. The store has no clock, and no result depends on one. But each member keeps the *age* of
+ * each lease on its own clock. A *touch* sets it to 0: a grant, a renewal in the log, or one that
+ * is held in memory (service/etcd_renewals.h). The leader ends a lease that is due by a command,
+ * which names the last grant or logged renewal that it has seen. A lease that is loaded or replayed
+ * has the age 0, until a survey gives it the right one.
  *
  * Threads. The applier executes, the loop reads, and a saver writes checkpoints. All of them hold
  * the host's lock while they use the store; what a scan has returned is valid until the lock is
@@ -56,6 +54,7 @@ struct tn__kv_host {
                                        called without the lock */
     uint32_t txn_ops_max;           /* operations in one list of a transaction. [128] */
     uint32_t lease_ttl_min; /* seconds: shorter leases get this; equal at all members. [2] */
+    uint32_t drift_ppm;     /* a clock may gain so much, so a lease lasts so much longer on it */
 };
 
 struct tn__kv *tn__kv_new(const struct tn__kv_host *host);
@@ -80,7 +79,7 @@ enum tn__kv_command {
     TN_KV_LEASE_GRANT, /* id 0 is chosen before it is proposed */
     TN_KV_LEASE_REVOKE,
     TN_KV_LEASE_RENEW,  /* tn__kv_renewals: the leases of many clients in one command */
-    TN_KV_LEASE_EXPIRE, /* made by tn__kv_expired() */
+    TN_KV_LEASE_EXPIRE, /* made by tn__kv_expired(); void from TN_FEATURE_HELD_RENEWALS on */
     TN_KV_ALARM,
     TN_KV_AUTH_ENABLE, /* tn__kv_enabling */
     TN_KV_AUTH_DISABLE,
@@ -97,6 +96,7 @@ enum tn__kv_command {
     TN_KV_UNRESERVE, /* the same: the place is not wanted any more, or its member has gone */
     TN_KV_RAISE,     /* tn__kv_raise() by TN_KV_RAISED; it has no message */
     TN_KV_TAKE,      /* tn__kv_reservation: `member` takes the free place with this address */
+    TN_KV_LEASE_END, /* as TN_KV_LEASE_EXPIRE, but proposed for one version of the leader (Y4) */
 };
 
 /* The client that a request comes from. */
@@ -327,6 +327,8 @@ enum tn__etcd_error tn__kv_role_list(const struct tn__kv *kv, const struct tn__k
 
 /* ---- Leases: with the lock ------------------------------------------------------------------- */
 
+/* A lease ends so much late. Below TN_FEATURE_HELD_RENEWALS, a renewal that follows another one
+ * within that time needs no command. */
 #define TN_KV_GRACE_NS (250 * TN_MILLISECOND)
 
 /* A renewal that this member has proposed at `asked_at` was executed. No member does that earlier,
@@ -338,11 +340,31 @@ void tn__kv_note_renewal(struct tn__kv *kv, int64_t id, tn_time asked_at);
 bool tn__kv_renew_again(const struct tn__kv *kv, const struct tn__kv_renewals *leases,
                         struct tn__etcd_lease_keep_alive_response *renewed);
 
+/* Y1, Y2: set the age to 0. Returns the TTL; 0: there is no such lease. */
+int64_t tn__kv_touch(struct tn__kv *kv, int64_t id);
+
+/* Y3: has tn__kv_expired() named the lease in this version of the leader? */
+bool tn__kv_is_marked(const struct tn__kv *kv, int64_t id, uint64_t version);
+
+/* Y5: 0 if there is no such lease. */
+tn_time tn__kv_age(const struct tn__kv *kv, int64_t id);
+
+/* Y6: set the age, unless the lease was touched since the last tn__kv_begin_survey(). */
+void tn__kv_begin_survey(struct tn__kv *kv);
+void tn__kv_set_age(struct tn__kv *kv, int64_t id, tn_time age);
+
+/* The next lease in a fixed order, which begins behind 0. Returns 0 at its end. */
+int64_t tn__kv_lease_after(const struct tn__kv *kv, int64_t id);
+
+/* Whole seconds of the TTL; -1: there is no such lease. */
+int64_t tn__kv_seconds_left(const struct tn__kv *kv, int64_t id);
+
 /* The leases whose time is over by this member's clock, as a command of up to `leases_max`. Returns
  * how many; 0: `bytes` has nothing. `*due` gets the time when the next one may be over. A lease is
- * named again until the command is executed: call this again when that is done. */
-uint32_t tn__kv_expired(struct tn__kv *kv, uint32_t leases_max, struct tn__buffer *bytes,
-                        tn_time *due);
+ * named again until the command is executed: call this again when that is done. `version`: of this
+ * member as the leader, which marks the leases; 0: below TN_FEATURE_HELD_RENEWALS. */
+uint32_t tn__kv_expired(struct tn__kv *kv, uint64_t version, uint32_t leases_max,
+                        struct tn__buffer *bytes, tn_time *due);
 
 /* TTL -1: there is no such lease. The response has `keys` only if the request wants them. */
 void tn__kv_time_to_live(const struct tn__kv *kv,

@@ -439,6 +439,7 @@ int tn__kv_load(struct tn__kv *kv, const struct tn__kv_source *from)
         .store = tn__kv_store_new(host->memory),
         .now = host->now(host->context),
     };
+    loader.store->drift_ppm = host->drift_ppm;
     int error = load_all(&loader);
     if (loader.bytes.bytes != NULL) {
         (void)host->memory->allocate(host->memory->context, loader.bytes.bytes, 0);

@@ -126,6 +126,7 @@ struct tn__kv_command_types tn__kv_command_types(uint32_t command)
         [TN_KV_UNRESERVE] = {&reservation_type, HEADER},
         [TN_KV_RAISE] = {&no_fields_type, HEADER},
         [TN_KV_TAKE] = {&reservation_type, HEADER},
+        [TN_KV_LEASE_END] = {&expiries_type, &tn__etcd_lease_revoke_response_type},
     };
     return command < sizeof(types) / sizeof(types[0]) ? types[command]
                                                       : (struct tn__kv_command_types){0};

@@ -24,7 +24,7 @@ struct tn__kv_command_types {
 
 struct tn__kv_command_types tn__kv_command_types(uint32_t command);
 
-/* The request of TN_KV_LEASE_EXPIRE. */
+/* The request of TN_KV_LEASE_EXPIRE and TN_KV_LEASE_END. */
 struct tn__kv_expiry {
     int64_t id;
     uint64_t renewal; /* the last one that the leader has seen */

@@ -10,6 +10,13 @@ static tn_time now_of(const struct tn__kv *kv)
     return kv->host.now(kv->host.context);
 }
 
+static void touch_lease(struct tn__kv_store *store, struct tn__kv_lease *lease, tn_time now)
+{
+    tn__kv_age_lease(store, lease, 0, now);
+    lease->survey = store->surveys_count;
+    store->counters.leases_renewed += 1;
+}
+
 /* ---- Commands -------------------------------------------------------------------------------- */
 
 static enum tn__etcd_error grant_lease(struct tn__kv *kv,
@@ -66,8 +73,9 @@ static void renew(struct tn__kv *kv, const struct tn__kv_renewals *request, stru
         struct tn__kv_lease *lease = tn__kv_find_lease(kv->store, request->leases.at[i].id);
         response->leases.at[i].id = request->leases.at[i].id;
         if (lease != NULL) {
-            tn__kv_renew_lease(kv->store, lease, now);
-            kv->store->counters.leases_renewed += 1;
+            touch_lease(kv->store, lease, now);
+            lease->renewal = ++kv->store->renewals_count; /* an end that was proposed is void */
+            lease->mark = 0;
             response->leases.at[i].ttl = lease->ttl;
         }
     }
@@ -103,7 +111,7 @@ enum tn__etcd_error tn__kv_run_lease(struct tn__kv *kv, uint32_t command, const 
         renew(kv, request, arena, response);
         return TN_ETCD_ERROR_NONE;
     default:
-        tn_assert(command == TN_KV_LEASE_EXPIRE);
+        tn_assert(command == TN_KV_LEASE_EXPIRE || command == TN_KV_LEASE_END);
         expire(kv->store, request, arena, response);
         return TN_ETCD_ERROR_NONE;
     }
@@ -134,6 +142,61 @@ bool tn__kv_renew_again(const struct tn__kv *kv, const struct tn__kv_renewals *l
     return true;
 }
 
+int64_t tn__kv_touch(struct tn__kv *kv, int64_t id)
+{
+    struct tn__kv_lease *lease = tn__kv_find_lease(kv->store, id);
+    if (lease == NULL) {
+        return 0;
+    }
+    touch_lease(kv->store, lease, now_of(kv));
+    return lease->ttl;
+}
+
+bool tn__kv_is_marked(const struct tn__kv *kv, int64_t id, uint64_t version)
+{
+    const struct tn__kv_lease *lease = tn__kv_find_lease(kv->store, id);
+    return lease != NULL && lease->mark != 0 && lease->mark == version;
+}
+
+tn_time tn__kv_age(const struct tn__kv *kv, int64_t id)
+{
+    const struct tn__kv_lease *lease = tn__kv_find_lease(kv->store, id);
+    return lease != NULL ? tn__kv_lease_age(kv->store, lease, now_of(kv)) : 0;
+}
+
+void tn__kv_begin_survey(struct tn__kv *kv)
+{
+    kv->store->surveys_count += 1;
+}
+
+void tn__kv_set_age(struct tn__kv *kv, int64_t id, tn_time age)
+{
+    struct tn__kv_lease *lease = tn__kv_find_lease(kv->store, id);
+    if (lease != NULL && lease->survey != kv->store->surveys_count) {
+        tn__kv_age_lease(kv->store, lease, age, now_of(kv));
+    }
+}
+
+int64_t tn__kv_lease_after(const struct tn__kv *kv, int64_t id)
+{
+    struct tn__kv_walk walk;
+    tn__kv_tree_seek(&kv->store->leases, tn__kv_lease_place(id), &walk);
+    const struct tn__kv_lease *lease = tn__kv_tree_next(&walk);
+    lease = lease != NULL && lease->id == id ? tn__kv_tree_next(&walk) : lease;
+    return lease != NULL ? lease->id : 0;
+}
+
+int64_t tn__kv_seconds_left(const struct tn__kv *kv, int64_t id)
+{
+    const struct tn__kv_lease *lease = tn__kv_find_lease(kv->store, id);
+    if (lease == NULL) {
+        return -1;
+    }
+    tn_time whole = (tn_time)lease->ttl * TN_SECOND;
+    tn_time age = tn__kv_lease_age(kv->store, lease, now_of(kv));
+    return age < whole ? (int64_t)((whole - age) / TN_SECOND) : 0;
+}
+
 /* When the leader may end a lease. */
 static tn_time end_of_lease(const struct tn__kv_lease *lease)
 {
@@ -141,8 +204,8 @@ static tn_time end_of_lease(const struct tn__kv_lease *lease)
                                                        : TN_TIME_NEVER;
 }
 
-uint32_t tn__kv_expired(struct tn__kv *kv, uint32_t leases_max, struct tn__buffer *bytes,
-                        tn_time *due)
+uint32_t tn__kv_expired(struct tn__kv *kv, uint64_t version, uint32_t leases_max,
+                        struct tn__buffer *bytes, tn_time *due)
 {
     tn_time now = now_of(kv);
     struct tn__arena arena;
@@ -150,18 +213,20 @@ uint32_t tn__kv_expired(struct tn__kv *kv, uint32_t leases_max, struct tn__buffe
     struct tn__kv_expiries expiries = {0};
     struct tn__kv_walk walk;
     tn__kv_tree_seek(&kv->store->dues, (struct tn__kv_place){0}, &walk);
-    const struct tn__kv_lease *lease = tn__kv_tree_next(&walk);
+    struct tn__kv_lease *lease = tn__kv_tree_next(&walk);
     if (lease != NULL && end_of_lease(lease) <= now) {
         expiries.leases.at = tn__kv_take(&arena, leases_max * sizeof(expiries.leases.at[0]));
     }
     while (lease != NULL && end_of_lease(lease) <= now && expiries.leases.count < leases_max) {
         expiries.leases.at[expiries.leases.count++] =
             (struct tn__kv_expiry){lease->id, lease->renewal};
+        lease->mark = version;
         lease = tn__kv_tree_next(&walk);
     }
     *due = lease != NULL ? end_of_lease(lease) : TN_TIME_NEVER;
     if (expiries.leases.count > 0) {
-        tn__kv_command(TN_KV_LEASE_EXPIRE, &expiries, kv->host.memory, bytes);
+        tn__kv_command(version != 0 ? TN_KV_LEASE_END : TN_KV_LEASE_EXPIRE, &expiries,
+                       kv->host.memory, bytes);
     }
     tn__arena_clear(&arena);
     return (uint32_t)expiries.leases.count;
@@ -179,8 +244,7 @@ void tn__kv_time_to_live(const struct tn__kv *kv,
     if (lease == NULL) {
         return;
     }
-    tn_time now = now_of(kv);
-    response->ttl = lease->due > now ? (int64_t)((lease->due - now) / TN_SECOND) : 0;
+    response->ttl = tn__kv_seconds_left(kv, lease->id);
     response->granted_ttl = lease->ttl;
     struct tn__kv_walk walk;
     for (int pass = 0; pass < 2 && request->keys; pass++) { /* count, then take */

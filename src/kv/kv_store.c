@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/numbers.h"
 
 static void *take_block(const struct tn__kv_store *store, size_t bytes)
 {
@@ -341,28 +342,45 @@ struct tn__kv_lease *tn__kv_find_lease(const struct tn__kv_store *store, int64_t
     return lease != NULL && lease->id == id ? lease : NULL;
 }
 
-static tn_time due_at(int64_t seconds, tn_time now)
+/* Y3: when a lease would be due that is touched now. */
+static tn_time due_at(const struct tn__kv_store *store, const struct tn__kv_lease *lease,
+                      tn_time now)
 {
-    tn_time span = (tn_time)seconds * TN_SECOND;
-    return now < TN_TIME_NEVER - span ? now + span : TN_TIME_NEVER;
+    tn_time drift = (tn_time)lease->ttl * store->drift_ppm * (TN_SECOND / 1000000);
+    return tn__time_after(tn__time_after(now, (tn_time)lease->ttl * TN_SECOND), drift);
+}
+
+static tn_time due_by_age(const struct tn__kv_store *store, const struct tn__kv_lease *lease,
+                          tn_time age, tn_time now)
+{
+    tn_time due = due_at(store, lease, now);
+    return due - tn__smaller(due, age);
 }
 
 void tn__kv_add_lease(struct tn__kv_store *store, int64_t id, int64_t ttl, int64_t left,
                       uint64_t renewal, tn_time now)
 {
     struct tn__kv_lease *lease = take_block(store, sizeof(*lease));
-    *lease = (struct tn__kv_lease){.id = id, .ttl = ttl, .renewal = renewal};
-    lease->due = due_at(left, now);
+    *lease = (struct tn__kv_lease){
+        .id = id, .ttl = ttl, .renewal = renewal, .survey = store->surveys_count};
+    lease->due = due_by_age(store, lease, (tn_time)(ttl - left) * TN_SECOND, now);
     tn__kv_tree_insert(&store->leases, lease);
     tn__kv_tree_insert(&store->dues, lease);
 }
 
-void tn__kv_renew_lease(struct tn__kv_store *store, struct tn__kv_lease *lease, tn_time now)
+void tn__kv_age_lease(struct tn__kv_store *store, struct tn__kv_lease *lease, tn_time age,
+                      tn_time now)
 {
     tn__kv_tree_remove(&store->dues, lease);
-    lease->renewal = ++store->renewals_count;
-    lease->due = due_at(lease->ttl, now);
+    lease->due = due_by_age(store, lease, age, now);
     tn__kv_tree_insert(&store->dues, lease);
+}
+
+tn_time tn__kv_lease_age(const struct tn__kv_store *store, const struct tn__kv_lease *lease,
+                         tn_time now)
+{
+    tn_time due = due_at(store, lease, now);
+    return due - tn__smaller(due, lease->due);
 }
 
 void tn__kv_end_lease(struct tn__kv_store *store, struct tn__kv_lease *lease)

@@ -59,7 +59,10 @@ struct tn__kv_lease {
     int64_t id;
     int64_t ttl;      /* seconds */
     uint64_t renewal; /* the number of the last grant or renewal: unique in the store */
-    tn_time due;      /* by this member's clock */
+    /* The rest is this member's own. */
+    tn_time due;      /* by its clock: the TTL and the drift after the last touch */
+    uint64_t survey;  /* store->surveys_count at that touch */
+    uint64_t mark;    /* the version in which it has proposed the end; 0: none */
     tn_time asked_at; /* when this member last proposed a renewal that was executed; 0: never */
 };
 
@@ -99,6 +102,8 @@ struct tn__kv_store {
     bool changing;     /* the command that runs has made the next revision */
     bool retired;      /* another state has taken its place: it is freed after the last pin */
     uint64_t renewals_count;
+    uint64_t surveys_count; /* of this member */
+    uint32_t drift_ppm;
     uint64_t keys_count; /* that are not deleted */
     uint64_t bytes;
     uint64_t bytes_alive;
@@ -187,8 +192,12 @@ struct tn__kv_lease *tn__kv_find_lease(const struct tn__kv_store *store, int64_t
 void tn__kv_add_lease(struct tn__kv_store *store, int64_t id, int64_t ttl, int64_t left,
                       uint64_t renewal, tn_time now);
 
-/* The time of a lease begins anew. */
-void tn__kv_renew_lease(struct tn__kv_store *store, struct tn__kv_lease *lease, tn_time now);
+/* Make it due as if it was touched `age` before `now`. */
+void tn__kv_age_lease(struct tn__kv_store *store, struct tn__kv_lease *lease, tn_time age,
+                      tn_time now);
+/* The reverse. */
+tn_time tn__kv_lease_age(const struct tn__kv_store *store, const struct tn__kv_lease *lease,
+                         tn_time now);
 
 /* Delete the attached keys, in their order, and the lease. */
 void tn__kv_end_lease(struct tn__kv_store *store, struct tn__kv_lease *lease);

@@ -152,6 +152,8 @@ struct tn__node_front {
     void (*on_member)(void *context, tn_node_id member);
     /* Another member has the group TN_STORE_GROUP open, and this one has not. */
     void (*on_store_missing)(void *context);
+    /* The store of another member has sent a note. False: it is not valid. */
+    bool (*on_note)(void *context, tn_node_id from, struct tn__span bytes);
     /* Has an operator reserved a place for a new member with this "HOST:PORT", and is it free? */
     bool (*is_reserved)(void *context, const char *address);
     /* The port that clients connect to. */

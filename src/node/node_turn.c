@@ -197,6 +197,12 @@ static void world_notify(void *context, const struct tn_notice *notice)
     }
 }
 
+static bool world_note(void *context, tn_node_id from, struct tn__span bytes)
+{
+    const struct tn_node *node = context;
+    return node->front.context == NULL || node->front.on_note(node->front.context, from, bytes);
+}
+
 int tn__node_replica_open(struct tn_node *node)
 {
     const struct tn__node_config *config = &node->config;
@@ -217,7 +223,8 @@ int tn__node_replica_open(struct tn_node *node)
                   .calling = tn__node_members_calling,
                   .lists = node->greeting.listed,
                   .levels = tn__node_level_change,
-                  .lease_time = tn__node_times_change},
+                  .lease_time = tn__node_times_change,
+                  .note = world_note},
         .level = tn_node_feature_level(node),
         .lease = node->lease,
         .groups_max = TN_GROUPS_MAX,

@@ -236,6 +236,46 @@ void tn__executor_show_leader(struct tn__executor *executor)
     atomic_store(&executor->leader_token, leader->token);
 }
 
+static struct tn__executed_voters shown_voters(const struct tn__executor *executor)
+{
+    struct tn__executed_voters voters;
+    uint64_t word = atomic_load(&executor->voters);
+    _Static_assert(sizeof(voters) == sizeof(word) && TN_MEMBERS_MAX <= 16, "one word has them");
+    memcpy(&voters, &word, sizeof(word));
+    return voters;
+}
+
+void tn__executor_show_standing(struct tn__executor *executor, uint64_t slot)
+{
+    const struct tn_log_configurations *configurations = &executor->state.configurations;
+    const struct tn_log_configuration *last = &configurations->list[configurations->count - 1];
+    struct tn__executed_voters voters = shown_voters(executor);
+    uint16_t places = (uint16_t)(last->voters & ((1U << TN_MEMBERS_MAX) - 1));
+    uint64_t word;
+    voters.changes += (uint16_t)tn__log_members_in(places ^ voters.places);
+    voters.places = places;
+    voters.version = last->version;
+    memcpy(&word, &voters, sizeof(word));
+    atomic_store(&executor->voters, word);
+    if ((uint8_t)atomic_load(&executor->level) != executor->state.level) {
+        atomic_store(&executor->level, slot << 8 | executor->state.level);
+    }
+}
+
+struct tn__executed_voters tn__executor_standing(const struct tn__executor *executor,
+                                                 struct tn__standing *standing)
+{
+    standing->executed = tn__executor_executed(executor);
+    standing->committed = tn__executor_committed(executor);
+    tn_maybe(tn__executor_leader(executor, &standing->leader) != 0);
+    standing->loads = executor->loading.count;
+    standing->is_loading = executor->loading.is_under_way;
+    uint64_t level = atomic_load(&executor->level);
+    standing->level = (uint8_t)level;
+    standing->level_slot = level >> 8;
+    return shown_voters(executor);
+}
+
 /* S1: the slot is the version of the new leader. */
 static void change_leader(struct tn__executor *executor, const struct call *call)
 {
@@ -341,6 +381,7 @@ static bool execute_entry(struct tn__executor *executor, const struct tn__execut
     tn_assert(entry->slot == tn__executor_executed(executor) + 1); /* P8: no gap, nothing twice */
     struct call call = {.slot = entry->slot, .caller = item->caller};
     struct outcome outcome = {0};
+    uint32_t level = executor->state.level;
     if (call.caller != NULL) { /* a call of this opening, so its slot was not committed before */
         tn__executor_log_ends(executor, call.slot - 1);
     }
@@ -349,6 +390,9 @@ static bool execute_entry(struct tn__executor *executor, const struct tn__execut
         return false;
     }
     tn__system_state_advance(&executor->state, entry);
+    if (entry->value.kind == TN_LOG_VALUE_CONFIGURATION || executor->state.level != level) {
+        tn__executor_show_standing(executor, entry->slot);
+    }
     uint64_t before = atomic_load_explicit(&executor->executed_bytes, memory_order_relaxed);
     atomic_store_explicit(&executor->executed_bytes, before + ENTRY_BYTES + entry->value.bytes,
                           memory_order_relaxed);

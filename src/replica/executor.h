@@ -64,6 +64,7 @@
 #include <tenure/state_machine.h>
 
 #include "base/buffer.h"
+#include "base/standing.h"
 #include "replica/checkpoints.h"
 #include "replica/log_envelope.h"
 #include "replica/payload.h"
@@ -168,6 +169,7 @@ struct tn__executor_reads {
  * entry is queued and nothing is executed or read, as some machines may be at another slot. */
 struct tn__executor_loading {
     _Atomic uint32_t job; /* enum tn__transfer_job */
+    uint32_t count;       /* the loop's: how often it has begun */
     bool is_under_way;    /* the loop's */
     bool is_switched;     /* the executor's: the file has taken the place of the former one */
     /* Why the last try has failed: the id of the machine * 2^32, and the error, negated. 0: no */
@@ -211,6 +213,8 @@ struct tn__executor {
     _Atomic bool stalled;            /* a machine has asked for a retry */
     _Atomic uint64_t leader;         /* by the log: its node * TN_LEADER_NODE_ONE + its version */
     _Atomic uint64_t leader_token;   /* 0: there is none, or `leader` changes now */
+    _Atomic uint64_t level;          /* the slot that has brought it * 256, and the level */
+    _Atomic uint64_t voters;         /* the bytes of struct tn__executed_voters */
     struct tn__executor_place next;
     uint32_t retries; /* of the next slot */
     tn_time delay;
@@ -225,6 +229,13 @@ struct tn__executor {
     uint64_t given[TN_MACHINES_MAX];    /* the last slot that each has executed, or `covered` */
     struct tn__checkpoints checkpoints; /* of its owner at the time */
     struct tn__transfer transfer;       /* likewise */
+};
+
+/* Of the last configuration that is executed. */
+struct tn__executed_voters {
+    uint32_t version;
+    uint16_t places;
+    uint16_t changes; /* see struct tn__standing_voters */
 };
 
 /* A log never has so many slots. */
@@ -377,6 +388,10 @@ uint64_t tn__executor_leader(const struct tn__executor *executor, tn_node_id *no
  * or not the latest [any]. */
 uint64_t tn__executor_version(const struct tn__executor *executor, uint64_t token);
 
+/* Fill in the slots, the leader, the level and the loads [loop]. */
+struct tn__executed_voters tn__executor_standing(const struct tn__executor *executor,
+                                                 struct tn__standing *standing);
+
 /* Does the once-only table have a client? [any] */
 static inline bool tn__executor_has_clients(const struct tn__executor *executor)
 {
@@ -419,6 +434,8 @@ void tn__executor_check_reads(const struct tn__executor *executor);
 
 /* Let other threads see the leader of the system state. */
 void tn__executor_show_leader(struct tn__executor *executor);
+/* The same of its voters and its level. `slot`: that has changed it; 0: it is another state. */
+void tn__executor_show_standing(struct tn__executor *executor, uint64_t slot);
 
 /* ---- Checking -------------------------------------------------------------------------------- */
 

@@ -47,6 +47,7 @@ bool tn__executor_begin_load(struct tn__executor *executor)
         return false;
     }
     loading->is_under_way = true;
+    loading->count += 1;
     hand_on_loading(executor, TN_TRANSFER_GIVEN);
     return true;
 }
@@ -109,6 +110,7 @@ static int load(struct tn__executor *executor, struct tn_checkpoint *from,
     tn__system_state_free(&executor->state);
     executor->state = *state;
     tn__executor_show_leader(executor);
+    tn__executor_show_standing(executor, 0);
     loading->bytes = tn__checkpoint_bytes(from);
     loading->found = (struct tn_log_recovered){.committed = state->slot,
                                                .checksum = state->checksum,

@@ -113,6 +113,7 @@ int tn__executor_new(struct tn__executor **executor, const struct tn__executor_o
     made->state = *options->state;
     made->clients = made->state.once.count;
     tn__executor_show_leader(made);
+    tn__executor_show_standing(made, 0);
     made->options.state = NULL;
     *executor = made;
     return TN_OK;

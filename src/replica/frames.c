@@ -145,6 +145,24 @@ void tn__frames_send_level(struct tn__frames *frames, tn_member_set to,
     }
 }
 
+void tn__frames_send_note(struct tn__frames *frames, uint32_t member, const void *bytes,
+                          size_t count)
+{
+    struct tn__buffer *frame = &frames->single;
+    struct tn__frame_header header = tn__frames_header(frames, member);
+    header.kind = TN_FRAME_NOTE;
+    header.length = (uint32_t)(TN_FRAME_HEADER_BYTES + count);
+    if ((frames->connected[TN_CHANNEL_CONTROL] >> member & 1U) != 0 &&
+        frames->level >= TN_FEATURE_HELD_RENEWALS &&
+        tn__buffer_make_room(frame, frames->options.memory, header.length)) {
+        memcpy(frame->bytes + TN_FRAME_HEADER_BYTES, bytes, count);
+        tn__frame_seal(frame->bytes, &header);
+        frame->length = header.length;
+        tn_maybe(frames->send(frames->context, member, TN_CHANNEL_CONTROL, frame));
+        frame->length = 0;
+    }
+}
+
 /* Q1, Q3: a program of an earlier version takes no named time, and has this node's durations. */
 static uint32_t encode_item(uint8_t *at, const struct tn_message *message, uint8_t version)
 {

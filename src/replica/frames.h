@@ -95,6 +95,10 @@ void tn__frames_add_message(struct tn__frames *frames, tn_member_set to,
 void tn__frames_send_level(struct tn__frames *frames, tn_member_set to,
                            const struct tn__level_message *message);
 
+/* Send a note at once, if the member is connected and the feature level has notes. */
+void tn__frames_send_note(struct tn__frames *frames, uint32_t member, const void *bytes,
+                          size_t count);
+
 /* The header of a frame for the member. The builder sets its kind, count, length and counter. */
 struct tn__frame_header tn__frames_header(const struct tn__frames *frames, uint32_t member);
 

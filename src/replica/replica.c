@@ -375,6 +375,13 @@ enum tn__frame_fault tn__replica_frame(struct tn__replica *replica, uint32_t mem
     if (header->kind == TN_FRAME_LOG) {
         return tn__replica_take_messages(replica, member, bytes, header);
     }
+    if (header->kind == TN_FRAME_NOTE) {
+        const struct tn__span note = {bytes + TN_FRAME_HEADER_BYTES,
+                                      header->length - TN_FRAME_HEADER_BYTES};
+        bool is_taken = replica->world.note == NULL ||
+                        replica->world.note(replica->world.context, header->sender, note);
+        return is_taken ? TN_FRAME_FAULT_NONE : TN_FRAME_FAULT_ITEM;
+    }
     return TN_FRAME_FAULT_KIND;
 }
 

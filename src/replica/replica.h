@@ -68,6 +68,7 @@
 
 #include "base/heap.h"
 #include "base/histogram.h"
+#include "base/span.h"
 #include "replica/crash.h"
 #include "replica/frames.h"
 #include "replica/latest.h"
@@ -141,6 +142,9 @@ struct tn__replica_world {
     /* Q5: this node uses the lease time that it asks for. Keep that over a restart. May be NULL if
      * it has done so from the start. */
     void (*lease_time)(void *context, uint32_t table, tn_time proposer_ns);
+    /* A member has called tn__replica_send_note(). This may call back. False: the bytes are not
+     * valid. NULL: notes are dropped. */
+    bool (*note)(void *context, tn_node_id from, struct tn__span bytes);
 };
 
 /* For judges and tests: each event of a machine that has a cause outside, before its step; each
@@ -309,7 +313,7 @@ uint64_t tn__replica_dropped(const struct tn__replica *replica);
 
 /* ---- Members --------------------------------------------------------------------------------- */
 
-/* A frame of items, logs or levels from a member has arrived. Its header was checked by
+/* A frame of items, logs, levels or a note has arrived. Its header was checked by
  * tn__frame_open(). A fault that is returned ends the connection; of a frame of items nothing was
  * used then. */
 enum tn__frame_fault tn__replica_frame(struct tn__replica *replica, uint32_t member,
@@ -445,6 +449,12 @@ void tn__replica_keep_deadline(const struct tn__replica *replica, uint32_t group
 /* The member whose lease to lead the group has not run out, as far as this node knows. 0: none. */
 tn_node_id tn__replica_leader(const struct tn__replica *replica, uint32_t group, tn_time now);
 
+/* replica_notes.c: for those who agree on something in memory, beside the log of a group. */
+void tn__replica_standing(const struct tn__replica *replica, uint32_t group, tn_time now,
+                          struct tn__standing *standing);
+void tn__replica_send_note(struct tn__replica *replica, tn_node_id to, const void *bytes,
+                           size_t count);
+
 /* The program closes the group: release its lease, take it out as tn__replica_remove() does, and
  * note what a later opening must know. */
 void tn__replica_close(struct tn__replica *replica, struct tn__recovery *recovery, uint32_t group,
@@ -571,6 +581,8 @@ void tn__replica_event(struct tn__replica *replica, struct tn__replica_group *gr
 /* Keep the earliest deadline of all groups true. */
 void tn__replica_follow(struct tn__replica *replica, const struct tn__replica_group *group);
 
+/* S1: the version in which this node leads the group; 0: it does not lead. */
+uint64_t tn__replica_version(const struct tn__replica_group *group, tn_time now);
 /* A new tenure lasts for a while: is this node known as the leader, and fit to be it? */
 void tn__replica_look_at_tenure(struct tn__replica_group *group);
 

@@ -361,6 +361,13 @@ tn_node_id tn__replica_leader(const struct tn__replica *replica, uint32_t group,
     return led != NULL ? view_lease(led, now, &request).node : 0;
 }
 
+uint64_t tn__replica_version(const struct tn__replica_group *group, tn_time now)
+{
+    struct tn_request request;
+    bool owns = group->token != 0 && view_lease(group, now, &request).owned != 0;
+    return owns ? tn__executor_version(group->executor, group->token) : 0;
+}
+
 void tn__replica_close(struct tn__replica *replica, struct tn__recovery *recovery, uint32_t group,
                        tn_time now, uint64_t random)
 {

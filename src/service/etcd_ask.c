@@ -69,13 +69,18 @@ static enum tn__etcd_error verdict_of(const struct tn__etcd_ask *ask, int error)
     }
 }
 
+bool tn__etcd_has_patience(const struct tn__service *service, tn_time begun_at)
+{
+    tn_time election_ns = service->options.election_ns;
+    tn_assert(service->now >= begun_at);
+    tn_time passed = service->now - begun_at;
+    return passed < tn__etcd_hold(election_ns) ||
+           (passed < ASK_NS_MAX + 2 * election_ns && tn__etcd_is_led(service));
+}
+
 /* Is it worth another attempt? */
 static bool may_try_again(const struct tn__etcd_ask *ask, int error)
 {
-    const struct tn__service *service = ask->service;
-    tn_time election_ns = service->options.election_ns;
-    tn_assert(service->now >= ask->begun_at);
-    tn_time passed = service->now - ask->begun_at;
     switch (error) {
     case TN_ERROR_EVICTED:
         return !ask->may_happen;
@@ -84,8 +89,7 @@ static bool may_try_again(const struct tn__etcd_ask *ask, int error)
     case TN_ERROR_UNKNOWN:
     case TN_ERROR_NO_QUORUM:
     case TN_ERROR_TIMEOUT:
-        return passed < tn__etcd_hold(election_ns) ||
-               (passed < ASK_NS_MAX + 2 * election_ns && tn__etcd_is_led(service));
+        return tn__etcd_has_patience(ask->service, ask->begun_at);
     default:
         return false;
     }
@@ -122,6 +126,7 @@ void tn__service_led(struct tn__service *service, tn_time now)
     for (struct tn__etcd_ask *ask = service->proposed; ask != NULL; ask = ask->after) {
         TN__HOST_WITH(service, cancel, ask);
     }
+    tn__etcd_renewals_hasten(service);
     tn__etcd_event_end(service);
 }
 
@@ -157,7 +162,9 @@ static void end_ask(struct tn__etcd_ask *ask, int error, uint64_t *failed_count)
 static void end_read_attempt(struct tn__etcd_ask *ask, int error)
 {
     struct tn__etcd_counters *counters = &ask->service->counters;
-    if (may_try_again(ask, error)) {
+    if (ask == &ask->service->renewals.survey.ask) { /* it is no client's, and has its own timer */
+        end_ask(ask, error, &(uint64_t){0});
+    } else if (may_try_again(ask, error)) {
         counters->repeated_reads += 1;
         attempt_read(ask);
     } else {
@@ -248,6 +255,7 @@ void tn__etcd_ask_clear(struct tn__etcd_ask *ask)
     tn_assert(ask->state == TN_ETCD_ASK_IDLE);
     tn__etcd_free(ask->service->options.memory, ask->command.bytes);
     tn__etcd_free(ask->service->options.heap, ask->result.bytes.bytes);
+    ask->leader_version = 0;
     ask->command = (struct tn__buffer){0};
     ask->result.bytes = (struct tn__buffer){0};
 }

@@ -4,7 +4,7 @@
  *   etcd_routes.c   the methods, and the functions that serve them
  *   etcd_keeper.c   what is done without a call: ends of leases, compaction
  *   etcd_kv.c       range, put, delete, transactions, compaction
- *   etcd_lease.c    leases
+ *   etcd_lease.c    leases; etcd_renewals.h has what the members do for them
  *   etcd_watch.c    streams of changes
  *   etcd_election.c locks and elections
  *   etcd_auth.c     the user of a call; users, roles and logins
@@ -140,7 +140,7 @@ enum tn__etcd_state {
     TN_ETCD_CHECKS_RIGHTS, /* for a read, as its user seems to lack the rights for the command */
     TN_ETCD_PROPOSES,      /* for its command */
     TN_ETCD_RAISES_ALARM,  /* for the alarm NOSPACE, which is proposed instead of its command */
-    TN_ETCD_RENEWS,        /* for the command of service->renewals */
+    TN_ETCD_RENEWS,        /* in the line of renewals, which it leaves if its client goes */
     TN_ETCD_HASHES,        /* for host.hash_password */
     TN_ETCD_OVER,          /* for the end of the event, which frees it */
 };

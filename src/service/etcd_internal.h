@@ -44,6 +44,9 @@ void tn__etcd_propose_once(struct tn__etcd_ask *ask, tn_time timeout);
  * Else `done` runs when the store has it. */
 bool tn__etcd_read(struct tn__etcd_ask *ask);
 
+/* May what was begun then still wait for the group? Without a leader it ends sooner. */
+bool tn__etcd_has_patience(const struct tn__service *service, tn_time begun_at);
+
 /* Free what the ask holds. It is not under way. */
 void tn__etcd_ask_clear(struct tn__etcd_ask *ask);
 
@@ -84,6 +87,17 @@ void tn__etcd_keeper_init(struct tn__service *service);
 
 /* Do what is due by `chore_at` and `sweep_at`. */
 void tn__etcd_keeper_timer(struct tn__service *service);
+
+/* ---- etcd_renewals.c ------------------------------------------------------------------------- */
+
+void tn__etcd_renewals_init(struct tn__service *service);
+/* The outermost event is about to end. */
+void tn__etcd_take_own_notes(struct tn__service *service);
+/* The store has opened, or the group has another leader: ask again at once. */
+void tn__etcd_renewals_hasten(struct tn__service *service);
+tn_time tn__etcd_renewals_deadline(const struct tn__service *service);
+void tn__etcd_renewals_timer(struct tn__service *service);
+void tn__etcd_renewals_check(const struct tn__service *service);
 
 /* ---- etcd_kv.c ------------------------------------------------------------------------------- */
 

@@ -10,7 +10,7 @@
  *
  * A long command may hold the store, and the host's thread has other work meanwhile. So the keeper
  * never waits for the store. It tries again a moment later. */
-#include "service/etcd_internal.h"
+#include "service/etcd_renewals.h"
 
 #include "base/assert.h"
 
@@ -62,10 +62,14 @@ static bool expire_leases(struct tn__service *service)
     struct tn__etcd_keeper *keeper = &service->keeper;
     tn_time due;
     tn_assert(keeper->expiries_count < EXPIRIES_MAX);
-    if (!TN__HOST(service, leads) ||
-        tn__kv_expired(service->kv, EXPIRED_MAX, &keeper->ask.command, &due) == 0) {
+    tn__etcd_look_at_standing(service);
+    uint64_t version = tn__etcd_surveyed_version(service); /* Y3 */
+    bool may_end = tn__etcd_holds_renewals(service) ? version != 0 : TN__HOST(service, leads);
+    if (!may_end ||
+        tn__kv_expired(service->kv, version, EXPIRED_MAX, &keeper->ask.command, &due) == 0) {
         return false;
     }
+    keeper->ask.leader_version = version; /* Y4 */
     keeper->expiries_count += 1;
     return keeper->expiries_count < EXPIRIES_MAX;
 }

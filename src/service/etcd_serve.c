@@ -93,8 +93,7 @@ bool tn__etcd_keep(struct tn__etcd_call *call, size_t bytes)
 
 static bool awaits_outcome(const struct tn__etcd_call *call)
 {
-    return call->ask.state != TN_ETCD_ASK_IDLE || call->state == TN_ETCD_RENEWS ||
-           call->state == TN_ETCD_HASHES;
+    return call->ask.state != TN_ETCD_ASK_IDLE || call->state == TN_ETCD_HASHES;
 }
 
 static bool is_served(const struct tn__etcd_call *call)

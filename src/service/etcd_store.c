@@ -17,7 +17,7 @@ void tn__service_init(struct tn__service *service, const struct tn__service_opti
     service->options = *options;
     service->kv = options->kv;
     service->tick_at = TN_TIME_NEVER;
-    service->renewals.ask.service = service;
+    tn__etcd_renewals_init(service);
     tn__etcd_keeper_init(service);
 }
 
@@ -118,6 +118,11 @@ bool tn__etcd_is_led(const struct tn__service *service)
     return TN__HOST(service, leader) != 0;
 }
 
+bool tn__service_may_stop(const struct tn__service *service)
+{
+    return service->proposed == NULL && service->renewals.survey.early.length == 0;
+}
+
 tn_time tn__etcd_hold(tn_time election_ns)
 {
     return election_ns + election_ns / 2;
@@ -136,6 +141,9 @@ void tn__etcd_event_begin(struct tn__service *service, tn_time now)
 void tn__etcd_event_end(struct tn__service *service)
 {
     tn_assert(service->events_count > 0);
+    if (service->events_count == 1) {
+        tn__etcd_take_own_notes(service);
+    }
     while (service->events_count == 1 && service->over != NULL) {
         struct tn__etcd_call *call = service->over;
         service->over = call->next_over;
@@ -152,6 +160,7 @@ void tn__service_opened(struct tn__service *service, tn_time now)
     service->is_open = true;
     service->opened_at = service->now;
     service->keeper.chore_at = service->now;
+    tn__etcd_renewals_hasten(service);
     for (struct tn__etcd_call *call = service->calls; call != NULL; call = call->older) {
         tn__etcd_unpark(call);
     }
@@ -171,7 +180,8 @@ tn_time tn__service_deadline(const struct tn__service *service)
 {
     tn_time rests_until = service->resting != NULL ? service->rests_until : TN_TIME_NEVER;
     tn_time keeper_at = tn__smaller(service->keeper.chore_at, service->keeper.sweep_at);
-    return tn__smaller(tn__smaller(service->tick_at, rests_until), keeper_at);
+    return tn__smaller(tn__smaller(service->tick_at, rests_until),
+                       tn__smaller(keeper_at, tn__etcd_renewals_deadline(service)));
 }
 
 void tn__service_timer(struct tn__service *service, tn_time now)
@@ -187,25 +197,14 @@ void tn__service_timer(struct tn__service *service, tn_time now)
         tn__etcd_end_rest(service);
     }
     tn__etcd_keeper_timer(service);
+    tn__etcd_renewals_timer(service);
     tn__etcd_event_end(service);
 }
 
 /* ---- Invariants ------------------------------------------------------------------------------ */
 
-static uint32_t count_renewing(const struct tn__etcd_call *first)
-{
-    uint32_t count = 0;
-    for (const struct tn__etcd_call *call = first; call != NULL; call = call->link) {
-        tn_assert(call->state == TN_ETCD_RENEWS); /* S2 */
-        count += 1;
-    }
-    return count;
-}
-
 void tn__service_check(const struct tn__service *service)
 {
-    const struct tn__etcd_renewals *renewals = &service->renewals;
-    uint32_t renewing_count = 0;
     tn_assert(service->events_count == 0 && !service->is_held && service->over == NULL); /* S4 */
     tn_assert(service->is_open || service->proposed == NULL);                            /* S1 */
     tn_assert(service->calls == NULL || service->tick_at != TN_TIME_NEVER);
@@ -216,14 +215,10 @@ void tn__service_check(const struct tn__service *service)
         tn_assert(call->service == service && call->state != TN_ETCD_OVER);
         tn_assert(call->state != TN_ETCD_PARKED || !service->is_open);
         tn__etcd_call_check(call);
-        renewing_count += call->state == TN_ETCD_RENEWS ? 1 : 0;
     }
     for (const struct tn__etcd_ask *ask = service->proposed; ask != NULL; ask = ask->after) {
         tn_assert(ask->state == (ask->client == 0 ? TN_ETCD_ASK_REGISTERS : TN_ETCD_ASK_PROPOSES));
         tn_assert(ask->command.length > 0); /* S5 */
     }
-    tn_assert(renewing_count ==
-              count_renewing(renewals->asked) + count_renewing(renewals->waiting));
-    tn_assert((renewals->asked == NULL) == (renewals->ask.state == TN_ETCD_ASK_IDLE));
-    tn_assert(renewals->asked != NULL || renewals->waiting == NULL);
+    tn__etcd_renewals_check(service);
 }

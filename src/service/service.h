@@ -41,8 +41,9 @@
  * attempt has the same once-only id, so the command is executed once. If the time is over, the
  * client gets "no leader" only if no attempt can be executed any more. Else it gets "timed out".
  *
- * A lease ends. The timer runs the *keeper* (etcd_keeper.c) four times a second. At the leader it
- * proposes the end of the leases that are over by the store's clock.
+ * A lease is renewed by *notes* between the members, without a command (etcd_renewals.h). The timer
+ * runs the *keeper* (etcd_keeper.c) four times a second. At the leader it proposes the end of the
+ * leases that are over by the store's clock.
  *
  * Threads. One thread gives all events. The host's functions run within an event, and give none,
  * but where it is noted. A form may give tn__service_gone() from within its functions.
@@ -57,9 +58,11 @@
 #define TN_SERVICE_SERVICE_H
 
 #include "base/base64.h"
+#include "base/standing.h"
 #include "kv/kv.h"
 #include "kv/kv_history.h"
 #include "kv/kv_quota.h"
+#include "service/etcd_note.h"
 
 struct tn__service;
 struct tn__etcd_call;
@@ -84,6 +87,7 @@ struct tn__etcd_ask {
     struct tn__kv_long_result result; /* of a command */
     uint64_t client;                  /* its once-only id; 0: none */
     uint64_t sequence;
+    uint64_t leader_version; /* the group executes it only under that leader; 0: under any */
     tn_time begun_at;
     bool may_happen;             /* an attempt ended with TN_ERROR_UNKNOWN */
     void *attempt;               /* the host's */
@@ -157,6 +161,10 @@ struct tn__service_host {
     /* The version of the last leader that the store has seen. Only while the store is open. */
     uint64_t (*term)(void *context);
     struct tn__service_roster (*roster)(void *context);
+    /* Of this member in the store's group, at this moment. */
+    void (*standing)(void *context, struct tn__standing *standing);
+    /* Have another member's service get these bytes by tn__service_note(). They may be lost. */
+    void (*send)(void *context, tn_node_id to, struct tn__span note);
 
     /* Compare the password with `hash`, or make a hash of it if that is "". Exactly one
      * tn__service_hashed() follows, in a later event. False: too many wait, and none follows. */
@@ -200,12 +208,70 @@ struct tn__service_options {
 
 /* ---- State ----------------------------------------------------------------------------------- */
 
-/* Leases that clients renew (etcd_lease.c). While one command is under way, further renewals are
- * gathered for the next one. */
+/* Calls that renew leases, or ask for their time (etcd_lease.c). */
+struct tn__etcd_line {
+    struct tn__etcd_call *first; /* those of the request come first */
+    struct tn__etcd_call *last;
+    struct tn__buffer request; /* the note RENEW that is under way; empty: none is */
+    struct tn__etcd_ask ask;   /* of a request that is a command */
+    tn_time asked_at;
+    tn_time again_at;  /* then the request is sent again, or the next one is made */
+    bool has_newcomer; /* a call has come during the request */
+};
+
+enum tn__etcd_round_state {
+    TN_ETCD_ROUND_FREE = 0,
+    TN_ETCD_ROUND_WAITS, /* for the execution of `slot` */
+    TN_ETCD_ROUND_HOLDS,
+};
+
+/* What the leader does for one RENEW (etcd_rounds.c). */
+struct tn__etcd_round {
+    enum tn__etcd_round_state state;
+    tn_node_id from;
+    tn_member_set held;
+    uint64_t slot;
+    struct tn__buffer answer; /* RENEWED; while it WAITS, with the values of the RENEW */
+    struct tn__buffer hold;
+};
+
+enum tn__etcd_survey_state {
+    TN_ETCD_SURVEY_IDLE = 0,
+    TN_ETCD_SURVEY_CATCHES_UP,
+    TN_ETCD_SURVEY_ASKS_LEADER,
+    TN_ETCD_SURVEY_ASKS_VOTERS,
+};
+
+/* etcd_survey.c */
+struct tn__etcd_survey {
+    enum tn__etcd_survey_state state;
+    bool has_finished;                 /* one, since the start and the last checkpoint */
+    struct tn__standing_voters voters; /* of that one */
+    struct tn__etcd_ask ask;           /* the read by which it catches up */
+    tn_time again_at;
+    uint64_t slot;
+    int64_t last_lease; /* of the pages that are over; 0: none is */
+    bool gives_up;      /* no majority tells its ages: all that are left become 0 */
+
+    struct tn__buffer page; /* the note ASK that is under way; empty: none is */
+    tn_time asked_at;
+    tn_time told_at;
+    tn_member_set told;
+    tn_member_set unsure;
+
+    struct tn__buffer early; /* an ASK of another member, which waits for the read */
+    tn_node_id early_from;
+};
+
+/* etcd_renewals.h */
 struct tn__etcd_renewals {
-    struct tn__etcd_ask ask;
-    struct tn__etcd_call *waiting; /* the oldest first */
-    struct tn__etcd_call *asked;   /* those of the command under way; NULL: none is */
+    struct tn__standing standing; /* at the last look */
+    uint64_t questions_count;
+    struct tn__buffer own; /* a note to this member itself */
+    struct tn__etcd_line line;
+    struct tn__etcd_survey survey;
+    struct tn__etcd_round rounds[TN_MEMBERS_MAX]; /* by the place of the member that has asked */
+    tn_time rounds_at;                            /* then those that wait are looked at */
 };
 
 /* The parts of one look of the keeper, in their order. */
@@ -305,8 +371,9 @@ struct tn__service {
     struct tn__etcd_method_count methods[TN_ETCD_METHODS_MAX]; /* by tn__etcd_route_place() */
 };
 
-/* The service holds memory only for calls and asks. So it needs no end when those have ended. */
 void tn__service_init(struct tn__service *service, const struct tn__service_options *options);
+/* All calls and asks have ended: free what is left. */
+void tn__service_end(struct tn__service *service);
 
 /* Assert the invariants. Not within an event. */
 void tn__service_check(const struct tn__service *service);
@@ -347,6 +414,9 @@ void tn__service_opened(struct tn__service *service, tn_time now);
 void tn__service_changed(struct tn__service *service, tn_time now);
 /* The group has another leader. */
 void tn__service_led(struct tn__service *service, tn_time now);
+/* Another member has sent these bytes by host.send. False: they are no note. */
+bool tn__service_note(struct tn__service *service, tn_node_id from, struct tn__span bytes,
+                      tn_time now);
 
 /* When tn__service_timer() is due. Each event may change that. */
 tn_time tn__service_deadline(const struct tn__service *service);
@@ -370,6 +440,10 @@ uint64_t tn__etcd_seat_number(const struct tn__service *service,
 tn_node_id tn__etcd_seat_holder(const struct tn__kv_reservation *seat,
                                 struct tn__service_roster roster);
 
+/* Y9: does this member know the ages of the leases? Else the stop of another may prolong them. */
+bool tn__service_is_sure(const struct tn__service *service);
+/* Would a stop leave no command of a client half-way, and no survey without its answer? */
+bool tn__service_may_stop(const struct tn__service *service);
 /* Does this node know a leader of the group? */
 bool tn__etcd_is_led(const struct tn__service *service);
 /* How long a request waits for a leader: one and a half election timeouts. */

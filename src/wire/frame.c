@@ -98,7 +98,7 @@ static enum tn__frame_fault check_kind(uint8_t version, uint8_t kind)
         return TN_FRAME_FAULT_PROTOCOL;
     }
     if (kind == 0 || kind >= TN_FRAME_KINDS_END ||
-        (kind == TN_FRAME_LEVEL && version < TN_PROTOCOL_VERSION_LEVELS)) {
+        (kind >= TN_FRAME_LEVEL && version < TN_PROTOCOL_VERSION_LEVELS)) {
         return TN_FRAME_FAULT_KIND;
     }
     return TN_FRAME_FAULT_NONE;

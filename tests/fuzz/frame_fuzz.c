@@ -10,8 +10,10 @@
 #include "base/bytes.h"
 #include "base/crc32c.h"
 #include "wire/frame.h"
+#include "service/etcd_note.h"
 #include "wire/codec.h"
 #include "wire/handshake.h"
+#include "wire/level_codec.h"
 #include "wire/lock_codec.h"
 #include "wire/log_codec.h"
 #include "wire/proof.h"
@@ -57,6 +59,16 @@ static void read_lock(const uint8_t *bytes, const struct tn__frame_header *heade
     }
 }
 
+static void read_note(const uint8_t *bytes, const struct tn__frame_header *header)
+{
+    const struct tn__span body = {bytes + TN_FRAME_HEADER_BYTES,
+                                  header->length - TN_FRAME_HEADER_BYTES};
+    struct tn__note note;
+    if (tn__note_read(body, &note) && note.count > 0) {
+        (void)tn__note_item(&note, note.count - 1);
+    }
+}
+
 static void read_frame(const uint8_t *bytes, uint32_t length)
 {
     struct tn__frame_expected anything = {0};
@@ -91,6 +103,15 @@ static void read_frame(const uint8_t *bytes, uint32_t length)
     case TN_FRAME_PONG:
         tn_assert(length == TN_FRAME_PING_BYTES);
         (void)tn__frame_ping_word(bytes);
+        break;
+    case TN_FRAME_LEVEL:
+        (void)tn__level_message_read(bytes, &(struct tn__level_message){0});
+        break;
+    case TN_FRAME_NOTE:
+        read_note(bytes, &header);
+        break;
+    case TN_FRAME_REPORT:
+        tn_assert(length == TN_FRAME_REPORT_BYTES);
         break;
     default:
         tn_assert(false); /* a kind that this program does not know */

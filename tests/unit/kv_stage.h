@@ -83,6 +83,7 @@ struct stage {
     tn_time now;
     uint32_t locks;
     uint32_t changes;
+    uint32_t level; /* of the group; 0: the highest */
     uint64_t slot;
     struct tn__buffer command;
     struct tn__buffer result;
@@ -117,7 +118,7 @@ static inline void stage_changed(void *context)
 }
 
 /* The stage must not move: the store points to it. */
-static inline void stage_open(struct stage *stage)
+static inline void stage_open_with(struct stage *stage, uint32_t drift_ppm)
 {
     *stage = (struct stage){.now = 100 * TN_SECOND};
     struct tn__kv_host host = {
@@ -129,10 +130,16 @@ static inline void stage_open(struct stage *stage)
         .changed = stage_changed,
         .txn_ops_max = 128,
         .lease_ttl_min = 2,
+        .drift_ppm = drift_ppm,
     };
     stage->kv = tn__kv_new(&host);
     tn__kv_machine(stage->kv, &stage->machine);
     tn__arena_init(&stage->arena, &memory, SIZE_MAX);
+}
+
+static inline void stage_open(struct stage *stage)
+{
+    stage_open_with(stage, 0);
 }
 
 static inline void buffer_free(struct tn__buffer *buffer)
@@ -174,7 +181,7 @@ static inline int stage_execute_at(struct stage *stage, uint32_t level, const vo
         .bytes_count = count,
         .context = stage->long_result,
         .reply_to = stage,
-        .feature_level = TN_FEATURE_LEVEL,
+        .feature_level = stage->level != 0 ? stage->level : TN_FEATURE_LEVEL,
         .proposer_level = level,
     };
     stage->result.length = 0;

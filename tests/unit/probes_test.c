@@ -45,6 +45,7 @@ static const struct {
     [TN_FACT_NO_LEADER_YET] = {"store not used yet", ".....x.", ""},
     [TN_FACT_NOTHING_COMMITS] = {"a leader, but no commit for two election timeouts", ".xx.xx.",
                                  "store"},
+    [TN_FACT_UNSURE] = {"not sure of the time that leases have left", ".x....x", "store"},
     [TN_FACT_NO_READ] = {"a linearizable read fails", ".xx....", "linearizable_read"},
     [TN_FACT_LACKS_VOTE] = {"learner that is to vote", ".xx.x..", "vote non_learner"},
     [TN_FACT_NO_VOTER] = {"follower, or learner that is to stay one", ".......", "non_learner"},

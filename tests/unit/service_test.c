@@ -111,6 +111,13 @@ static struct tn__service_roster host_roster(void *context)
                                        .cluster_id = text("cluster")};
 }
 
+/* Below the level of renewals in memory, which renewals_test.c has. */
+static void host_standing(void *context, struct tn__standing *standing)
+{
+    (void)context;
+    *standing = (struct tn__standing){.run = 1, .self = SELF, .level = 1};
+}
+
 static const struct tn__service_host host = {
     .open = host_open,
     .awaits_first_leader = host_awaits_first_leader,
@@ -128,6 +135,7 @@ static const struct tn__service_host host = {
     .leads = host_leads,
     .term = host_term,
     .roster = host_roster,
+    .standing = host_standing,
 };
 
 /* Let time pass, with all timers that are due. */
@@ -180,6 +188,7 @@ static int begin_closed(void **state)
     (void)state;
     memset(&world, 0, sizeof(world));
     stage_open(&world.stage);
+    world.stage.level = 1;
     world.kv_host = (struct tn__kv_host){.memory = &memory, .txn_ops_max = 128};
     world.quota = tn__kv_quota_of(1ULL << 30, 0, 0);
     world.leader = SELF;

@@ -69,7 +69,7 @@ static void front_notice(void *context, const struct tn_notice *notice, tn_time 
 
 static bool has_finished(const struct tn__api *api)
 {
-    return api->store == NULL || api->store->service.proposed == NULL ||
+    return api->store == NULL || tn__service_may_stop(&api->store->service) ||
            tn__clock_now() >= api->stop_at;
 }
 
@@ -192,6 +192,13 @@ static void front_store_missing(void *context)
 {
     const struct tn__api *api = context;
     tn__etcd_store_want(api->store);
+}
+
+static bool front_note(void *context, tn_node_id from, struct tn__span bytes)
+{
+    const struct tn__api *api = context;
+    return api->store == NULL || api->stopping ||
+           tn__service_note(&api->store->service, from, bytes, tn__clock_now());
 }
 
 static bool front_is_reserved(void *context, const char *address)
@@ -359,6 +366,7 @@ static int open_api(struct tn_node *node, char *why, size_t why_size)
         .on_lock = tn__api_lock_take,
         .on_member = tn__api_locks_return,
         .on_store_missing = front_store_missing,
+        .on_note = front_note,
         .is_reserved = front_is_reserved,
         .calling = front_calling,
         .port = front_port,

@@ -229,6 +229,7 @@ struct tn__etcd_store *tn__etcd_store_new(struct tn__api *api)
         .changed = on_changed,
         .txn_ops_max = node->config.store_txn_ops_max,
         .lease_ttl_min = (uint32_t)((tn__etcd_hold(election_ns) + TN_SECOND - 1) / TN_SECOND),
+        .drift_ppm = lease->drift_ppm,
     };
     store->kv = tn__kv_new(&store->host);
     tn__etcd_quota_init(&store->quota, node);
@@ -277,6 +278,7 @@ void tn__etcd_store_free(struct tn__etcd_store *store)
     tn__worker_stop(&store->opener);
     tn__backup_schedule_stop(&store->backups);
     tn__passwords_stop(&store->passwords);
+    tn__service_end(&store->service);
     tn__kv_free(store->kv);
     pthread_mutex_destroy(&store->mutex);
     free(store);

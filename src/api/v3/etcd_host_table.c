@@ -155,6 +155,7 @@ static void propose(void *context, struct tn__etcd_ask *ask, tn_time timeout)
         options.machine = TN__KV_MACHINE;
         options.client = ask->client;
         options.sequence = ask->sequence;
+        options.leader_version = ask->leader_version;
         options.context = &ask->result;
         error = tn_group_propose(store->group, ask->command.bytes, ask->command.length, &options,
                                  on_proposed, attempt, &attempt->proposal);
@@ -231,6 +232,23 @@ static struct tn__service_roster roster_of(void *context)
 {
     const struct tn__etcd_store *store = context;
     return tn__etcd_roster(store->node);
+}
+
+static void tell_standing(void *context, struct tn__standing *standing)
+{
+    const struct tn_node *node = ((const struct tn__etcd_store *)context)->node;
+    tn__replica_standing(node->replica, tn__node_group_key(node, TN_STORE_GROUP), tn__clock_now(),
+                         standing);
+}
+
+static void send_note(void *context, tn_node_id to, struct tn__span note)
+{
+    struct tn_node *node = ((const struct tn__etcd_store *)context)->node;
+    tn__node_turn_begin(node); /* its end gives the frame to the kernel */
+    tn__replica_send_note(node->replica, to, note.at, note.count);
+    if (node->turn_ends) { /* that may be over */
+        tn__peers_flush(node->peers, TN_MEMBERS_MAX);
+    }
 }
 
 /* ---- Passwords and tokens -------------------------------------------------------------------- */
@@ -360,6 +378,8 @@ const struct tn__service_host tn__etcd_host = {
     .leads = leads,
     .term = term,
     .roster = roster_of,
+    .standing = tell_standing,
+    .send = send_note,
     .hash_password = hash_password,
     .write_token = write_token,
     .read_token = read_token,

@@ -1,0 +1,222 @@
+/* Renewals in memory: the standing, the way of notes, and the timer. See etcd_renewals.h. */
+#include "service/etcd_renewals.h"
+
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/feature_level.h"
+#include "base/numbers.h"
+
+void tn__etcd_renewals_init(struct tn__service *service)
+{
+    service->renewals.rounds_at = TN_TIME_NEVER;
+    tn__etcd_line_init(service);
+    tn__etcd_survey_init(service);
+}
+
+void tn__service_end(struct tn__service *service)
+{
+    struct tn__etcd_renewals *renewals = &service->renewals;
+    tn_assert(service->events_count == 0);
+    tn__etcd_drop_rounds(service);
+    tn__note_drop(&renewals->line.request, service->options.memory);
+    tn__note_drop(&renewals->survey.page, service->options.memory);
+    tn__note_drop(&renewals->survey.early, service->options.memory);
+    tn__note_drop(&renewals->own, service->options.memory);
+}
+
+/* ---- The standing ---------------------------------------------------------------------------- */
+
+bool tn__etcd_holds_renewals(const struct tn__service *service)
+{
+    return service->renewals.standing.level >= TN_FEATURE_HELD_RENEWALS;
+}
+
+void tn__etcd_look_at_standing(struct tn__service *service)
+{
+    struct tn__standing *standing = &service->renewals.standing;
+    const struct tn__standing former = *standing;
+    tn_assert(service->is_held);
+    TN__HOST_WITH(service, standing, standing);
+    standing->level =
+        (uint32_t)tn__larger(standing->level, former.level); /* the group has closed */
+    if (!tn__etcd_holds_renewals(service) || standing->is_loading) {
+        standing->version = 0; /* it does not lead in the sense of these rules */
+    }
+    if (standing->version != former.version || /* Y2 */
+        memcmp(&standing->voters, &former.voters, sizeof(former.voters)) != 0) {
+        tn__etcd_drop_rounds(service);
+    }
+    tn__etcd_survey_follow(service, &former);
+}
+
+tn_member_set tn__etcd_voter_bit(const struct tn__service *service, tn_node_id id)
+{
+    tn_assert(id != 0);
+    for (uint32_t place = 0; place < TN_MEMBERS_MAX; place++) {
+        if (service->renewals.standing.voters.ids[place] == id) {
+            return 1U << place;
+        }
+    }
+    return 0;
+}
+
+bool tn__etcd_is_majority(const struct tn__service *service, uint32_t count)
+{
+    return count > service->renewals.standing.voters.count / 2U;
+}
+
+/* ---- Sending --------------------------------------------------------------------------------- */
+
+struct tn__note_id tn__etcd_new_question(struct tn__service *service)
+{
+    struct tn__etcd_renewals *renewals = &service->renewals;
+    tn_assert(renewals->standing.run != 0);
+    return (struct tn__note_id){renewals->standing.run, ++renewals->questions_count};
+}
+
+tn_node_id tn__etcd_likely_leader(const struct tn__service *service)
+{
+    tn_node_id owner = TN__HOST(service, leader);
+    return owner != 0 ? owner : service->renewals.standing.leader;
+}
+
+void tn__etcd_send_note(struct tn__service *service, tn_node_id to, const struct tn__buffer *note)
+{
+    const struct tn__span bytes = {note->bytes, note->length};
+    tn_assert(service->events_count > 0 && tn__etcd_holds_renewals(service));
+    if (to == service->renewals.standing.self) {
+        tn__note_copy(&service->renewals.own, service->options.memory, bytes);
+    } else if (to != 0) {
+        TN__HOST_WITH(service, send, to, bytes);
+    }
+}
+
+void tn__etcd_send_to_voters(struct tn__service *service, tn_member_set but,
+                             const struct tn__buffer *note)
+{
+    const struct tn__standing *standing = &service->renewals.standing;
+    for (uint32_t place = 0; place < TN_MEMBERS_MAX; place++) {
+        if ((but >> place & 1U) == 0) {
+            tn_assert(standing->voters.ids[place] != standing->self); /* it needs no note */
+            tn__etcd_send_note(service, standing->voters.ids[place], note);
+        }
+    }
+}
+
+/* The question shows that the cluster has the level, even if this member has not executed it. */
+void tn__etcd_answer_note(struct tn__service *service, tn_node_id to, enum tn__note_kind kind,
+                          struct tn__note_id id)
+{
+    struct tn__buffer note = {0};
+    tn_assert(to != service->renewals.standing.self);
+    tn__note_begin(&note, service->options.memory, kind, id, 0);
+    TN__HOST_WITH(service, send, to, (struct tn__span){note.bytes, note.length});
+    tn__note_drop(&note, service->options.memory);
+}
+
+/* ---- Taking ---------------------------------------------------------------------------------- */
+
+static void take_note(struct tn__service *service, tn_node_id from, const struct tn__note *note)
+{
+    static void (*const takers[TN_NOTE_KINDS_END])(struct tn__service * service, tn_node_id from,
+                                                   const struct tn__note *note) = {
+        [TN_NOTE_RENEW] = tn__etcd_take_renew,    [TN_NOTE_HOLD] = tn__etcd_take_hold,
+        [TN_NOTE_HELD] = tn__etcd_take_held,      [TN_NOTE_ASK_VOTERS] = tn__etcd_take_ask,
+        [TN_NOTE_ASK_LEADER] = tn__etcd_take_ask, [TN_NOTE_AGES] = tn__etcd_take_ages,
+        [TN_NOTE_UNSURE] = tn__etcd_take_ages,
+    };
+    if (note->kind == TN_NOTE_RENEWED) {
+        tn__etcd_take_renewed(service, note);
+        return;
+    }
+    tn__etcd_lock(service);
+    tn__etcd_look_at_standing(service);
+    takers[note->kind](service, from, note);
+    tn__etcd_unlock(service);
+}
+
+bool tn__service_note(struct tn__service *service, tn_node_id from, struct tn__span bytes,
+                      tn_time now)
+{
+    struct tn__note note;
+    if (!tn__note_read(bytes, &note)) {
+        return false;
+    }
+    tn__etcd_event_begin(service, now);
+    take_note(service, from, &note);
+    tn__etcd_event_end(service);
+    return true;
+}
+
+/* Each pair of RENEW and RENEWED answers what clients have sent, or lets it wait for the timer. So
+ * this ends. */
+void tn__etcd_take_own_notes(struct tn__service *service)
+{
+    struct tn__etcd_renewals *renewals = &service->renewals;
+    while (renewals->own.length > 0) {
+        struct tn__buffer taken = renewals->own;
+        const struct tn__note note = tn__note_of(&taken);
+        renewals->own = (struct tn__buffer){0};
+        take_note(service, renewals->standing.self, &note);
+        tn__note_drop(&taken, service->options.memory);
+    }
+}
+
+/* ---- Time ------------------------------------------------------------------------------------ */
+
+void tn__etcd_renewals_hasten(struct tn__service *service)
+{
+    if (!tn__etcd_holds_renewals(service)) {
+        return; /* the keeper's next look finds a new level */
+    }
+    service->renewals.survey.again_at = service->now;
+    if (service->renewals.line.again_at != TN_TIME_NEVER) {
+        tn__etcd_line_again(service);
+    }
+}
+
+tn_time tn__etcd_renewals_deadline(const struct tn__service *service)
+{
+    const struct tn__etcd_renewals *renewals = &service->renewals;
+    return tn__smaller(tn__smaller(renewals->line.again_at, renewals->survey.again_at),
+                       renewals->rounds_at);
+}
+
+void tn__etcd_renewals_timer(struct tn__service *service)
+{
+    struct tn__etcd_renewals *renewals = &service->renewals;
+    if (renewals->line.again_at <= service->now) {
+        tn__etcd_line_again(service);
+    }
+    if (renewals->rounds_at <= service->now) {
+        tn__etcd_lock(service);
+        tn__etcd_look_at_standing(service);
+        tn__etcd_begin_rounds(service);
+        tn__etcd_unlock(service);
+    }
+    if (renewals->survey.again_at <= service->now) {
+        tn__etcd_lock(service);
+        tn__etcd_look_at_standing(service);
+        tn__etcd_survey_timer(service);
+    }
+}
+
+void tn__etcd_renewals_check(const struct tn__service *service)
+{
+    const struct tn__etcd_renewals *renewals = &service->renewals;
+    const struct tn__etcd_survey *survey = &renewals->survey;
+    bool leads = renewals->standing.version != 0;
+    for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
+        const struct tn__etcd_round *round = &renewals->rounds[i];
+        tn_assert(round->state == TN_ETCD_ROUND_FREE || leads); /* H1 */
+        tn_assert(round->state != TN_ETCD_ROUND_WAITS || renewals->rounds_at != TN_TIME_NEVER);
+        tn_assert((round->state == TN_ETCD_ROUND_HOLDS) == (round->hold.length > 0));
+    }
+    tn_assert(survey->state != TN_ETCD_SURVEY_ASKS_VOTERS || leads); /* H1 */
+    tn_assert(survey->state != TN_ETCD_SURVEY_ASKS_LEADER || !leads);
+    tn_assert(survey->page.length == 0 || survey->state >= TN_ETCD_SURVEY_ASKS_LEADER); /* H2 */
+    tn_assert(survey->state == TN_ETCD_SURVEY_IDLE || survey->again_at != TN_TIME_NEVER);
+    tn_assert(renewals->own.length == 0);
+    tn__etcd_line_check(service);
+}

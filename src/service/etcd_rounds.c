@@ -1,0 +1,149 @@
+/* Rounds: the leader renews the leases of a RENEW, and has a majority hold them (Y1, Y2). See
+ * etcd_renewals.h. A member has one RENEW under way at a time, so the leader has one round for it.
+ *
+ *   FREE --RENEW--> WAITS --what was committed is executed--> HOLDS --a majority--> RENEWED, FREE
+ *
+ * All rounds are dropped when the leader's version or the voters change. */
+#include "service/etcd_renewals.h"
+
+#include "base/assert.h"
+
+/* Between two looks at how far the store has executed. */
+#define EXECUTION_LOOK_NS (TN_MILLISECOND / 4)
+
+static void drop_round(struct tn__service *service, struct tn__etcd_round *round)
+{
+    tn__note_drop(&round->answer, service->options.memory);
+    tn__note_drop(&round->hold, service->options.memory);
+    *round = (struct tn__etcd_round){0};
+}
+
+void tn__etcd_drop_rounds(struct tn__service *service)
+{
+    for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
+        drop_round(service, &service->renewals.rounds[i]);
+    }
+}
+
+/* Y2. Returns true if the round is over. */
+static bool end_if_held(struct tn__service *service, struct tn__etcd_round *round)
+{
+    tn_assert(round->state == TN_ETCD_ROUND_HOLDS);
+    if (tn__note_of(&round->hold).count > 0 &&
+        !tn__etcd_is_majority(service, (uint32_t)__builtin_popcount(round->held))) {
+        return false;
+    }
+    tn__etcd_send_note(service, round->from, &round->answer);
+    drop_round(service, round);
+    return true;
+}
+
+/* Y1: the answer to one wish. */
+static uint64_t grant_wish(struct tn__service *service, struct tn__etcd_round *round,
+                           struct tn__note_item wish)
+{
+    int64_t seconds = tn__kv_seconds_left(service->kv, wish.lease);
+    if (seconds < 0) {
+        return TN_NOTE_MISSING;
+    }
+    if (wish.value == TN_NOTE_WISH_LOOK) {
+        return tn__etcd_surveyed_version(service) != 0 ? (uint64_t)seconds : TN_NOTE_LATER;
+    }
+    if (tn__kv_is_marked(service->kv, wish.lease, service->renewals.standing.version)) {
+        return TN_NOTE_LATER;
+    }
+    tn__note_add(&round->hold, service->options.memory, wish);
+    return (uint64_t)tn__kv_touch(service->kv, wish.lease);
+}
+
+static void begin_holding(struct tn__service *service, struct tn__etcd_round *round)
+{
+    const struct tn__note wishes = tn__note_of(&round->answer);
+    tn_assert(round->state == TN_ETCD_ROUND_WAITS && service->is_held);
+    round->state = TN_ETCD_ROUND_HOLDS;
+    round->held = tn__etcd_voter_bit(service, service->renewals.standing.self);
+    tn__note_begin(&round->hold, service->options.memory, TN_NOTE_HOLD,
+                   tn__etcd_new_question(service), 0);
+    for (uint32_t i = 0; i < wishes.count; i++) {
+        uint64_t value = grant_wish(service, round, tn__note_item(&wishes, i));
+        tn__note_set_value(&round->answer, i, value);
+    }
+    if (!end_if_held(service, round)) {
+        tn__etcd_send_to_voters(service, round->held, &round->hold);
+    }
+}
+
+void tn__etcd_begin_rounds(struct tn__service *service)
+{
+    struct tn__etcd_renewals *renewals = &service->renewals;
+    renewals->rounds_at = TN_TIME_NEVER;
+    for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
+        struct tn__etcd_round *round = &renewals->rounds[i];
+        if (round->state == TN_ETCD_ROUND_WAITS && round->slot <= renewals->standing.executed) {
+            begin_holding(service, round);
+        } else if (round->state == TN_ETCD_ROUND_WAITS) {
+            renewals->rounds_at = service->now + EXECUTION_LOOK_NS;
+        }
+    }
+}
+
+/* The round of the member's place. NULL: it is no member any more. */
+static struct tn__etcd_round *round_of(struct tn__service *service, tn_node_id from)
+{
+    const struct tn__service_roster roster = TN__HOST(service, roster);
+    tn_assert(roster.count <= TN_MEMBERS_MAX);
+    for (uint32_t place = 0; place < roster.count; place++) {
+        if (roster.ids[place] == from) {
+            return &service->renewals.rounds[place];
+        }
+    }
+    return NULL;
+}
+
+void tn__etcd_take_renew(struct tn__service *service, tn_node_id from, const struct tn__note *note)
+{
+    const struct tn__standing *standing = &service->renewals.standing;
+    struct tn__etcd_round *round = round_of(service, from);
+    if (standing->version == 0 || round == NULL) { /* Y1 */
+        return;
+    }
+    if (round->from == from && tn__note_id_equal(tn__note_of(&round->answer).id, note->id)) {
+        if (round->state == TN_ETCD_ROUND_HOLDS) {
+            tn__etcd_send_to_voters(service, round->held, &round->hold);
+        }
+        return;
+    }
+    drop_round(service, round);
+    round->state = TN_ETCD_ROUND_WAITS;
+    round->from = from;
+    round->slot = standing->committed;
+    tn__note_begin(&round->answer, service->options.memory, TN_NOTE_RENEWED, note->id, 0);
+    for (uint32_t i = 0; i < note->count; i++) {
+        tn__note_add(&round->answer, service->options.memory, tn__note_item(note, i));
+    }
+    tn__etcd_begin_rounds(service);
+}
+
+/* A member that leads gets HOLD only from a former leader, which acknowledges nothing any more. */
+void tn__etcd_take_hold(struct tn__service *service, tn_node_id from, const struct tn__note *note)
+{
+    if (service->renewals.standing.version != 0) {
+        return;
+    }
+    for (uint32_t i = 0; i < note->count; i++) {
+        tn_maybe(tn__kv_touch(service->kv, tn__note_item(note, i).lease) != 0);
+    }
+    tn__etcd_answer_note(service, from, TN_NOTE_HELD, note->id);
+}
+
+void tn__etcd_take_held(struct tn__service *service, tn_node_id from, const struct tn__note *note)
+{
+    for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
+        struct tn__etcd_round *round = &service->renewals.rounds[i];
+        if (round->state == TN_ETCD_ROUND_HOLDS &&
+            tn__note_id_equal(tn__note_of(&round->hold).id, note->id)) {
+            round->held |= tn__etcd_voter_bit(service, from);
+            tn_maybe(end_if_held(service, round));
+        }
+    }
+}

@@ -1,0 +1,336 @@
+/* Surveys: a member learns how old its leases are (Y5 to Y9). See etcd_renewals.h.
+ *
+ *   IDLE --it begins to lead--------------------------------------> ASKS_VOTERS --> IDLE
+ *        --it has no survey of these voters--> CATCHES_UP --read--> ASKS_LEADER --> IDLE
+ *
+ * A survey goes through the leases in the order of their ids, one page at a time. Each page is a
+ * question of its own. A checkpoint, or another version of this member as the leader, voids the
+ * survey. A change of the voters lets it begin again. */
+#include "service/etcd_renewals.h"
+
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/feature_level.h"
+#include "base/numbers.h"
+
+/* Between two pages. */
+#define PAGE_PAUSE_NS (TN_MILLISECOND / 4)
+
+/* Before a page is sent again for the first time. */
+#define FIRST_PAUSE_NS (4 * TN_MILLISECOND)
+
+/* Y7: a page waits for a majority for so many lease times of the group. */
+#define PATIENCE_ELECTIONS 3U
+
+/* ---- What the member knows ------------------------------------------------------------------- */
+
+/* A place with another voter is two changes that one configuration may bring at once. */
+static uint32_t count_changes(const struct tn__standing_voters *from,
+                              const struct tn__standing_voters *to)
+{
+    uint32_t count = (uint16_t)(to->changes - from->changes);
+    for (uint32_t place = 0; place < TN_MEMBERS_MAX; place++) {
+        bool has_both = from->ids[place] != 0 && to->ids[place] != 0;
+        count += has_both && from->ids[place] != to->ids[place] ? 2 : 0;
+    }
+    return count;
+}
+
+/* Y9. */
+static bool is_sure(const struct tn__service *service)
+{
+    const struct tn__etcd_survey *survey = &service->renewals.survey;
+    return survey->has_finished &&
+           count_changes(&survey->voters, &service->renewals.standing.voters) < 2;
+}
+
+bool tn__service_is_sure(const struct tn__service *service)
+{
+    struct tn__standing standing;
+    TN__HOST_WITH(service, standing, &standing);
+    return standing.level < TN_FEATURE_HELD_RENEWALS ||
+           (is_sure(service) && standing.loads == service->renewals.standing.loads);
+}
+
+uint64_t tn__etcd_surveyed_version(const struct tn__service *service)
+{
+    bool asks = service->renewals.survey.state == TN_ETCD_SURVEY_ASKS_VOTERS;
+    return asks ? 0 : service->renewals.standing.version;
+}
+
+static bool are_same_voters(const struct tn__standing_voters *one,
+                            const struct tn__standing_voters *other)
+{
+    return memcmp(one, other, sizeof(*one)) == 0;
+}
+
+/* ---- Answering ------------------------------------------------------------------------------- */
+
+/* False: the slot of the question is not executed yet. */
+static bool answer_ask(struct tn__service *service, tn_node_id from, const struct tn__note *note)
+{
+    if (note->kind == TN_NOTE_ASK_VOTERS && !is_sure(service)) { /* Y7 */
+        tn__etcd_answer_note(service, from, TN_NOTE_UNSURE, note->id);
+        return true;
+    }
+    if (note->kind == TN_NOTE_ASK_LEADER && tn__etcd_surveyed_version(service) == 0) { /* Y8 */
+        return true;
+    }
+    if (service->renewals.standing.executed < note->slot) { /* Y5 */
+        return false;
+    }
+    struct tn__buffer ages = {0};
+    tn__note_begin(&ages, service->options.memory, TN_NOTE_AGES, note->id, 0);
+    for (uint32_t i = 0; i < note->count; i++) {
+        int64_t lease = tn__note_item(note, i).lease;
+        tn__note_add(&ages, service->options.memory,
+                     (struct tn__note_item){lease, tn__kv_age(service->kv, lease)});
+    }
+    tn__etcd_send_note(service, from, &ages);
+    tn__note_drop(&ages, service->options.memory);
+    return true;
+}
+
+/* A member learns of commits late if nobody waits for them there (C1). So it keeps a question that
+ * has come early, and reads the latest state for it. */
+void tn__etcd_take_ask(struct tn__service *service, tn_node_id from, const struct tn__note *note)
+{
+    struct tn__etcd_survey *survey = &service->renewals.survey;
+    if (!answer_ask(service, from, note) && service->is_open) {
+        tn__note_copy(&survey->early, service->options.memory, note->bytes);
+        survey->early_from = from;
+        survey->again_at = service->now;
+    }
+}
+
+/* ---- Begin and end --------------------------------------------------------------------------- */
+
+static void enter_survey_state(struct tn__service *service, enum tn__etcd_survey_state state)
+{
+    struct tn__etcd_survey *survey = &service->renewals.survey;
+    tn__note_drop(&survey->page, service->options.memory);
+    survey->state = state;
+    survey->again_at = service->now;
+    survey->slot = service->renewals.standing.committed; /* Y5 */
+    survey->last_lease = 0;
+    survey->gives_up = false;
+}
+
+static void finish_survey(struct tn__service *service)
+{
+    struct tn__etcd_survey *survey = &service->renewals.survey;
+    enter_survey_state(service, TN_ETCD_SURVEY_IDLE);
+    survey->has_finished = true;
+    survey->voters = service->renewals.standing.voters;
+}
+
+/* Y7. Before the level all renewals were in the log, so the leader of that time knows them. */
+static void begin_to_lead(struct tn__service *service)
+{
+    const struct tn__standing *standing = &service->renewals.standing;
+    if (standing->level == TN_FEATURE_HELD_RENEWALS && standing->version <= standing->level_slot) {
+        finish_survey(service);
+        return;
+    }
+    tn__kv_begin_survey(service->kv);
+    enter_survey_state(service, TN_ETCD_SURVEY_ASKS_VOTERS);
+}
+
+void tn__etcd_survey_follow(struct tn__service *service, const struct tn__standing *former)
+{
+    struct tn__etcd_survey *survey = &service->renewals.survey;
+    const struct tn__standing *standing = &service->renewals.standing;
+    bool has_loaded = standing->loads != former->loads;
+    bool has_other_voters = !are_same_voters(&standing->voters, &former->voters);
+    if (has_loaded) { /* Y9 */
+        survey->has_finished = false;
+    }
+    if (standing->version != 0) {
+        if (standing->version != former->version || has_loaded) {
+            begin_to_lead(service);
+        } else if (has_other_voters && survey->state == TN_ETCD_SURVEY_ASKS_VOTERS) {
+            enter_survey_state(service, TN_ETCD_SURVEY_ASKS_VOTERS); /* its touches stay */
+        } else if (has_other_voters) {
+            finish_survey(service); /* Y9 */
+        }
+        return;
+    }
+    if (former->version != 0 || has_loaded || has_other_voters) {
+        enter_survey_state(service, TN_ETCD_SURVEY_IDLE);
+    }
+    bool is_current = survey->has_finished && are_same_voters(&survey->voters, &standing->voters);
+    if (survey->state == TN_ETCD_SURVEY_IDLE && !is_current && /* Y8 */
+        tn__etcd_holds_renewals(service) && !standing->is_loading) {
+        enter_survey_state(service, TN_ETCD_SURVEY_CATCHES_UP);
+    }
+}
+
+/* The read has ended. After an error the timer reads again, and the other member asks again. */
+static void on_caught_up(struct tn__etcd_ask *ask, enum tn__etcd_error error)
+{
+    struct tn__service *service = ask->service;
+    struct tn__etcd_survey *survey = &service->renewals.survey;
+    struct tn__buffer early = survey->early;
+    survey->early = (struct tn__buffer){0};
+    if (error == TN_ETCD_ERROR_NONE) {
+        tn__etcd_lock(service);
+        tn__etcd_look_at_standing(service);
+        if (survey->state == TN_ETCD_SURVEY_CATCHES_UP) { /* Y8: no replay touches any more */
+            tn__kv_begin_survey(service->kv);
+            enter_survey_state(service, TN_ETCD_SURVEY_ASKS_LEADER);
+        }
+        if (early.length > 0) {
+            const struct tn__note note = tn__note_of(&early);
+            tn_maybe(answer_ask(service, survey->early_from, &note));
+        }
+        tn__etcd_unlock(service);
+    }
+    tn__note_drop(&early, service->options.memory);
+}
+
+void tn__etcd_survey_init(struct tn__service *service)
+{
+    service->renewals.survey = (struct tn__etcd_survey){
+        .ask = {.service = service, .done = on_caught_up},
+        .again_at = TN_TIME_NEVER,
+    };
+}
+
+/* ---- Pages ----------------------------------------------------------------------------------- */
+
+/* The page keeps the lowest age that was told of each lease, as it was at `told_at`. */
+static void note_ages(struct tn__service *service, const struct tn__note *ages)
+{
+    struct tn__etcd_survey *survey = &service->renewals.survey;
+    const struct tn__note page = tn__note_of(&survey->page);
+    tn_assert(service->now >= survey->told_at);
+    for (uint32_t i = 0; i < page.count; i++) {
+        const struct tn__note_item kept = tn__note_item(&page, i);
+        tn_time lowest = tn__time_after(kept.value, service->now - survey->told_at);
+        tn__note_set_value(&survey->page, i, tn__smaller(lowest, tn__note_item(ages, i).value));
+    }
+    survey->told_at = service->now;
+}
+
+/* Y6: the page has its result. A leader that is sure tells its own ages now. */
+static void end_page(struct tn__service *service)
+{
+    struct tn__etcd_survey *survey = &service->renewals.survey;
+    const struct tn__note page = tn__note_of(&survey->page);
+    bool tells = (survey->told & tn__etcd_voter_bit(service, service->renewals.standing.self)) != 0;
+    for (uint32_t i = 0; i < page.count; i++) {
+        struct tn__note_item result = tn__note_item(&page, i);
+        if (tells) {
+            result.value = tn__smaller(result.value, tn__kv_age(service->kv, result.lease));
+        }
+        tn__kv_set_age(service->kv, result.lease, survey->gives_up ? 0 : result.value);
+        survey->last_lease = result.lease;
+    }
+    tn__note_drop(&survey->page, service->options.memory);
+    survey->again_at = service->now + PAGE_PAUSE_NS;
+    if (tn__kv_lease_after(service->kv, survey->last_lease) == 0) {
+        finish_survey(service);
+    }
+}
+
+/* Y7: end the page if a majority has told its ages, or if none will. No voter becomes sure before
+ * this survey is over. Returns true if the page has ended. */
+static bool end_page_if_told(struct tn__service *service)
+{
+    struct tn__etcd_survey *survey = &service->renewals.survey;
+    uint32_t voters_count = service->renewals.standing.voters.count;
+    uint32_t unsure_count = (uint32_t)__builtin_popcount(survey->unsure);
+    tn_assert(survey->state == TN_ETCD_SURVEY_ASKS_VOTERS && unsure_count <= voters_count);
+    if (!tn__etcd_is_majority(service, (uint32_t)__builtin_popcount(survey->told))) {
+        tn_time patience = PATIENCE_ELECTIONS * service->options.election_ns;
+        survey->gives_up = survey->gives_up || service->now >= survey->asked_at + patience ||
+                           !tn__etcd_is_majority(service, voters_count - unsure_count);
+        if (!survey->gives_up) {
+            return false;
+        }
+    }
+    end_page(service);
+    return true;
+}
+
+/* False: no lease is left. */
+static bool begin_page(struct tn__service *service)
+{
+    struct tn__etcd_survey *survey = &service->renewals.survey;
+    bool leads = survey->state == TN_ETCD_SURVEY_ASKS_VOTERS;
+    int64_t lease = tn__kv_lease_after(service->kv, survey->last_lease);
+    if (lease == 0) {
+        return false;
+    }
+    tn__note_begin(&survey->page, service->options.memory,
+                   leads ? TN_NOTE_ASK_VOTERS : TN_NOTE_ASK_LEADER, tn__etcd_new_question(service),
+                   survey->slot);
+    for (uint32_t i = 0; i < TN_NOTE_ITEMS_MAX && lease != 0; i++) {
+        tn__note_add(&survey->page, service->options.memory,
+                     (struct tn__note_item){lease, TN_TIME_NEVER});
+        lease = tn__kv_lease_after(service->kv, lease);
+    }
+    tn_member_set self = tn__etcd_voter_bit(service, service->renewals.standing.self);
+    survey->asked_at = survey->told_at = service->now;
+    survey->told = leads && is_sure(service) ? self : 0; /* Y7 */
+    survey->unsure = self & ~survey->told;
+    return true;
+}
+
+/* A new leader is about to finish its own survey. So the first pauses are short. */
+static void ask_for_ages(struct tn__service *service)
+{
+    struct tn__etcd_survey *survey = &service->renewals.survey;
+    if (survey->page.length == 0 && !begin_page(service)) {
+        finish_survey(service);
+        return;
+    }
+    survey->again_at = tn__smaller(survey->again_at,
+                                   service->now + FIRST_PAUSE_NS + service->now - survey->asked_at);
+    if (survey->state == TN_ETCD_SURVEY_ASKS_LEADER) {
+        tn_node_id leader = tn__etcd_likely_leader(service);
+        tn__etcd_send_note(service, leader != service->renewals.standing.self ? leader : 0,
+                           &survey->page);
+    } else if (!end_page_if_told(service)) {
+        tn__etcd_send_to_voters(service, survey->told | survey->unsure, &survey->page);
+    }
+}
+
+void tn__etcd_survey_timer(struct tn__service *service)
+{
+    struct tn__etcd_survey *survey = &service->renewals.survey;
+    bool is_idle = survey->state == TN_ETCD_SURVEY_IDLE;
+    survey->again_at = is_idle ? TN_TIME_NEVER : service->now + tn__etcd_again_ns(service);
+    if (survey->state >= TN_ETCD_SURVEY_ASKS_LEADER) {
+        ask_for_ages(service);
+    }
+    tn__etcd_unlock(service);
+    bool reads = survey->state == TN_ETCD_SURVEY_CATCHES_UP || survey->early.length > 0;
+    if (reads && survey->ask.state == TN_ETCD_ASK_IDLE && service->is_open &&
+        tn__etcd_read(&survey->ask)) {
+        on_caught_up(&survey->ask, TN_ETCD_ERROR_NONE);
+    }
+}
+
+void tn__etcd_take_ages(struct tn__service *service, tn_node_id from, const struct tn__note *note)
+{
+    struct tn__etcd_survey *survey = &service->renewals.survey;
+    if (survey->page.length == 0) {
+        return;
+    }
+    const struct tn__note page = tn__note_of(&survey->page);
+    bool has_ages = note->kind == TN_NOTE_AGES && note->count == page.count;
+    if (!tn__note_id_equal(page.id, note->id)) { /* Y5 */
+        return;
+    }
+    if (has_ages) {
+        note_ages(service, note);
+    }
+    if (survey->state == TN_ETCD_SURVEY_ASKS_VOTERS) {
+        *(has_ages ? &survey->told : &survey->unsure) |= tn__etcd_voter_bit(service, from);
+        tn_maybe(end_page_if_told(service));
+    } else if (has_ages) {
+        end_page(service);
+    }
+}

@@ -1,0 +1,589 @@
+/* Several services on a scripted log: a story decides who leads, who executes, and which notes
+ * arrive. The stage judges P1 of docs/renewals.md for the lease LEASE. */
+#ifndef TN_UNIT_RENEWALS_STAGE_H
+#define TN_UNIT_RENEWALS_STAGE_H
+
+#include "kv_stage.h"
+
+#include "service/etcd_call.h"
+
+#define ELECTION TN_SECOND
+#define DRIFT_PPM 50000U
+#define LEASE 7
+#define TTL 20
+#define NOBODY MEMBERS
+
+enum { A, B, C, D, E, MEMBERS };
+enum link { OPEN, CUT, SLOW }; /* SLOW: its notes wait for deliver() */
+
+struct entry {
+    struct tn__buffer command;
+    uint64_t leader_version;
+    uint32_t leader; /* of a leader record, + 1 */
+    tn_member_set voters;
+    uint32_t level;
+    struct tn__etcd_ask *ask; /* that waits for it at `proposer` */
+    uint32_t proposer;
+};
+
+struct member {
+    struct stage stage; /* the first member */
+    struct tn__service service;
+    struct tn__standing standing;
+    tn_member_set voters;
+    uint64_t record; /* the last leader record that it has executed */
+    uint64_t upto;   /* it executes no later slot */
+    bool is_up;
+    bool gains; /* its clock, by DRIFT_PPM */
+    struct tn__etcd_ask *reads[4];
+};
+
+struct flight {
+    uint32_t from;
+    uint32_t to;
+    struct tn__buffer note;
+};
+
+static struct {
+    struct member members[MEMBERS];
+    struct tn__kv_host kv_host;
+    struct tn__kv_quota quota;
+    struct entry log[8192];
+    uint64_t committed;
+    struct entry proposed[8];
+    uint32_t proposed_count;
+    bool disks_hang; /* proposals are not committed */
+    uint32_t level;  /* of new entries */
+    uint32_t owner;
+    uint64_t owner_record; /* 0: it is not committed yet */
+    enum link links[MEMBERS][MEMBERS];
+    struct flight flights[4096];
+    uint32_t flights_count;
+    tn_time now;
+    tn_time promised_until;
+} world;
+
+/* ---- The host -------------------------------------------------------------------------------- */
+
+static uint32_t place_of(const void *member)
+{
+    return (uint32_t)((const struct member *)member - world.members);
+}
+
+static bool host_no(void *context)
+{
+    (void)context;
+    return false;
+}
+
+static bool host_try_hold(void *context)
+{
+    stage_lock(context);
+    return true;
+}
+
+static bool host_measure(void *context, const struct tn__kv_status *status)
+{
+    (void)status;
+    return host_no(context);
+}
+
+static void host_propose(void *context, struct tn__etcd_ask *ask, tn_time timeout)
+{
+    (void)timeout;
+    assert_true(world.proposed_count < 8);
+    struct entry *entry = &world.proposed[world.proposed_count++];
+    *entry = (struct entry){
+        .leader_version = ask->leader_version, .ask = ask, .proposer = place_of(context)};
+    if (ask->state != TN_ETCD_ASK_REGISTERS) {
+        assert_true(tn__buffer_make_room(&entry->command, &memory, ask->command.length));
+        memcpy(entry->command.bytes, ask->command.bytes, ask->command.length);
+        entry->command.length = ask->command.length;
+    }
+}
+
+static void host_cancel(void *context, struct tn__etcd_ask *ask)
+{
+    (void)context;
+    (void)ask;
+}
+
+static bool host_is_current(void *context)
+{
+    return ((struct member *)context)->standing.executed == world.committed;
+}
+
+static void host_read(void *context, struct tn__etcd_ask *ask, tn_time timeout)
+{
+    struct tn__etcd_ask **place = ((struct member *)context)->reads;
+    (void)timeout;
+    while (*place != NULL) {
+        place++;
+    }
+    *place = ask;
+}
+
+static tn_node_id host_leader(void *context)
+{
+    (void)context;
+    return world.owner == NOBODY ? 0 : (tn_node_id)(world.owner + 1);
+}
+
+static uint64_t host_term(void *context)
+{
+    return ((struct member *)context)->record;
+}
+
+static bool host_leads(void *context)
+{
+    return place_of(context) == world.owner && world.owner_record != 0 &&
+           host_term(context) == world.owner_record;
+}
+
+static struct tn__service_roster host_roster(void *context)
+{
+    static const tn_node_id ids[MEMBERS] = {1, 2, 3, 4, 5};
+    static const char addresses[MEMBERS][TN_ADDRESS_BYTES_MAX + 1] = {"a", "b", "c", "d", "e"};
+    return (struct tn__service_roster){.count = MEMBERS,
+                                       .ids = ids,
+                                       .addresses = addresses,
+                                       .last_id = MEMBERS,
+                                       .self = ids[place_of(context)],
+                                       .cluster_id = text("cluster")};
+}
+
+static void host_standing(void *context, struct tn__standing *standing)
+{
+    const struct member *member = context;
+    *standing = member->standing;
+    standing->committed = place_of(member) == world.owner ? world.committed : standing->executed;
+    standing->version = host_leads(context) ? world.owner_record : 0;
+    standing->voters.count = (uint16_t)__builtin_popcount(member->voters);
+    for (uint32_t i = 0; i < MEMBERS; i++) {
+        standing->voters.ids[i] = (member->voters >> i & 1U) != 0 ? (tn_node_id)(i + 1) : 0;
+    }
+}
+
+static void host_send(void *context, tn_node_id to, struct tn__span note)
+{
+    uint32_t from = place_of(context);
+    if (world.links[from][to - 1] != CUT) {
+        assert_true(world.flights_count < 4096);
+        struct flight *flight = &world.flights[world.flights_count++];
+        *flight = (struct flight){.from = from, .to = to - 1U};
+        tn__note_copy(&flight->note, &memory, note);
+    }
+}
+
+static const struct tn__service_host host = {
+    .has_halted = host_no,
+    .hold = stage_lock,
+    .release = stage_unlock,
+    .try_hold = host_try_hold,
+    .measure = host_measure,
+    .propose = host_propose,
+    .cancel = host_cancel,
+    .is_current = host_is_current,
+    .read = host_read,
+    .leader = host_leader,
+    .leads = host_leads,
+    .term = host_term,
+    .roster = host_roster,
+    .standing = host_standing,
+    .send = host_send,
+};
+
+/* ---- The log --------------------------------------------------------------------------------- */
+
+static bool has_lease(uint32_t at)
+{
+    return tn__kv_seconds_left(world.members[at].stage.kv, LEASE) >= 0;
+}
+
+static void execute_command(struct member *member, const struct entry *entry)
+{
+    bool had_lease = has_lease(place_of(member));
+    member->stage.level = member->standing.level;
+    stage_execute(&member->stage, entry->command.bytes, entry->command.length);
+    if (had_lease && !has_lease(place_of(member)) && place_of(member) == world.owner &&
+        member->standing.executed == world.committed) {
+        assert_true(world.now >= world.promised_until); /* P1 */
+    }
+}
+
+static void execute_next(struct member *member)
+{
+    struct tn__standing *standing = &member->standing;
+    struct entry *entry = &world.log[++standing->executed];
+    bool is_void = entry->leader_version != 0 && entry->leader_version != member->record;
+    if (entry->level > standing->level) {
+        standing->level = entry->level;
+        standing->level_slot = standing->executed;
+    }
+    if (entry->voters != 0) {
+        standing->voters.changes += (uint16_t)__builtin_popcount(member->voters ^ entry->voters);
+        member->voters = entry->voters;
+    } else if (entry->leader != 0) {
+        member->record = standing->executed;
+        tn__service_led(&member->service, member->stage.now);
+    } else if (entry->command.length > 0 && !is_void) {
+        execute_command(member, entry);
+    }
+    if (entry->ask != NULL && entry->proposer == place_of(member)) {
+        struct tn__etcd_ask *ask = entry->ask;
+        entry->ask = NULL;
+        if (entry->command.length > 0 && !is_void) {
+            assert_true(tn__buffer_make_room(&ask->result.bytes, &memory, 1U << 16));
+            memcpy(ask->result.bytes.bytes, member->stage.result.bytes,
+                   member->stage.result.length);
+            ask->result.bytes.length = member->stage.result.length;
+        }
+        tn__service_outcome(ask, is_void ? TN_ERROR_NOT_LEADER : TN_OK, standing->executed,
+                            member->stage.now);
+    }
+}
+
+static void append(struct entry entry)
+{
+    entry.level = world.level;
+    assert_true(world.committed + 1 < 8192);
+    world.log[++world.committed] = entry;
+}
+
+static void end_reads(struct member *member, int error)
+{
+    for (uint32_t i = 0; i < 4; i++) {
+        struct tn__etcd_ask *ask = member->reads[i];
+        member->reads[i] = NULL;
+        if (ask != NULL) {
+            tn__service_outcome(ask, error, 0, member->stage.now);
+        }
+    }
+}
+
+/* The first note on such links arrives. False: there is none. */
+static bool deliver_one(uint32_t from, uint32_t to, bool on_open_links)
+{
+    for (uint32_t i = 0; i < world.flights_count; i++) {
+        struct flight flight = world.flights[i];
+        if (on_open_links ? world.links[flight.from][flight.to] == OPEN
+                          : flight.from == from && flight.to == to) {
+            struct member *member = &world.members[flight.to];
+            world.flights_count -= 1;
+            memmove(&world.flights[i], &world.flights[i + 1],
+                    (world.flights_count - i) * sizeof(flight));
+            const struct tn__span note = {flight.note.bytes, flight.note.length};
+            assert_true(!member->is_up ||
+                        tn__service_note(&member->service, (tn_node_id)(flight.from + 1), note,
+                                         member->stage.now));
+            buffer_free(&flight.note);
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns true if it has done something. */
+static bool step_member(struct member *member)
+{
+    tn__service_check(&member->service);
+    if (member->standing.executed < world.committed && member->standing.executed < member->upto) {
+        execute_next(member);
+    } else if (member->reads[0] != NULL && host_is_current(member)) {
+        end_reads(member, TN_OK);
+    } else if (tn__service_deadline(&member->service) <= member->stage.now) {
+        tn__service_timer(&member->service, member->stage.now);
+    } else {
+        return false;
+    }
+    return true;
+}
+
+/* Do all that takes no time. */
+static void settle(void)
+{
+    for (bool moves = true; moves;) {
+        moves = deliver_one(0, 0, true);
+        for (uint32_t i = 0; i < world.proposed_count && !world.disks_hang; i++) {
+            append(world.proposed[i]);
+            moves = true;
+        }
+        world.proposed_count = world.disks_hang ? world.proposed_count : 0;
+        for (uint32_t i = 0; i < MEMBERS; i++) {
+            moves = (world.members[i].is_up && step_member(&world.members[i])) || moves;
+        }
+    }
+}
+
+/* ---- What stories do ------------------------------------------------------------------------- */
+
+static void pass_ms(uint32_t milliseconds)
+{
+    settle();
+    for (uint32_t ms = 0; ms < milliseconds; ms += 10) {
+        world.now += 10 * TN_MILLISECOND;
+        for (uint32_t i = 0; i < MEMBERS; i++) {
+            world.members[i].stage.now +=
+                10 * (TN_MILLISECOND + world.members[i].gains * DRIFT_PPM);
+        }
+        settle();
+    }
+}
+
+static void pass(uint32_t seconds)
+{
+    pass_ms(seconds * 1000);
+}
+
+static void deliver(uint32_t from, uint32_t to)
+{
+    assert_true(deliver_one(from, to, false));
+    settle();
+}
+
+static void link_both(uint32_t one, uint32_t other, enum link link)
+{
+    world.links[one][other] = world.links[other][one] = link;
+}
+
+static void isolate(uint32_t one, enum link link)
+{
+    for (uint32_t other = 0; other < MEMBERS; other++) {
+        link_both(one, other, link);
+    }
+}
+
+static void lead(uint32_t leader)
+{
+    append((struct entry){.leader = leader + 1});
+    world.owner = leader;
+    world.owner_record = world.committed;
+    settle();
+}
+
+static void commit(enum tn__kv_command command, const void *request)
+{
+    struct entry entry = {0};
+    tn__kv_command(command, request, &memory, &entry.command);
+    append(entry);
+    settle();
+}
+
+static void grant_lease(void)
+{
+    commit(TN_KV_LEASE_GRANT, &(struct tn__etcd_lease_grant_request){.id = LEASE, .ttl = TTL});
+    world.promised_until = world.now + TTL * TN_SECOND;
+}
+
+static void revoke_lease(void)
+{
+    world.promised_until = 0;
+    commit(TN_KV_LEASE_REVOKE, &(struct tn__etcd_lease_revoke_request){.id = LEASE});
+}
+
+static void change_voters(tn_member_set voters)
+{
+    append((struct entry){.voters = voters});
+    settle();
+}
+
+/* It begins with an empty store, and executes the log up to `upto` with the next settle(). */
+static void start(uint32_t at, uint64_t upto)
+{
+    struct member *member = &world.members[at];
+    *member = (struct member){
+        .standing = {.run = member->standing.run + 1, .self = (tn_node_id)(at + 1), .level = 1},
+        .upto = upto,
+        .is_up = true};
+    stage_open_with(&member->stage, DRIFT_PPM);
+    member->stage.now += world.now + at * 1000 * TN_SECOND;
+    const struct tn__service_options options = {
+        .host = &host,
+        .context = member,
+        .kv = member->stage.kv,
+        .kv_host = &world.kv_host,
+        .memory = &memory,
+        .heap = &memory,
+        .quota = &world.quota,
+        .election_ns = ELECTION,
+        .request_bytes_max = 1U << 20,
+    };
+    tn__service_init(&member->service, &options);
+    tn__service_opened(&member->service, member->stage.now);
+}
+
+static void stop(uint32_t at)
+{
+    struct member *member = &world.members[at];
+    if (member->is_up) {
+        end_reads(member, TN_ERROR_CLOSED);
+        assert_null(member->service.calls);
+        tn__service_end(&member->service);
+        stage_close(&member->stage);
+    }
+    member->is_up = false;
+    world.owner = world.owner == at ? NOBODY : world.owner;
+}
+
+static void restart(uint32_t at)
+{
+    stop(at);
+    start(at, UINT64_MAX);
+    settle();
+}
+
+/* A leads B and C, D and E learn, and LEASE is granted. */
+static int begin_at_level(uint32_t level)
+{
+    memset(&world, 0, sizeof(world));
+    world.kv_host = (struct tn__kv_host){.memory = &memory, .txn_ops_max = 128};
+    world.quota = tn__kv_quota_of(1ULL << 30, 0, 0);
+    world.level = 1;
+    world.owner = NOBODY;
+    for (uint32_t i = 0; i < MEMBERS; i++) {
+        start(i, UINT64_MAX);
+    }
+    change_voters(1U << A | 1U << B | 1U << C);
+    world.level = level;
+    lead(A);
+    pass(1);
+    grant_lease();
+    return 0;
+}
+
+static int end_stage(void **state)
+{
+    (void)state;
+    world.disks_hang = false;
+    settle();
+    for (uint32_t i = 0; i < MEMBERS; i++) {
+        stop(i);
+    }
+    for (uint64_t slot = 1; slot <= world.committed; slot++) {
+        buffer_free(&world.log[slot].command);
+    }
+    for (uint32_t i = 0; i < world.flights_count; i++) {
+        buffer_free(&world.flights[i].note);
+    }
+    assert_int_equal(blocks, 0);
+    return 0;
+}
+
+/* ---- Clients --------------------------------------------------------------------------------- */
+
+struct client {
+    struct tn__etcd_call call; /* the first member */
+    struct member *member;
+    int64_t next_lease; /* it asks for those from here to before `leases_end` */
+    int64_t leases_end;
+    tn_time sent_at;
+    uint32_t answers_count;
+    int64_t ttl; /* of the last answer */
+    const char *refusal;
+};
+
+static enum tn__etcd_input form_next(struct tn__etcd_call *call, const struct tn__etcd_type *type,
+                                     struct tn__arena *arena, void *message)
+{
+    struct client *client = (struct client *)(void *)call;
+    (void)arena;
+    if (client->next_lease == client->leases_end) {
+        return TN_ETCD_INPUT_NONE;
+    }
+    if (type == &tn__etcd_lease_keep_alive_request_type) {
+        ((struct tn__etcd_lease_keep_alive_request *)message)->id = client->next_lease++;
+    } else {
+        ((struct tn__etcd_lease_time_to_live_request *)message)->id = client->next_lease++;
+    }
+    return TN_ETCD_INPUT_MESSAGE;
+}
+
+static void form_write(struct tn__etcd_call *call, const struct tn__etcd_type *type,
+                       const void *message, bool is_last)
+{
+    struct client *client = (struct client *)(void *)call;
+    const struct tn__etcd_lease_keep_alive_response *renewed = message;
+    client->answers_count += 1;
+    call->answer = is_last ? TN_ETCD_ANSWER_WRITTEN : TN_ETCD_ANSWER_OPEN;
+    if (type != &tn__etcd_lease_keep_alive_response_type) {
+        client->ttl = ((const struct tn__etcd_lease_time_to_live_response *)message)->ttl;
+        return;
+    }
+    client->ttl = renewed->ttl;
+    tn_time until = client->sent_at + (tn_time)renewed->ttl * TN_SECOND;
+    if (renewed->id == LEASE && renewed->ttl > 0 && until > world.promised_until) {
+        world.promised_until = until;
+    }
+}
+
+static void form_refuse(struct tn__etcd_call *call, uint32_t code, const char *message)
+{
+    (void)code;
+    ((struct client *)(void *)call)->refusal = message;
+    call->answer = TN_ETCD_ANSWER_WRITTEN;
+}
+
+static void form_ignore(struct tn__etcd_call *call)
+{
+    (void)call;
+}
+
+static void ask_for(struct client *client, uint32_t at, const char *path, int64_t lease,
+                    uint32_t count)
+{
+    static const struct tn__etcd_form form = {.next = form_next,
+                                              .write = form_write,
+                                              .refuse = form_refuse,
+                                              .leave = form_ignore,
+                                              .free = form_ignore};
+    struct member *member = &world.members[at];
+    bool is_missing;
+    *client = (struct client){.call.form = &form,
+                              .member = member,
+                              .next_lease = lease,
+                              .leases_end = lease + count,
+                              .sent_at = world.now};
+    tn__service_begin(&member->service, &client->call, member->stage.now);
+    client->call.route = tn__etcd_route_of(path, strlen(path), &is_missing);
+    tn__service_call(&client->call, member->stage.now);
+    settle();
+}
+
+static void send_renewal(struct client *client, uint32_t at)
+{
+    ask_for(client, at, "lease/keepalive", LEASE, 1);
+}
+
+static void leave(struct client *client)
+{
+    tn__service_gone(&client->call, client->member->stage.now);
+    settle();
+}
+
+/* It is acknowledged at once. */
+static void renew(uint32_t at)
+{
+    struct client client;
+    send_renewal(&client, at);
+    assert_true(client.answers_count == 1 && client.ttl == TTL);
+    leave(&client);
+}
+
+/* P3: the lease ends soon after what was promised. The stage sees that it does not end before. */
+static void expect_end_in_time(void)
+{
+    const tn_time late = TTL * TN_SECOND / 1000000 * DRIFT_PPM + TN_SECOND;
+    while (has_lease(world.owner)) {
+        assert_true(world.now <= world.promised_until + late);
+        pass_ms(10);
+    }
+}
+
+/* Its time has begun anew. */
+static void expect_end(void)
+{
+    pass(2 * TTL);
+    assert_false(has_lease(world.owner));
+}
+
+#endif
