@@ -21,9 +21,7 @@ static bool is_next_committed(struct tn_log *log, tn_time now)
     uint64_t slot = tn__log_committed(log) + 1;
     tn_assert(log->acceptor.first <= slot);
     if (log->proposer.phase == TN__LOG_LEADING) {
-        return slot < log->proposer.next &&
-               tn__log_read_grants_commit(&log->grants, &log->proposer, tn__log_proposals(log),
-                                          &log->configurations, slot, now); /* N2, R4 */
+        return slot < log->proposer.next && tn__log_holders_allow(log, slot, now); /* N2, R4 */
     }
     if (slot <= log->learned) {
         tn_assert(tn__log_acceptor_holds(&log->acceptor, slots, slot));
@@ -56,6 +54,7 @@ static void commit_one(struct tn__log_turn *turn)
     uint64_t slot = tn__log_committed(log);
     if (log->proposer.phase == TN__LOG_LEADING) {
         tn__log_proposer_committed(&log->proposer, tn__log_proposals(log), slot);
+        tn__log_holders_committed(log, slot, turn->now);
     }
     log->committed_sum += value->bytes;
     log->retained_bytes += value->bytes;

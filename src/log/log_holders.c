@@ -6,11 +6,23 @@
  * last request. So a replica without reads holds no lease, and no commit waits for it.
  *
  * What it costs. A leader commits a slot when all holders have accepted it, not only a majority. A
- * holder that is silent delays commits by LENGTH_HEARTBEATS heartbeats at most. */
+ * holder that is silent delays commits by LENGTH_HEARTBEATS heartbeats at most.
+ *
+ * A holder that delays commits is *barred*: for a while it gets no lease, and reads by asking a
+ * majority. Only a lease shows whether it keeps up again. So each bar that follows soon on another
+ * one lasts twice as long. */
 #include "base/assert.h"
 #include "log/log_machine.h"
 
 #define LENGTH_HEARTBEATS 3U
+
+/* A holder is barred when commits wait for it for this part of a heartbeat, on average. The average
+ * has one part of the last commit, so a single delay must be so many times as long. */
+#define DELAY_PARTS 25U
+#define AVERAGE_PARTS 8U
+
+#define BAR_HEARTBEATS_MIN 5U
+#define BAR_HEARTBEATS_MAX 160U
 
 /* ---- The leader ------------------------------------------------------------------------------ */
 
@@ -35,6 +47,52 @@ static bool keeps_up(const struct tn_log *log, uint32_t member)
            peer->probing == 0 && peer->next > tn__log_committed(log);
 }
 
+bool tn__log_holders_allow(struct tn_log *log, uint64_t slot, tn_time now)
+{
+    struct tn__log_proposal *proposals = tn__log_proposals(log);
+    if (tn__log_read_grants_commit(&log->grants, &log->proposer, proposals, &log->configurations,
+                                   slot, now)) {
+        return true;
+    }
+    if (log->grants.holders != 0 &&
+        tn__log_proposer_chosen(&log->proposer, proposals, &log->configurations, slot)) {
+        log->held_at = log->held_slot == slot ? log->held_at : now;
+        log->held_slot = slot;
+        log->held_by =
+            log->grants.holders & ~tn__log_proposal_at(&log->proposer, proposals, slot)->votes;
+    }
+    return false;
+}
+
+static void note_delay(const struct tn_log *log, struct tn__log_peer *peer, tn_time delay_ns,
+                       tn_time now)
+{
+    tn_time heartbeat_ns = log->options.heartbeat_ns;
+    peer->delay_ns = peer->delay_ns - peer->delay_ns / AVERAGE_PARTS + delay_ns / AVERAGE_PARTS;
+    if (peer->delay_ns < heartbeat_ns / DELAY_PARTS) {
+        return;
+    }
+    peer->delay_ns = 0;
+    if (now >= peer->barred_until) { /* else this is the rest of its last lease */
+        bool is_again = now - peer->barred_until < 4 * peer->barred_ns;
+        peer->barred_ns = is_again
+                              ? tn__smaller(2 * peer->barred_ns, BAR_HEARTBEATS_MAX * heartbeat_ns)
+                              : BAR_HEARTBEATS_MIN * heartbeat_ns;
+        peer->barred_until = tn__log_later(now, peer->barred_ns);
+    }
+}
+
+void tn__log_holders_committed(struct tn_log *log, uint64_t slot, tn_time now)
+{
+    tn_member_set late = log->held_slot == slot ? log->held_by : 0;
+    tn_assert(late == 0 || log->held_at <= now);
+    for (tn_member_set left = log->grants.holders | late; left != 0; left &= left - 1) {
+        uint32_t member = (uint32_t)__builtin_ctz(left);
+        bool is_late = (late & tn__log_bit(member)) != 0;
+        note_delay(log, &log->peers[member], is_late ? now - log->held_at : 0, now);
+    }
+}
+
 void tn__log_on_lease_ask(struct tn__log_turn *turn, const struct tn_log_message *message)
 {
     struct tn_log *log = turn->log;
@@ -42,7 +100,7 @@ void tn__log_on_lease_ask(struct tn__log_turn *turn, const struct tn_log_message
     struct tn__log_read_grant grant;
     tn_time length = LENGTH_HEARTBEATS * log->options.heartbeat_ns;
     if (message->id == 0 || message->from == tn__log_self(log) || !keeps_up(log, message->from) ||
-        !tn__log_messages_room(turn, 1) ||
+        turn->now < log->peers[message->from].barred_until || !tn__log_messages_room(turn, 1) ||
         !tn__log_read_grants_give(&log->grants, &leadership, message->from, message->id, length,
                                   log->options.drift_ppm, &grant)) {
         return; /* the replica asks a majority instead */

@@ -111,15 +111,18 @@ struct tn__log_peer {
     uint64_t stored;        /* G3, leader: it has every slot up to here on its disk */
     tn_time resend_at;      /* leader: NEVER: nothing is unanswered */
     tn_time stamp;          /* of its last HEARTBEAT_ANSWER, to be echoed */
-    tn_time answered;    /* own time of sending of the heartbeat that it answered last; 0: none */
-    tn_time incident_at; /* C3: when an operator was last told */
-    tn_time silent_at;   /* N4: it has left, and all that it sent is here by then; 0: not left */
-    uint32_t doubled;    /* V1: two words were seen for one count of starts: it counts neither */
-    uint32_t probing;    /* leader: it was silent: one run at a time until it answers */
-    uint32_t silent;     /* leader: how many resends it left unanswered */
-    uint32_t votes;      /* leader: it says so in its last answer */
-    uint32_t has_ended;  /* the process of restart_word */
-    uint32_t awaited;    /* leader: somebody waits for each commit there */
+    tn_time answered;     /* own time of sending of the heartbeat that it answered last; 0: none */
+    tn_time incident_at;  /* C3: when an operator was last told */
+    tn_time silent_at;    /* N4: it has left, and all that it sent is here by then; 0: not left */
+    tn_time delay_ns;     /* leader: how long commits wait for it as a holder, on average */
+    tn_time barred_until; /* leader: it has delayed them, and gets no read lease before */
+    tn_time barred_ns;    /* the length of that time; 0: it was never barred */
+    uint32_t doubled;     /* V1: two words were seen for one count of starts: it counts neither */
+    uint32_t probing;     /* leader: it was silent: one run at a time until it answers */
+    uint32_t silent;      /* leader: how many resends it left unanswered */
+    uint32_t votes;       /* leader: it says so in its last answer */
+    uint32_t has_ended;   /* the process of restart_word */
+    uint32_t awaited;     /* leader: somebody waits for each commit there */
 };
 
 enum tn__log_round {
@@ -218,6 +221,9 @@ struct tn_log {
     uint64_t token;       /* N1: of the tenure */
     struct tn__log_proposer proposer;
     struct tn__log_read_grants grants;
+    uint64_t held_slot; /* leader: a majority has it since `held_at`, but not `held_by` */
+    tn_time held_at;
+    tn_member_set held_by;
     tn_time ask_at; /* R1: no request for a read lease before */
     struct tn__log_peer peers[TN_LOG_NODES_MAX + 1];
 
@@ -507,6 +513,9 @@ void tn__log_was_read(struct tn__log_turn *turn);
 void tn__log_renewal_due(struct tn__log_turn *turn);
 /* Leader: forget read leases that are over. */
 void tn__log_holders_due(struct tn__log_turn *turn);
+/* R4: may the leader commit this slot, the next one? And it has done so. */
+bool tn__log_holders_allow(struct tn_log *log, uint64_t slot, tn_time now);
+void tn__log_holders_committed(struct tn_log *log, uint64_t slot, tn_time now);
 /* R7: what this node may answer by itself. */
 struct tn__log_current tn__log_current(const struct tn_log *log);
 

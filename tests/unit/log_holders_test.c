@@ -123,6 +123,44 @@ static void R4_a_commit_waits_for_a_holder_that_is_silent_until_its_lease_is_ove
     cluster_free(cluster);
 }
 
+/* Node 2 is read, and its vote comes `late` after that of node 1. Returns true if the commit has
+ * waited for it. */
+static bool commit_beside_a_reader(struct log_cluster *cluster, tn_time late)
+{
+    uint64_t slot = cluster->nodes[0].committed + 1;
+    uint64_t read = cluster_read(cluster, 2);
+    cluster_run(cluster, cluster->now + MS);
+    assert_true(is_read(cluster, 2, read));
+    cluster_propose(cluster, 0, 1);
+    cluster_deliver(cluster, cluster_find(cluster, TN_LOG_ACCEPT, 0, 1));
+    cluster_writes_done(cluster);
+    cluster_deliver(cluster, cluster_find(cluster, TN_LOG_ACCEPTED, 1, 0));
+    bool waits = cluster->nodes[0].committed < slot;
+    cluster->now += late;
+    cluster_run(cluster, cluster->now + MS);
+    assert_int_equal(cluster->nodes[0].committed, slot);
+    return waits;
+}
+
+static void R2_a_holder_that_delays_commits_gets_no_lease_until_it_keeps_up(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(3);
+    uint32_t delayed = 0;
+    for (uint32_t i = 0; i < 100; i++) {
+        assert_true(commit_beside_a_reader(cluster, MS));
+    }
+    for (uint32_t i = 0; i < 300; i++) {
+        delayed += commit_beside_a_reader(cluster, 80 * MS) ? 1 : 0;
+    }
+    assert_in_range(delayed, 1, 20);
+    cluster_run(cluster, cluster->now + 8 * TN_SECOND);
+    for (uint32_t i = 0; i < 100; i++) {
+        assert_true(commit_beside_a_reader(cluster, MS));
+    }
+    cluster_free(cluster);
+}
+
 static void R4_a_holder_that_starts_again_is_not_waited_for(void **state)
 {
     (void)state;
@@ -376,6 +414,7 @@ int main(void)
         cmocka_unit_test(R1_a_look_at_the_state_renews_a_lease_too),
         cmocka_unit_test(R7_a_holder_reads_no_state_without_the_slots_that_it_acknowledged),
         cmocka_unit_test(R4_a_commit_waits_for_a_holder_that_is_silent_until_its_lease_is_over),
+        cmocka_unit_test(R2_a_holder_that_delays_commits_gets_no_lease_until_it_keeps_up),
         cmocka_unit_test(R4_a_holder_that_starts_again_is_not_waited_for),
         cmocka_unit_test(R4_a_holder_whose_place_was_given_away_is_waited_for),
         cmocka_unit_test(R8_a_report_of_the_leaders_end_ends_the_lease_and_the_open_request),
