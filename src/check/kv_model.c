@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "check/growing_array.h"
 
 static void *take(struct tn__kv_model *model, size_t bytes)
 {
@@ -37,30 +38,54 @@ static struct tn__etcd_header *header(struct tn__kv_model *model)
 
 /* ---- The beginning and the end of a command -------------------------------------------------- */
 
+/* Room for one more pair at the end. */
+static struct tn__etcd_pair *add_pair(struct tn__kv_model_state *state)
+{
+    state->pairs = tn__grown(state->pairs, state->count, sizeof(state->pairs[0]));
+    return &state->pairs[state->count++];
+}
+
+/* The present pairs become those of the next revision. */
+static void add_revision(struct tn__kv_model *model)
+{
+    struct tn__kv_model_state kept = {model->now.count,
+                                      take(model, model->now.count * sizeof(kept.pairs[0]))};
+    for (size_t i = 0; i < kept.count; i++) {
+        kept.pairs[i] = model->now.pairs[i];
+    }
+    model->revision += 1;
+    model->history = tn__grown(model->history, (uint64_t)model->revision, sizeof(kept));
+    model->history[model->revision] = kept;
+}
+
 void tn__kv_model_init(struct tn__kv_model *model, const struct tn__memory *memory)
 {
     tn__arena_init(&model->arena, memory, SIZE_MAX);
-    model->revision = 1;
     model->compacted = -1;
-    model->history[1] = take(model, sizeof(model->now));
+    add_revision(model);
 }
 
 void tn__kv_model_free(struct tn__kv_model *model)
 {
     tn__arena_clear(&model->arena);
+    free(model->now.pairs);
+    free(model->history);
+    free(model->events);
+    free(model->leases);
 }
 
 static enum tn__etcd_error finish(struct tn__kv_model *model, enum tn__etcd_error error)
 {
     if (error != TN_ETCD_ERROR_NONE) {
-        model->now = *model->history[model->revision];
+        const struct tn__kv_model_state *before = &model->history[model->revision];
+        model->now.count = 0;
+        for (size_t i = 0; i < before->count; i++) {
+            *add_pair(&model->now) = before->pairs[i];
+        }
         model->events_count = model->events_before;
     }
     if (model->events_count > model->events_before) {
-        model->revision += 1;
-        tn_assert(model->revision < TN_KV_MODEL_REVISIONS_MAX);
-        model->history[model->revision] = take(model, sizeof(model->now));
-        *model->history[model->revision] = model->now;
+        add_revision(model);
     }
     model->events_before = model->events_count;
     return error;
@@ -91,7 +116,7 @@ static size_t place_of(const struct tn__kv_model_state *state, struct tn__span k
 static void add_event(struct tn__kv_model *model, uint32_t type, const struct tn__etcd_pair *kv,
                       const struct tn__etcd_pair *before)
 {
-    tn_assert(model->events_count < TN_KV_MODEL_EVENTS_MAX);
+    model->events = tn__grown(model->events, model->events_count, sizeof(model->events[0]));
     model->events[model->events_count++] = (struct tn__etcd_event){
         type, copy_pair(model, kv), before != NULL ? copy_pair(model, before) : NULL};
 }
@@ -139,8 +164,8 @@ static enum tn__etcd_error put(struct tn__kv_model *model,
         return TN_ETCD_ERROR_KEY_NOT_FOUND;
     }
     if (!found) {
-        tn_assert(model->now.count < TN_KV_MODEL_KEYS_MAX);
-        for (size_t i = model->now.count++; i > at; i--) {
+        (void)add_pair(&model->now);
+        for (size_t i = model->now.count - 1; i > at; i--) {
             model->now.pairs[i] = model->now.pairs[i - 1];
         }
     }
@@ -162,7 +187,7 @@ static void delete_range(struct tn__kv_model *model,
                          const struct tn__etcd_delete_range_request *request,
                          struct tn__etcd_delete_range_response *response)
 {
-    response->prev_kvs.at = take(model, sizeof(model->now.pairs));
+    response->prev_kvs.at = take(model, model->now.count * sizeof(model->now.pairs[0]));
     for (size_t i = 0; i < model->now.count;) {
         if (!in_range(model->now.pairs[i].key, request->key, request->range_end)) {
             i++;
@@ -208,8 +233,8 @@ static enum tn__etcd_error range(struct tn__kv_model *model,
         return TN_ETCD_ERROR_COMPACTED;
     }
     const struct tn__kv_model_state *state =
-        request->revision > 0 ? model->history[request->revision] : &model->now;
-    struct tn__etcd_pair *pairs = take(model, sizeof(state->pairs));
+        request->revision > 0 ? &model->history[request->revision] : &model->now;
+    struct tn__etcd_pair *pairs = take(model, state->count * sizeof(pairs[0]));
     size_t count = 0;
     for (size_t i = 0; i < state->count; i++) {
         struct tn__etcd_pair pair = state->pairs[i];
@@ -266,7 +291,7 @@ static bool holds_for(const struct tn__etcd_compare *compare, const struct tn__e
 /* Conditions see the store as it was before the whole transaction. */
 static bool all_hold(const struct tn__kv_model *model, const struct tn__etcd_txn_request *request)
 {
-    const struct tn__kv_model_state *state = model->history[model->revision];
+    const struct tn__kv_model_state *state = &model->history[model->revision];
     for (size_t i = 0; i < request->compare.count; i++) {
         const struct tn__etcd_compare *compare = &request->compare.at[i];
         size_t found = 0;
@@ -410,6 +435,21 @@ enum tn__etcd_error tn__kv_model_txn(struct tn__kv_model *model,
     return finish(model, error == TN_ETCD_ERROR_NONE ? model->range_error : error);
 }
 
+enum tn__etcd_error tn__kv_model_read(struct tn__kv_model *model, int64_t revision,
+                                      const struct tn__etcd_txn_request *request,
+                                      struct tn__etcd_txn_response *response)
+{
+    tn_assert(revision >= 1 && revision <= model->revision);
+    struct tn__kv_model then = *model;
+    then.revision = revision;
+    then.now = model->history[revision];
+    then.range_error = TN_ETCD_ERROR_NONE;
+    (void)txn(&then, request, response);
+    tn_assert(then.events_count == model->events_count);
+    model->arena = then.arena;
+    return then.range_error;
+}
+
 enum tn__etcd_error tn__kv_model_compact(struct tn__kv_model *model, int64_t revision)
 {
     if (revision <= model->compacted) {
@@ -430,7 +470,7 @@ enum tn__etcd_error tn__kv_model_grant(struct tn__kv_model *model, int64_t id, i
     if (lease_exists(model, id)) {
         return TN_ETCD_ERROR_LEASE_EXISTS;
     }
-    tn_assert(model->leases_count < TN_KV_MODEL_LEASES_MAX);
+    model->leases = tn__grown(model->leases, model->leases_count, sizeof(model->leases[0]));
     model->leases[model->leases_count++] = (struct tn__kv_model_lease){.id = id, .ttl = ttl};
     (void)tn__kv_model_renew(model, id, now);
     return TN_ETCD_ERROR_NONE;
@@ -494,10 +534,14 @@ void tn__kv_model_events(struct tn__kv_model *model,
                          const struct tn__etcd_watch_create_request *request, int64_t from,
                          int64_t to, struct tn__etcd_watch_response *response)
 {
-    response->events.at = take(model, model->events_count * sizeof(response->events.at[0]));
-    for (size_t i = 0; i < model->events_count; i++) {
+    size_t first = model->events_count;
+    while (first > 0 && model->events[first - 1].kv->mod_revision >= from) {
+        first--;
+    }
+    response->events.at = take(model, (model->events_count - first) * sizeof(model->events[0]));
+    for (size_t i = first; i < model->events_count; i++) {
         struct tn__etcd_event event = model->events[i];
-        bool wanted = event.kv->mod_revision >= from && event.kv->mod_revision <= to &&
+        bool wanted = event.kv->mod_revision <= to &&
                       in_range(event.kv->key, request->key, request->range_end);
         for (size_t j = 0; j < request->filters.count; j++) {
             wanted = wanted && request->filters.at[j] != event.type; /* they have equal numbers */

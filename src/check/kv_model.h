@@ -16,18 +16,13 @@
 #include "etcd/errors.h"
 #include "etcd/messages.h"
 
-#define TN_KV_MODEL_KEYS_MAX 64U
-#define TN_KV_MODEL_LEASES_MAX 16U
-#define TN_KV_MODEL_REVISIONS_MAX 4096U
-#define TN_KV_MODEL_EVENTS_MAX 16384U
-
 /* In a transaction: with inner ones, and the operations of all. */
 #define TN_KV_MODEL_TXNS_MAX 6U
 #define TN_KV_MODEL_OPS_MAX 64U
 
 struct tn__kv_model_state {
     size_t count;
-    struct tn__etcd_pair pairs[TN_KV_MODEL_KEYS_MAX]; /* in the order of keys */
+    struct tn__etcd_pair *pairs; /* in the order of keys */
 };
 
 struct tn__kv_model_lease {
@@ -39,18 +34,18 @@ struct tn__kv_model_lease {
 struct tn__kv_model {
     struct tn__arena arena; /* holds everything until the end */
     struct tn__kv_model_state now;
-    struct tn__kv_model_state *history[TN_KV_MODEL_REVISIONS_MAX]; /* by revision */
+    struct tn__kv_model_state *history; /* by revision */
     int64_t revision;
     int64_t compacted; /* -1: never */
-    struct tn__etcd_event events[TN_KV_MODEL_EVENTS_MAX];
+    struct tn__etcd_event *events;
     size_t events_count;
     size_t events_before;            /* when the command began */
     enum tn__etcd_error range_error; /* of a transaction: errors of its puts come first */
-    struct tn__kv_model_lease leases[TN_KV_MODEL_LEASES_MAX];
+    struct tn__kv_model_lease *leases;
     size_t leases_count;
 };
 
-/* The model is large: its owner allocates it, zeroed. */
+/* The owner has zeroed the model. */
 void tn__kv_model_init(struct tn__kv_model *model, const struct tn__memory *memory);
 void tn__kv_model_free(struct tn__kv_model *model);
 
@@ -69,6 +64,10 @@ void tn__kv_model_delete(struct tn__kv_model *model,
 enum tn__etcd_error tn__kv_model_txn(struct tn__kv_model *model,
                                      const struct tn__etcd_txn_request *request,
                                      struct tn__etcd_txn_response *response);
+/* A transaction that only reads, as it was answered when the store had this revision. */
+enum tn__etcd_error tn__kv_model_read(struct tn__kv_model *model, int64_t revision,
+                                      const struct tn__etcd_txn_request *request,
+                                      struct tn__etcd_txn_response *response);
 enum tn__etcd_error tn__kv_model_compact(struct tn__kv_model *model, int64_t revision);
 enum tn__etcd_error tn__kv_model_grant(struct tn__kv_model *model, int64_t id, int64_t ttl,
                                        tn_time now);

@@ -90,10 +90,6 @@ struct tn__log_operation *tn__log_judge_operation(const struct tn__log_judge *ju
 /* After the run: every history, by the log's order and by search (check/linear.h). */
 void tn__log_judge_histories(struct tn__log_judge *judge);
 
-/* When the members are at rest and equal: do their key-value stores have what a model has after the
- * same commands? */
-void tn__log_judge_stores(struct tn__log_judge *judge);
-
 /* The highest slot that anybody committed. */
 uint64_t tn__log_judge_committed(const struct tn__log_judge *judge, uint32_t group);
 

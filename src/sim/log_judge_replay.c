@@ -208,6 +208,8 @@ void tn__judge_replay(struct tn__log_judge *judge, const struct tn__sight *sight
             uint64_t token = tn__get_u64(bytes + lead);
             group->leader_version = token > group->leader_token ? number : group->leader_version;
             group->leader_token = token > group->leader_token ? token : group->leader_token;
+        } else if (lead > 0 && judge->world->options.store != 0) {
+            /* A command of the store: service_judge.h. */
         } else if (lead == 0 ||
                    !tn__log_command_read(&command, bytes + lead, value->bytes - lead)) {
             BROKEN("inv.P5", SLOT " holds no command", number);
@@ -403,50 +405,4 @@ void tn__log_judge_histories(struct tn__log_judge *judge)
         }
     }
     free(history);
-}
-
-static struct tn__kv_model *replay(const struct tn__judged_group *group)
-{
-    struct tn__kv_model *model = tn__sim_store_model_new();
-    for (uint64_t number = 1; number <= group->replayed; number++) {
-        const struct tn__judged_slot *slot = &group->slots[number];
-        if (slot->name != 0 && slot->effect == number &&
-            !tn__sim_store_model_execute(model, slot->name)) {
-            tn__sim_store_model_free(model);
-            return NULL;
-        }
-    }
-    return model;
-}
-
-/* Clients that watch each group's store, to be sure that they get what etcd guarantees. */
-#define WATCHERS 4U
-
-void tn__log_judge_stores(struct tn__log_judge *judge)
-{
-    for (uint32_t g = 0; g < judge->world->options.groups_count; g++) {
-        struct tn__kv *stores[TN_WORLD_NODES_MAX];
-        uint32_t count = 0;
-        for (uint32_t process = 0; process < judge->world->nodes_count; process++) {
-            stores[count] = judge->world->processes[process].groups[g].store;
-            count += stores[count] != NULL;
-        }
-        struct tn__kv_model *model = count > 0 ? replay(&judge->groups[g]) : NULL;
-        if (model == NULL) {
-            continue;
-        }
-        if (!tn__sim_store_model_agrees(model, stores[0])) {
-            OBJECT("store", "group %u: the key-value store differs from its model", g);
-        }
-        for (uint32_t i = 0; i < WATCHERS; i++) {
-            const char *broken =
-                tn__sim_store_watch(model, stores, count, judge->groups[g].replayed + i);
-            if (broken != NULL) {
-                OBJECT("watch",
-                       "group %u: a client that watches the store does not get what it must (%s)",
-                       g, broken);
-            }
-        }
-        tn__sim_store_model_free(model);
-    }
 }

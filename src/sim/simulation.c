@@ -9,9 +9,11 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "base/random.h"
 #include "sim/members_judge.h"
 
 #define EVENTS_MAX_DEFAULT 20000U
+#define STORE_EVENTS_MAX_DEFAULT 6000U
 #define CRC_OFFSET 12U /* of a frame's checksum, which stands for all its bytes */
 #define STEADY_LEASES 10U
 #define RETRY_NS (2 * TN_SECOND) /* a failed write is tried again after a second (F4) */
@@ -25,6 +27,8 @@ struct tn__simulation {
     struct tn__faults *faults;
     struct tn__lock_clients *locks;
     struct tn__log_clients *clients;
+    struct tn__service_judge *service;
+    struct tn__service_clients *callers;
     uint64_t answers; /* that clients had when the wait for more of them began */
     uint64_t hash[2]; /* of all that was seen so far */
     struct tn__swarm swarm;
@@ -48,6 +52,9 @@ static void hash_sight(void *context, const struct tn__sight *sight)
         words[4] = sight->frame->serial << 32 | tn__get_u32(sight->frame->bytes + CRC_OFFSET);
     } else if (sight->record != NULL) {
         words[4] = sight->record->write << 32 ^ sight->record->checksum;
+    } else if (sight->parcel != NULL) {
+        words[4] =
+            XXH3_64bits(sight->parcel->bytes.at, sight->parcel->bytes.count) + sight->parcel->code;
     } else if (sight->entries_count > 0) {
         words[4] = tn__log_value_digest(&sight->entries[0].value);
     }
@@ -222,7 +229,7 @@ static bool is_led(const struct tn__simulation *simulation, uint32_t group)
 }
 
 /* Each member has executed all of each group, unless it has deleted the group, and each group has a
- * leader. So all have the same state: inv.P6 sees to that, but for the key-value stores. */
+ * leader. So all have the same state: inv.P6 sees to that. */
 static bool are_equal(const struct tn__simulation *simulation)
 {
     const struct tn__world *world = simulation->world;
@@ -234,11 +241,8 @@ static bool are_equal(const struct tn__simulation *simulation)
                 (tn__world_is_up(world, i) && group->log == NULL)) {
                 continue;
             }
-            if (!tn__world_is_up(world, i) ||
-                tn__executor_executed(group->executor) <
-                    tn__log_judge_committed(simulation->logs, g) ||
-                (other != NULL && group->store != NULL &&
-                 !tn__sim_stores_equal(group->store, other->store))) {
+            if (!tn__world_is_up(world, i) || tn__executor_executed(group->executor) <
+                                                  tn__log_judge_committed(simulation->logs, g)) {
                 return false;
             }
             other = group;
@@ -264,9 +268,22 @@ static bool is_memory_free(const struct tn__simulation *simulation)
     return i == simulation->world->nodes_count;
 }
 
+/* In a free group no member leads without need. So a read at each member resolves the open slots
+ * (Reads 3). */
+static void await_equality(struct tn__simulation *simulation, is_so *is_equal, const char *rule)
+{
+    struct tn__world *world = simulation->world;
+    for (uint32_t i = 0; i < world->nodes_count && !has_failed(simulation); i++) {
+        for (uint32_t g = 0; g < world->options.groups_count && tn__world_is_up(world, i); g++) {
+            tn__world_read(world, i, g, TN_READ_LATEST, PATIENCE_NS, 0);
+        }
+    }
+    await(simulation, PATIENCE_NS, is_equal, rule, "members do not become equal");
+}
+
 static void come_to_rest(struct tn__simulation *simulation, const char *live, const char *equal)
 {
-    if (simulation->swarm.world.groups_count == 0) {
+    if (simulation->swarm.clients.count == 0) {
         return;
     }
     simulation->answers = simulation->world->counts.answers;
@@ -274,21 +291,131 @@ static void come_to_rest(struct tn__simulation *simulation, const char *live, co
           "clients get no answers long after all faults have ended");
     tn__log_clients_rest(simulation->clients, true);
     await(simulation, PATIENCE_NS, no_call_waits, live, "a call is never decided");
-    /* In a free group no member leads without need. So a read at each member resolves the open
-     * slots (Reads 3). */
-    struct tn__world *world = simulation->world;
-    for (uint32_t i = 0; i < world->nodes_count && !has_failed(simulation); i++) {
-        for (uint32_t g = 0; g < world->options.groups_count && tn__world_is_up(world, i); g++) {
-            tn__world_read(world, i, g, TN_READ_LATEST, PATIENCE_NS, 0);
-        }
-    }
-    await(simulation, PATIENCE_NS, are_equal, equal, "members do not become equal");
+    await_equality(simulation, are_equal, equal);
     await(simulation, PATIENCE_NS, is_memory_free, "memory",
           "payloads are held that nothing refers to");
-    if (!has_failed(simulation)) {
-        tn__log_judge_stores(simulation->logs);
+}
+
+/* ---- etcd's server --------------------------------------------------------------------------- */
+
+/* Without faults, a command takes far less. */
+static tn_time command_ns(const struct tn__swarm *swarm)
+{
+    const struct tn__faults_options *faults = &swarm->faults;
+    return 20 * (faults->delay_ns + faults->sync_ns + faults->apply_ns) +
+           swarm->world.log.resend_ns;
+}
+
+/* All members have all, are sure of the leases if they can be, and no slow write is left. */
+static bool is_whole(const struct tn__simulation *simulation)
+{
+    const struct tn__world *world = simulation->world;
+    tn_time soon = world->now + command_ns(&simulation->swarm);
+    bool is = are_equal(simulation);
+    for (uint32_t i = 0; i < world->nodes_count && is; i++) {
+        const struct tn__world_process *process = &world->processes[i];
+        for (uint32_t job = TN_JOB_WRITE; job < TN_JOBS_END; job++) {
+            is = is && (job == TN_JOB_SERVE || process->jobs[job].at <= soon);
+        }
+        is = is && (!tn__world_is_member(world, i) ||
+                    (tn__world_service(world, i)->service.is_open &&
+                     tn__service_is_sure(&tn__world_service(world, i)->service)));
+    }
+    return is;
+}
+
+static bool is_settled(const struct tn__simulation *simulation)
+{
+    return !tn__service_judge_has_lease(simulation->service, TN_SIM_TTL_MAX) &&
+           tn__service_judge_is_settled(simulation->service);
+}
+
+static bool have_callers_gone_on(const struct tn__simulation *simulation)
+{
+    return simulation->world->counts.answers >= simulation->answers + 8;
+}
+
+static void await_callers(struct tn__simulation *simulation, const char *rule)
+{
+    simulation->answers = simulation->world->counts.answers;
+    tn__service_clients_rest(simulation->callers, false);
+    await(simulation, PATIENCE_NS, have_callers_gone_on, rule,
+          "etcd's clients get no answers long after all faults have ended");
+}
+
+/* The judge sees to it that this prolongs no lease. */
+static void change_leader(struct tn__simulation *simulation, uint32_t process)
+{
+    struct tn__world *world = simulation->world;
+    tn__service_clients_rest(simulation->callers, true);
+    run_for(simulation, tn__random_below(&world->random, TN_SIM_TTL_MAX * TN_SECOND / 2));
+    if (simulation->swarm.trial == TN_TRIAL_RESTART) {
+        tn__world_crash(world, process, TN_SIM_DISK_PROCESS_ONLY, 0);
+        run_for(simulation, stretched(simulation, table_of(simulation)->restart_wait_ns) +
+                                command_ns(&simulation->swarm));
+    }
+    tn__service_judge_unsettle(simulation->service);
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        tn__world_hand_over(world, i, 0, world->processes[process].id);
     }
 }
+
+/* The judge sees to it that the member's clients do not wait in silence. */
+static void hinder(struct tn__simulation *simulation, uint32_t process)
+{
+    struct tn__world *world = simulation->world;
+    tn__service_judge_calm(simulation->service, false);
+    tn__world_service(world, process)->is_stalled = simulation->swarm.trial == TN_TRIAL_STALL;
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        if (i != process && simulation->swarm.trial == TN_TRIAL_ALONE) {
+            tn__world_pause(world, i);
+        }
+    }
+    run_for(simulation, TN_SECOND);
+    tn__service_clients_rest(simulation->callers, true);
+    run_for(simulation,
+            stretched(simulation, 4 * table_of(simulation)->proposer_ns + 6 * TN_SECOND));
+    tn__world_service(world, process)->is_stalled = false;
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        tn__world_resume(world, i, false);
+    }
+    await_equality(simulation, is_whole, "converged");
+    tn__service_judge_calm(simulation->service, true);
+}
+
+static void run_trial(struct tn__simulation *simulation)
+{
+    struct tn__world *world = simulation->world;
+    /* A frame is lost only with its connection. Without a new one, a proposal that was forwarded
+     * in it would keep its place for many seconds. */
+    for (uint32_t i = 0; i < world->nodes_count * world->nodes_count; i++) {
+        if (i / world->nodes_count != i % world->nodes_count) {
+            tn__world_connect(world, i / world->nodes_count, i % world->nodes_count);
+        }
+    }
+    await_equality(simulation, is_whole, "converged");
+    tn__service_judge_calm(simulation->service, true);
+    await_callers(simulation, "liveness");
+    uint32_t process = tn__world_someone(world, &world->random);
+    if (has_failed(simulation)) {
+        return;
+    }
+    (simulation->swarm.trial <= TN_TRIAL_HAND_OVER ? change_leader : hinder)(simulation, process);
+    await(simulation, PATIENCE_NS, is_settled, "liveness", "etcd's clients still wait");
+    tn__service_judge_calm(simulation->service, false);
+}
+
+static void end_service(struct tn__simulation *simulation)
+{
+    await_callers(simulation, "restart");
+    tn__service_clients_rest(simulation->callers, true);
+    await_equality(simulation, are_equal, "restart");
+    if (!has_failed(simulation)) {
+        tn__service_judge_stores(simulation->service);
+    }
+}
+
+/* ---- A run ----------------------------------------------------------------------------------- */
 
 static void run_calm(struct tn__simulation *simulation)
 {
@@ -297,6 +424,8 @@ static void run_calm(struct tn__simulation *simulation)
     begin_phase(simulation, TN_SIMULATION_HEALED);
     /* A change takes up to a minute. Without checkpoints the clients would fill the disk. */
     tn__log_clients_rest(simulation->clients, true);
+    tn__service_clients_heal(simulation->callers);
+    tn__service_clients_rest(simulation->callers, true);
     await_members(simulation);
     if (simulation->swarm.faults.retimes != 0) {
         await(simulation, patience_of(simulation), are_timed, "Q5",
@@ -306,6 +435,9 @@ static void run_calm(struct tn__simulation *simulation)
     come_to_rest(simulation, "liveness", "converged");
     await_owners(simulation, "liveness");
     await_steadiness(simulation);
+    if (simulation->swarm.world.store != 0) {
+        run_trial(simulation);
+    }
     if (has_failed(simulation)) {
         return;
     }
@@ -317,6 +449,9 @@ static void run_calm(struct tn__simulation *simulation)
     begin_phase(simulation, TN_SIMULATION_RESTARTED);
     come_to_rest(simulation, "restart", "restart");
     await_owners(simulation, "restart");
+    if (simulation->swarm.world.store != 0) {
+        end_service(simulation);
+    }
 }
 
 static void fill_result(struct tn__simulation *simulation, struct tn__simulation_result *result)
@@ -331,6 +466,7 @@ static void fill_result(struct tn__simulation *simulation, struct tn__simulation
     result->counts = simulation->world->counts;
     result->faults_on = simulation->swarm.faults.faults;
     result->changes_members = simulation->swarm.world.changes != 0;
+    result->has_store = simulation->swarm.world.store != 0;
     result->violations = simulation->world->violations;
 }
 
@@ -353,10 +489,13 @@ void tn__simulation_run(const struct tn__simulation_request *request,
     simulation.leases = tn__lease_judge_new(world);
     simulation.logs = tn__log_judge_new(world);
     simulation.members = tn__members_judge_new(world, simulation.logs);
+    simulation.service = tn__service_judge_new(world, command_ns(&simulation.swarm));
+    simulation.callers = tn__service_clients_new(world, &simulation.swarm.callers);
     simulation.locks = tn__lock_clients_new(world, &simulation.swarm.locks);
     simulation.clients = tn__log_clients_new(world, simulation.logs, &simulation.swarm.clients);
     simulation.faults = tn__faults_new(world, &simulation.swarm.faults);
-    uint64_t events = request->events_max != 0 ? request->events_max : EVENTS_MAX_DEFAULT;
+    uint64_t events = world->options.store != 0 ? STORE_EVENTS_MAX_DEFAULT : EVENTS_MAX_DEFAULT;
+    events = request->events_max != 0 ? request->events_max : events;
     tn_time until = request->span_ns != 0 ? world->now + request->span_ns : TN_TIME_NEVER - 1;
     while (world->events < events && !has_failed(&simulation) && tn__world_step(world, until)) {
     }
@@ -373,6 +512,8 @@ void tn__simulation_run(const struct tn__simulation_request *request,
     tn__faults_free(simulation.faults);
     tn__lock_clients_free(simulation.locks);
     free(simulation.clients);
+    tn__service_judge_free(simulation.service);
+    free(simulation.callers);
 }
 
 uint64_t tn__simulation_shrink(const struct tn__simulation_request *request)

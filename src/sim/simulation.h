@@ -6,6 +6,7 @@
  *     --> no calls any more: nothing waits, all members have executed the same    (converged)
  *     --> within 2 (D_P + D_Q) and the back-offs every name has an owner          (liveness)
  *     --> for ten lease times no owner changes                                    (steady)
+ *     --> etcd's server: its clients are answered, then one trial (swarm.h), and all leases end
  *     --> crash all nodes, start again, and once more                             (restart)
  * with the judges of leases and logs watching every step, and the histories of the clients judged
  * at the end. A run is a function of its request: two runs with the same hash over all events
@@ -30,7 +31,7 @@ struct tn__simulation_sabotage {
 
 struct tn__simulation_request {
     struct tn__swarm_request swarm;
-    uint64_t events_max; /* of the faulty part, about; 0: 20000 */
+    uint64_t events_max; /* of the faulty part, about; 0: 20000, or 6000 with a store */
     tn_time span_ns;     /* of the faulty part; 0: as long as there are events */
     uint32_t unsafe;     /* enum tn__world_unsafe, for canaries */
     tn__see *see;        /* a trace; may be NULL */
@@ -45,6 +46,7 @@ struct tn__simulation_result {
     uint64_t committed; /* slots, of all groups */
     uint64_t faults_on;
     bool changes_members; /* by the cluster log */
+    bool has_store;       /* and etcd's server */
     struct tn__world_counts counts;
     struct tn__violations violations;
 };

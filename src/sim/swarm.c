@@ -47,6 +47,7 @@ static void draw_leases(uint64_t *random, struct tn__swarm *swarm)
     tn_time granularity = swarm->faults.granularity;
     tn_time alone = PICK(random, 20, 1000, 1000, 7000, 10000, 60000) * TN_MILLISECOND;
     tn_time leading = PICK(random, 300, 1000, 3000) * TN_MILLISECOND;
+    leading = swarm->world.store != 0 && leading > TN_SECOND ? TN_SECOND : leading;
     tn_time lease = logs ? leading : alone;
     uint64_t slack = PICK(random, 0, 0, 0, 10, 100); /* percent above T2 and T3 */
     tn_time exclusion = tn_lease_exclusion_ns(lease, swarm->world.lease.drift_ppm);
@@ -254,27 +255,77 @@ static void draw_list(uint64_t *random, struct tn__world_options *world)
     }
 }
 
+/* ---- etcd's server --------------------------------------------------------------------------- */
+
+/* A run must last for several TTLs. So the store is the only group, and all else is quiet. */
+static void draw_store(uint64_t *random, struct tn__swarm *swarm)
+{
+    struct tn__world_options *world = &swarm->world;
+    world->modes[0] = TN_LOG_MODE_LEASED;
+    world->awaits = 0;
+    world->once_max = (uint32_t)PICK(random, 8, 30, 1000);
+    world->once_bytes_max = (uint32_t)PICK(random, 0, 0, 0, 400);
+    world->log.heartbeat_ns = PICK(random, 50, 100, 100) * TN_MILLISECOND;
+    world->log.idle_heartbeat_ns = TN_SECOND;
+    swarm->faults.episode_ns = PICK(random, 500, 1000, 2000) * TN_MILLISECOND;
+    swarm->faults.names_count = swarm->locks.count = swarm->clients.count = 0;
+    swarm->trial = (enum tn__trial)PICK(random, TN_TRIAL_RESTART, TN_TRIAL_RESTART,
+                                        TN_TRIAL_RESTART, TN_TRIAL_RESTART, TN_TRIAL_HAND_OVER,
+                                        TN_TRIAL_HAND_OVER, TN_TRIAL_ALONE, TN_TRIAL_STALL);
+}
+
+/* Ranges come in parts if the values are long. Half of the puts fill a small quota. */
+static void draw_callers(uint64_t *random, struct tn__swarm *swarm)
+{
+    struct tn__service_clients_options *callers = &swarm->callers;
+    struct tn__world_service_options *service = &swarm->world.service;
+    callers->seed = tn__random_next(random);
+    callers->writers_count = (uint32_t)PICK(random, 1, 2, 3);
+    callers->sessions_count = (uint32_t)PICK(random, 1, 2, 3, 4);
+    callers->watchers_count = (uint32_t)PICK(random, 1, 1, 2);
+    callers->has_auth = tn__random_below(random, 3) == 0;
+    callers->value_bytes_max = (uint32_t)PICK(random, 100, 100, 100, 100, 100, 100, 100, 6000);
+    callers->cut_percent = swarm->clients.deaf_percent;
+    callers->think_ns = PICK(random, 100, 250, 400) * TN_MILLISECOND;
+    callers->delay_ns = PICK(random, 100, 1000, 10000) * TN_MICROSECOND;
+    service->history_ns = PICK(random, 0, 0, 2000, 5000) * TN_MILLISECOND;
+    service->notify_ns = PICK(random, 300, 1500) * TN_MILLISECOND;
+    service->quota_bytes =
+        PICK(random, 40, 100000, 100000, 100000, 100000, 100000) * callers->value_bytes_max;
+    service->request_bytes_max = 4 * callers->value_bytes_max;
+}
+
+/* What the run is about, and how many nodes and groups it has. */
+static enum tn__workload draw_shape(uint64_t *random, const struct tn__swarm_request *request,
+                                    struct tn__world_options *world)
+{
+    world->seed = tn__random_next(random);
+    uint64_t about = PICK(random, TN_WORKLOAD_LEASE, TN_WORKLOAD_LOG, TN_WORKLOAD_NODE);
+    about = world->seed % 4 == 0 ? TN_WORKLOAD_STORE : about;
+    about = request->workload == TN_WORKLOAD_NODE ? about : request->workload;
+    about = request->nodes > TN_WORLD_NODES_MAX ? TN_WORKLOAD_LEASE : about;
+    world->store = about == TN_WORKLOAD_STORE;
+    uint64_t nodes = PICK(random, 1, 2, 3, 3, 3, 3, 3, 4, 5, 5, 7);
+    uint64_t groups = PICK(random, 1, 1, 2, 3);
+    uint64_t drift = PICK(random, 1, 500, 500, 10000, 100000, 333333);
+    bool diskless = tn__random_below(random, 8) == 0;
+    nodes = world->store != 0 && nodes > 5 ? 3 : nodes;
+    world->nodes_count = request->nodes != 0 ? request->nodes : (uint32_t)nodes;
+    world->groups_count = about == TN_WORKLOAD_LEASE ? 0 : world->store != 0 ? 1 : (uint32_t)groups;
+    world->single_message = tn__random_below(random, 4) == 0;
+    world->lease.tables_count = 1;
+    world->lease.drift_ppm = (uint32_t)drift;
+    world->lease.diskless = diskless && about == TN_WORKLOAD_LEASE;
+    return (enum tn__workload)about;
+}
+
 void tn__swarm_draw(const struct tn__swarm_request *request, struct tn__swarm *swarm)
 {
     uint64_t random = request->seed;
     *swarm = (struct tn__swarm){0};
     struct tn__world_options *world = &swarm->world;
     tn_assert(request->nodes <= TN_MEMBERS_MAX);
-    world->seed = tn__random_next(&random);
-    uint64_t about = PICK(&random, TN_WORKLOAD_LEASE, TN_WORKLOAD_LOG, TN_WORKLOAD_NODE);
-    about = request->workload == TN_WORKLOAD_NODE ? about : request->workload;
-    about = request->nodes > TN_WORLD_NODES_MAX ? TN_WORKLOAD_LEASE : about;
-    uint64_t nodes = PICK(&random, 1, 2, 3, 3, 3, 3, 3, 4, 5, 5, 7);
-    uint64_t groups = PICK(&random, 1, 1, 2, 3);
-    uint64_t drift = PICK(&random, 1, 500, 500, 10000, 100000, 333333);
-    bool diskless = tn__random_below(&random, 8) == 0;
-    world->nodes_count = request->nodes != 0 ? request->nodes : (uint32_t)nodes;
-    world->groups_count = about == TN_WORKLOAD_LEASE ? 0 : (uint32_t)groups;
-    world->store = about == TN_WORKLOAD_STORE;
-    world->single_message = tn__random_below(&random, 4) == 0;
-    world->lease.tables_count = 1;
-    world->lease.drift_ppm = (uint32_t)drift;
-    world->lease.diskless = diskless && about == TN_WORKLOAD_LEASE;
+    enum tn__workload about = draw_shape(&random, request, world);
     swarm->faults.faults = draw_faults(&random);
     swarm->faults.faults &= about == TN_WORKLOAD_LEASE ? ~LOG_FAULTS : ~LEASE_FAULTS;
     draw_reads(&random, swarm);
@@ -305,6 +356,21 @@ void tn__swarm_draw(const struct tn__swarm_request *request, struct tn__swarm *s
     if ((request->without & BIT(CLIENT_CUT)) != 0) {
         swarm->clients.deaf_percent = 0;
     }
+    if (world->store != 0) {
+        draw_store(&random, swarm);
+        draw_callers(&random, swarm);
+    }
+}
+
+static void print_callers(const struct tn__swarm *swarm, struct tn__text *text)
+{
+    const struct tn__service_clients_options *callers = &swarm->callers;
+    tn__text_add(text,
+                 "\netcd's clients: writers %u, sessions %u, watchers %u, logins %u, bytes of a "
+                 "value %u, of the quota %" PRIu64 ", thinking %" PRIu64 " ns, trial %u",
+                 callers->writers_count, callers->sessions_count, callers->watchers_count,
+                 callers->has_auth, callers->value_bytes_max, swarm->world.service.quota_bytes,
+                 callers->think_ns, swarm->trial);
 }
 
 void tn__swarm_print(const struct tn__swarm *swarm, struct tn__text *text)
@@ -346,6 +412,9 @@ void tn__swarm_print(const struct tn__swarm *swarm, struct tn__text *text)
                  "clients of %u locks %u, of logs %u, with ids %u %%, reads %u %%, registers %u",
                  swarm->locks.names_count, swarm->locks.count, clients->count,
                  clients->once_percent, clients->read_percent, clients->keys);
+    if (world->store != 0) {
+        print_callers(swarm, text);
+    }
     tn__text_add(text, "\nfeature level %u, upgrades %u, names in a list %u", world->level,
                  faults->upgrades, world->listed_count);
     tn__text_add(text, ", new lease times %u", faults->retimes);

@@ -9,20 +9,31 @@
 #include "sim/faults.h"
 #include "sim/lock_clients.h"
 #include "sim/log_clients.h"
+#include "sim/service_clients.h"
 
 /* What a run is about. */
 enum tn__workload {
-    TN_WORKLOAD_NODE = 0, /* leases, logs under leases, or both: drawn from the seed */
+    TN_WORKLOAD_NODE = 0, /* one of the others, or leases beside logs: drawn from the seed */
     TN_WORKLOAD_LEASE,
     TN_WORKLOAD_LOG,
-    TN_WORKLOAD_STORE, /* logs under leases, with a key-value store in each group */
+    TN_WORKLOAD_STORE, /* etcd's server, on a key-value store */
+};
+
+/* What happens to a cluster with etcd's server after the faults, one thing alone. */
+enum tn__trial {
+    TN_TRIAL_RESTART = 0, /* a member restarts, and is made the leader */
+    TN_TRIAL_HAND_OVER,
+    TN_TRIAL_ALONE, /* all members but one stand still */
+    TN_TRIAL_STALL, /* a member executes nothing */
 };
 
 struct tn__swarm {
     struct tn__world_options world;
     struct tn__faults_options faults;
-    struct tn__lock_clients_options locks;  /* count 0: there are none */
-    struct tn__log_clients_options clients; /* count 0: there are no logs */
+    struct tn__lock_clients_options locks;      /* count 0: there are none */
+    struct tn__log_clients_options clients;     /* count 0: there are none */
+    struct tn__service_clients_options callers; /* with world.store */
+    enum tn__trial trial;                       /* likewise */
 };
 
 struct tn__swarm_request {

@@ -346,6 +346,7 @@ struct tn__world *tn__world_new(const struct tn__world_options *options, char *w
     }
     world->now = BEGIN_NS;
     world->random = options->seed;
+    tn__arena_init(&world->parcels, &tn__sim_memory, SIZE_MAX);
     tn__sim_greetings_init(world);
     for (uint32_t i = 0; i <= world->nodes_count; i++) {
         init_process(world, i);
@@ -367,6 +368,7 @@ void tn__world_free(struct tn__world *world)
         free(world->frames[i]->bytes);
         free(world->frames[i]);
     }
+    tn__arena_clear(&world->parcels);
     free(world->entries);
     free(world);
 }

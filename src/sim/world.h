@@ -34,6 +34,7 @@
 #include <tenure/lease.h>
 #include <tenure/log.h>
 
+#include "base/arena.h"
 #include "log/log_check.h"
 #include "replica/greeting.h"
 #include "replica/replica.h"
@@ -53,6 +54,14 @@
 #define TN_WORLD_OBSERVERS_MAX 8U
 #define TN_WORLD_NONE UINT32_MAX
 #define TN_WORLD_SOON_NS TN_MICROSECOND
+
+/* Those of struct tn__service_options, and the quota of the store. */
+struct tn__world_service_options {
+    tn_time history_ns;
+    tn_time notify_ns;
+    uint64_t quota_bytes;
+    uint32_t request_bytes_max;
+};
 
 struct tn__world_options {
     uint64_t seed;
@@ -74,7 +83,7 @@ struct tn__world_options {
     uint64_t checkpoint_bytes; /* so long a log gets a checkpoint; 0: never */
     uint64_t keep_slots;       /* of the log below a checkpoint */
     uint32_t awaits;           /* 1: at half of the nodes, clients wait for each commit (C1) */
-    uint32_t store;            /* 1: each group also has a key-value store (machines.h) */
+    uint32_t store;            /* 1: group 0 is a key-value store, with etcd's server on it */
     uint32_t unsafe;           /* enum tn__world_unsafe, a set: for canaries */
     uint32_t unchecked;    /* 1: lease.tables are taken as they are, also if they break T2 or T3 */
     uint32_t changes;      /* 1: members come and go, and the last group is the cluster log */
@@ -82,6 +91,7 @@ struct tn__world_options {
     uint32_t unopened; /* groups that programs have not yet, a bit each; tn__world_open_group() */
     struct tn_log_options log;     /* what all machines have in common: window, durations */
     struct tn_lease_options lease; /* likewise: tables, drift; no tables: no leases */
+    struct tn__world_service_options service; /* with `store` */
 };
 
 /* Breaks of what safety rests on, made on purpose: the judge must see each. */
@@ -116,6 +126,7 @@ enum tn__world_job {
     TN_JOB_RECORD, /* of the node file */
     TN_JOB_LEARN,  /* later members, which a greeting has shown */
     TN_JOB_LEVEL,  /* of the node file, for a feature level; to hooks it is a RECORD */
+    TN_JOB_SERVE,  /* events of etcd's server; to hooks it is a TIMER */
     TN_JOB_APPLY,  /* + the group */
     TN_JOB_SAVE = TN_JOB_APPLY + TN_WORLD_GROUPS_MAX, /* of a checkpoint; + the group */
     TN_JOB_LOAD = TN_JOB_SAVE + TN_WORLD_GROUPS_MAX,  /* + the place in process->loads */
@@ -188,6 +199,9 @@ enum tn__sight_kind {
     TN_SIGHT_MEMBERS,      /* roster: the process has learned it */
     TN_SIGHT_ORDERED,      /* order; word: the answer of tn__world_obey(), negated */
     TN_SIGHT_DISMISSED,    /* word: the id of a member that may have to leave, without an order */
+    TN_SIGHT_STORED,       /* stored: the key-value store has executed a command; word: its slot */
+    TN_SIGHT_ASKED,        /* parcel: a client of etcd's server sends it; word: its stream */
+    TN_SIGHT_ANSWERED,     /* parcel: such a client gets it; word: its stream */
     TN_SIGHT_KINDS_END,
 };
 
@@ -214,6 +228,8 @@ struct tn__sight {
     const struct tn_log_entry *entries;
     const struct tn__roster *roster;
     const struct tn__members_order *order;
+    const struct tn__world_stored *stored; /* world_service.h has these two */
+    const struct tn__world_parcel *parcel;
     const char *text;
 };
 
@@ -260,6 +276,7 @@ struct tn__world_counts {
     uint64_t retimed;     /* members that have begun to use another lease time */
     uint64_t hits[64];    /* how often each fault has happened (enum tn__fault) */
     uint64_t changes[TN_CHANGES_COUNT];
+    uint64_t served[32]; /* by enum tn__served (service_judge.h) */
 };
 
 /* ---- The world ------------------------------------------------------------------------------- */
@@ -304,8 +321,8 @@ struct tn__world_group {
     struct tn__executor *executor;
     struct tn__latest latest;
     struct tn__registers registers;
-    struct tn__kv *store;                /* beside the registers; NULL: none */
-    struct tn_state_machine machines[2]; /* the registers, or the members; and the store */
+    struct tn__world_service *service; /* NULL: the group is no key-value store */
+    struct tn_state_machine machine;   /* the registers, the members, or the store */
     struct tn__log_checked checked;
     uint64_t token; /* of the process's tenure as its leader; 0: none */
     tn_time deadline;
@@ -408,6 +425,8 @@ struct tn__world {
     uint32_t entries_count;
     uint32_t frames_count;
     uint64_t frames_sent;
+    uint64_t streams_count;   /* of etcd's clients, so far */
+    struct tn__arena parcels; /* their streams and messages, until the world ends */
     struct tn__world_frame *frames[TN_WORLD_FRAMES_MAX]; /* in flight, as sent; then spare ones */
     struct tn_node_counters counters;                    /* of all replicas; not used */
     struct tn__world_process processes[TN_PROCESSES_MAX];

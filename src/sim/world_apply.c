@@ -31,9 +31,6 @@ static int execute(void *data, const struct tn_execution *execution)
     if (tn__log_command_read(&command, execution->bytes, execution->bytes_count)) {
         command.argument += tn__world_unsafe(world, TN_UNSAFE_WRONG_STATE) &&
                             group->process->index == 0 && tn__random_below(&world->random, 10) == 0;
-        if (group->store != NULL) {
-            tn__sim_store_execute(group->store, execution, command.name);
-        }
         tn__put_u64(answer, tn__registers_execute(&group->registers, &command));
         tn_assert(tn_execution_reply(execution, answer, sizeof(answer)) == TN_OK);
     }
@@ -209,22 +206,20 @@ int tn__sim_apply_open(struct tn__world_group *group, const struct tn__system_st
     struct tn__world_process *process = group->process;
     const struct tn__world_options *options = &process->world->options;
     uint64_t bytes = options->checkpoint_bytes;
-    struct tn_state_machine *machine = &group->machines[0];
+    struct tn_state_machine *machine = &group->machine;
     *machine =
         (struct tn_state_machine){.id = TN_REGISTERS_MACHINE, .data = group, .execute = execute};
     if (tn__world_decides_members(options, group->index)) { /* its log is kept whole */
         machine->id = TN_CLUSTER_MACHINE;
         machine->execute = execute_members;
+    } else if (options->store != 0) {
+        tn__sim_service_new(group);
     } else {
         bool pins = group->index % 2 == 1;
         machine->save = save;
         machine->load = load;
         machine->pin = pins ? pin : NULL;
         machine->unpin = pins ? unpin : NULL;
-        group->store = options->store != 0 ? tn__sim_store_new() : NULL;
-    }
-    if (group->store != NULL) {
-        tn__kv_machine(group->store, &group->machines[1]);
     }
     struct tn__executor_options executor = {
         .group = group->index,
@@ -241,8 +236,10 @@ int tn__sim_apply_open(struct tn__world_group *group, const struct tn__system_st
                         .slot = state->slot,
                         .bytes = from != NULL ? tn__checkpoint_bytes(from) : 0},
         .items_max = ITEMS_MAX,
-        .machines_count = group->store != NULL ? 2 : 1,
-        .machines = group->machines,
+        .machines_count = 1,
+        .machines = machine,
+        .leader_changes = group->service != NULL ? tn__sim_service_on_leader : NULL,
+        .leader_context = group->service,
         .held = &group->held,
         .memory = tn__sim_memory,
     };
@@ -260,8 +257,8 @@ void tn__sim_apply_close(struct tn__world_group *group)
         tn__executor_close(group->executor); /* calls that were cancelled may let slots commit */
     }
     tn__executor_free(group->executor);
-    if (group->store != NULL) {
-        tn__kv_free(group->store);
+    if (group->service != NULL) {
+        tn__sim_service_free(group->service);
     }
     tn__block_list_drop(&group->held);
     free(group->log);

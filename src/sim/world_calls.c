@@ -8,8 +8,7 @@
 struct sim_call {
     struct tn__call call;
     struct tn__world_group *group;
-    uint64_t name;   /* of the command */
-    uint8_t bytes[]; /* lead, envelope and command */
+    uint64_t name; /* of the command */
 };
 
 struct sim_read {
@@ -39,38 +38,51 @@ static void on_read_ended(struct tn__read *ended, const struct tn_read_result *r
              .word = read->token, .read = result);
 }
 
-/* `command` NULL: the registration of a client. */
-static void submit(struct tn__world_group *group, const struct tn__log_command *command,
-                   uint64_t name, const struct tn__world_proposal *proposal)
+/* One block: the struct, then lead, envelope and value. */
+struct tn__call *tn__sim_call_new(struct tn__world_process *process, size_t struct_bytes,
+                                  uint32_t machine, const struct tn__world_proposal *proposal,
+                                  uint32_t bytes, uint8_t **value)
 {
-    struct tn__world_process *process = group->process;
     const struct tn__memory *memory = &process->memory;
     bool is_once = !tn__world_unsafe(process->world, TN_UNSAFE_TWICE);
     const struct tn__log_envelope envelope = {
-        .machine = command != NULL ? TN_REGISTERS_MACHINE : TN_MACHINE_SYSTEM,
+        .machine = machine,
         .node = process->id,
         .restart_word = process->restart_word,
         .leader_version = proposal->leader_version,
         .client = is_once ? proposal->client : 0,
         .sequence = is_once ? proposal->sequence : 0,
     };
-    size_t lead = TN_PAYLOAD_LEAD_BYTES + tn__log_envelope_bytes(&envelope);
-    size_t bytes = command != NULL ? TN_LOG_COMMAND_BYTES + command->padding : 0;
-    struct sim_call *call = memory->allocate(memory->context, NULL, sizeof(*call) + lead + bytes);
+    size_t lead = struct_bytes + TN_PAYLOAD_LEAD_BYTES;
+    size_t before = lead + tn__log_envelope_bytes(&envelope);
+    struct tn__call *call = memory->allocate(memory->context, NULL, before + bytes);
     tn_time now = tn__sim_now(process);
     tn_time timeout = proposal->timeout_ns;
-    tn__call_init(&call->call, memory, call->bytes + TN_PAYLOAD_LEAD_BYTES);
+    tn__call_init(call, memory, (uint8_t *)call + lead);
+    call->deadline = timeout > TN_TIME_NEVER - now ? TN_TIME_NEVER : now + timeout;
+    call->begun_at = now;
+    call->envelope = envelope;
+    call->value_bytes = bytes;
+    *value = (uint8_t *)call + before;
+    return call;
+}
+
+/* `command` NULL: the registration of a client. */
+static void submit(struct tn__world_group *group, const struct tn__log_command *command,
+                   uint64_t name, const struct tn__world_proposal *proposal)
+{
+    uint8_t *value;
+    struct sim_call *call = (void *)tn__sim_call_new(
+        group->process, sizeof(*call), command != NULL ? TN_REGISTERS_MACHINE : TN_MACHINE_SYSTEM,
+        proposal, command != NULL ? TN_LOG_COMMAND_BYTES + command->padding : 0, &value);
     call->group = group;
     call->name = name;
     call->call.ended = on_call_ended;
     call->call.context = group;
-    call->call.deadline = timeout > TN_TIME_NEVER - now ? TN_TIME_NEVER : now + timeout;
-    call->call.begun_at = now;
-    call->call.envelope = envelope;
     if (command != NULL) {
-        call->call.value_bytes = (uint32_t)tn__log_command_write(command, call->bytes + lead);
+        (void)tn__log_command_write(command, value);
     }
-    tn__replica_propose(process->replica, group->index, &call->call);
+    tn__replica_propose(group->process->replica, group->index, &call->call);
 }
 
 void tn__world_register(struct tn__world *world, uint32_t process, uint32_t group, uint64_t name,
@@ -196,7 +208,7 @@ bool tn__world_close_group(struct tn__world *world, uint32_t index, uint32_t whi
 {
     struct tn__world_process *process = &world->processes[index];
     struct tn__world_group *group = &process->groups[which];
-    if (!tn__world_runs(world, index) || group->log == NULL ||
+    if (!tn__world_runs(world, index) || group->log == NULL || group->service != NULL ||
         process->jobs[TN_JOB_SAVE + which].at != 0) {
         return false;
     }

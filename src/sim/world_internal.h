@@ -8,6 +8,8 @@
  *   world_store.c        the data directory: node file, write-ahead log, recovery, loads
  *   world_apply.c        executors, and checkpoints
  *   world_calls.c        what programs and clients ask of a process; its lease machine
+ *   world_service.c      the host of etcd's server
+ *   world_streams.c      its form: the calls of its clients
  */
 #ifndef TN_SIM_WORLD_INTERNAL_H
 #define TN_SIM_WORLD_INTERNAL_H
@@ -127,6 +129,29 @@ void tn__sim_store_serve(struct tn__world_process *process, uint32_t which);
 /* ---- world_calls.c --------------------------------------------------------------------------- */
 
 void tn__sim_lease_open(struct tn__world_process *process);
+/* A call with room for a value of `bytes`, at *value. It begins a struct of `struct_bytes`. The
+ * caller sets `ended`, and proposes it. */
+struct tn__call *tn__sim_call_new(struct tn__world_process *process, size_t struct_bytes,
+                                  uint32_t machine, const struct tn__world_proposal *proposal,
+                                  uint32_t bytes, uint8_t **value);
+
+/* ---- world_service.c ------------------------------------------------------------------------- */
+
+/* Make the group's store, its machine and its server. */
+void tn__sim_service_new(struct tn__world_group *group);
+/* The replica has the group. */
+void tn__sim_service_start(struct tn__world_service *host);
+/* TN_JOB_SERVE. */
+void tn__sim_service_run(struct tn__world_service *host);
+/* The process ends, before its replica does. `is_orderly`: the calls get an error first. */
+void tn__sim_service_stop(struct tn__world_service *host, bool is_orderly);
+/* After the executor. */
+void tn__sim_service_free(struct tn__world_service *host);
+/* The replica's world: a note has come. */
+bool tn__sim_service_on_note(void *context, tn_node_id from, struct tn__span bytes);
+/* tn__executor_options.leader_changes. */
+void tn__sim_service_on_leader(void *context, const struct tn__leader_record *former,
+                               const struct tn__leader_record *leader, bool is_made);
 
 /* ---- world_apply.c --------------------------------------------------------------------------- */
 

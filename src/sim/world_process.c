@@ -137,6 +137,8 @@ static void finish(void *context, uint64_t job)
         tn__sim_save_finish(&process->groups[job - TN_JOB_SAVE]);
     } else if (job >= TN_JOB_APPLY) {
         tn__sim_apply_run(&process->groups[job - TN_JOB_APPLY]);
+    } else if (job == TN_JOB_SERVE) {
+        tn__sim_service_run(process->groups[0].service);
     } else if (job == TN_JOB_LEVEL) {
         tn__sim_level_finish(process);
     } else if (job == TN_JOB_LEARN) {
@@ -310,6 +312,9 @@ void tn__sim_add_group(struct tn__world_group *group)
         if (is_awaited) {
             tn__replica_await(process->replica, group->index, true, now, process->restart_word);
         }
+        if (group->service != NULL) {
+            tn__sim_service_start(group->service);
+        }
     }
 }
 
@@ -342,6 +347,7 @@ static void open_replica(struct tn__world_process *process)
                   .give_up = tn__sim_store_give_up,
                   .write_node_file = on_record,
                   .lease_time = tn__sim_on_lease_time,
+                  .note = wanted->store != 0 ? tn__sim_service_on_note : NULL,
                   .notify_lease = on_lease},
         .watch = {.context = process,
                   .lease_event = watch_lease,
@@ -457,6 +463,10 @@ void tn__world_crash(struct tn__world *world, uint32_t index, enum tn__sim_disk_
     drop_waiting(process);
     if (process->data.disk != NULL) {
         crash_disk(process, operations);
+    }
+    if (process->groups[0].service != NULL) {
+        tn__sim_service_stop(process->groups[0].service,
+                             disk == TN_SIM_DISK_PROCESS_ONLY && !process->is_paused);
     }
     process->is_dying = true; /* its clients get no answers */
     for (uint32_t g = 0; g < world->options.groups_count; g++) {

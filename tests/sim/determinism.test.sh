@@ -11,19 +11,21 @@ cat >"$work/main.c" <<'MAIN'
 #include "cmd/sim/simulate_run.h"
 int main(int argc, char **argv)
 {
-    (void)argv;
     struct tn__run_campaign nodes = {
         .request = {.swarm = {.seed = 700}}, .seeds = 20, .threads = 1, .quiet = true};
     struct tn__run_campaign logs = {
         .request = {.swarm = {.seed = 700, .workload = TN_WORKLOAD_LOG}, .events_max = 4000},
         .seeds = 10, .threads = 1, .quiet = true};
-    return tn__run_campaign(argc == 1 ? &nodes : &logs);
+    struct tn__run_campaign stores = {
+        .request = {.swarm = {.seed = 700, .workload = TN_WORKLOAD_STORE}},
+        .seeds = 10, .threads = 1, .quiet = true};
+    return tn__run_campaign(argc == 1 ? &nodes : argv[1][0] == 'l' ? &logs : &stores);
 }
 MAIN
 sources="$work/main.c src/cmd/sim/simulate_run_*.c src/check/linear.c \
     src/check/linear_search.c src/check/kv_model*.c src/check/watch_judge.c"
 for file in src/sim/*.c src/replica/*.c src/lease/*.c src/log/*.c src/wire/*.c src/store/*.c \
-    src/locks/*.c src/kv/*.c src/etcd/*.c src/convert/*.c \
+    src/locks/*.c src/service/*.c src/kv/*.c src/etcd/*.c src/convert/*.c \
     src/base/*.c src/os/assert.c; do
     case "$file" in
     src/sim/scenario*) ;; # plays scripts, not seeds
@@ -34,20 +36,22 @@ hash_of() {
     # shellcheck disable=SC2086
     "$1" -std=c17 "$2" -D_GNU_SOURCE -Iinclude -Isrc $sources -pthread -o "$work/sim" || return 1
     "$work/sim" | sed -n 's/^hash //p' | tr -d '\n'
-    "$work/sim" logs | sed -n 's/^hash / /p'
+    "$work/sim" logs | sed -n 's/^hash / /p' | tr -d '\n'
+    "$work/sim" stores | sed -n 's/^hash / /p'
 }
 # The program of the build is optimised, and across files. The other one is not, and is made by the
 # other compiler, if there is one.
 simulator=${TN_BUILD_DIR:?}/bin/tenure-sim
 first=$("$simulator" run --seed 700 --seeds 20 --quiet | sed -n 's/^hash //p'
     "$simulator" run --workload log --seed 700 --seeds 10 --events 4000 --quiet |
-        sed -n 's/^hash / /p')
+        sed -n 's/^hash / /p'
+    "$simulator" run --workload store --seed 700 --seeds 10 --quiet | sed -n 's/^hash / /p')
 first=$(printf '%s' "$first" | tr -d '\n')
 compiler=$(command -v clang || command -v gcc)
 second=$(hash_of "$compiler" -O0)
 echo "1..1"
 if [ -n "$first" ] && [ "$first" = "$second" ]; then
-    echo "ok 1 - the build and ${compiler##*/} -O0 make the same 30 runs ($first)"
+    echo "ok 1 - the build and ${compiler##*/} -O0 make the same 40 runs ($first)"
 else
     echo "not ok 1 - the build says $first, ${compiler##*/} -O0 says $second"
 fi

@@ -72,7 +72,7 @@ static void No_seed_of_whole_nodes_breaks_an_invariant_and_every_fault_happens(v
 static void No_seed_of_key_value_stores_breaks_an_invariant(void **state)
 {
     (void)state;
-    assert_true(run_many(TN_WORKLOAD_STORE, 30, 8000) > 1000);
+    assert_true(run_many(TN_WORKLOAD_STORE, 30, 0) > 1000);
 }
 
 static void Lease_times_change_under_faults(void **state)

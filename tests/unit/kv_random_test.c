@@ -15,6 +15,7 @@
 #define SEEDS 24U
 #define STEPS 3000U
 #define WATCHERS 4U
+#define PAIRS_MAX 64U
 
 struct watcher {
     struct tn__etcd_watch_create_request request;
@@ -276,7 +277,7 @@ static void step_scan(struct play *play)
         *scan = (struct scan){0};
         enum tn__etcd_error error = tn__kv_model_range(play->model, request, &scan->expected);
         assert_int_equal(tn__kv_scan_begin(play->stages[0].kv, request, &scan->scan), error);
-        scan->found.kvs.at = take(play, TN_KV_MODEL_KEYS_MAX * sizeof(scan->found.kvs.at[0]));
+        scan->found.kvs.at = take(play, PAIRS_MAX * sizeof(scan->found.kvs.at[0]));
         return;
     }
     struct tn__etcd_range_response part;

@@ -50,6 +50,9 @@ struct totals {
     uint64_t changing_seeds;
     uint64_t change_seeds[TN_CHANGES_COUNT];
     uint64_t changes[TN_CHANGES_COUNT];
+    uint64_t store_seeds;
+    uint64_t served_seeds[TN_SERVED_COUNT];
+    uint64_t served[TN_SERVED_COUNT];
     double simulated_seconds;
     uint64_t failed[FAILED_SEEDS_MAX];
     uint32_t failed_count;
@@ -127,6 +130,11 @@ static void add_result(struct totals *totals, uint64_t seed,
         totals->change_seeds[i] += result->counts.changes[i] != 0;
         totals->changes[i] += result->counts.changes[i];
     }
+    totals->store_seeds += result->has_store;
+    for (uint32_t i = 0; i < TN_SERVED_COUNT; i++) {
+        totals->served_seeds[i] += result->counts.served[i] != 0;
+        totals->served[i] += result->counts.served[i];
+    }
     if (result->violations.count != 0) {
         totals->violations += result->violations.count;
         if (totals->failed_count < FAILED_SEEDS_MAX) {
@@ -201,6 +209,10 @@ static void print_faults(const struct totals *totals)
                totals->changing_seeds, totals->change_seeds[i], totals->changes[i],
                tn__change_words[i]);
     }
+    for (uint32_t i = 0; totals->store_seeds > 0 && i < TN_SERVED_COUNT; i++) {
+        printf("%-23s %8" PRIu64 " %8" PRIu64 " %12" PRIu64 "  %s\n", "(etcd)", totals->store_seeds,
+               totals->served_seeds[i], totals->served[i], tn__served_words[i]);
+    }
 }
 
 static uint32_t faults_missed(const struct totals *totals)
@@ -219,6 +231,15 @@ static uint32_t faults_missed(const struct totals *totals)
     for (uint32_t i = 0; is_long && i < TN_CHANGES_COUNT; i++) {
         if (totals->changes[i] == 0) {
             printf("this never happened: %s\n", tn__change_words[i]);
+            missed++;
+        }
+    }
+    is_long = totals->store_seeds >= CAMPAIGN_SEEDS_MIN &&
+              totals->campaign->request.swarm.nodes == 0 &&
+              totals->campaign->request.swarm.without == 0;
+    for (uint32_t i = 0; is_long && i < TN_SERVED_COUNT; i++) {
+        if (totals->served[i] == 0) {
+            printf("this never happened: %s\n", tn__served_words[i]);
             missed++;
         }
     }

@@ -4,6 +4,8 @@
 
 #include "cmd/sim/simulate_run.h"
 
+#define TRACED_BYTES_MAX 48U /* of a message of etcd, or a command of the store */
+
 static const char *const sight_names[TN_SIGHT_KINDS_END] = {
     [TN_SIGHT_ADMITTED] = "admitted",
     [TN_SIGHT_MEMBERS] = "members",
@@ -32,6 +34,9 @@ static const char *const sight_names[TN_SIGHT_KINDS_END] = {
     [TN_SIGHT_ITEM] = "sends",
     [TN_SIGHT_LEASE] = "lease",
     [TN_SIGHT_NODE_RECORD] = "node file",
+    [TN_SIGHT_STORED] = "stores",
+    [TN_SIGHT_ASKED] = "client sends",
+    [TN_SIGHT_ANSWERED] = "client gets",
 };
 static const char *const item_names[TN_MESSAGE_KINDS_END] = {
     "-",      "PREPARE",  "PROMISE", "CLOSED",  "REJECTED",
@@ -95,6 +100,23 @@ static void print_lease(const struct tn__sight *sight)
     }
 }
 
+static void print_service(const struct tn__sight *sight)
+{
+    static const char *const kinds[] = {"", "OPEN", "MESSAGE", "END", "GONE"};
+    const struct tn__world_parcel *parcel = sight->parcel;
+    struct tn__span bytes = parcel != NULL ? parcel->bytes : sight->stored->command;
+    printf(" %" PRIu64, sight->word);
+    if (parcel != NULL) {
+        printf(" %s %s slot %" PRIu64 " %s", parcel->stream->options.method, kinds[parcel->kind],
+               parcel->slot, parcel->text);
+    } else {
+        printf(" error %u ", sight->stored->result.at[0]);
+    }
+    for (size_t i = 0; i < bytes.count && i < TRACED_BYTES_MAX; i++) {
+        printf("%02x", bytes.at[i]);
+    }
+}
+
 void tn__run_trace(void *context, const struct tn__sight *sight)
 {
     (void)context;
@@ -113,6 +135,9 @@ void tn__run_trace(void *context, const struct tn__sight *sight)
         }
     }
     print_lease(sight);
+    if (sight->parcel != NULL || sight->stored != NULL) {
+        print_service(sight);
+    }
     if (sight->message != NULL) {
         print_message(sight);
     }

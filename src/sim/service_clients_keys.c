@@ -1,0 +1,118 @@
+/* etcd's clients: writers. They share eight keys, and eight guarded ones. All keys of one request
+ * are of one kind, and its first key shows which. */
+#include "sim/service_clients_internal.h"
+
+#define KEYS 8U
+
+/* Behind the keys of each kind stands the end of their range. */
+static const char key_names[2][KEYS + 1][3] = {
+    {"a0", "a1", "a2", "a3", "a4", "a5", "a6", "a7", "a8"},
+    {"s0", "s1", "s2", "s3", "s4", "s5", "s6", "s7", "s8"},
+};
+
+_Static_assert(TN_GUARDED_LETTER == 's', "the second kind is guarded");
+
+struct writer {
+    struct tn__service_client *client;
+    const char (*keys)[3];
+};
+
+static uint32_t below(const struct writer *writer, uint32_t bound)
+{
+    return tn__client_below(writer->client, bound);
+}
+
+static struct tn__span key_at(const struct writer *writer, uint32_t place)
+{
+    return tn__span_of(writer->keys[place]);
+}
+
+/* A few are too long, or need a key that is not there. */
+static struct tn__etcd_put_request draw_put(const struct writer *writer, uint32_t place)
+{
+    uint32_t most = writer->client->all->options.value_bytes_max;
+    struct tn__etcd_put_request put = {.key = key_at(writer, place)};
+    uint32_t padding = most / 2 + below(writer, most / 2);
+    padding += below(writer, 64) == 0 ? 4 * most : 0;
+    put.value = tn__client_unique(writer->client, tn__span_of("v"), padding);
+    put.prev_kv = below(writer, 4) == 0;
+    put.ignore_lease = below(writer, 16) == 0;
+    return put;
+}
+
+/* The keys from `first` to `last`. */
+static struct tn__etcd_delete_range_request draw_deletion(const struct writer *writer,
+                                                          uint32_t first, uint32_t last)
+{
+    struct tn__etcd_delete_range_request deletion = {.key = key_at(writer, first)};
+    deletion.range_end = tn__client_unique(writer->client, key_at(writer, last), 0);
+    deletion.prev_kv = below(writer, 4) == 0;
+    return deletion;
+}
+
+static struct tn__etcd_range_request draw_range(const struct writer *writer)
+{
+    bool is_all = below(writer, 2) == 0;
+    struct tn__etcd_range_request range = {.key = key_at(writer, is_all ? 0 : below(writer, KEYS))};
+    range.range_end = is_all ? key_at(writer, KEYS) : (struct tn__span){0};
+    range.limit = below(writer, 6) == 0 ? 1 + below(writer, KEYS) : 0;
+    range.sort_target = below(writer, 8) == 0 ? TN_ETCD_SORT_MOD : TN_ETCD_SORT_KEY;
+    range.sort_order = range.sort_target == TN_ETCD_SORT_MOD ? TN_ETCD_SORT_DESCEND : 0;
+    return range;
+}
+
+static void read_keys(const struct writer *writer)
+{
+    struct tn__etcd_range_request range = draw_range(writer);
+    range.serializable = below(writer, 3) == 0;
+    range.revision = below(writer, 4) == 0 ? tn__client_revision(writer->client) : 0;
+    tn__client_call(writer->client, below(writer, 5) == 0 ? "KV/RangeStream" : "KV/Range", &range,
+                    NULL);
+}
+
+/* If a key was changed lately: put it and another one. Else: delete keys, and read. One that only
+ * reads does so in either case. */
+static void run_txn(const struct writer *writer, bool only_reads)
+{
+    uint32_t place = below(writer, KEYS);
+    struct tn__etcd_range_request range = draw_range(writer);
+    struct tn__etcd_put_request put = draw_put(writer, place);
+    struct tn__etcd_put_request other = draw_put(writer, (place + below(writer, KEYS)) % KEYS);
+    struct tn__etcd_delete_range_request deletion = draw_deletion(writer, place, place);
+    struct tn__etcd_compare compare = {.result = TN_ETCD_GREATER,
+                                       .target = TN_ETCD_COMPARE_MOD,
+                                       .key = put.key,
+                                       .which = 4 + TN_ETCD_COMPARE_MOD};
+    compare.mod_revision = tn__client_revision(writer->client) - KEYS;
+    struct tn__etcd_request_op ops[] = {
+        {TN_ETCD_OP_PUT, .request_put = &put},
+        {TN_ETCD_OP_PUT, .request_put = &other},
+        {TN_ETCD_OP_DELETE_RANGE, .request_delete_range = &deletion},
+        {TN_ETCD_OP_RANGE, .request_range = &range},
+    };
+    const struct tn__etcd_txn_request writing = {{&compare, 1}, {ops, 2}, {&ops[2], 2}};
+    const struct tn__etcd_txn_request reading = {{&compare, 1}, {&ops[3], 1}, {&ops[3], 1}};
+    tn__client_call(writer->client, "KV/Txn", only_reads ? &reading : &writing, NULL);
+}
+
+void tn__client_write(struct tn__service_client *client)
+{
+    bool is_guarded = client->all->options.has_auth != 0 && tn__client_one_in(client, 2);
+    const struct writer writer = {client, key_names[is_guarded]};
+    uint32_t kind = below(&writer, 20);
+    uint32_t place = below(&writer, KEYS);
+    if (kind < 7) {
+        const struct tn__etcd_put_request put = draw_put(&writer, place);
+        tn__client_call(client, "KV/Put", &put, NULL);
+    } else if (kind < 8) {
+        uint32_t last = place + below(&writer, KEYS - place);
+        const struct tn__etcd_delete_range_request deletion = draw_deletion(&writer, place, last);
+        tn__client_call(client, "KV/DeleteRange", &deletion, NULL);
+    } else if (kind < 13) {
+        run_txn(&writer, kind == 12);
+    } else if (kind == 13 && is_guarded) {
+        tn__client_ask(client);
+    } else {
+        read_keys(&writer);
+    }
+}

@@ -1,0 +1,311 @@
+/* The judge of etcd's server: leases. A lease ends when a member first knows that the slot with its
+ * end is committed.
+ *
+ * Where renewals are commands, a lease is promised less. Its time begins anew at a member that
+ * restarts. And a renewal without a command rests on TN_KV_GRACE_NS, which two clocks count. */
+#include "base/feature_level.h"
+#include "sim/service_judge_internal.h"
+
+#define MILLION 1000000U
+
+/* The keeper looks for leases that are over so often. */
+#define LOOK_NS (250 * TN_MILLISECOND)
+
+/* A new leader without a majority that knows the ages of the leases waits so many elections. */
+#define SURVEY_ELECTIONS 5U
+
+#define LEASE_BREAKS(rule, format, ...)                                                            \
+    tn__world_object(judge->world, TN_WORLD_NONE, rule,                                            \
+                     "lease %" PRId64 " of %" PRId64 " s " format, lease->id, lease->ttl,          \
+                     __VA_ARGS__)
+
+static tn_time time_of(const struct tn__service_judge *judge, uint32_t state)
+{
+    return judge->committed_at[judge->states[state].slot];
+}
+
+static bool lives_in(const struct tn__judged_lease *lease, uint32_t state)
+{
+    return lease->granted <= state && (lease->ended == 0 || state < lease->ended);
+}
+
+/* The grant of this id that lives in one of these states, the newest one. NULL: there is none. */
+static struct tn__judged_lease *find_lease(const struct tn__service_judge *judge, int64_t id,
+                                           uint32_t from, uint32_t to)
+{
+    for (uint32_t i = judge->leases_count; i > 0; i--) {
+        struct tn__judged_lease *lease = &judge->leases[i - 1];
+        if (lease->id == id && lease->granted <= to && (lease->ended == 0 || from < lease->ended)) {
+            return lease;
+        }
+    }
+    return NULL;
+}
+
+static bool lives_throughout(const struct tn__service_judge *judge, int64_t id, uint32_t from,
+                             uint32_t to)
+{
+    const struct tn__judged_lease *lease = find_lease(judge, id, from, from);
+    return lease != NULL && lives_in(lease, to);
+}
+
+/* ---- Not early ------------------------------------------------------------------------------- */
+
+/* The least real time that the lease lasts. */
+static tn_time least_of(const struct tn__service_judge *judge, const struct tn__judged_lease *lease)
+{
+    const struct tn__world_clock *clock = &judge->world->processes[0].clock;
+    uint32_t drift = judge->world->options.lease.drift_ppm;
+    tn_time ttl = (tn_time)lease->ttl * TN_SECOND - 2 * clock->granularity;
+    if (judge->states[lease->granted].level >= TN_FEATURE_HELD_RENEWALS) {
+        return ttl - TN_MICROSECOND;
+    }
+    return ttl + TN_KV_GRACE_NS * MILLION / (MILLION + drift) -
+           tn__judged_stretched(judge, TN_KV_GRACE_NS);
+}
+
+static void judge_early(struct tn__service_judge *judge, const struct tn__judged_lease *lease)
+{
+    if (lease->has_expired &&
+        time_of(judge, lease->ended) < lease->promised_at + least_of(judge, lease)) {
+        LEASE_BREAKS("lease.P1", "has ended at %" PRIu64 " ns, and was promised at %" PRIu64,
+                     time_of(judge, lease->ended), lease->promised_at);
+    }
+}
+
+void tn__judge_lease_granted(struct tn__service_judge *judge, int64_t id, int64_t ttl)
+{
+    APPEND(judge->leases, judge->leases_count,
+           (struct tn__judged_lease){.id = id,
+                                     .ttl = ttl,
+                                     .granted = judge->last,
+                                     .promised_at = time_of(judge, judge->last),
+                                     .touched_at = judge->world->now});
+}
+
+void tn__judge_lease_ended(struct tn__service_judge *judge, int64_t id, bool has_expired)
+{
+    struct tn__judged_lease *lease = find_lease(judge, id, judge->last, judge->last);
+    if (lease == NULL) {
+        return; /* the model differs */
+    }
+    lease->ended = judge->last;
+    lease->has_expired = has_expired;
+    judge_early(judge, lease);
+    if (lease->promised_at > time_of(judge, lease->ended)) {
+        LEASE_BREAKS("lease.P2", "was renewed after its end, at %" PRIu64 " ns",
+                     lease->promised_at);
+    }
+    uint64_t *served = judge->world->counts.served;
+    bool is_timely = has_expired && judge->world->now >= judge->steady_at;
+    served[TN_SERVED_EXPIRY] += has_expired;
+    served[TN_SERVED_TIMELY] += is_timely;
+    served[TN_SERVED_OUTLIVED] +=
+        is_timely && lease->touched_at >= judge->calm_at &&
+        lease->touched_at + tn__judged_election(judge) + judge->command_ns < judge->steady_at;
+}
+
+/* ---- Not late -------------------------------------------------------------------------------- */
+
+/* When the time of all leases may have begun anew at the leader. */
+static tn_time anew_at(const struct tn__service_judge *judge)
+{
+    const struct tn__world *world = judge->world;
+    tn_member_set voters = tn__world_log_status(world, judge->leader, 0).voters;
+    tn_time at = 0;
+    if (judge->states[judge->last].level < TN_FEATURE_HELD_RENEWALS) {
+        return judge->members[judge->leader].replaced_at + judge->command_ns;
+    }
+    for (uint32_t i = 0; i < world->nodes_count && __builtin_popcount(voters) < 3; i++) {
+        at = tn__larger(at, judge->members[i].replaced_at);
+    }
+    return at >= judge->calm_at ? judge->steady_at + SURVEY_ELECTIONS * tn__judged_election(judge)
+                                : 0;
+}
+
+void tn__judge_late_leases(struct tn__service_judge *judge)
+{
+    uint32_t drift = judge->world->options.lease.drift_ppm;
+    tn_time anew = anew_at(judge);
+    tn_time slack = tn__judged_stretched(judge, TN_KV_GRACE_NS + LOOK_NS) + judge->command_ns;
+    for (uint32_t i = 0; i < judge->leases_count; i++) {
+        const struct tn__judged_lease *lease = &judge->leases[i];
+        tn_time begins = lease->touched_at >= judge->calm_at
+                             ? lease->touched_at
+                             : judge->calm_at + SURVEY_ELECTIONS * tn__judged_election(judge);
+        tn_time ttl = (tn_time)lease->ttl * (TN_SECOND / MILLION) * (MILLION + drift);
+        tn_time due = tn__larger(begins, anew) + tn__judged_stretched(judge, ttl);
+        if (lease->ended == 0 && judge->world->now > tn__larger(due, judge->steady_at) + slack) {
+            LEASE_BREAKS("lease.P3", "is still there, and was last renewed at %" PRIu64 " ns",
+                         lease->touched_at);
+        }
+    }
+}
+
+bool tn__service_judge_has_lease(const struct tn__service_judge *judge, int64_t ttl_max)
+{
+    bool has = false;
+    for (uint32_t i = 0; i < judge->leases_count && !has; i++) {
+        has = judge->leases[i].ended == 0 && judge->leases[i].ttl <= ttl_max;
+    }
+    return has;
+}
+
+/* ---- Calls ----------------------------------------------------------------------------------- */
+
+void tn__judge_grant(struct tn__service_judge *judge, struct tn__judged_call *call,
+                     const struct tn__world_parcel *parcel)
+{
+    const struct tn__etcd_lease_grant_request *request = call->request;
+    const struct tn__etcd_lease_grant_response *response = parcel->message;
+    tn__judge_change(judge, call, parcel);
+    if (response == NULL) {
+        return;
+    }
+    const struct tn__judged_lease *lease = find_lease(judge, response->id, call->from, call->to);
+    if (lease == NULL || lease->granted <= call->from || response->ttl < request->ttl) {
+        CALL_BREAKS("linear", "lease %" PRId64 " was not granted so", response->id);
+    }
+}
+
+static void touch(struct tn__service_judge *judge, int64_t id, tn_time at)
+{
+    struct tn__judged_lease *lease = find_lease(judge, id, judge->last, judge->last);
+    if (lease != NULL) {
+        lease->touched_at = tn__larger(lease->touched_at, at);
+    }
+}
+
+void tn__judge_renewal_sent(struct tn__service_judge *judge, struct tn__judged_call *call,
+                            const struct tn__world_parcel *parcel)
+{
+    APPEND(call->requests, call->requests_count, (struct tn__judged_request){parcel, judge->last});
+    touch(judge, ((const struct tn__etcd_lease_keep_alive_request *)parcel->message)->id,
+          parcel->arrives_at);
+}
+
+void tn__judge_touches(struct tn__service_judge *judge, const struct tn__judged_call *call)
+{
+    for (uint32_t i = call->answers_count; i < call->requests_count; i++) {
+        const struct tn__etcd_lease_keep_alive_request *request = call->requests[i].parcel->message;
+        if (call->stream->call->state != TN_ETCD_SERVED) {
+            touch(judge, request->id, judge->world->now);
+        }
+    }
+}
+
+bool tn__judge_owes_renewal(struct tn__service_judge *judge, struct tn__judged_call *call)
+{
+    (void)judge;
+    return call->answers_count < call->requests_count ||
+           call->stream->sent.last->kind == TN_PARCEL_END;
+}
+
+/* The grant that the renewal has reached. NULL: none can be, or it may be one of two. */
+static struct tn__judged_lease *renewed(struct tn__service_judge *judge,
+                                        const struct tn__judged_call *call, int64_t id,
+                                        tn_time sent_at)
+{
+    struct tn__judged_lease *found = NULL;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < judge->leases_count; i++) {
+        struct tn__judged_lease *lease = &judge->leases[i];
+        if (lease->id == id && (lease->ended == 0 || time_of(judge, lease->ended) >= sent_at)) {
+            found = lease;
+            count++;
+        }
+    }
+    if (count == 0) {
+        CALL_BREAKS("lease.P2", "lease %" PRId64 " had ended before", id);
+    }
+    return count == 1 ? found : NULL;
+}
+
+void tn__judge_renewal(struct tn__service_judge *judge, struct tn__judged_call *call,
+                       const struct tn__world_parcel *parcel)
+{
+    const struct tn__etcd_lease_keep_alive_response *response = parcel->message;
+    if (response == NULL) {
+        return;
+    }
+    const struct tn__judged_request *request =
+        call->answers_count < call->requests_count ? &call->requests[call->answers_count++] : NULL;
+    int64_t id = response->id;
+    if (request == NULL ||
+        ((const struct tn__etcd_lease_keep_alive_request *)request->parcel->message)->id != id) {
+        CALL_BREAKS("linear", "it has not asked for lease %" PRId64 " next", id);
+        return;
+    }
+    if (response->ttl <= 0) {
+        if (lives_throughout(judge, id, request->from, judge->last)) {
+            CALL_BREAKS("lease.P1", "lease %" PRId64 " is called ended, and lives", id);
+        }
+        return;
+    }
+    COUNT_SERVED(RENEWAL);
+    touch(judge, id, parcel->sent_at);
+    struct tn__judged_lease *lease = renewed(judge, call, id, request->parcel->sent_at);
+    if (lease != NULL && lease->ttl != response->ttl) {
+        CALL_BREAKS("linear", "lease %" PRId64 " has another TTL", id);
+    } else if (lease != NULL) {
+        lease->promised_at = tn__larger(lease->promised_at, request->parcel->sent_at);
+        judge_early(judge, lease);
+    }
+}
+
+static bool has_keys(const struct tn__service_judge *judge,
+                     const struct tn__etcd_lease_time_to_live_response *response)
+{
+    const struct tn__kv_model_state *state = &judge->model.history[response->header->revision];
+    size_t count = 0;
+    bool has = true;
+    for (size_t i = 0; i < state->count && has; i++) {
+        if (state->pairs[i].lease == response->id) {
+            has = count < response->keys.count &&
+                  tn__span_compare(response->keys.at[count++], state->pairs[i].key) == 0;
+        }
+    }
+    return has && count == response->keys.count;
+}
+
+void tn__judge_time_to_live(struct tn__service_judge *judge, struct tn__judged_call *call,
+                            const struct tn__world_parcel *parcel)
+{
+    const struct tn__etcd_lease_time_to_live_request *request = call->request;
+    const struct tn__etcd_lease_time_to_live_response *response = parcel->message;
+    if (response == NULL || !tn__judge_revision(judge, call, response->header->revision)) {
+        return;
+    }
+    bool is_true =
+        response->ttl < 0
+            ? !lives_throughout(judge, request->id, call->from, judge->last)
+            : find_lease(judge, request->id, call->from, judge->last) != NULL &&
+                  response->ttl <= response->granted_ttl &&
+                  (request->keys ? has_keys(judge, response) : response->keys.count == 0);
+    if (!is_true || response->id != request->id) {
+        CALL_BREAKS("linear", "lease %" PRId64 " is not as it is told", request->id);
+    }
+    if (request->keys) {
+        tn__judge_allowed(judge, call, TN_NEED_USER, call->from, call->to);
+    }
+}
+
+void tn__judge_lease_list(struct tn__service_judge *judge, struct tn__judged_call *call,
+                          const struct tn__world_parcel *parcel)
+{
+    const struct tn__etcd_lease_leases_response *response = parcel->message;
+    bool is_true = response == NULL;
+    for (uint32_t state = call->from; state <= call->to && !is_true; state++) {
+        size_t count = 0;
+        for (uint32_t i = 0; i < judge->leases_count; i++) {
+            count += lives_in(&judge->leases[i], state);
+        }
+        is_true = count == response->leases.count;
+        for (size_t i = 0; i < count && is_true; i++) {
+            is_true = find_lease(judge, response->leases.at[i].id, state, state) != NULL;
+        }
+    }
+    if (!is_true) {
+        CALL_BREAKS("linear", "no state has these %zu leases", response->leases.count);
+    }
+}

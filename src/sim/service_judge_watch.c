@@ -1,0 +1,266 @@
+/* The judge of etcd's server: watchers. Each one is judged from its own first revision on. A client
+ * resumes behind the revision of its last message, and "bookmarkable" makes that safe. */
+#include <stdlib.h>
+
+#include "check/watch_judge.h"
+#include "sim/service_judge_internal.h"
+
+/* The service sends a notification at its first tick after the time for it. */
+#define TICK_NS TN_SECOND
+
+struct tn__judged_watcher {
+    const struct tn__etcd_watch_create_request *request;
+    int64_t id;
+    int64_t next; /* `wanted` has its changes below this revision */
+    bool is_over;
+    bool began_late; /* the store was compacted behind its first revision when it was created */
+    tn_time created_at;
+    tn_time told_at;
+    struct tn__etcd_event *wanted;
+    struct tn__watch_judge judge;
+    struct tn__etcd_event *joined; /* of fragments, so far */
+    size_t joined_count;
+};
+
+static struct tn__judged_watcher *find_watcher(const struct tn__judged_call *call, int64_t id)
+{
+    for (uint32_t i = 0; i < call->watchers_count; i++) {
+        if (call->watchers[i].id == id && !call->watchers[i].is_over) {
+            return &call->watchers[i];
+        }
+    }
+    return NULL;
+}
+
+/* The next change that the watcher must get. NULL: it has got all. */
+static const struct tn__etcd_event *catch_up(struct tn__service_judge *judge,
+                                             struct tn__judged_watcher *watcher)
+{
+    struct tn__etcd_watch_response more = {0};
+    struct tn__watch_judge *own = &watcher->judge;
+    if (watcher->next <= judge->model.revision) {
+        tn__kv_model_events(&judge->model, watcher->request, watcher->next, judge->model.revision,
+                            &more);
+        watcher->next = judge->model.revision + 1;
+    }
+    for (size_t i = 0; i < more.events.count; i++) {
+        APPEND(watcher->wanted, own->wanted_count, more.events.at[i]);
+    }
+    own->wanted = watcher->wanted;
+    return own->count < own->wanted_count ? &own->wanted[own->count] : NULL;
+}
+
+/* ---- Requests -------------------------------------------------------------------------------- */
+
+void tn__judge_watch_request(struct tn__service_judge *judge, struct tn__judged_call *call,
+                             const struct tn__world_parcel *parcel)
+{
+    const struct tn__etcd_watch_request *request = parcel->message;
+    if (request->create_request != NULL) {
+        APPEND(call->requests, call->requests_count,
+               (struct tn__judged_request){parcel, judge->last});
+    } else if (request->cancel_request != NULL) {
+        APPEND(call->cancelled, call->cancelled_count, request->cancel_request->watch_id);
+    }
+    call->wants_progress |= request->progress_request != NULL;
+    call->has_wanted_progress |= call->wants_progress;
+}
+
+static bool is_cancelled(const struct tn__judged_call *call, int64_t id)
+{
+    uint32_t i = 0;
+    while (i < call->cancelled_count && call->cancelled[i] != id) {
+        i++;
+    }
+    return i < call->cancelled_count;
+}
+
+bool tn__judge_owes_watch(struct tn__service_judge *judge, struct tn__judged_call *call)
+{
+    tn_time quiet_ns =
+        tn__judged_stretched(judge, judge->world->options.service.notify_ns + TICK_NS);
+    bool owes = call->answers_count < call->requests_count;
+    bool is_ahead = false;
+    for (uint32_t i = 0; i < call->watchers_count && !owes; i++) {
+        struct tn__judged_watcher *watcher = &call->watchers[i];
+        if (watcher->is_over) {
+            continue;
+        }
+        bool has_begun = watcher->request->start_revision <= judge->model.revision + 1;
+        is_ahead = is_ahead || !has_begun;
+        owes = catch_up(judge, watcher) != NULL || is_cancelled(call, watcher->id) ||
+               (watcher->request->progress_notify && has_begun &&
+                judge->world->now > watcher->told_at + quiet_ns);
+    }
+    return owes || (call->wants_progress && !is_ahead);
+}
+
+/* ---- Responses ------------------------------------------------------------------------------- */
+
+/* A reason ends with the text of its error. NONE: it does not. */
+static enum tn__etcd_error error_of(struct tn__span reason)
+{
+    for (uint32_t error = 1; error < TN_ETCD_ERRORS_END; error++) {
+        struct tn__span text = tn__span_of(tn__etcd_error_text(error));
+        if (reason.count >= text.count &&
+            memcmp(reason.at + reason.count - text.count, text.at, text.count) == 0) {
+            return error;
+        }
+    }
+    return TN_ETCD_ERROR_NONE;
+}
+
+static void judge_created(struct tn__service_judge *judge, struct tn__judged_call *call,
+                          const struct tn__world_parcel *parcel)
+{
+    const struct tn__etcd_watch_response *response = parcel->message;
+    const struct tn__etcd_watch_request *sent =
+        call->requests[call->answers_count++].parcel->message;
+    const struct tn__etcd_watch_create_request *request = sent->create_request;
+    enum tn__etcd_error error = error_of(response->cancel_reason);
+    bool is_wrong =
+        request->start_revision < 0 ||
+        (request->range_end.count > 0 && tn__span_compare(request->range_end, request->key) <= 0) ||
+        (request->watch_id != 0 && find_watcher(call, request->watch_id) != NULL);
+    bool lacks_room = error == TN_ETCD_ERROR_TOO_MANY_REQUESTS &&
+                      call->stream->options.share_bytes < TN_ETCD_ARENA_BYTES_MAX;
+    if (tn__judged_is_denial(error)) {
+        tn__judge_denied(judge, call, error);
+    } else if (response->canceled
+                   ? !is_wrong && !lacks_room
+                   : is_wrong || find_watcher(call, response->watch_id) != NULL ||
+                         (request->watch_id != 0 && request->watch_id != response->watch_id)) {
+        CALL_BREAKS("watch", "request %u gets the wrong answer", call->answers_count);
+    } else if (!response->canceled && tn__judge_revision(judge, call, response->header->revision)) {
+        bool is_resumed = request->start_revision > 0;
+        int64_t first = is_resumed ? request->start_revision : response->header->revision + 1;
+        tn__judge_allowed(judge, call, tn__judged_need_of(request->key), call->to, call->to);
+        judge->world->counts.served[TN_SERVED_RESUMED] += is_resumed;
+        APPEND(call->watchers, call->watchers_count,
+               (struct tn__judged_watcher){.request = request,
+                                           .id = response->watch_id,
+                                           .next = first,
+                                           .began_late = first < judge->states[call->to].compacted,
+                                           .created_at = parcel->sent_at,
+                                           .told_at = parcel->sent_at,
+                                           .judge.is_resumed = is_resumed});
+    }
+}
+
+/* A checkpoint has no history before its compaction. So a member that has loaded one can't know
+ * what its watchers have missed. */
+static void judge_cancelled(struct tn__service_judge *judge, struct tn__judged_call *call,
+                            struct tn__judged_watcher *watcher,
+                            const struct tn__etcd_watch_response *response)
+{
+    const struct tn__etcd_event *due = catch_up(judge, watcher);
+    enum tn__etcd_error error = error_of(response->cancel_reason);
+    int64_t compacted = response->compact_revision;
+    bool may_have_missed =
+        !REPAIRED || (due != NULL && due->kv->mod_revision < compacted) || watcher->began_late ||
+        judge->members[call->stream->options.process].replaced_at >= watcher->created_at;
+    watcher->is_over = true;
+    judge->world->counts.served[TN_SERVED_COMPACTED] += compacted > 0;
+    if (tn__judged_is_denial(error)) {
+        tn__judge_denied(judge, call, error);
+    } else if (compacted > 0 ? !may_have_missed || compacted != judge->states[call->to].compacted
+                             : !is_cancelled(call, watcher->id)) {
+        CALL_BREAKS("watch", "watcher %" PRId64 " has missed nothing, and is cancelled",
+                    watcher->id);
+    }
+}
+
+/* What a change has replaced is gone with a compaction. */
+static void judge_events(struct tn__service_judge *judge, struct tn__judged_call *call,
+                         struct tn__judged_watcher *watcher,
+                         const struct tn__etcd_watch_response *response)
+{
+    (void)catch_up(judge, watcher);
+    for (size_t i = 0; i < response->events.count; i++) {
+        const struct tn__etcd_event *event = &response->events.at[i];
+        size_t place = watcher->judge.count + i;
+        if (place < watcher->judge.wanted_count && event->prev_kv == NULL &&
+            event->kv->mod_revision <= judge->states[call->to].compacted) {
+            watcher->wanted[place].prev_kv = NULL;
+        }
+    }
+    const char *broken = response->header->revision > judge->states[call->to].revision
+                             ? "bookmarkable"
+                             : tn__watch_judge_take(&watcher->judge, response);
+    if (broken != NULL) {
+        CALL_BREAKS("watch", "watcher %" PRId64 " at revision %" PRId64 ": not %s", watcher->id,
+                    response->header->revision, broken);
+    }
+    judge->world->counts.served[TN_SERVED_EVENT] += response->events.count;
+    judge->world->counts.served[TN_SERVED_PROGRESS] += response->events.count == 0;
+}
+
+static void take_message(struct tn__service_judge *judge, struct tn__judged_call *call,
+                         struct tn__judged_watcher *watcher, const struct tn__world_parcel *parcel)
+{
+    struct tn__etcd_watch_response whole = *(const struct tn__etcd_watch_response *)parcel->message;
+    const struct tn__etcd_watch_create_request *request = watcher->request;
+    bool is_long = request->fragment && whole.events.count > 1 &&
+                   parcel->bytes.count > judge->world->options.service.request_bytes_max;
+    if (is_long || (whole.fragment && !request->fragment) ||
+        (whole.events.count == 0 && !request->progress_notify)) {
+        CALL_BREAKS("watch", "watcher %" PRId64 " has not asked for such a message", watcher->id);
+    }
+    if (whole.events.count > 0) {
+        tn__judge_allowed(judge, call, tn__judged_need_of(request->key), call->to, call->to);
+    }
+    watcher->told_at = parcel->sent_at;
+    for (size_t i = 0; i < whole.events.count; i++) {
+        APPEND(watcher->joined, watcher->joined_count, whole.events.at[i]);
+    }
+    if (whole.fragment) {
+        COUNT_SERVED(FRAGMENT);
+        return;
+    }
+    whole.events.at = watcher->joined;
+    whole.events.count = watcher->joined_count;
+    watcher->joined_count = 0;
+    judge_events(judge, call, watcher, &whole);
+}
+
+void tn__judge_watch(struct tn__service_judge *judge, struct tn__judged_call *call,
+                     const struct tn__world_parcel *parcel)
+{
+    const struct tn__etcd_watch_response *response = parcel->message;
+    if (response == NULL) {
+        enum tn__etcd_error error = tn__world_parcel_error(parcel);
+        judge->world->counts.served[TN_SERVED_SENT_AWAY] +=
+            call->watchers_count > 0 &&
+            (error == TN_ETCD_ERROR_NO_LEADER || error == TN_ETCD_ERROR_STOPPED) &&
+            call->stream->restart_word ==
+                judge->world->processes[call->stream->options.process].restart_word;
+        return;
+    }
+    struct tn__judged_watcher *watcher = find_watcher(call, response->watch_id);
+    if (response->created && call->answers_count < call->requests_count) {
+        judge_created(judge, call, parcel);
+    } else if (response->watch_id == -1 && call->has_wanted_progress) {
+        call->wants_progress = false;
+        for (uint32_t i = 0; i < call->watchers_count; i++) {
+            if (!call->watchers[i].is_over) {
+                judge_events(judge, call, &call->watchers[i], response);
+            }
+        }
+    } else if (watcher == NULL || response->created) {
+        CALL_BREAKS("watch", "it has no watcher %" PRId64, response->watch_id);
+    } else if (response->canceled) {
+        judge_cancelled(judge, call, watcher, response);
+    } else {
+        take_message(judge, call, watcher, parcel);
+    }
+}
+
+void tn__judge_watchers_free(struct tn__judged_call *call)
+{
+    for (uint32_t i = 0; i < call->watchers_count; i++) {
+        free(call->watchers[i].wanted);
+        free(call->watchers[i].joined);
+    }
+    free(call->watchers);
+    free(call->cancelled);
+}

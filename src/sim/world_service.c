@@ -1,0 +1,611 @@
+/* The host of etcd's server in a simulated process: see world_service.h. A node's host is
+ * api/v3/etcd_host.h.
+ *
+ * What the service waits for is an *errand*: an attempt, or the hash of a password. The replica
+ * ends an attempt within its own turn. The errand is due then, and the next TN_JOB_SERVE gives its
+ * outcome to the service. */
+#include "sim/world_service.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/bytes.h"
+#include "base/numbers.h"
+#include "kv/kv_internal.h"
+#include "sim/world_internal.h"
+
+/* As in a node: the opening waits so long for a majority, and then looks again after a pause. */
+#define CATCH_UP_NS (5 * TN_SECOND)
+#define OPEN_AGAIN_NS (10 * TN_MILLISECOND)
+
+#define ERRAND_NS_MAX (100 * TN_MICROSECOND) /* from another thread to the loop */
+#define HASH_NS_MAX (100 * TN_MILLISECOND)
+
+/* The store is in use, or too many passwords wait, once in so many times. */
+#define BUSY_ONE_IN 32U
+
+struct tn__world_errand {
+    struct tn__world_errand *next;
+    struct tn__world_service *host;
+    void (*end)(struct tn__world_errand *errand);
+    void *waiter;                   /* an ask or a call; NULL: the opening */
+    struct tn__world_errand **link; /* in the call or read of the replica; NULL: that has ended */
+    struct tn__call *proposal;      /* valid while `link` is */
+    tn_time due;                    /* real time; TN_TIME_NEVER: the replica has it */
+    int error;
+    uint64_t slot;
+    const char *hash;
+};
+
+struct attempt_call {
+    struct tn__call call;            /* the first member */
+    struct tn__world_errand *errand; /* NULL: the process ends */
+};
+
+struct attempt_read {
+    struct tn__read read; /* the first member */
+    struct tn__world_errand *errand;
+};
+
+static tn_time now_of(void *context)
+{
+    return tn__sim_now(((struct tn__world_service *)context)->process);
+}
+
+static uint64_t next_random(void *context)
+{
+    return tn__sim_random(((struct tn__world_service *)context)->process);
+}
+
+static struct tn__world_group *group_of(void *context)
+{
+    return &((struct tn__world_service *)context)->process->groups[0];
+}
+
+static void *allocate(void *context, void *block, size_t bytes)
+{
+    struct tn__world_service *host = context;
+    host->blocks += block == NULL;
+    host->blocks -= bytes == 0;
+    return tn__sim_memory.allocate(NULL, block, bytes);
+}
+
+/* ---- Errands --------------------------------------------------------------------------------- */
+
+void tn__sim_service_wake(struct tn__world_service *host, tn_time at)
+{
+    struct tn__world_process *process = host->process;
+    tn_time planned = process->jobs[TN_JOB_SERVE].at;
+    if (host->is_started && !host->is_stopped && at != TN_TIME_NEVER &&
+        (planned == 0 || at < planned)) {
+        at = tn__sim_when(process, TN_JOB_TIMER, at, &process->faults[TN_JOB_SERVE]);
+        tn__sim_plan(process, TN_JOB_SERVE, planned != 0 ? tn__smaller(at, planned) : at);
+    }
+}
+
+static tn_time draw_time(struct tn__world_service *host, tn_time span_max)
+{
+    return host->process->world->now + next_random(host) % span_max;
+}
+
+static struct tn__world_errand *add_errand(struct tn__world_service *host, void *waiter,
+                                           void (*end)(struct tn__world_errand *errand))
+{
+    struct tn__world_errand **last = &host->errands;
+    while (*last != NULL) {
+        last = &(*last)->next;
+    }
+    *last = allocate(host, NULL, sizeof(**last));
+    **last = (struct tn__world_errand){
+        .host = host, .end = end, .waiter = waiter, .due = TN_TIME_NEVER, .error = TN_ERROR_CLOSED};
+    return *last;
+}
+
+/* End the errands that are due by then. Returns when the next one is. */
+static tn_time run_errands(struct tn__world_service *host, tn_time until)
+{
+    tn_time due = TN_TIME_NEVER;
+    for (struct tn__world_errand **link = &host->errands; *link != NULL;) {
+        struct tn__world_errand *errand = *link;
+        if (errand->due > until) {
+            due = tn__smaller(due, errand->due);
+            link = &errand->next;
+            continue;
+        }
+        *link = errand->next;
+        errand->end(errand);
+        (void)allocate(host, errand, 0);
+    }
+    return due;
+}
+
+/* ---- Attempts -------------------------------------------------------------------------------- */
+
+static void give_outcome(struct tn__world_errand *errand)
+{
+    struct tn__etcd_ask *ask = errand->waiter;
+    ask->attempt = NULL;
+    tn__service_outcome(ask, errand->error, errand->slot, now_of(errand->host));
+}
+
+static void end_attempt(struct tn__world_errand *errand, int error)
+{
+    errand->error = error;
+    errand->link = NULL;
+    errand->due = draw_time(errand->host, ERRAND_NS_MAX);
+    tn__sim_service_wake(errand->host, errand->due);
+}
+
+static void on_proposed(struct tn__call *call, const struct tn_proposal_result *result)
+{
+    struct tn__world_errand *errand = ((struct attempt_call *)(void *)call)->errand;
+    if (errand == NULL) {
+        return;
+    }
+    struct tn__etcd_ask *ask = errand->waiter;
+    struct tn__buffer *kept = &ask->result.bytes;
+    if (result->error == TN_OK && result->bytes_count > 0 && ask->state != TN_ETCD_ASK_REGISTERS) {
+        kept->length = 0;
+        tn_assert(tn__buffer_make_room(kept, ask->result.memory, result->bytes_count));
+        memcpy(kept->bytes, result->bytes, result->bytes_count);
+        kept->length = result->bytes_count;
+    }
+    errand->slot = result->slot;
+    end_attempt(errand, result->error);
+}
+
+static void propose(void *context, struct tn__etcd_ask *ask, tn_time timeout)
+{
+    struct tn__world_service *host = context;
+    struct tn__world_errand *errand = add_errand(host, ask, give_outcome);
+    tn_assert(ask->attempt == NULL);
+    ask->attempt = errand;
+    if (host->is_stopped) {
+        return;
+    }
+    bool registers = ask->state == TN_ETCD_ASK_REGISTERS;
+    const struct tn__world_proposal proposal = {.client = ask->client,
+                                                .sequence = registers ? 0 : ask->sequence,
+                                                .leader_version = ask->leader_version,
+                                                .timeout_ns = timeout};
+    uint32_t bytes = registers ? 0 : (uint32_t)ask->command.length;
+    uint8_t *value;
+    errand->proposal =
+        tn__sim_call_new(host->process, sizeof(struct attempt_call),
+                         registers ? TN_MACHINE_SYSTEM : TN__KV_MACHINE, &proposal, bytes, &value);
+    memcpy(value, ask->command.bytes, bytes);
+    errand->proposal->ended = on_proposed;
+    errand->link = &((struct attempt_call *)(void *)errand->proposal)->errand;
+    *errand->link = errand;
+    tn__replica_propose(host->process->replica, 0, errand->proposal);
+}
+
+static void cancel(void *context, struct tn__etcd_ask *ask)
+{
+    struct tn__world_service *host = context;
+    const struct tn__world_errand *errand = ask->attempt;
+    if (errand->link != NULL) {
+        TN__GIVE(host->process, tn__replica_cancel, 0, errand->proposal);
+    }
+}
+
+static void on_read(struct tn__read *read, const struct tn_read_result *result)
+{
+    struct tn__world_errand *errand = ((struct attempt_read *)(void *)read)->errand;
+    if (errand != NULL) {
+        end_attempt(errand, result->error);
+    }
+}
+
+static void begin_read(struct tn__world_errand *errand, tn_time timeout)
+{
+    struct tn__world_process *process = errand->host->process;
+    if (errand->host->is_stopped) {
+        return;
+    }
+    bool is_stale = tn__world_unsafe(process->world, TN_UNSAFE_STALE_READ);
+    struct attempt_read *read = process->memory.allocate(process, NULL, sizeof(*read));
+    *read = (struct attempt_read){.read = {.ended = on_read,
+                                           .kind = is_stale ? TN_READ_STALE : TN_READ_LATEST,
+                                           .deadline = tn__sim_now(process) + timeout},
+                                  .errand = errand};
+    errand->link = &read->errand;
+    TN__GIVE(process, tn__replica_read, 0, &read->read);
+}
+
+static void read_latest(void *context, struct tn__etcd_ask *ask, tn_time timeout)
+{
+    tn_assert(ask->attempt == NULL);
+    ask->attempt = add_errand(context, ask, give_outcome);
+    begin_read(ask->attempt, timeout);
+}
+
+static bool has_halted(void *context)
+{
+    return tn__executor_halted(group_of(context)->executor) != TN_HALT_NONE;
+}
+
+static bool is_current(void *context)
+{
+    const struct tn__world_process *process = group_of(context)->process;
+    uint64_t slot;
+    return tn__world_current(process->world, process->index, 0, &slot) && !has_halted(context);
+}
+
+/* ---- The store ------------------------------------------------------------------------------- */
+
+static void open_store(void *context)
+{
+    struct tn__world_service *host = context;
+    if (host->opens_at == 0) {
+        host->opens_at = host->process->world->now;
+        tn__sim_service_wake(host, host->opens_at);
+    }
+}
+
+static void end_opening(struct tn__world_errand *errand)
+{
+    struct tn__world_service *host = errand->host;
+    const struct tn__executor *executor = group_of(host)->executor;
+    if (!host->is_stopped && (errand->error == TN_OK || tn__executor_executed(executor) >=
+                                                            tn__executor_committed(executor))) {
+        tn__service_opened(&host->service, now_of(host));
+    } else {
+        host->opens_at = host->process->world->now + OPEN_AGAIN_NS;
+    }
+}
+
+static bool awaits_first_leader(void *context, tn_time begun_at)
+{
+    tn_assert(begun_at <= now_of(context));
+    return false;
+}
+
+/* The simulation has one thread. */
+static void do_nothing(void *context)
+{
+    (void)context;
+}
+
+static bool is_free(void *context)
+{
+    return next_random(context) % BUSY_ONE_IN != 0;
+}
+
+static void follow(void *context, bool follows)
+{
+    ((struct tn__world_service *)context)->follows = follows;
+}
+
+static void on_changed(void *context)
+{
+    struct tn__world_service *host = context;
+    if (host->follows && !host->has_changed) {
+        host->has_changed = true;
+        tn__sim_service_wake(host, draw_time(host, ERRAND_NS_MAX));
+    }
+}
+
+void tn__sim_service_on_leader(void *context, const struct tn__leader_record *former,
+                               const struct tn__leader_record *leader, bool is_made)
+{
+    struct tn__world_service *host = context;
+    tn_assert(former != NULL && leader != NULL);
+    if (is_made) {
+        host->has_new_leader = true;
+        tn__sim_service_wake(host, draw_time(host, ERRAND_NS_MAX));
+    }
+}
+
+/* Memory is short at half of the members, once the store has passed its safe size. */
+static bool measure(void *context, const struct tn__kv_status *status)
+{
+    struct tn__world_service *host = context;
+    bool is_short = host->process->index % 2 == 0 && status->bytes > host->quota.safe_bytes;
+    host->quota.bound_bytes = is_short ? host->quota.safe_bytes : TN_KV_NO_BOUND;
+    return is_short;
+}
+
+static void report_alarm(void *context, bool is_raised)
+{
+    struct tn__kv_status status;
+    tn__kv_status(((struct tn__world_service *)context)->kv, &status);
+    tn_assert(status.no_space == is_raised);
+}
+
+/* The store's own, but for retries and the observers. */
+static int execute(void *data, const struct tn_execution *execution)
+{
+    struct tn__world_service *host = ((struct tn__kv *)data)->host.context;
+    struct tn__world_process *process = host->process;
+    if (process->faults[TN_JOB_APPLY].fail_at != 0 || host->is_stalled) {
+        return TN_EXECUTE_RETRY;
+    }
+    int outcome = host->machine.execute(host->kv, execution);
+    const struct tn__once_result *reply = &process->groups[0].executor->reply;
+    const struct tn__world_stored stored = {.command = {execution->bytes, execution->bytes_count},
+                                            .result = {reply->bytes, reply->count},
+                                            .level = execution->feature_level};
+    tn_assert(outcome == TN_EXECUTED);
+    TN__TELL(process, .kind = TN_SIGHT_STORED, .word = execution->slot, .stored = &stored);
+    return outcome;
+}
+
+/* ---- Members --------------------------------------------------------------------------------- */
+
+static tn_node_id leader_of(void *context)
+{
+    return tn__replica_leader(group_of(context)->process->replica, 0, now_of(context));
+}
+
+static bool leads(void *context)
+{
+    const struct tn__world_process *process = group_of(context)->process;
+    return tn__world_leads(process->world, process->index, 0) != 0;
+}
+
+static uint64_t term(void *context)
+{
+    tn_node_id node;
+    return tn__executor_leader(group_of(context)->executor, &node);
+}
+
+static struct tn__service_roster roster_of(void *context)
+{
+    const struct tn__world_process *process = group_of(context)->process;
+    const struct tn__roster *roster = tn__world_roster(process->world, process->index);
+    return (struct tn__service_roster){
+        .count = roster->count,
+        .ids = roster->ids,
+        .addresses = roster->addresses,
+        .last_id = roster->last_id,
+        .self = process->id,
+        .cluster_id = {roster->cluster_id, sizeof(roster->cluster_id)},
+    };
+}
+
+static void tell_standing(void *context, struct tn__standing *standing)
+{
+    tn__replica_standing(group_of(context)->process->replica, 0, now_of(context), standing);
+}
+
+static void send_note(void *context, tn_node_id to, struct tn__span note)
+{
+    const struct tn__world_service *host = context;
+    if (!host->is_stopped) {
+        tn__replica_send_note(host->process->replica, to, note.at, note.count);
+    }
+}
+
+bool tn__sim_service_on_note(void *context, tn_node_id from, struct tn__span bytes)
+{
+    const struct tn__world_process *process = context;
+    struct tn__world_service *host = process->groups[0].service;
+    tn__sim_service_wake(host, process->world->now);
+    return tn__service_note(&host->service, from, bytes, now_of(host));
+}
+
+/* ---- Passwords and tokens, as plain texts ---------------------------------------------------- */
+
+static void give_hash(struct tn__world_errand *errand)
+{
+    tn__service_hashed(errand->waiter, errand->error == TN_OK, errand->hash, now_of(errand->host));
+}
+
+static bool hash_password(void *context, struct tn__etcd_call *call, struct tn__span password,
+                          const char *hash)
+{
+    if (!is_free(context)) {
+        return false;
+    }
+    struct tn__world_errand *errand = add_errand(context, call, give_hash);
+    char *made = tn__arena_take(&call->arena, password.count + 2);
+    made[0] = TN_WORLD_HASH_MARK;
+    for (size_t i = 0; i < password.count; i++) {
+        made[1 + i] = (char)password.at[i];
+    }
+    errand->hash = made;
+    errand->error = hash[0] == '\0' || strcmp(hash, made) == 0 ? TN_OK : TN_ERROR_INVALID;
+    errand->due = draw_time(context, HASH_NS_MAX);
+    tn__sim_service_wake(context, errand->due);
+    return true;
+}
+
+/* A token is `since`, the beginning of the secret, and the user. */
+static bool write_token(void *context, struct tn__etcd_token *token,
+                        const uint8_t secret[TN_KV_SECRET_BYTES],
+                        char text[TN_ETCD_TOKEN_BYTES_MAX + 1])
+{
+    struct tn__text written;
+    (void)context;
+    tn__text_init(&written, text, TN_ETCD_TOKEN_BYTES_MAX + 1);
+    tn__text_add(&written, "%llu.%llu.%.*s", (unsigned long long)token->since,
+                 (unsigned long long)tn__get_u64(secret), (int)token->user_bytes, token->user);
+    return true;
+}
+
+static bool read_token(void *context, const char *text, struct tn__etcd_token *token)
+{
+    char *end;
+    (void)context;
+    token->since = strtoull(text, &end, 10);
+    tn__put_u64(token->code, strtoull(end + 1, &end, 10));
+    token->user_bytes = (uint32_t)strlen(end + 1);
+    memcpy(token->user, end + 1, token->user_bytes);
+    return true;
+}
+
+static bool accept_token(void *context, const struct tn__etcd_token *token,
+                         const uint8_t secret[TN_KV_SECRET_BYTES])
+{
+    (void)context;
+    return tn__get_u64(token->code) == tn__get_u64(secret);
+}
+
+static bool draw_secret(void *context, uint8_t secret[TN_KV_SECRET_BYTES])
+{
+    for (uint32_t i = 0; i < TN_KV_SECRET_BYTES; i += 8) {
+        tn__put_u64(secret + i, next_random(context));
+    }
+    return true;
+}
+
+/* ---- Calls ----------------------------------------------------------------------------------- */
+
+static void charge(void *context, uint32_t keys_count)
+{
+    (void)context;
+    (void)keys_count;
+}
+
+/* Each reading is later than the one before, so a step takes some time. */
+static tn_time stopwatch(void *context)
+{
+    return ((struct tn__world_service *)context)->readings++ * 100 * TN_MICROSECOND;
+}
+
+/* Members, maintenance and health need a node. */
+static void serve(void *context, struct tn__etcd_call *call)
+{
+    (void)context;
+    tn__etcd_refuse(call, 12, "the simulator does not serve this method");
+}
+
+static const struct tn__service_host host_table = {
+    .open = open_store,
+    .awaits_first_leader = awaits_first_leader,
+    .has_halted = has_halted,
+    .hold = do_nothing,
+    .release = do_nothing,
+    .try_hold = is_free,
+    .follow = follow,
+    .measure = measure,
+    .report_alarm = report_alarm,
+    .propose = propose,
+    .cancel = cancel,
+    .is_current = is_current,
+    .read = read_latest,
+    .leader = leader_of,
+    .leads = leads,
+    .term = term,
+    .roster = roster_of,
+    .standing = tell_standing,
+    .send = send_note,
+    .hash_password = hash_password,
+    .write_token = write_token,
+    .read_token = read_token,
+    .accept_token = accept_token,
+    .random = next_random,
+    .draw_secret = draw_secret,
+    .charge = charge,
+    .stopwatch = stopwatch,
+    .serve = serve,
+};
+
+/* ---- The job --------------------------------------------------------------------------------- */
+
+void tn__sim_service_run(struct tn__world_service *host)
+{
+    struct tn__world_process *process = host->process;
+    struct tn__world *world = process->world;
+    struct tn__service *service = &host->service;
+    if (host->opens_at != 0 && host->opens_at <= world->now) {
+        host->opens_at = TN_TIME_NEVER;
+        begin_read(add_errand(host, NULL, end_opening), CATCH_UP_NS);
+    }
+    tn_time due = run_errands(host, world->now);
+    if (host->has_new_leader) {
+        host->has_new_leader = false;
+        tn__service_led(service, now_of(host));
+    }
+    if (host->has_changed) {
+        host->has_changed = false;
+        tn__service_changed(service, now_of(host));
+    }
+    if (tn__service_deadline(service) <= now_of(host)) {
+        tn__service_timer(service, now_of(host));
+    }
+    due = tn__smaller(due, tn__sim_streams_run(host));
+    tn__service_check(service);
+    if (host->is_awaited != host->follows) {
+        host->is_awaited = host->follows;
+        TN__GIVE(process, tn__replica_await, 0, host->follows);
+    }
+    due = tn__smaller(due, tn__world_real(world, process->index, tn__service_deadline(service)));
+    tn__sim_service_wake(host, host->opens_at != 0 ? tn__smaller(due, host->opens_at) : due);
+    tn__sim_turn_end(process);
+}
+
+/* ---- Life ------------------------------------------------------------------------------------ */
+
+void tn__sim_service_new(struct tn__world_group *group)
+{
+    const struct tn__world_options *world = &group->process->world->options;
+    struct tn__world_service *host = tn__world_zeroed(sizeof(*host));
+    tn_time election_ns = world->lease.tables[0].proposer_ns;
+    tn_assert(group->index == 0 && world->modes[0] == TN_LOG_MODE_LEASED);
+    group->service = host;
+    host->process = group->process;
+    host->memory = (struct tn__memory){.context = host, .allocate = allocate};
+    host->quota = (struct tn__kv_quota){.quota_bytes = world->service.quota_bytes,
+                                        .safe_bytes = world->service.quota_bytes / 4 * 3,
+                                        .bound_bytes = TN_KV_NO_BOUND};
+    host->kv_host = (struct tn__kv_host){
+        .context = host,
+        .memory = &host->memory,
+        .now = now_of,
+        .lock = do_nothing,
+        .unlock = do_nothing,
+        .changed = on_changed,
+        .txn_ops_max = 128,
+        .lease_ttl_min = (uint32_t)((tn__etcd_hold(election_ns) + TN_SECOND - 1) / TN_SECOND),
+        .drift_ppm = world->lease.drift_ppm,
+    };
+    host->kv = tn__kv_new(&host->kv_host);
+    tn__kv_machine(host->kv, &host->machine);
+    group->machine = host->machine;
+    group->machine.execute = execute;
+    const struct tn__service_options options = {
+        .host = &host_table,
+        .context = host,
+        .kv = host->kv,
+        .kv_host = &host->kv_host,
+        .memory = &host->memory,
+        .heap = &host->memory,
+        .quota = &host->quota,
+        .history_ns = world->service.history_ns,
+        .election_ns = election_ns,
+        .notify_ns = world->service.notify_ns,
+        .request_bytes_max = world->service.request_bytes_max,
+    };
+    tn__service_init(&host->service, &options);
+}
+
+void tn__sim_service_start(struct tn__world_service *host)
+{
+    host->is_started = true;
+    open_store(host);
+}
+
+void tn__sim_service_stop(struct tn__world_service *host, bool is_orderly)
+{
+    host->is_stopped = true;
+    for (struct tn__world_errand *errand = host->errands; errand != NULL; errand = errand->next) {
+        if (errand->link != NULL) {
+            *errand->link = NULL;
+        }
+    }
+    tn__sim_streams_end(host, is_orderly);
+    (void)run_errands(host, TN_TIME_NEVER);
+    tn__service_check(&host->service);
+    tn_assert(host->service.calls == NULL);
+}
+
+void tn__sim_service_free(struct tn__world_service *host)
+{
+    tn__service_end(&host->service);
+    tn__kv_free(host->kv);
+    tn_assert(host->blocks == 0); /* what is left had no owner */
+    free(host);
+}
