@@ -32,7 +32,8 @@ void tn__peer_trouble(struct peer *peer, enum tn_member_state state, int error, 
     peer->error = error;
     snprintf(peer->why, sizeof(peer->why), "%s", why);
     if (news && why[0] != '\0') {
-        tn__peers_log(peer->peers, state == TN_MEMBER_REFUSED ? TN_LEVEL_ERROR : TN_LEVEL_WARNING,
+        bool needs_operator = state == TN_MEMBER_REFUSED && error != TN_ERROR_BUSY;
+        tn__peers_log(peer->peers, needs_operator ? TN_LEVEL_ERROR : TN_LEVEL_WARNING,
                       "member %s (%s): %s", peer->is.name, peer->is.address_text, why);
     }
 }

@@ -364,7 +364,7 @@ bool tn__link_greet(struct link *link, const uint8_t *bytes, uint32_t frame_byte
     if (link->needs_tls && tn__stream_tls(link->stream) == NULL) {
         return tn__link_refuse(link, TN_ERROR_TLS, /* only a reporter may speak without it */
                                "this member uses TLS, and the other one connects without: start "
-                               "all members with certificates");
+                               "all members with certificates. In a move to TLS this passes");
     }
     if (fault == TN_FRAME_FAULT_NONE && header.kind == TN_FRAME_REFUSAL) {
         tn__link_refused(link, bytes, &header);

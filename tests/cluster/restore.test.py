@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Members of a list whose directories are restored from a backup become one cluster, or refuse."""
 import pathlib
+import re
 import shutil
 import sys
 import tempfile
@@ -105,6 +106,8 @@ def the_same_backup_gives_one_cluster():
     suite.check("all_see_a_write", puts(2, "later") and have("later"), logs())
     listed = last_object(tenure(1, "members", "--json")[1])["members"]
     suite.check("all_are_members", [one["name"] for one in listed] == members.names, listed)
+    suite.check("a_refusal_for_the_moment_is_no_error",
+                not re.search(r" error .* joins the cluster just now", logs()), logs())
 
 
 def a_running_cluster_takes_no_restored_directory():

@@ -388,9 +388,10 @@ static int make(struct tn__tool *tool, struct tn__restore *restore, struct tn__k
     } else {
         bool is_named = tn__flag_given(&tool->options, "name");
         tn__cmd_print(stdout,
-                      "%s has %llu keys, at revision %lld. It founds a new cluster. Start %s%s "
-                      "there, and the others with empty data directories. Members with a list "
-                      "(--peers) may have the same backup instead\n",
+                      "%s has %llu keys, at revision %lld. It founds a new cluster: start %s%s "
+                      "there. If the members have a list (--peers, --initial-cluster), each other "
+                      "one needs the same backup or an empty data directory. Without a list, only "
+                      "an empty one will do\n",
                       restore->data_dir, (unsigned long long)status.keys_count,
                       (long long)status.revision, is_named ? "member " : "one member",
                       is_named ? restore->name : "");

@@ -208,7 +208,7 @@ static void take_signals(struct daemon *daemon)
             continue;
         }
         if (number != SIGHUP) {
-            if (atomic_load(&end_status) != TN_CMD_FAILED) {
+            if (atomic_load(&end_status) == TN_CMD_DONE) { /* else stop_with() has sent it */
                 tn__message(TN_LEVEL_INFO, "%s: stopping",
                             number == SIGTERM ? "SIGTERM" : "SIGINT");
             }
