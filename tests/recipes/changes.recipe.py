@@ -16,12 +16,14 @@ class OldWorld(ManualWorld):
         host = super().add(name, number)
         if name in "abc":
             old = os.environ.get("TN_OLD_BUILD", cluster.BUILD)
-            self.install(host, "tenured", f"{old}/bin/tenured")
+            for program in ("tenure", "tenured"):  # `tenure init` makes the first directory
+                self.install(host, program, f"{old}/bin/{program}")
         return host
 
 
 def members_are_upgraded_in_turn(world):
     for host in world.members:
+        world.install(host, "tenure", cluster.TENURE)
         world.install(host, "tenured", cluster.TENURED)
         world.restart(host)
         world.judge()
