@@ -3,9 +3,13 @@
 get new addresses. One has its options in flags, one in variables, and one in a file."""
 import concurrent.futures
 import json
+import os
+import pathlib
+import socket
+import struct
 
 from etcd_world import EtcdWorld, members_restart_one_after_the_other
-from world import eventually, expect, hosts, play, store
+from world import PATIENCE, eventually, expect, hosts, play, store
 
 UNSET = """wal-dir:
 discovery: null
@@ -16,6 +20,9 @@ client-transport-security:
   auto-tls: false
 """
 LOGINS_COUNT = 16  # at each member
+RENEWALS_COUNT = 3000  # three times the resets that nghttp2 takes for a flood
+DATA, HEADERS, RESET, SETTINGS, GOAWAY, WINDOW = 0, 1, 3, 4, 7, 8  # the frames of HTTP/2
+ACK, END, END_HEADERS, CANCEL = 1, 1, 4, 8
 
 
 def configure(world, host, state, election_ms=2000):
@@ -112,6 +119,38 @@ def a_member_with_an_emptied_volume_is_removed_and_added(world):
     world.await_voters()
 
 
+def frame(kind, flags, stream, payload=b""):
+    return len(payload).to_bytes(3, "big") + struct.pack(">BBI", kind, flags, stream) + payload
+
+
+def a_client_cancels_each_stream_after_its_answer(world):
+    """KeepAliveOnce of Go's client does so. A library would hide the end of the connection."""
+    fields = ((":method", "POST"), (":scheme", "http"), (":authority", "localhost"),
+              (":path", "/etcdserverpb.Lease/LeaseKeepAlive"), ("content-type", "application/grpc"))
+    head = b"".join(bytes([0, len(name), *name.encode(), len(value), *value.encode()])
+                    for name, value in fields)
+    renewal = struct.pack(">BI", 0, 2) + bytes([1 << 3, 99])  # field 1 is the lease
+    world.call(world.members[0], "lease/grant", ID=99, TTL=store.LEASE_SECONDS)
+    for host in world.members:
+        with world.connect(host, PATIENCE) as connection, connection.makefile("rb") as answers:
+            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            connection.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS, 0, 0)
+                               + frame(WINDOW, 0, 0, struct.pack(">I", 2**30)))
+            for stream in range(1, 2 * RENEWALS_COUNT, 2):
+                connection.sendall(frame(HEADERS, END_HEADERS, stream, head)
+                                   + frame(DATA, 0, stream, renewal))
+                kind = of = None
+                while (kind, of) != (DATA, stream):
+                    high, low, kind, flags, of = struct.unpack(">BHBBI", answers.read(9))
+                    payload = answers.read(high << 16 | low)
+                    is_refused = of == stream and (kind == RESET or flags & END)
+                    expect(kind != GOAWAY and not is_refused,
+                           f"{host.name} answers renewal {stream // 2}", (kind, payload))
+                    if kind == SETTINGS and not flags & ACK:
+                        connection.sendall(frame(SETTINGS, ACK, 0))
+                connection.sendall(frame(RESET, 0, stream, struct.pack(">I", CANCEL)))
+
+
 def many_clients_log_in_at_once(world):
     for words in (f"user add root:{store.PASSWORD}", "user grant-role root root", "auth enable"):
         world.etcdctl(world.members[0], words)
@@ -123,6 +162,29 @@ def many_clients_log_in_at_once(world):
     expect(all(one.get("kvs") for one in answers), "each is served at its first try", answers)
 
 
+def logins_get_their_share_of_a_busy_processor(world):
+    """The judge is the processor time that another program gets meanwhile, not the clock."""
+    def used_ns(process):
+        return sum(int(path.read_text().split()[0])
+                   for path in pathlib.Path(f"/proc/{process.pid}/task").glob("*/schedstat"))
+
+    processors = sorted(os.sched_getaffinity(0))
+    with world.traffic.paused():
+        for host in world.members:
+            server = world.servers[host]
+            world.sh(host, f"taskset -apc {processors[0]} {server.pid}")
+            rival = world.background(host, f"exec taskset -c {processors[0]} sha256sum /dev/zero",
+                                     "rival")
+            own_ns, rivals_ns = -used_ns(server), -used_ns(rival)
+            for _ in range(5):
+                store.Client(world, host).call("auth/authenticate", name="root",
+                                               password=store.PASSWORD)
+            own_ns, rivals_ns = own_ns + used_ns(server), rivals_ns + used_ns(rival)
+            rival.kill()
+            world.sh(host, f"taskset -apc {','.join(map(str, processors))} {server.pid}")
+            expect(3 * own_ns > rivals_ns, f"{host.name} gets its share", (own_ns, rivals_ns))
+
+
 play(EtcdWorld,
      three_hosts_start_from_flags_variables_and_a_file,
      the_wildcard_address_has_both_families,
@@ -130,4 +192,6 @@ play(EtcdWorld,
      the_election_timeout_is_changed_one_member_at_a_time,
      all_hosts_get_new_addresses_at_once,
      a_member_with_an_emptied_volume_is_removed_and_added,
-     many_clients_log_in_at_once)
+     a_client_cancels_each_stream_after_its_answer,
+     many_clients_log_in_at_once,
+     logins_get_their_share_of_a_busy_processor)

@@ -75,6 +75,7 @@ def the_leader_is_removed(world):
                or not world.etcdctl(world.members[0], f"member remove {identity:x}"))
     status = world.servers[leader].wait(PATIENCE)
     expect(status == 3 or world.is_etcd, "it ends with status 3", status)
+    expect("SIGTERM" not in world.log(leader), "its log names no signal", world.log(leader))
     world.await_voters()
 
 
@@ -96,8 +97,19 @@ def a_full_store_gets_room_again(world):
 
     eventually("puts are refused", is_refused)
     eventually("/health is false", lambda: health() == "false")
-    expect(world.is_etcd or health(COMPATIBILITY.inline("?exclude=NOSPACE")) == "true",
+    expect(world.is_etcd_before(3, 5) or health(COMPATIBILITY.inline("?exclude=NOSPACE")) == "true",
            "/health can leave the alarm out")
+    for other in world.members:
+        endpoint = f"{other.address}:2379"
+        eventually("the alarm is listed", lambda: "NOSPACE" in world.sh(
+            host, "tenure alarm", TENURE_ENDPOINTS=endpoint))
+        status, out = world.attempt(host, "tenure put /big x", TENURE_ENDPOINTS=endpoint)
+        expect(status == 1 and "tenure compact" in out and "tenure alarm disarm" in out,
+               "a refusal names the commands that help", out)
+        if not world.is_etcd:  # the status is of tenure's own API
+            status, out = world.attempt(host, "tenure status", TENURE_ENDPOINTS=endpoint)
+            expect(status == 3 and "of 96.0 MiB" in out and "alarm  NOSPACE" in out,
+                   "the status has size, quota and alarm", (status, out))
     world.compare(host, is_whole=False)
     world.call(host, "kv/deleterange", key=store.encoded("/big"))
     world.has_history = False
@@ -113,10 +125,31 @@ def a_full_store_gets_room_again(world):
         client.call("kv/put", key=store.encoded("/big"), value=store.encoded("x" * 2**20))
 
 
+def a_script_manages_users_without_a_terminal(world):
+    first, second, third = (f"--endpoints {host.address}:2379" for host in world.members)
+    host = world.members[0]
+    world.sh(host, f"echo {store.PASSWORD} | tee password | tenure user add root {first}\n"
+                   f"tenure user grant root root {second}")
+    world.call(host, "auth/role/add", name="two\nlines\x1b[2J")
+    world.sh(host, f"tenure auth enable {third}")
+    world.user = "root"
+    out = world.sh(host, f"tenure role list --user root --password-file password {second}")
+    expect("two<U+000A>lines<U+001B>[2J\n" in out, "a name can't steer the terminal", out)
+    steps = "# as bytes, 100 is less\nif value /limit < 9\nput /limit 9  # the new one\n"
+    host.write("steps", steps)
+    out = world.sh(host, f"tenure put /limit 100 {first}; tenure txn {second} <steps\n"
+                         f"unset TENURE_USER; tenure get /limit --user root {third} <password",
+                   TENURE_USER=f"root:{store.PASSWORD}")
+    expect(out.endswith("9"), "the transaction is done", out)
+    status, out = world.attempt(host, "tenure compcat")
+    expect(status == 2 and "compact" in out, "a wrong command gets a suggestion", out)
+
+
 play(EtcdWorld,
      three_hosts_start,
      the_first_commands_put_get_and_watch,
      the_commands_of_the_readme_work_with_a_cluster,
      a_member_is_added,
      the_leader_is_removed,
-     a_full_store_gets_room_again)
+     a_full_store_gets_room_again,
+     a_script_manages_users_without_a_terminal)

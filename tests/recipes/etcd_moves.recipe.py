@@ -112,6 +112,13 @@ def a_dead_member_is_listed_with_its_client_url(world):
     world.await_voters()
 
 
+def three_members_become_five(world):
+    for name in "ef":
+        world.members = [*world.members, add(world, name)]
+        world.await_voters()
+        world.await_health()
+
+
 def a_member_gets_another_port(world):
     host = world.members[0]  # the others dial the member with the lowest id
     url = f"http://{host.address}:2390"
@@ -126,8 +133,9 @@ def a_member_gets_another_port(world):
 
 
 @COMPATIBILITY.tests("Members")
-def three_members_become_one(world):
-    remove(world, world.members[2], world.members[0])
+def five_members_become_one(world):
+    while len(world.members) > 2:
+        remove(world, world.members[-1], world.members[0])
     if world.is_etcd:  # a leader that is removed may stop before the last member knows it
         order(world, world.leader(), f"move-leader {identity(world, world.members[0])}")
     remove(world, world.members[1], world.members[0])
@@ -139,5 +147,6 @@ play(EtcdWorld,
      an_added_member_is_the_second_voter,
      a_learner_stays_one_until_it_is_promoted,
      a_dead_member_is_listed_with_its_client_url,
+     three_members_become_five,
      a_member_gets_another_port,
-     three_members_become_one)
+     five_members_become_one)

@@ -4,21 +4,27 @@
 tests/node/api_probes_test.c has each cell of the table in api.md. These are the states that
 separate hosts can be brought into.
 """
+import contextlib
+import os
+import pathlib
 import re
+import signal
 
 from etcd_world import EtcdWorld
-from world import eventually, expect, play
+from world import PATIENCE, eventually, expect, play
 
 PROBES = ("/livez", "/readyz", "/health")
 LINES = (r"enabled capabilities for version 3\.\d", r"published .* to cluster \w+",
          "ready to serve client requests")
+LINES_OF_3_5 = ("enabled capabilities for version", "published local member to cluster", LINES[-1])
+DISK_CALLS = "pwrite64,pwritev,pwritev2,fsync,fdatasync"
 
 
 def passes(world, host, path):
     """Asks the port for monitors. None if etcd is too old for the probe."""
     status, out = world.attempt(host, "curl -s -m 30 -o /dev/null -w '%{http_code}' "
                                       f"'http://{host.address}:2381{path}'")
-    if world.is_etcd and out == "404":
+    if out == "404" and world.is_etcd_before(*((3, 6) if "non_learner" in path else (3, 5, 11))):
         return None
     expect(status == 0 and out in ("200", "503"), f"{host.name} answers {path}", out)
     return out == "200"
@@ -44,8 +50,40 @@ def start(world, host, more=""):
     world.start(host)
 
 
-def log_of(host):
-    return host.path("/var/log/server.log").read_text()
+@contextlib.contextmanager
+def out_of_service(world, host):
+    """The others stay ready meanwhile. Afterwards the member gets ready, if need be by a start."""
+    everyone = world.members
+    world.members = [one for one in everyone if one is not host]
+    world.stop(host)
+    yield
+    if world.servers[host].poll() is not None:
+        world.start(host)
+    await_probes(world, host, PROBES)
+    world.members = everyone
+
+
+def others_go_on(world):
+    world.judge()
+    for host in world.members:
+        await_probes(world, host, PROBES)
+
+
+def start_and_inject(world, host, fault):
+    """strace can't reach into io_uring, so a first one denies that. Returns the second one."""
+    def tracer():
+        status = pathlib.Path(f"/proc/{server.pid}/status").read_text()
+        return int(re.search(r"TracerPid:\s*(\d+)", status)[1])
+
+    server = world.servers[host] = world.background(
+        host, "exec strace -D -f -o /dev/null -e inject=io_uring_setup:error=EPERM "
+              + world.lines[host], "/var/log/server.log")
+    await_probes(world, host, PROBES)
+    os.kill(eventually("strace runs", tracer), signal.SIGKILL)
+    eventually("strace ends", lambda: not tracer())
+    return world.background(
+        host, f"exec strace -f -p {server.pid} -o /dev/null -e inject={DISK_CALLS}:{fault}",
+        "/var/log/strace.log")
 
 
 def the_lines_for_harnesses_wait_for_a_majority(world):
@@ -56,12 +94,13 @@ def the_lines_for_harnesses_wait_for_a_majority(world):
     knocker = world.background(others[0], f"while {knock}; do sleep 0.01; done", "knocks")
     if not world.is_etcd:  # it opens no port for monitors before that
         await_probes(world, first, ["/livez"], ["/readyz", "/health"])
-    expect(LINES[-1] not in log_of(first), "one of three is not ready", log_of(first))
+    expect(LINES[-1] not in world.log(first), "one of three is not ready", world.log(first))
     for host in others:
         start(world, host)
+    lines = LINES_OF_3_5 if world.is_etcd and not world.is_etcd_before(3, 5) else LINES
     for host in world.members:
         eventually(f"{host.name} logs the three lines",
-                   lambda: all(re.search(line, log_of(host)) for line in LINES))
+                   lambda: all(re.search(line, world.log(host)) for line in lines))
         world.etcdctl(host, "put ready yes")  # a harness does not repeat its first request
         await_probes(world, host, PROBES)
     expect(knocker.poll() is None, "the peer port stays open", others[0].path("knocks").read_text())
@@ -78,7 +117,7 @@ def each_member_goes_as_soon_as_the_last_one_is_ready(world):
         for other in world.members:
             await_probes(world, other, PROBES)
         world.start(host)
-        await_probes(world, host, ["/health" if world.is_etcd else "/readyz"])
+        await_probes(world, host, ["/health" if world.is_etcd_before(3, 5, 11) else "/readyz"])
     world.members = everyone
 
 
@@ -106,11 +145,52 @@ def alarms_fail_the_probes_of_all_members(world):
         for host in world.members:
             await_probes(world, host, passing, failing)
             expect(alarm in errors_of(world, host), f"the status of {host.name} has {alarm}")
-            if alarm == "NOSPACE" and not world.is_etcd:  # 3.4.23 ignores the query
+            if alarm == "NOSPACE" and not world.is_etcd_before(3, 5):
                 await_probes(world, host, ["/health?exclude=NOSPACE"])
         world.call(first, "maintenance/alarm", action="DEACTIVATE", memberID=identity, alarm=alarm)
         for host in world.members:
             await_probes(world, host, PROBES)
+
+
+def a_member_whose_disk_stalls_is_not_ready(world):
+    host = world.members[0]
+    with out_of_service(world, host):
+        injector = start_and_inject(world, host, "delay_enter=600s")
+        await_probes(world, host, ["/livez"], ["/readyz", "/health"])
+        others_go_on(world)
+        injector.terminate()
+
+
+def a_member_whose_disk_fails_ends(world):
+    host = world.members[1]
+    with out_of_service(world, host):
+        start_and_inject(world, host, "error=EIO")
+        expect(world.servers[host].wait(PATIENCE) != 0, "its status is that of a failure")
+        others_go_on(world)
+
+
+def a_member_whose_disk_is_full_is_not_ready(world):
+    """etcd ends. tenured waits for space."""
+    def runs_out():
+        for _ in range(8):
+            world.call(world.members[0], "kv/put", key="YmlnCg==", value="eHh4" * 300_000)
+        return world.servers[host].poll() is not None or "no space left" in world.log(host)
+
+    host = world.members[2]
+    with out_of_service(world, host):
+        world.sh(host, "cd /var/lib; mv tenure moved; mkdir tenure; "
+                       "mount -t tmpfs -o size=500m,mode=700 disk tenure; mv moved/* tenure")
+        world.start(host)
+        await_probes(world, host, PROBES)
+        world.attempt(host, "cat /dev/zero >/var/lib/tenure/ballast")
+        eventually("the member runs out of space", runs_out)
+        if world.is_etcd:
+            world.servers[host].wait(PATIENCE)
+        else:
+            await_probes(world, host, ["/livez"], ["/readyz", "/health"])
+            expect("full" in errors_of(world, host), "its status has the reason")
+        others_go_on(world)
+        world.sh(host, "rm /var/lib/tenure/ballast")
 
 
 def a_learner_passes_non_learner_when_it_is_promoted(world):
@@ -133,4 +213,7 @@ play(EtcdWorld,
      each_member_goes_as_soon_as_the_last_one_is_ready,
      a_member_that_is_cut_off_is_alive_and_not_ready,
      alarms_fail_the_probes_of_all_members,
+     a_member_whose_disk_stalls_is_not_ready,
+     a_member_whose_disk_fails_ends,
+     a_member_whose_disk_is_full_is_not_ready,
      a_learner_passes_non_learner_when_it_is_promoted)

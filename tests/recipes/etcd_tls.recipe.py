@@ -12,10 +12,10 @@ from world import PATIENCE, eventually, expect, play, store
 PEER_FILES = r"--peer-\S*file \S+"
 
 
-def certify(world, name, address=None, authority="ca"):
+def certify(world, name, address=None, authority="ca", more_names=""):
     """Makes NAME.key and NAME.pem on host a. Without an address they are a client's."""
     commands = replaced(OPERATIONS.block("-subj /CN=a "), "DNS:localhost",
-                        f"DNS:localhost,IP:{address},IP:127.0.0.1")
+                        f"DNS:localhost,IP:{address},IP:127.0.0.1{more_names}")
     if address is None:
         commands = re.sub(r"-addext \S+", "", commands)
     commands = re.sub(r"(?<=[ =:])a(?=[ .])", name, commands).replace(" ca.", f" {authority}.")
@@ -27,10 +27,18 @@ def deliver(world, host, source, target):
     world.sh(host, f"mv new {target}")
 
 
-def renew(world, host, authority="ca"):
-    certify(world, host.short, host.address, authority)
+def renew(world, host, authority="ca", more_names=""):
+    certify(world, host.short, host.address, authority, more_names)
     deliver(world, host, f"{host.short}.key", "node.key")
     deliver(world, host, f"{host.short}.pem", "node.pem")
+
+
+def revoke(world, name, form, authority="ca"):
+    _, commands = OPERATIONS.block("-revoke backup.pem").split("\n", 1)
+    commands = replaced(commands, "backup.pem", f"{name}.pem").replace(" ca.", f" {authority}.")
+    world.sh(world.office, f"{commands}\nopenssl crl -in crl.pem -outform {form} -out list")
+    for host in world.members:
+        deliver(world, host, "list", "revoked")
 
 
 def shown_certificate(world, host):
@@ -130,8 +138,7 @@ def a_client_with_tls_1_2_offers_its_former_session(world):
 
 
 def the_versions_of_tls_are_limited_one_member_at_a_time(world):
-    if "--tls-min-version" not in world.attempt(world.office, "tenured --help")[1]:
-        expect(world.is_etcd, "only an old etcd lacks the option")
+    if world.is_etcd_before(3, 5, 8):
         return
     newer, older, _ = world.members
     lines = dict(world.lines)
@@ -161,25 +168,17 @@ def renewed_certificates_and_keys_are_used_without_a_signal(world):
 
 @OPERATIONS.tests("Revoking")
 def revoked_clients_are_refused(world):
-    once, *again = OPERATIONS.block("-revoke backup.pem").splitlines()
-
-    def revoke(name, form):
-        world.sh(world.office, replaced("\n".join(again), "backup.pem", f"{name}.pem") +
-                 f"\nopenssl crl -in crl.pem -outform {form} -out list")
-        for host in world.members:
-            deliver(world, host, "list", "revoked")
-
     for name in ("former", "backup"):
         certify(world, name)
-    world.sh(world.office, once)
-    revoke("former", "PEM")
+    world.sh(world.office, OPERATIONS.block("-revoke backup.pem").splitlines()[0])
+    revoke(world, "former", "PEM")
     for host in world.members:
         world.lines[host] += " --client-crl-file revoked --peer-crl-file revoked"
     members_restart_one_after_the_other(world)
     for host in world.members:
         expect(is_served(world, host, "backup") and not is_served(world, host, "former"),
                "only the revoked client is refused")
-    revoke("backup", "DER")
+    revoke(world, "backup", "DER")
     for host in world.members:
         eventually("a new list counts", lambda: not is_served(world, host, "backup"))
 
@@ -223,6 +222,45 @@ def an_intermediate_authority_takes_over(world):
         expect(out == "new", "the command line trusts it, too", out)
 
 
+def a_revoked_authority_takes_its_clients_along(world):
+    """Only the authority above it is trusted, and each client sends its chain."""
+    for name in ("kept", "closed"):
+        make = OPERATIONS.block("/CN=tenure-ca").strip().replace("tenure-ca", name)
+        world.sh(world.office, make.replace(" ca.", f" {name}.") + " -CA team.pem -CAkey team.key")
+        certify(world, f"of-{name}", authority=name)
+        world.sh(world.office, f"cat {name}.pem >>of-{name}.pem")
+    for host in world.members:
+        expect(is_served(world, host, "of-closed"), "a client with a chain is served")
+    revoke(world, "closed", "DER", authority="team")
+    for host in world.members:
+        eventually("its authority's end counts", lambda: not is_served(world, host, "of-closed"))
+        expect(is_served(world, host, "of-kept"), "the other authority's client is served")
+
+
+def members_and_clients_accept_the_names_that_go_accepts(world):
+    """Each member is dialled by a name that OpenSSL's own check would not match."""
+    names = dict(zip(world.members, (("*.etcd", "one.etcd"), ("*.b.example", "my_1.b.example"),
+                                     ("Three.Example", "three.example."))))
+    for host, (pattern, name) in names.items():
+        for other in world.members:
+            world.sh(other, f"echo {host.address} {name} {name.rstrip('.')} >>/etc/hosts")
+        old = eventually("the member shows its certificate", lambda: shown_certificate(world, host))
+        renew(world, host, "team", f",DNS:{pattern}")
+        eventually("it is renewed", lambda: shown_certificate(world, host) not in (old, None))
+    for host, (_, name) in names.items():
+        for get in ("etcdctl get", "tenure get --ca ca.pem --cert node.pem --key node.key"):
+            eventually(f"{get} accepts {name}", lambda: "new" in world.sh(
+                world.office, f"{get} /cut --endpoints https://{name}:2379"))
+        update_peer_url(world, host, f"https://{name}:2380")
+    members_restart_one_after_the_other(world)
+
+
+def update_peer_url(world, host, url):
+    number = int(world.call(host, "maintenance/status")["header"]["member_id"])
+    eventually("the URL is changed",
+               lambda: world.etcdctl(host, f"member update {number:x} --peer-urls {url}"))
+
+
 def move_members(world, old, new, lines):
     """Each member listens at both kinds of URL, gets the new one, and then starts with its line."""
     for host in world.members:
@@ -230,9 +268,7 @@ def move_members(world, old, new, lines):
         world.lines[host] = re.sub(r"--listen-peer-urls \S+", both, world.lines[host])
     members_restart_one_after_the_other(world)
     for host in world.members:
-        number = int(world.call(host, "maintenance/status")["header"]["member_id"])
-        eventually("the URL is changed", lambda: world.etcdctl(
-            host, f"member update {number:x} --peer-urls {new.replace('HOST', host.address)}"))
+        update_peer_url(world, host, new.replace("HOST", host.address))
     world.lines = lines
     members_restart_one_after_the_other(world)
     expected = sorted([new.replace("HOST", host.address)] for host in world.members)
@@ -245,6 +281,7 @@ def move_members(world, old, new, lines):
 def members_move_to_http_and_back_one_at_a_time(world):
     secure, plain = "https://HOST:2380", "http://HOST:2381"
     tls_lines = dict(world.lines)
+    since = {host: len(world.log(host)) for host in world.members}
     plain_lines = {host: re.sub(r"https(://[\d.]+):2380", r"http\1:2381",
                                 re.sub(PEER_FILES, "", line))
                    for host, line in tls_lines.items()}
@@ -253,6 +290,9 @@ def members_move_to_http_and_back_one_at_a_time(world):
     for host in world.members:
         world.lines[host] += " " + " ".join(re.findall(PEER_FILES, tls_lines[host]))
     move_members(world, plain, secure, tls_lines)
+    errors = [line for host in world.members
+              for line in re.findall(r"^\S+ error .*", world.log(host)[since[host]:], re.MULTILINE)]
+    expect(not errors, "a refusal that passes by itself is no error", "\n".join(errors))
 
 
 def all_members_change_to_self_signed_certificates(world):
@@ -280,5 +320,7 @@ play(EtcdWorld,
      renewed_certificates_and_keys_are_used_without_a_signal,
      revoked_clients_are_refused,
      an_intermediate_authority_takes_over,
+     a_revoked_authority_takes_its_clients_along,
+     members_and_clients_accept_the_names_that_go_accepts,
      members_move_to_http_and_back_one_at_a_time,
      all_members_change_to_self_signed_certificates)

@@ -1,11 +1,12 @@
 """Three hosts whose servers start with etcd's command line. With SERVER=etcd in the environment,
-etcd itself runs under the name tenured, and shows whether a recipe asks for the right thing."""
+the first etcd of the PATH runs under the name tenured, and shows whether a recipe asks for the
+right thing."""
 import os
 import re
 import shutil
 
 from pages import OPERATIONS, replaced
-from world import PATIENCE, World, eventually, expect, hosts
+from world import PATIENCE, World, cluster, eventually, expect, hosts
 
 
 class EtcdWorld(World):
@@ -16,6 +17,12 @@ class EtcdWorld(World):
             hosts.skip("etcd is not installed: tools/unpack.sh gets it")
         self.servers = {}
         self.lines = {}  # the command line of each host
+
+    def is_etcd_before(self, *version):
+        if not self.is_etcd:
+            return False
+        found = re.search(r"Version: (\d+)\.(\d+)\.(\d+)", cluster.run(["etcd", "--version"])[1])
+        return tuple(map(int, found.groups())) < version
 
     def add(self, name, number=None):
         host = super().add(name, number)
@@ -45,6 +52,10 @@ class EtcdWorld(World):
         self.servers[host].terminate()
         status = self.servers[host].wait(PATIENCE)
         expect(status == 0 or self.is_etcd, f"the server of {host.name} stops cleanly", status)
+
+    @staticmethod
+    def log(host):
+        return host.path("/var/log/server.log").read_text(errors="replace")
 
     def etcdctl(self, host, words):
         scheme = "https" if self.tls else "http"

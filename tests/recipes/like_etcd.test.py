@@ -56,8 +56,8 @@ def the_snapshot_is_restored_after_a_wrong_deletion(world):
     else:
         commands = OPERATIONS.block("tenure restore /backups/store").splitlines()
         restore = next(line for line in commands if line.startswith("tenure restore"))
-        for host in world.members:
-            world.sh(host, replaced(restore, "--name a", f"--name {host.short}"))
+        for host, name in zip(world.members, ("--name a", "--name b", "")):  # c's start names it
+            world.sh(host, replaced(restore, "--name a", name))
     for host in world.members:
         world.start(host)
     world.await_health()
