@@ -31,6 +31,7 @@
 #include "node/node_group_covered.h"
 #include "node/node_group_halt.h"
 #include "os/clock.h"
+#include "os/memory.h"
 
 /* Items of one group in one go, so that the groups of a thread take turns. */
 #define ENTRIES_AT_ONCE 512U
@@ -268,6 +269,9 @@ static void lead(void *context, bool relieves)
         bool is_idle = due != 0 && atomic_load(&applier->taken) == atomic_load(&applier->put) &&
                        atomic_load(&applier->back) == NULL;
         (void)sem_post(&applier->running);
+        if (atomic_load(&applier->gives_back) && atomic_exchange(&applier->gives_back, false)) {
+            tn__memory_give_back();
+        }
         if (is_idle && !atomic_load(&applier->stop)) {
             wait_until(applier, due);
         }
@@ -278,7 +282,8 @@ static void lead(void *context, bool relieves)
 int tn__appliers_start(struct tn__groups *groups, uint32_t count)
 {
     tn_assert(count >= 1 && count <= TN_APPLIERS_MAX);
-    int error = 0;
+    groups->appliers = calloc(count, sizeof(*groups->appliers));
+    int error = groups->appliers != NULL ? 0 : TN_ERROR_NO_MEMORY;
     (void)sem_init(&groups->calls_ended, 0, 0); /* semaphores hold no resources on Linux */
     for (uint32_t i = 0; i < count && error == 0; i++) {
         struct tn__applier *applier = &groups->appliers[i];
@@ -381,6 +386,12 @@ void tn__appliers_wake(struct tn__groups *groups)
             rouse(applier);
         }
     }
+}
+
+void tn__applier_give_back(struct tn__applier *applier)
+{
+    atomic_store(&applier->gives_back, true);
+    rouse(applier);
 }
 
 /* ---- Groups come and go ---------------------------------------------------------------------- */

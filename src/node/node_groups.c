@@ -8,6 +8,9 @@
 
 #include "base/assert.h"
 #include "base/random.h"
+#include "os/memory.h"
+
+#define BY_ID_BYTES ((TN_GROUP_ID_MAX + 1) * sizeof(struct tn_group *))
 
 #define TIMEOUT_NS_DEFAULT (10 * TN_SECOND)
 
@@ -372,7 +375,8 @@ static void free_groups(struct tn__groups *groups)
     if (groups == NULL) {
         return;
     }
-    free((void *)groups->by_id);
+    tn__memory_unmap((void *)groups->by_id, BY_ID_BYTES);
+    free(groups->appliers);
     free(groups->notices);
     free(groups);
 }
@@ -403,7 +407,7 @@ static struct tn__groups *make_groups(struct tn_node *node)
     }
     groups->node = node;
     groups->appliers_due = TN_TIME_NEVER;
-    groups->by_id = (struct tn_group **)calloc(TN_GROUP_ID_MAX + 1, sizeof(groups->by_id[0]));
+    groups->by_id = (struct tn_group **)tn__memory_map(BY_ID_BYTES);
     if (groups->by_id == NULL) {
         free_groups(groups);
         return NULL;

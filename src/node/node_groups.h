@@ -103,8 +103,9 @@ struct tn__applier {
     struct tn__relief relief;
     _Atomic(struct tn_group *) back; /* groups that were away */
     _Atomic bool stop;
-    _Atomic bool asleep;  /* or about to sleep: post `wanted` */
-    _Atomic uint32_t put; /* groups that were ever given; wraps around */
+    _Atomic bool gives_back; /* the thread is to return its free memory to the system */
+    _Atomic bool asleep;     /* or about to sleep: post `wanted` */
+    _Atomic uint32_t put;    /* groups that were ever given; wraps around */
     sem_t wanted;
     struct tn__given given[TN_GIVEN_MAX];
 
@@ -130,6 +131,8 @@ void tn__apply_end(struct tn_group *group);
 void tn__apply_wake(struct tn_group *group, bool is_awaited);
 /* After what may have committed, and when the turn ends [loop]. */
 void tn__appliers_wake(struct tn__groups *groups);
+/* Have the thread call tn__memory_give_back() soon [loop]. */
+void tn__applier_give_back(struct tn__applier *applier);
 
 /* ---- The store ------------------------------------------------------------------------------- */
 
@@ -234,6 +237,7 @@ struct tn__readings {
     struct tn__worker worker;
     struct tn__reading_queue queues[2]; /* under its mutex, until `cursor`; by `paced` */
     uint32_t count;
+    bool gives_back;              /* the thread is to return its free memory to the system */
     struct tn__wal_slots *cursor; /* the thread's, from here on */
     struct tn_log_entry *entries; /* TN_LOG_RUN_MAX: the run that is being read */
     tn_time due;                  /* the next paced run may be read then (tn__clock_awake()) */
@@ -241,6 +245,8 @@ struct tn__readings {
 
 int tn__readings_start(struct tn__groups *groups);
 void tn__readings_stop(struct tn__groups *groups);
+/* Have the thread call tn__memory_give_back() when it has no work [any]. */
+void tn__readings_give_back(struct tn__readings *readings);
 /* Read a part of the log [any]. False: too many wait, or the node stops; nothing is taken. */
 bool tn__readings_ask(struct tn__readings *readings, struct tn__reading *reading);
 
@@ -380,7 +386,7 @@ struct tn__groups {
     struct tn__store store;
     struct tn__readings readings;
     struct tn__saver saver;
-    struct tn__applier appliers[TN_APPLIERS_MAX];
+    struct tn__applier *appliers;
     uint32_t appliers_count;
 };
 

@@ -17,6 +17,7 @@
 #include "node/node_groups.h"
 #include "node/node_store_fault.h"
 #include "os/clock.h"
+#include "os/memory.h"
 
 /* ---- Single entries -------------------------------------------------------------------------- */
 
@@ -157,6 +158,13 @@ static void *run_readings(void *argument)
             continue;
         }
         reading = paced ? take_first(readings, true) : reading;
+        if (reading == NULL && readings->gives_back) {
+            readings->gives_back = false;
+            pthread_mutex_unlock(&worker->mutex);
+            tn__memory_give_back();
+            pthread_mutex_lock(&worker->mutex);
+            continue;
+        }
         if (reading == NULL) {
             tn__worker_sleep(worker, TN_TIME_NEVER);
             continue;
@@ -170,6 +178,14 @@ static void *run_readings(void *argument)
     }
     pthread_mutex_unlock(&worker->mutex);
     return NULL;
+}
+
+void tn__readings_give_back(struct tn__readings *readings)
+{
+    pthread_mutex_lock(&readings->worker.mutex);
+    readings->gives_back = true;
+    pthread_mutex_unlock(&readings->worker.mutex);
+    pthread_cond_signal(&readings->worker.wanted);
 }
 
 int tn__readings_start(struct tn__groups *groups)

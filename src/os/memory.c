@@ -83,3 +83,50 @@ void *tn__memory_resize(void *context, void *block, size_t bytes, bool aligned)
     }
     return fresh;
 }
+
+void *tn__memory_map(size_t bytes)
+{
+    void *block = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    return block != MAP_FAILED ? block : NULL;
+}
+
+void tn__memory_unmap(void *block, size_t bytes)
+{
+    if (block != NULL) {
+        (void)munmap(block, bytes); /* fails only for a wrong address */
+    }
+}
+
+/* ---- Giving back ----------------------------------------------------------------------------- */
+
+/* Of mimalloc, if the program has it. The library is built without its header. */
+extern void mi_collect(bool force) __attribute__((weak));
+extern long mi_option_get(int option) __attribute__((weak));
+extern void mi_option_set(int option, long value) __attribute__((weak));
+
+/* mi_option_decommit_delay in version 2.0, mi_option_purge_delay in later ones. */
+#define MIMALLOC_DELAY 15
+
+void tn__memory_be_eager(bool is_eager)
+{
+    static _Atomic long usual_ms; /* the delay that was set aside; 0: none */
+    if (mi_option_get == NULL || mi_option_set == NULL) {
+        return;
+    }
+    long delay_ms = mi_option_get(MIMALLOC_DELAY);
+    if (is_eager && delay_ms > 0) {
+        usual_ms = delay_ms;
+        mi_option_set(MIMALLOC_DELAY, 0);
+    } else if (!is_eager && delay_ms == 0) {
+        mi_option_set(MIMALLOC_DELAY, usual_ms);
+    }
+}
+
+void tn__memory_give_back(void)
+{
+    if (mi_collect != NULL) {
+        mi_collect(true);
+    } else {
+        (void)malloc_trim(0); /* the result only tells whether there was any */
+    }
+}

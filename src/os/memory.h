@@ -17,4 +17,17 @@ extern const struct tn__memory tn__memory_certain;
  * NULL: no memory, and the block is as it was. Any thread. `context` is not used. */
 void *tn__memory_resize(void *context, void *block, size_t bytes, bool aligned);
 
+/* Zeros in pages of their own, which cost no memory until they are written. An allocator's calloc()
+ * may write them all. NULL: no memory. Unmapping NULL does nothing. */
+void *tn__memory_map(size_t bytes);
+void tn__memory_unmap(void *block, size_t bytes);
+
+/* While this is on, a page that becomes free goes back to the system at once. Otherwise the
+ * allocator may keep it for as long as its neighbours are in use. For the whole process. */
+void tn__memory_be_eager(bool is_eager);
+
+/* Return free memory to the system. The allocator of tenured has a heap for each thread, which only
+ * that thread can empty. So call this on each thread that has allocated what was freed. */
+void tn__memory_give_back(void);
+
 #endif

@@ -12,6 +12,13 @@
 
 #define LOG_BYTES_MIN_DEFAULT (64ULL << 20)
 
+/* A state has shrunk when it has this part of its highest size, and has lost this part of
+ * `log_bytes_min`. So the checkpoint writes at most a third of what it frees. */
+#define SHRUNK_PART 4U
+
+/* Of the usual tail, what is kept then. */
+#define SHORT_TAIL_PART 16U
+
 /* After a failure. A full disk is full for longer as a rule, and each try costs the disk's time. */
 #define CHECKPOINT_PAUSE_NS (60 * TN_SECOND)
 
@@ -32,7 +39,9 @@ void tn__checkpoints_init(struct tn__checkpoints *checkpoints,
     *checkpoints = (struct tn__checkpoints){.options = *options,
                                             .slot = options->slot,
                                             .bytes = options->bytes,
+                                            .state_bytes_most = options->bytes,
                                             .tail_slots = UINT64_MAX,
+                                            .short_tail_slots = UINT64_MAX,
                                             .hold = UINT64_MAX};
     struct tn__checkpoints_options *own = &checkpoints->options;
     own->block_bytes = own->block_bytes != 0 ? own->block_bytes : TN_CHECKPOINT_BLOCK_BYTES_DEFAULT;
@@ -53,7 +62,18 @@ uint64_t tn__checkpoints_log_bytes(const struct tn__checkpoints *checkpoints,
 static bool is_due(const struct tn__checkpoints *checkpoints, uint64_t executed_bytes)
 {
     uint64_t log_bytes = tn__checkpoints_log_bytes(checkpoints, executed_bytes);
-    return log_bytes > checkpoints->options.log_bytes_min && log_bytes > checkpoints->bytes;
+    return checkpoints->has_shrunk ||
+           (log_bytes > checkpoints->options.log_bytes_min && log_bytes > checkpoints->bytes);
+}
+
+bool tn__checkpoints_sized(struct tn__checkpoints *checkpoints, uint64_t state_bytes)
+{
+    uint64_t most = tn__larger(checkpoints->state_bytes_most, state_bytes);
+    bool shrinks = state_bytes <= most / SHRUNK_PART &&
+                   most - state_bytes > checkpoints->options.log_bytes_min / SHRUNK_PART;
+    checkpoints->state_bytes_most = shrinks ? state_bytes : most;
+    checkpoints->has_shrunk = checkpoints->has_shrunk || shrinks;
+    return shrinks;
 }
 
 bool tn__checkpoints_look(struct tn__checkpoints *checkpoints, uint64_t executed,
@@ -75,6 +95,8 @@ bool tn__checkpoints_look(struct tn__checkpoints *checkpoints, uint64_t executed
         memcpy(checkpoints->id + i, &word, sizeof(word));
     }
     checkpoints->wanted_at = now;
+    checkpoints->job_follows_shrinking = checkpoints->has_shrunk;
+    checkpoints->has_shrunk = false;
     hand_on_checkpoint(checkpoints, TN_CHECKPOINTS_WANTED);
     return true;
 }
@@ -128,6 +150,14 @@ void tn__checkpoints_truncate(struct tn__checkpoints *checkpoints, uint64_t slot
     }
 }
 
+/* The tail behind a state that has shrunk. The job has so many slots since the last checkpoint. */
+static uint64_t short_tail(const struct tn__checkpoints *checkpoints, uint64_t slots)
+{
+    uint64_t usual = tn__smaller(checkpoints->options.keep_slots, checkpoints->tail_slots);
+    uint64_t slot_bytes = (checkpoints->job_executed - checkpoints->executed_then) / slots + 1;
+    return tn__smaller(usual, checkpoints->options.log_bytes_min / slot_bytes) / SHORT_TAIL_PART;
+}
+
 int tn__checkpoints_saved(struct tn__checkpoints *checkpoints, tn_time now)
 {
     tn_assert(state_of(checkpoints) == TN_CHECKPOINTS_SAVING && checkpoints->to == NULL);
@@ -135,6 +165,7 @@ int tn__checkpoints_saved(struct tn__checkpoints *checkpoints, tn_time now)
     checkpoints->error = checkpoints->job_error;
     if (checkpoints->error != TN_OK) {
         checkpoints->asked = 0; /* the waiting callers get the error */
+        checkpoints->has_shrunk = checkpoints->has_shrunk || checkpoints->job_follows_shrinking;
         checkpoints->resume_at = now + CHECKPOINT_PAUSE_NS;
         hand_on_checkpoint(checkpoints, TN_CHECKPOINTS_PAUSE);
         return checkpoints->error;
@@ -144,6 +175,8 @@ int tn__checkpoints_saved(struct tn__checkpoints *checkpoints, tn_time now)
     uint64_t times = (checkpoints->job_executed - checkpoints->executed_then) /
                      checkpoints->options.log_bytes_min;
     checkpoints->tail_slots = times > 0 ? slots / times : checkpoints->tail_slots;
+    checkpoints->short_tail_slots =
+        checkpoints->job_follows_shrinking ? short_tail(checkpoints, slots) : UINT64_MAX;
     checkpoints->slot = checkpoints->job_slot;
     checkpoints->bytes = checkpoints->job_bytes;
     checkpoints->executed_then = checkpoints->job_executed;
@@ -173,10 +206,15 @@ uint64_t tn__checkpoints_log_ahead(const struct tn__checkpoints *checkpoints)
     return checkpoints->slot == 0 ? 0 : least + (bytes > least ? bytes : least);
 }
 
+uint64_t tn__checkpoints_tail(const struct tn__checkpoints *checkpoints)
+{
+    uint64_t keep = tn__smaller(checkpoints->options.keep_slots, checkpoints->tail_slots);
+    return tn__smaller(keep, checkpoints->short_tail_slots);
+}
+
 uint64_t tn__checkpoints_first_kept(const struct tn__checkpoints *checkpoints)
 {
-    uint64_t keep = checkpoints->options.keep_slots;
-    keep = keep < checkpoints->tail_slots ? keep : checkpoints->tail_slots;
+    uint64_t keep = tn__checkpoints_tail(checkpoints);
     bool is_own = checkpoints->slot > checkpoints->options.slot;
     uint64_t last = checkpoints->truncated != 0
                         ? tn__smaller(checkpoints->slot, checkpoints->truncated)

@@ -6,8 +6,8 @@
  *
  * One side owns the object at a time, and hands it on by storing the next state:
  *
- *   RESTS   the loop      The log since the last checkpoint is long enough, or a program asks.
- *     |                   Stores WANTED and wakes the executor.
+ *   RESTS   the loop      The log since the last checkpoint is long enough, the state has shrunk,
+ *     |                   or a program asks. Stores WANTED and wakes the executor.
  *     v
  *   WANTED  the executor  Between two executions it writes the system state, saves the machines
  *     |                   without pin(), and pins the others.
@@ -25,6 +25,9 @@
  *
  * The length of the log is the sum of the values that were executed since the last checkpoint. A
  * restart executes the same values again, so the sum need not be stored.
+ *
+ * A group may report the size of its state. When that has fallen to a quarter, most of the last
+ * checkpoint and of the log is deleted data. So a checkpoint is due, and it keeps a shorter tail.
  *
  * Some groups make no checkpoints and keep their log: those with a machine that can't save, and
  * those that have passed over a value because its machine is not registered here. That machine may
@@ -101,14 +104,18 @@ struct tn__checkpoints {
     uint64_t asked;         /* a program wants a checkpoint of this slot or a later one; 0: none */
     uint64_t hold;          /* a program needs the log from this slot on; UINT64_MAX: none does */
     uint64_t truncated; /* the machines cover this slot, and the log above it stays; 0: no report */
-    uint64_t tries;     /* that have ended */
-    tn_time wanted_at;  /* when the last try began */
-    tn_time resume_at;  /* PAUSES: until then */
-    int error;          /* of the last try; 0: it succeeded */
+    uint64_t state_bytes_most; /* the highest size of the state since it has last shrunk */
+    bool has_shrunk;           /* the state, since the last checkpoint was wanted */
+    uint64_t short_tail_slots; /* if the last checkpoint followed that, at most so many are kept */
+    uint64_t tries;            /* that have ended */
+    tn_time wanted_at;         /* when the last try began */
+    tn_time resume_at;         /* PAUSES: until then */
+    int error;                 /* of the last try; 0: it succeeded */
     uint8_t id[TN_CHECKPOINT_ID_BYTES]; /* of the next file */
 
     /* The job: from WANTED until the loop has it back. */
     struct tn_checkpoint *to;
+    bool job_follows_shrinking;
     uint64_t job_slot;
     uint64_t job_executed; /* bytes, since the start */
     uint64_t job_bytes;
@@ -143,6 +150,9 @@ void tn__checkpoints_close(struct tn__checkpoints *checkpoints);
 /* A program wants a checkpoint of this slot or a later one. */
 void tn__checkpoints_ask(struct tn__checkpoints *checkpoints, uint64_t slot);
 
+/* The state has about so many bytes now. Returns true if that makes a checkpoint due. */
+bool tn__checkpoints_sized(struct tn__checkpoints *checkpoints, uint64_t state_bytes);
+
 /* A program reports that the durable states of its machines cover this slot. */
 void tn__checkpoints_truncate(struct tn__checkpoints *checkpoints, uint64_t slot);
 
@@ -152,6 +162,9 @@ int tn__checkpoints_saved(struct tn__checkpoints *checkpoints, tn_time now);
 /* How many bytes the log needs until it is shortened again, with what it keeps then. 0: the group
  * has made no checkpoint. */
 uint64_t tn__checkpoints_log_ahead(const struct tn__checkpoints *checkpoints);
+
+/* How many slots the log keeps below a checkpoint. */
+uint64_t tn__checkpoints_tail(const struct tn__checkpoints *checkpoints);
 
 /* The first slot that the log must keep. */
 uint64_t tn__checkpoints_first_kept(const struct tn__checkpoints *checkpoints);

@@ -126,6 +126,16 @@ int tn__replica_checkpoint(struct tn__replica *replica, uint32_t group, tn_time 
     return TN_OK;
 }
 
+void tn__replica_sized(struct tn__replica *replica, uint32_t group, uint64_t bytes, tn_time now,
+                       uint64_t random)
+{
+    struct tn__replica_group *here = enter(replica, group, now, random);
+    if (here != NULL && tn__checkpoints_sized(&here->executor->checkpoints, bytes)) {
+        tn__replica_look_at_checkpoint(here);
+        tn__replica_follow(replica, here);
+    }
+}
+
 bool tn__replica_hold(struct tn__replica *replica, uint32_t group, uint64_t slot, tn_time now,
                       uint64_t random)
 {

@@ -161,9 +161,7 @@ void tn__replica_begin_transfer(struct tn__replica_group *group)
  * those that have copied a checkpoint. All members ask for slots now and then. */
 static bool is_far_behind(const struct tn__replica_group *group, uint64_t slot, uint64_t committed)
 {
-    const struct tn__checkpoints *checkpoints = &group->executor->checkpoints;
-    uint64_t keep = checkpoints->options.keep_slots;
-    keep = keep < checkpoints->tail_slots ? keep : checkpoints->tail_slots;
+    uint64_t keep = tn__checkpoints_tail(&group->executor->checkpoints);
     return slot < committed && committed - slot > keep;
 }
 

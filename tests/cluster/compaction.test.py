@@ -3,6 +3,7 @@
 import pathlib
 import sys
 import tempfile
+import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "house"))
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
@@ -47,7 +48,34 @@ def ends_leases_meanwhile():
     suite.check("a_lease_ends_before_a_long_history_is_freed", left > 100_000, left)
 
 
+def shrinks():
+    """The log stays below 64 MiB, so only the deletion can cause the checkpoint."""
+    store = Store(SCRATCH, "emptied").start().wait_open()
+
+    def resident():
+        status = pathlib.Path(f"/proc/{store.process.pid}/status").read_text()
+        return int(status.split("RssAnon:")[1].split()[0]) >> 10
+
+    def disk():
+        return sum(file.stat().st_size for file in store.directory.glob("*.checkpoint"))
+
+    has_mimalloc = "mimalloc" in pathlib.Path(f"/proc/{store.process.pid}/maps").read_text()
+    idle = resident()
+    for i in range(48):
+        store.fill(f"big/{i}", 10, "v" * 100_000)
+    time.sleep(0.3)  # the member looks at the size four times a second
+    store.must("kv/compaction", revision=store.delete("big"))
+    suite.check("an_emptied_store_makes_a_small_checkpoint",
+                cluster.wait_for(lambda: 0 < disk() < 100_000, 60), disk())
+    if has_mimalloc:  # a sanitizer keeps what was freed
+        suite.check("an_idle_member_is_small", idle <= 16, idle)
+        suite.check("an_emptied_store_gives_its_memory_back",
+                    cluster.wait_for(lambda: resident() < idle + 24, 60), resident())
+    store.stop()
+
+
 def main():
+    shrinks()
     makes_room("large_values", "v" * 1000)
     makes_room("empty_values", "")
     ends_leases_meanwhile()

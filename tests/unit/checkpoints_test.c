@@ -274,6 +274,33 @@ static void K1_a_tail_of_long_values_is_short(void **unused)
     assert_in_range(tn__checkpoints_first_kept(&checkpoints), 930, 940);
 }
 
+static void K1_one_is_due_when_the_state_has_shrunk(void **unused)
+{
+    (void)unused;
+    struct tn__checkpoints_options options = checkpoints.options;
+    options.keep_slots = 160;
+    tn__checkpoints_init(&checkpoints, &options);
+    assert_false(tn__checkpoints_sized(&checkpoints, 16 * MIB));
+    assert_false(tn__checkpoints_sized(&checkpoints, 0)); /* too little is freed */
+    assert_false(tn__checkpoints_sized(&checkpoints, 40 * MIB));
+    assert_false(tn__checkpoints_sized(&checkpoints, 10 * MIB + 1)); /* too much is left */
+    assert_false(tn__checkpoints_look(&checkpoints, 1000, 40 * MIB, 1, 1));
+    assert_true(tn__checkpoints_sized(&checkpoints, 10 * MIB));
+    assert_true(tn__checkpoints_look(&checkpoints, 1000, 40 * MIB, 1, 1));
+    tn__checkpoints_refuse(&checkpoints, TN_ERROR_DISK_FULL);
+    assert_true(tn__checkpoints_may_save(&checkpoints, 1000));
+    tn__checkpoints_save(&checkpoints);
+    assert_int_equal(tn__checkpoints_saved(&checkpoints, 1), TN_ERROR_DISK_FULL);
+    assert_true(tn__checkpoints_look(&checkpoints, 1000, 40 * MIB, 61 * TN_SECOND, 1));
+    assert_int_equal(try_at(1000, 40 * MIB, 1), 0);
+    assert_int_equal(tn__checkpoints_first_kept(&checkpoints), 1000 + 1 - 10);
+    assert_false(tn__checkpoints_sized(&checkpoints, 10 * MIB));
+    assert_false(tn__checkpoints_look(&checkpoints, 2000, 41 * MIB, 1, 1));
+    assert_true(tn__checkpoints_look(&checkpoints, 2000, 105 * MIB, 1, 1));
+    assert_int_equal(try_at(2000, 105 * MIB, 1), 0);
+    assert_int_equal(tn__checkpoints_first_kept(&checkpoints), 2000 + 1 - 160);
+}
+
 static void K3_what_a_program_holds_is_kept(void **unused)
 {
     (void)unused;
@@ -413,6 +440,7 @@ int main(void)
         TEST(plain_data_is_saved_and_loaded_by_the_group),
         TEST(after_a_failure_it_pauses_unless_a_program_asks),
         TEST(K1_a_tail_of_long_values_is_short),
+        TEST(K1_one_is_due_when_the_state_has_shrunk),
         TEST(K3_what_a_program_holds_is_kept),
         TEST(K1_none_is_made_while_a_machine_is_ahead),
         TEST(K1_one_of_an_earlier_process_lets_nothing_go),

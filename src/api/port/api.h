@@ -247,9 +247,9 @@ struct tn__api {
     struct tn__listener *listener;
     struct tn__listener *metrics_listener; /* NULL: none */
     struct tn__lease_clients *clients;     /* NULL: the node is no member yet */
-    void *clients_memory;
-    struct tn__etcd_store *store;        /* NULL: etcd's API is not served */
-    struct tn__connection **connections; /* by slot */
+    size_t clients_bytes;                  /* of its mapping */
+    struct tn__etcd_store *store;          /* NULL: etcd's API is not served */
+    struct tn__connection **connections;   /* by slot */
     uint32_t *free_slots;
     uint32_t free_slots_count;
     uint32_t slots_count;

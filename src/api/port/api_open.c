@@ -14,6 +14,7 @@
 #include "base/sizes.h"
 #include "os/clock.h"
 #include "os/entropy.h"
+#include "os/memory.h"
 #include "os/process.h"
 
 /* ---- The guest --------------------------------------------------------------------------- */
@@ -174,7 +175,7 @@ static void front_free(void *context)
     struct tn_node *node = api->node;
     tn__api_bury(api);
     tn__etcd_store_free(api->store);
-    free(api->clients_memory);
+    tn__memory_unmap(api->clients, api->clients_bytes);
     json_decref(api->permissions);
     free(api->connections);
     free(api->free_slots);
@@ -264,13 +265,12 @@ static int open_clients(struct tn__api *api)
         return error;
     }
     /* Pages that were never written cost no memory, so room for many clients is free. */
-    size_t size = tn__lease_clients_size(&options) + 64;
-    api->clients_memory = calloc(1, size);
-    if (api->clients_memory == NULL) {
+    api->clients_bytes = tn__lease_clients_size(&options);
+    void *memory = tn__memory_map(api->clients_bytes);
+    if (memory == NULL) {
         return TN_ERROR_NO_MEMORY;
     }
-    uintptr_t aligned = ((uintptr_t)api->clients_memory + 63) & ~(uintptr_t)63;
-    api->clients = tn__lease_clients_init((void *)aligned, &options);
+    api->clients = tn__lease_clients_init(memory, &options);
     return 0;
 }
 

@@ -28,6 +28,7 @@
 #include "api/v3/etcd_quota.h"
 #include "api/v3/etcd_token.h"
 #include "node/node_internal.h"
+#include "node/node_shrink.h"
 #include "service/etcd_call.h"
 
 struct tn__api;
@@ -45,6 +46,8 @@ struct tn__etcd_store {
     struct tn_group *group;             /* the opener's; the loop uses it once the store is open */
     struct tn__backup_schedule backups; /* begun by the opener */
     struct tn__etcd_quota quota;
+    struct tn__shrink shrink;
+    int64_t compacted; /* the store's, at the last look of `shrink` */
     struct tn__errand opened;
     struct tn__errand changed;
     struct tn__errand led;          /* the group has another leader */

@@ -63,6 +63,11 @@ static void follow(void *context, bool follows)
 static bool measure(void *context, const struct tn__kv_status *status)
 {
     struct tn__etcd_store *store = context;
+    if (store->compacted != status->compacted) {
+        store->compacted = status->compacted;
+        tn__shrink_expect(&store->shrink, store->node->now);
+    }
+    tn__shrink_look(&store->shrink, store->group, status->bytes);
     return tn__etcd_quota_look(&store->quota, status);
 }
 
