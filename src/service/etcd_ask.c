@@ -123,6 +123,7 @@ static void delist(struct tn__etcd_ask *ask)
 void tn__service_led(struct tn__service *service, tn_time now)
 {
     tn__etcd_event_begin(service, now);
+    service->member.has_had_leader = service->is_open;
     for (struct tn__etcd_ask *ask = service->proposed; ask != NULL; ask = ask->after) {
         TN__HOST_WITH(service, cancel, ask);
     }
@@ -215,7 +216,7 @@ void tn__service_outcome(struct tn__etcd_ask *ask, int error, uint64_t slot, tn_
 
 static void begin_ask(struct tn__etcd_ask *ask)
 {
-    tn_assert(ask->service->is_open); /* S1 */
+    tn_assert(ask->service->is_open != (ask == &ask->service->member.ask)); /* S1 */
     tn_assert(ask->service->events_count > 0);
     tn_assert(ask->state == TN_ETCD_ASK_IDLE && ask->done != NULL);
     ask->result.memory = ask->service->options.heap;
@@ -236,6 +237,14 @@ void tn__etcd_propose_once(struct tn__etcd_ask *ask, tn_time timeout)
     begin_ask(ask);
     ask->state = TN_ETCD_ASK_KEEPS;
     TN__HOST_WITH(ask->service, propose, ask, timeout);
+}
+
+void tn__etcd_read_once(struct tn__etcd_ask *ask, tn_time timeout)
+{
+    tn_assert(ask->command.length == 0);
+    begin_ask(ask);
+    ask->state = TN_ETCD_ASK_KEEPS;
+    TN__HOST_WITH(ask->service, read, ask, timeout);
 }
 
 bool tn__etcd_read(struct tn__etcd_ask *ask)

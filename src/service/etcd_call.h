@@ -2,6 +2,7 @@
  *
  *   etcd_serve.c    a call from its request to its end
  *   etcd_routes.c   the methods, and the functions that serve them
+ *   etcd_member.c   the opening of the store, and whether this member can serve
  *   etcd_keeper.c   what is done without a call: ends of leases, compaction
  *   etcd_kv.c       range, put, delete, transactions, compaction
  *   etcd_lease.c    leases; etcd_renewals.h has what the members do for them
@@ -32,11 +33,11 @@ enum tn__etcd_trait {
     TN_ETCD_NEEDS_STORE = 1, /* the group must be open */
     TN_ETCD_WRITES = 2,      /* needs the right to write (api_access.c) */
     TN_ETCD_STREAMS = 4,     /* the answer is a stream of results */
-    TN_ETCD_STAYS = 8, /* over HTTP/1.1 the answer goes on when the client has sent its messages */
-    TN_ETCD_LATEST = 16, /* it is served once the store has all that is committed now */
-    TN_ETCD_OPEN = 32,   /* it needs no user, so a token is not looked at */
-    TN_ETCD_ALONE = 64,  /* without a leader, LATEST is what this member has */
-    TN_ETCD_PROBE = 128, /* it does not open the store */
+    TN_ETCD_FOLLOWS = 8,     /* it waits for changes of the store */
+    TN_ETCD_LATEST = 16,     /* it is served once the store has all that is committed now */
+    TN_ETCD_OPEN = 32,       /* it needs no user, so a token is not looked at */
+    TN_ETCD_ALONE = 64,      /* without a leader, LATEST is what this member has */
+    TN_ETCD_PROBE = 128,     /* it does not open the store */
 };
 
 /* The methods that the host serves. */
@@ -171,6 +172,7 @@ struct tn__etcd_call {
     const char *api_version;    /* as the client has named it; NULL: it has not */
     const char *token;          /* as the client has sent it; NULL or "": none */
     const char *certified_user; /* counts without a token: the name in a certificate, or NULL */
+    bool needs_leader;          /* the client wants an error from a member without a leader */
 
     struct tn__kv_client client;          /* a user, or none */
     void *request;                        /* its message; NULL: it has no fields */

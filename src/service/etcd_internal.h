@@ -40,6 +40,9 @@ void tn__etcd_propose(struct tn__etcd_ask *ask);
 /* The same in one attempt of at most `timeout`, for the keeper. It is not counted as a client's. */
 void tn__etcd_propose_once(struct tn__etcd_ask *ask, tn_time timeout);
 
+/* A read of the latest state in one attempt, for the opening. */
+void tn__etcd_read_once(struct tn__etcd_ask *ask, tn_time timeout);
+
 /* Returns true if the store has all that was committed before the call: then `done` does not run.
  * Else `done` runs when the store has it. */
 bool tn__etcd_read(struct tn__etcd_ask *ask);
@@ -50,7 +53,22 @@ bool tn__etcd_has_patience(const struct tn__service *service, tn_time begun_at);
 /* Free what the ask holds. It is not under way. */
 void tn__etcd_ask_clear(struct tn__etcd_ask *ask);
 
+/* ---- etcd_member.c --------------------------------------------------------------------------- */
+
+/* Make the attempt of the opening that is due by `try_at`. */
+void tn__etcd_try_opening(struct tn__service *service);
+
+/* Once a second, while the store is open. */
+void tn__etcd_find_fitness(struct tn__service *service);
+
+/* Why this member can't serve the call, or can't go on with it; NONE: it can. */
+enum tn__etcd_error tn__etcd_obstacle(const struct tn__etcd_call *call, bool is_new);
+
+void tn__etcd_member_check(const struct tn__service *service);
+
 /* ---- etcd_serve.c ---------------------------------------------------------------------------- */
+
+bool tn__etcd_awaits_outcome(const struct tn__etcd_call *call);
 
 /* Let a SERVED call wait for the latest state. `state` names what follows then. */
 void tn__etcd_await_latest(struct tn__etcd_call *call, enum tn__etcd_state state);
@@ -65,7 +83,7 @@ bool tn__etcd_resume(struct tn__etcd_call *call);
 /* The store has opened: serve the call if it is PARKED. */
 void tn__etcd_unpark(struct tn__etcd_call *call);
 
-/* Once a second: end the call if its time is over or the store has halted. */
+/* Once a second: end the call if its time is over or this member can't serve it. */
 void tn__etcd_tick(struct tn__etcd_call *call);
 
 /* Free a call that is OVER. */

@@ -15,7 +15,7 @@
 #define OPEN TN_ETCD_OPEN
 #define PROBE (TN_ETCD_OPEN | TN_ETCD_PROBE)
 #define ALONE TN_ETCD_ALONE
-#define STAYS (TN_ETCD_STREAMS | TN_ETCD_STAYS)
+#define FOLLOWS TN_ETCD_FOLLOWS
 
 #define ROUTE(method, path, request, serve, traits)                                                \
     {                                                                                              \
@@ -45,7 +45,7 @@ static const struct tn__etcd_route routes[] = {
            compaction_response),
     ROUTE(ETCD "KV/RangeStream", NULL, ROW_TYPE(range_request), tn__etcd_range_stream,
           STORE | STREAMS),
-    ROUTE(ETCD "Watch/Watch", "watch", NULL, tn__etcd_watch, STORE | STAYS),
+    ROUTE(ETCD "Watch/Watch", "watch", NULL, tn__etcd_watch, STORE | STREAMS | FOLLOWS),
     ROUTE(ETCD "Lease/LeaseGrant", "lease/grant", ROW_TYPE(lease_grant_request),
           tn__etcd_lease_grant, WRITES),
     CHANGE(ETCD "Lease/LeaseRevoke", "lease/revoke", ROW_TYPE(lease_revoke_request),
@@ -76,16 +76,16 @@ static const struct tn__etcd_route routes[] = {
     HOSTED(ETCD "Maintenance/Defragment", "maintenance/defragment", NULL, DEFRAGMENT, STORE),
     HOSTED(ETCD "Maintenance/MoveLeader", "maintenance/transfer-leadership",
            ROW_TYPE(move_leader_request), MOVE_LEADER, WRITES),
-    ROUTE(LOCK "Lock", "lock/lock", ROW_TYPE(lock_request), tn__etcd_lock_name, WRITES),
+    ROUTE(LOCK "Lock", "lock/lock", ROW_TYPE(lock_request), tn__etcd_lock_name, WRITES | FOLLOWS),
     ROUTE(LOCK "Unlock", "lock/unlock", ROW_TYPE(unlock_request), tn__etcd_unlock_name, WRITES),
     ROUTE(ELECTION "Campaign", "election/campaign", ROW_TYPE(campaign_request), tn__etcd_campaign,
-          WRITES),
+          WRITES | FOLLOWS),
     ROUTE(ELECTION "Proclaim", "election/proclaim", ROW_TYPE(proclaim_request), tn__etcd_proclaim,
           WRITES),
     ROUTE(ELECTION "Leader", "election/leader", ROW_TYPE(leader_request), tn__etcd_leader,
           STORE | LATEST),
     ROUTE(ELECTION "Observe", "election/observe", ROW_TYPE(leader_request), tn__etcd_observe,
-          STORE | LATEST | STREAMS),
+          STORE | LATEST | STREAMS | FOLLOWS),
     ROUTE(ELECTION "Resign", "election/resign", ROW_TYPE(resign_request), tn__etcd_resign, WRITES),
     ROUTE(ETCD "Auth/Authenticate", "auth/authenticate", ROW_TYPE(authenticate_request),
           tn__etcd_authenticate, STORE | LATEST | OPEN),

@@ -91,7 +91,7 @@ bool tn__etcd_keep(struct tn__etcd_call *call, size_t bytes)
 
 /* ---- States ---------------------------------------------------------------------------------- */
 
-static bool awaits_outcome(const struct tn__etcd_call *call)
+bool tn__etcd_awaits_outcome(const struct tn__etcd_call *call)
 {
     return call->ask.state != TN_ETCD_ASK_IDLE || call->state == TN_ETCD_HASHES;
 }
@@ -105,7 +105,7 @@ static bool is_served(const struct tn__etcd_call *call)
 static void settle_call(struct tn__etcd_call *call)
 {
     tn_assert(call->state != TN_ETCD_OVER);
-    if (call->answer == TN_ETCD_ANSWER_GONE && !awaits_outcome(call)) {
+    if (call->answer == TN_ETCD_ANSWER_GONE && !tn__etcd_awaits_outcome(call)) {
         call->state = TN_ETCD_OVER;
         call->next_over = call->service->over;
         call->service->over = call;
@@ -132,8 +132,8 @@ void tn__etcd_call_check(const struct tn__etcd_call *call)
     tn_assert(reads == (asks == TN_ETCD_ASK_READS)); /* S2 */
     tn_assert(proposes == (asks == TN_ETCD_ASK_REGISTERS || asks == TN_ETCD_ASK_PROPOSES));
     tn_assert((state == TN_ETCD_OVER) ==
-              (call->answer == TN_ETCD_ANSWER_GONE && !awaits_outcome(call))); /* S3 */
-    tn_assert(!awaits_outcome(call) || call->service->is_open);                /* S1 */
+              (call->answer == TN_ETCD_ANSWER_GONE && !tn__etcd_awaits_outcome(call))); /* S3 */
+    tn_assert(!tn__etcd_awaits_outcome(call) || call->service->is_open);                /* S1 */
     tn_assert(state == TN_ETCD_NEW || state == TN_ETCD_OVER || call->route != NULL);
     tn_assert(call->out_at <= call->out.length);
 }
@@ -390,13 +390,6 @@ static bool take_request(struct tn__etcd_call *call)
     return tn__etcd_next_message(call, type, &call->arena, call->request) != TN_ETCD_INPUT_GONE;
 }
 
-/* A store that has halted serves no call and ends its streams. With this error, clients go on at
- * another member. */
-static bool has_halted(const struct tn__etcd_call *call)
-{
-    return (call->route->traits & TN_ETCD_NEEDS_STORE) != 0 && TN__HOST(call->service, has_halted);
-}
-
 void tn__etcd_serve_route(struct tn__etcd_call *call)
 {
     uint8_t traits = call->route->traits;
@@ -416,8 +409,9 @@ static void serve_call(struct tn__etcd_call *call)
     if ((call->route->traits & TN_ETCD_PROBE) == 0 && !service->is_open) {
         TN__HOST(service, open);
     }
-    if (has_halted(call)) {
-        tn__etcd_fail(call, TN_ETCD_ERROR_STOPPED);
+    enum tn__etcd_error obstacle = tn__etcd_obstacle(call, true);
+    if (obstacle != TN_ETCD_ERROR_NONE) {
+        tn__etcd_fail(call, obstacle);
     } else if (!take_request(call)) {
         /* It is answered. */
     } else if ((call->route->traits & TN_ETCD_NEEDS_STORE) != 0 && !service->is_open) {
@@ -441,10 +435,11 @@ void tn__etcd_tick(struct tn__etcd_call *call)
     if (!tn__etcd_is_open(call) || call->route == NULL) {
         return;
     }
+    enum tn__etcd_error obstacle = tn__etcd_obstacle(call, call->state == TN_ETCD_NEW);
     if (service->now >= call->deadline) {
         tn__etcd_refuse(call, CODE_DEADLINE_EXCEEDED, "context deadline exceeded");
-    } else if (!awaits_outcome(call) && has_halted(call)) {
-        tn__etcd_fail(call, TN_ETCD_ERROR_STOPPED);
+    } else if (obstacle != TN_ETCD_ERROR_NONE) {
+        tn__etcd_fail(call, obstacle);
     } else if (call->state == TN_ETCD_PARKED &&
                service->now >= call->begun_at + tn__etcd_hold(service->options.election_ns) &&
                !TN__HOST_WITH(service, awaits_first_leader, call->begun_at)) {

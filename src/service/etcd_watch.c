@@ -433,11 +433,7 @@ static void take_requests(struct tn__etcd_call *call)
         }
         tn__arena_clear(&arena);
     } while (input == TN_ETCD_INPUT_MESSAGE);
-    if (input == TN_ETCD_INPUT_END) {
-        tn__etcd_finish(call);
-    } else if (input == TN_ETCD_INPUT_NONE) {
-        tn__etcd_queue(call);
-    }
+    tn__etcd_queue(call); /* also behind the client's last request */
 }
 
 static const struct tn__etcd_family watch_family = {

@@ -33,9 +33,10 @@
  *      tn__service_gone().
  *
  * A restart. The service begins closed, and keeps nothing on a disk. The first call makes it ask
- * host.open, and is PARKED. The host opens the group, waits until the store has what was committed
- * before, and gives tn__service_opened(). Then the parked calls are served. A call that is parked
- * for one and a half election timeouts ends with "no leader", unless the store is new.
+ * host.open, and is PARKED. The host opens the group, and gives tn__service_opened(). The service
+ * waits until the store has what was committed before (etcd_member.c). Then the store is *open*,
+ * and the parked calls are served. A call that is parked for one and a half election timeouts ends
+ * with "no leader", unless the store is new.
  *
  * The leader fails. An attempt ends without a result, or tn__service_led() cancels it. The next
  * attempt has the same once-only id, so the command is executed once. If the time is over, the
@@ -49,7 +50,7 @@
  * but where it is noted. A form may give tn__service_gone() from within its functions.
  *
  * Invariants (tn__service_check)
- *   S1  Before the store is open, no ask is under way.
+ *   S1  Before the store is open, no ask is under way but that of the opening.
  *   S2  A call waits for one thing at most, and its state names that thing.
  *   S3  A call is OVER exactly if its answer is GONE and it waits for no outcome.
  *   S4  Between events the store is not held, and no call is OVER.
@@ -74,7 +75,7 @@ enum tn__etcd_ask_state {
     TN_ETCD_ASK_READS,
     TN_ETCD_ASK_REGISTERS, /* the attempt is for a once-only id */
     TN_ETCD_ASK_PROPOSES,
-    TN_ETCD_ASK_KEEPS, /* a command of the keeper: one attempt, without a once-only id */
+    TN_ETCD_ASK_KEEPS, /* of the keeper or the opening: one attempt, without a once-only id */
 };
 
 /* During an attempt the host reads `command`, and writes `result` and `attempt`. */
@@ -107,6 +108,17 @@ struct tn__service_roster {
     struct tn__span cluster_id;
 };
 
+/* The store's log at this member. All zero while the group is not there. */
+struct tn__service_facts {
+    uint64_t executed;     /* all slots up to this one */
+    uint64_t committed;    /* the same */
+    uint64_t ahead;        /* the highest slot that another member is known to have committed */
+    bool has_joined;       /* this member is among those of the slot behind `committed` */
+    bool needs_checkpoint; /* no member has the next slots any more */
+    bool has_failed;       /* the log takes no part any more: TN_LOG_STATE_STOPPED */
+    bool was_recovered;    /* by `tenure recover`, and the store was not open since */
+};
+
 /* Of a password. bcrypt uses the first 72 bytes. */
 #define TN_PASSWORD_BYTES_MAX 511U
 
@@ -124,8 +136,12 @@ struct tn__etcd_token {
 
 /* What the service asks of its host. All functions get `context`. */
 struct tn__service_host {
-    /* A client needs the store. Give tn__service_opened() when it has its data, once. */
+    /* A client needs the store. Give tn__service_opened() when its group is open, once. */
     void (*open)(void *context);
+    /* The store is open from now on. */
+    void (*report_open)(void *context);
+    /* Fill in the zeroed facts. */
+    void (*look)(void *context, struct tn__service_facts *facts);
     /* Is the store new, and may a call that began then still wait for its first election? */
     bool (*awaits_first_leader)(void *context, tn_time begun_at);
     /* Does the store execute nothing more, until the next start? */
@@ -294,6 +310,34 @@ struct tn__etcd_keeper {
     struct tn__kv_history history;
 };
 
+/* The states of etcd_member.c. */
+enum tn__etcd_opening {
+    TN_ETCD_OPENING_CLOSED = 0,
+    TN_ETCD_OPENING_READS,
+    TN_ETCD_OPENING_RAISES,
+    TN_ETCD_OPENING_OVER,
+};
+
+enum tn__etcd_fitness {
+    TN_ETCD_FIT = 0,
+    TN_ETCD_LEADERLESS,
+    TN_ETCD_BEHIND,
+    TN_ETCD_HALTED,
+};
+
+struct tn__etcd_own_state {
+    enum tn__etcd_opening opening;
+    struct tn__etcd_ask ask; /* of the opening */
+    tn_time try_at;          /* its next attempt; TN_TIME_NEVER: none is planned */
+
+    /* While the store is open. */
+    enum tn__etcd_fitness fitness; /* at the last look */
+    bool has_had_leader;           /* tn__service_led() was given since the opening */
+    tn_time led_at;                /* the last look that has found a leader */
+    tn_time kept_up_at;            /* the last one that has found no wait, or a new one */
+    uint64_t lacked_slot; /* the next to execute, if it was committed at the last look; else 0 */
+};
+
 /* A once-only id without a request under way. */
 struct tn__etcd_once {
     uint64_t client;
@@ -357,10 +401,11 @@ struct tn__service {
     uint32_t once_count;
     struct tn__etcd_renewals renewals;
     struct tn__etcd_keeper keeper;
+    struct tn__etcd_own_state member;
 
     struct tn__etcd_call *calls; /* all, the newest first */
     struct tn__etcd_call *over;  /* those to be freed when the event ends */
-    tn_time tick_at;             /* then all calls are looked at; TN_TIME_NEVER: none is there */
+    tn_time tick_at; /* of the next look at all calls; TN_TIME_NEVER: no call, and not open */
     struct tn__etcd_call *followers; /* calls that follow the store's changes */
     struct tn__etcd_call *resting;   /* long answers, the first to go on first (etcd_kv.c) */
     tn_time rests_until;             /* then the first of them goes on */
@@ -408,7 +453,7 @@ void tn__service_tick(struct tn__etcd_call *call, tn_time now);
 /* An attempt is over, with an error of tn_group_propose() or tn_group_read(). With TN_OK,
  * ask->result has the result of a command, and `slot` is the id of a registration. */
 void tn__service_outcome(struct tn__etcd_ask *ask, int error, uint64_t slot, tn_time now);
-/* The store has what was committed before this start. */
+/* The group is open: attempts can be made. */
 void tn__service_opened(struct tn__service *service, tn_time now);
 /* The store has changed. Changes in quick succession may be one event. */
 void tn__service_changed(struct tn__service *service, tn_time now);
@@ -444,6 +489,9 @@ tn_node_id tn__etcd_seat_holder(const struct tn__kv_reservation *seat,
 bool tn__service_is_sure(const struct tn__service *service);
 /* Would a stop leave no command of a client half-way, and no survey without its answer? */
 bool tn__service_may_stop(const struct tn__service *service);
+/* Should a client that has connected at that time make its new calls at another member? */
+bool tn__service_sends_away(const struct tn__service *service, tn_time connected_at, tn_time now);
+
 /* Does this node know a leader of the group? */
 bool tn__etcd_is_led(const struct tn__service *service);
 /* How long a request waits for a leader: one and a half election timeouts. */

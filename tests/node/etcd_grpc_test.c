@@ -237,15 +237,20 @@ static void a_deadline_ends_a_call(void **state)
     grpc_close(&client);
 }
 
-static void the_end_of_the_requests_ends_a_watch(void **state)
+static void a_watch_goes_on_behind_the_end_of_the_requests(void **state)
 {
     (void)state;
     struct grpc_client client;
     grpc_connect(&client, client_port_of(0), 0);
     struct grpc_stream *stream = watch(&client, NULL, NULL);
     grpc_send_bytes(&client, stream, "", 0, true);
-    assert_int_equal(grpc_await_status(&client, stream), 0);
-    grpc_end(&client, stream);
+    grpc_send(&client, grpc_begin(&client, KV "Put", NULL, NULL), &tn__etcd_put_request_type,
+              &(struct tn__etcd_put_request){.key = span_of("k")}, true);
+    struct tn__arena arena = arena_new();
+    struct tn__etcd_watch_response response;
+    assert_true(grpc_receive(&client, stream, &tn__etcd_watch_response_type, &arena, &response));
+    assert_int_equal(response.events.count, 1);
+    tn__arena_clear(&arena);
     grpc_close(&client);
 }
 
@@ -550,7 +555,7 @@ int main(void)
         WITH_STORE(an_answer_that_is_not_read_delays_no_other),
         WITH_STORE(a_cancelled_watch_leaves_nothing_behind),
         WITH_STORE(a_deadline_ends_a_call),
-        WITH_STORE(the_end_of_the_requests_ends_a_watch),
+        WITH_STORE(a_watch_goes_on_behind_the_end_of_the_requests),
         WITH_STORE(a_node_that_stops_ends_its_calls_and_says_so),
         WITH_STORE(a_node_that_stops_finishes_its_commands),
         WITH(client_port_start_three_stores, without_a_leader_clients_are_sent_elsewhere),

@@ -76,6 +76,17 @@ static bool host_no(void *context)
     return false;
 }
 
+static void host_report_open(void *context)
+{
+    assert_true(((struct member *)context)->service.is_open);
+}
+
+static void host_look(void *context, struct tn__service_facts *facts)
+{
+    facts->executed = ((struct member *)context)->standing.executed;
+    facts->committed = facts->executed;
+}
+
 static bool host_try_hold(void *context)
 {
     stage_lock(context);
@@ -176,6 +187,8 @@ static void host_send(void *context, tn_node_id to, struct tn__span note)
 }
 
 static const struct tn__service_host host = {
+    .report_open = host_report_open,
+    .look = host_look,
     .has_halted = host_no,
     .hold = stage_lock,
     .release = stage_unlock,
@@ -410,6 +423,7 @@ static void start(uint32_t at, uint64_t upto)
     };
     tn__service_init(&member->service, &options);
     tn__service_opened(&member->service, member->stage.now);
+    end_reads(member, TN_OK);
 }
 
 static void stop(uint32_t at)

@@ -11,9 +11,9 @@
  * Turns. A call that has work stands in a queue of its connection, and the connection stands in a
  * queue of the client port (api_turns.c). So a call delays neither other calls nor other clients.
  *
- * Without a leader. When the store has had none for three election timeouts, calls that need one
- * end, and the client gets GOAWAY. Its other calls go on. For new calls it connects again, and a
- * load balancer can choose another member. A new connection to this member is served, too.
+ * A member that can't serve. When the service sends clients away, they get GOAWAY. Their calls go
+ * on, unless the service ends them. For new calls a client connects again, and a load balancer can
+ * choose another member. A new connection to this member is served, too.
  *
  * Bounds. nghttp2 takes bytes out of `out` only as far as the client allows it to send, and a
  * family writes no more before `out` is empty. What a client sends ahead is bounded for each
@@ -47,7 +47,6 @@ struct tn__grpc_call {
     /* The request's headers. */
     struct tn__span path; /* in the call's arena */
     bool is_page;         /* a web page has sent it */
-    bool needs_leader;
 
     /* Messages in. */
     struct tn__buffer in;
@@ -85,7 +84,7 @@ struct tn__grpc {
     uint32_t blocks;            /* TN_API_BLOCK_BYTES each, that they are counted with */
     uint32_t useless_count;     /* frames without a use; falls with time */
     uint32_t message_bytes_max; /* that the client may send */
-    tn_time led_at; /* when the store was last seen to have a leader, or the connection began */
+    tn_time begun_at;
 };
 
 /* A call for a stream that begins. NULL: no memory. */

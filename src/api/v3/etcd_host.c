@@ -17,9 +17,6 @@
 /* After an error the group is opened again so much later. */
 #define OPEN_AGAIN_NS (5 * TN_SECOND)
 
-/* After an opening the store waits so long for a majority. */
-#define CATCH_UP_NS (5 * TN_SECOND)
-
 /* An empty file in the data directory: see tn__etcd_store_recover(). */
 #define RECOVERED "recovered"
 
@@ -75,8 +72,16 @@ static void tell_open(struct tn__errand *errand)
 {
     struct tn__etcd_store *store =
         (void *)((uint8_t *)errand - offsetof(struct tn__etcd_store, opened));
-    atomic_store(&store->leaders_count, 0); /* those before were of the log of earlier starts */
     tn__service_opened(&store->service, tn__clock_now());
+}
+
+void tn__etcd_store_report_open(struct tn__etcd_store *store)
+{
+    atomic_store(&store->leaders_count, 0); /* those before were of the log of earlier starts */
+    pthread_mutex_lock(&store->opener.mutex);
+    store->is_open = true;
+    pthread_cond_signal(&store->opener.wanted);
+    pthread_mutex_unlock(&store->opener.mutex);
     tn__node_members_publish(store->node);
 }
 
@@ -118,66 +123,65 @@ static int open_group(struct tn__etcd_store *store)
     return error;
 }
 
-/* Before the first read of the latest state, the machine has that of an earlier time, which no
- * client may see. Without a majority there is no later one than this member's own. */
-static bool has_caught_up(struct tn__etcd_store *store)
+static int directory_of(const struct tn__etcd_store *store)
 {
-    struct tn_group_status status;
-    return tn_group_read_wait(store->group, TN_READ_LATEST, CATCH_UP_NS, NULL) == 0 ||
-           (tn_group_status(store->group, &status) == 0 && status.executed >= status.log.committed);
+    return (int)store->node->file_writer.node_file.directory;
 }
 
-/* After `tenure recover`, clients may know revisions that only the lost members had. Raise the
- * revision above them, before the first client is served. Done twice it does no harm. */
-static bool has_raised(struct tn__etcd_store *store)
+/* False: the opener is to try it again. */
+static bool try_to_open(struct tn__etcd_store *store)
 {
-    int directory = (int)store->node->file_writer.node_file.directory;
-    if (faccessat(directory, RECOVERED, F_OK, 0) != 0) {
-        return errno == ENOENT; /* after another error the opener looks again */
+    store->was_recovered = faccessat(directory_of(store), RECOVERED, F_OK, 0) == 0;
+    if (!store->was_recovered && errno != ENOENT) {
+        tn__node_log(store->node, TN_LEVEL_ERROR,
+                     "the key-value store can't be opened: the data directory can't be read (%s). "
+                     "This node tries it again every 5 s",
+                     tn_strerror(tn__file_posix_error(errno)));
+        return false;
     }
-    struct tn__buffer command = {0};
-    tn__kv_command(TN_KV_RAISE, &(uint8_t){0}, &tn__memory_certain, &command);
-    const struct tn_propose_options options = {.machine = TN__KV_MACHINE};
-    int error =
-        tn_group_propose_wait(store->group, command.bytes, command.length, &options, NULL, 0, NULL);
-    tn__memory_certain.allocate(NULL, command.bytes, 0);
-    return error == 0 && unlinkat(directory, RECOVERED, 0) == 0;
-}
-
-/* Returns how long to wait before the next try; 0: the store is open. */
-static tn_time try_to_open(struct tn__etcd_store *store)
-{
-    if ((store->group == NULL && open_group(store) != 0) || tn__group_has_halted(store->group)) {
-        return OPEN_AGAIN_NS;
-    }
-    if (!has_caught_up(store) || !has_raised(store)) {
-        return 10 * TN_MILLISECOND;
+    if (open_group(store) != 0) {
+        return false;
     }
     (void)tn__node_errand(store->node, &store->opened); /* else the node has stopped */
+    return true;
+}
+
+/* The service has raised the revision, if that was needed. */
+static void end_opening(struct tn__etcd_store *store)
+{
+    if (store->was_recovered && unlinkat(directory_of(store), RECOVERED, 0) != 0) {
+        tn__node_log(store->node, TN_LEVEL_ERROR,
+                     "the file '" RECOVERED "' in the data directory can't be removed (%s). Remove "
+                     "it, or the next start raises the store's revision again",
+                     tn_strerror(tn__file_posix_error(errno)));
+    }
     tn__backup_schedule_start(&store->backups, store->node, store->kv);
-    return 0;
 }
 
 static void *open_when_wanted(void *argument)
 {
     struct tn__etcd_store *store = argument;
     struct tn__worker *opener = &store->opener;
-    tn_time wait = TN_TIME_NEVER;
+    bool has_group = false;
     pthread_mutex_lock(&opener->mutex);
     atomic_store(&store->has_opener, true);
-    while (!opener->stop && wait != 0) {
-        if (!atomic_load(&store->is_wanted)) {
+    while (!opener->stop && !store->is_open) {
+        if (has_group || !atomic_load(&store->is_wanted)) {
             tn__worker_sleep(opener, TN_TIME_NEVER);
             continue;
         }
         pthread_mutex_unlock(&opener->mutex);
-        wait = try_to_open(store);
+        has_group = try_to_open(store);
         pthread_mutex_lock(&opener->mutex);
-        if (!opener->stop && wait != 0) {
-            tn__worker_sleep(opener, tn__clock_awake() + wait);
+        if (!opener->stop && !has_group) {
+            tn__worker_sleep(opener, tn__clock_awake() + OPEN_AGAIN_NS);
         }
     }
+    bool is_open = store->is_open;
     pthread_mutex_unlock(&opener->mutex);
+    if (is_open) {
+        end_opening(store);
+    }
     return NULL;
 }
 

@@ -11,11 +11,11 @@
  * member has it open, or this node has a log from before. So a node that only grants locks has no
  * log on its disk.
  *
- *   CLOSED --tn__etcd_store_want()--> OPENING --executed what was committed before--> open
+ *   CLOSED --tn__etcd_store_want()--> OPENING --the service decides (etcd_member.c)--> open
  *
  * Threads. The loop runs the service. The applier executes commands. Both hold `mutex` while they
- * use `kv`. The opener, a thread of the store, opens the group and ends then. What another thread
- * has for the loop is an errand. */
+ * use `kv`. The opener, a thread of the store, opens the group, and ends when the store is open.
+ * What another thread has for the loop is an errand. */
 #ifndef TN_API_ETCD_HOST_H
 #define TN_API_ETCD_HOST_H
 
@@ -43,7 +43,9 @@ struct tn__etcd_store {
     struct tn__worker opener;
     _Atomic bool is_wanted;
     _Atomic bool has_opener;            /* the opener runs, and looks at `is_wanted` */
-    struct tn_group *group;             /* the opener's; the loop uses it once the store is open */
+    struct tn_group *group;             /* the opener's; the loop uses it after `opened` */
+    bool was_recovered;                 /* the same */
+    bool is_open;                       /* for the opener, under its mutex */
     struct tn__backup_schedule backups; /* begun by the opener */
     struct tn__etcd_quota quota;
     struct tn__shrink shrink;
@@ -92,6 +94,9 @@ int tn__etcd_store_recover(tn__file directory);
 
 /* Open the group, if it is not open yet [any]. */
 void tn__etcd_store_want(struct tn__etcd_store *store);
+
+/* The service has opened the store [loop]. */
+void tn__etcd_store_report_open(struct tn__etcd_store *store);
 
 /* ---- etcd_host_table.c ----------------------------------------------------------------------- */
 

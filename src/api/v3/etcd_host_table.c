@@ -21,6 +21,32 @@ static void open_store(void *context)
     tn__etcd_store_want(context);
 }
 
+static void report_open(void *context)
+{
+    tn__etcd_store_report_open(context);
+}
+
+static void look(void *context, struct tn__service_facts *facts)
+{
+    const struct tn__etcd_store *store = context;
+    const struct tn__node_config *config = &store->node->config;
+    struct tn_group_status group;
+    if (tn__node_groups_look(store->node, TN_STORE_GROUP, &group, 1) == 0) {
+        return;
+    }
+    const struct tn_log_status *log = &group.log;
+    *facts = (struct tn__service_facts){
+        .executed = group.executed,
+        .committed = log->committed,
+        .ahead = log->ahead,
+        .has_joined = ((log->voters | log->learners) >> config->self & 1U) != 0 &&
+                      tn__members_means(&config->roster, config->self, log->configuration),
+        .needs_checkpoint = log->needs_checkpoint != 0,
+        .has_failed = log->state == TN_LOG_STATE_STOPPED,
+        .was_recovered = store->was_recovered,
+    };
+}
+
 static bool awaits_first_leader(void *context, tn_time begun_at)
 {
     const struct tn__etcd_store *store = context;
@@ -367,6 +393,8 @@ static void serve(void *context, struct tn__etcd_call *call)
 
 const struct tn__service_host tn__etcd_host = {
     .open = open_store,
+    .report_open = report_open,
+    .look = look,
     .awaits_first_leader = awaits_first_leader,
     .has_halted = has_halted,
     .hold = hold,

@@ -80,8 +80,7 @@ static enum tn__etcd_input next(struct tn__etcd_call *call, const struct tn__etc
         http->rest_bytes--;
     }
     if (http->rest_bytes == 0) {
-        bool stays = (call->route->traits & TN_ETCD_STAYS) != 0;
-        return stays ? TN_ETCD_INPUT_NONE : TN_ETCD_INPUT_END;
+        return TN_ETCD_INPUT_END;
     }
     return read_message(http, type, arena, message) ? TN_ETCD_INPUT_MESSAGE : TN_ETCD_INPUT_GONE;
 }

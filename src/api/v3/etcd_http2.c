@@ -30,9 +30,6 @@
 #define USELESS_MAX 1000U
 #define USELESS_PER_SWEEP 33U
 
-/* Election timeouts without a leader, after which calls that need one end. */
-#define ELECTIONS_MAX 3U
-
 /* ---- Requests -------------------------------------------------------------------------------- */
 
 /* No such method: the texts of etcd's servers. */
@@ -64,16 +61,6 @@ static bool is_utf8(const char *text)
     return length > 0;
 }
 
-/* A store that was just opened answers reads before its first election is over. Calls that need a
- * leader are taken meanwhile, and tn__grpc_sweep() ends them if none is elected. */
-static bool lacks_leader(const struct tn__etcd_store *store)
-{
-    return store->service.is_open && !tn__etcd_is_led(&store->service) &&
-           (atomic_load(&store->leaders_count) > 0 ||
-            tn__clock_now() >=
-                store->service.opened_at + ELECTIONS_MAX * store->service.options.election_ns);
-}
-
 /* The headers have come. Find the route, or refuse the call. */
 static void take_head(struct tn__grpc_call *own)
 {
@@ -93,8 +80,6 @@ static void take_head(struct tn__grpc_call *own)
     } else if (own->is_page ||
                ((call->route->traits & TN_ETCD_WRITES) != 0 && !tn__api_may_write(connection))) {
         tn__etcd_reject(call, TN_ETCD_ERROR_PERMISSION_DENIED);
-    } else if (own->needs_leader && lacks_leader(tn__etcd_store_of(call))) {
-        tn__etcd_reject(call, TN_ETCD_ERROR_NO_LEADER);
     }
 }
 
@@ -149,7 +134,7 @@ static void take_header(struct tn__grpc_call *own, struct tn__span name, struct 
     } else if (is_text(name, "origin")) {
         own->is_page = true;
     } else if (is_text(name, "hasleader")) {
-        own->needs_leader = is_text(value, "true");
+        own->port.call.needs_leader = is_text(value, "true");
     } else if (is_text(name, "client-api-version")) {
         own->port.call.api_version = copy(own, value);
     } else if (is_text(name, "grpc-timeout")) {
@@ -380,7 +365,7 @@ bool tn__grpc_begin(struct tn__connection *connection)
     grpc->connection = connection;
     grpc->message_bytes_max =
         connection->api->node->config.store_request_bytes_max + TN_GRPC_SPARE_BYTES;
-    grpc->led_at = tn__clock_now();
+    grpc->begun_at = tn__clock_now();
     /* A client of gRPC uses a member when that has sent its settings. Other clients ask at once. So
      * a node that is no member yet serves probes, and gets none of the calls for the cluster. */
     grpc->is_mute = connection->api->clients == NULL;
@@ -446,29 +431,17 @@ void tn__grpc_send(struct tn__connection *connection)
     }
 }
 
-/* See "Without a leader" in etcd_grpc.h. This GOAWAY names no last stream, so calls that are on
- * their way are still served. nghttp2 sends it only once. */
-static void send_elsewhere(struct tn__connection *connection)
-{
-    for (struct tn__etcd_port_call *port = connection->calls; port != NULL; port = port->next) {
-        if (((struct tn__grpc_call *)(void *)port)->needs_leader) {
-            tn__etcd_reject(&port->call, TN_ETCD_ERROR_NO_LEADER);
-        }
-    }
-    (void)nghttp2_submit_shutdown_notice(connection->grpc->session); /* else: at the next sweep */
-    tn__api_touch(connection);
-}
-
+/* See "A member that can't serve" in etcd_grpc.h. This GOAWAY names no last stream, so calls that
+ * are on their way are still served. nghttp2 sends it only once. */
 void tn__grpc_sweep(struct tn__connection *connection, tn_time now)
 {
     struct tn__grpc *grpc = connection->grpc;
     const struct tn__etcd_store *store = connection->api->store;
     grpc->useless_count -=
         grpc->useless_count < USELESS_PER_SWEEP ? grpc->useless_count : USELESS_PER_SWEEP;
-    if (store == NULL || !store->service.is_open || tn__etcd_is_led(&store->service)) {
-        grpc->led_at = now;
-    } else if (now >= grpc->led_at + ELECTIONS_MAX * store->service.options.election_ns) {
-        send_elsewhere(connection);
+    if (store != NULL && tn__service_sends_away(&store->service, grpc->begun_at, now)) {
+        (void)nghttp2_submit_shutdown_notice(grpc->session); /* else: at the next sweep */
+        tn__api_touch(connection);
     }
 }
 

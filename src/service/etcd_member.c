@@ -1,0 +1,208 @@
+/* What this member can do for clients: has it the store, and does it keep up with the others?
+ *
+ *   CLOSED --tn__service_opened()--> READS --has the store--> RAISES --> OPEN
+ *                                     '--' it has not         (only after a recovery)
+ *
+ * Opening. At a start the store has the state of an earlier time, or none. It opens after a read of
+ * the latest state. Without a majority there is no later state than the member's own. So after a
+ * read that has failed, the store opens if it has all of that. A part of a first copy is no state
+ * of its own: the log must have reached the slot at which this member has joined.
+ *
+ * Fitness. Once a second the service finds out whether the member is
+ *
+ *   LEADERLESS  it has known no leader for three election timeouts;
+ *   BEHIND      its log has failed, or for as long and two seconds it has executed nothing of what
+ *               is committed: its disk is full or hangs, or it waits for a checkpoint;
+ *   HALTED      its store executes nothing until the next start.
+ *
+ * Then clients are sent elsewhere, and the calls end that would wait in silence:
+ *
+ *               a stream with `needs_leader`   a call that follows the store   other calls
+ *   LEADERLESS  "no leader"                    ends with `needs_leader`        go on
+ *   BEHIND      the same, if it follows        ends                            go on
+ *   HALTED      "server stopped"               the same                        the same
+ *
+ * Commands and reads of the latest state end by their own time (etcd_ask.c). */
+#include "service/etcd_internal.h"
+
+#include "base/assert.h"
+
+/* An opening waits so long for a majority, and pauses so long behind an attempt that has failed. */
+#define OPENING_NS (5 * TN_SECOND)
+#define OPENING_PAUSE_NS (50 * TN_MILLISECOND)
+
+/* Election timeouts without a leader, or without progress. */
+#define ELECTIONS_MAX 3U
+
+/* One command or one write may take so much longer. */
+#define SLOW_COMMAND_NS (2 * TN_SECOND)
+
+static struct tn__service_facts facts_of(const struct tn__service *service)
+{
+    struct tn__service_facts facts = {0};
+    tn_assert(service->member.opening != TN_ETCD_OPENING_CLOSED && !service->is_held);
+    TN__HOST_WITH(service, look, &facts);
+    return facts;
+}
+
+/* ---- Opening --------------------------------------------------------------------------------- */
+
+static void open_for_clients(struct tn__service *service)
+{
+    tn_assert(!service->is_open && service->member.try_at == TN_TIME_NEVER);
+    service->member.opening = TN_ETCD_OPENING_OVER;
+    service->member.led_at = service->now;
+    service->member.kept_up_at = service->now;
+    service->is_open = true;
+    service->opened_at = service->now;
+    service->keeper.chore_at = service->now;
+    service->tick_at = service->now + TN_ETCD_TICK_NS;
+    tn__etcd_renewals_hasten(service);
+    TN__HOST(service, report_open);
+    for (struct tn__etcd_call *call = service->calls; call != NULL; call = call->older) {
+        tn__etcd_unpark(call);
+    }
+}
+
+static bool has_own_state(const struct tn__service_facts *facts)
+{
+    return facts->has_joined && facts->committed > 0 && facts->executed >= facts->committed &&
+           !facts->needs_checkpoint;
+}
+
+/* After `tenure recover`, clients may know revisions that only the lost members had. The revision
+ * is raised above them before the first client is served. Done twice, that does no harm. */
+static void take_catching_up(struct tn__service *service, bool is_latest)
+{
+    struct tn__etcd_own_state *member = &service->member;
+    const struct tn__service_facts facts = facts_of(service);
+    if (!is_latest && !has_own_state(&facts)) {
+        member->try_at = service->now + OPENING_PAUSE_NS;
+    } else if (facts.was_recovered) {
+        member->opening = TN_ETCD_OPENING_RAISES;
+        tn__etcd_try_opening(service);
+    } else {
+        open_for_clients(service);
+    }
+}
+
+static void on_opening_asked(struct tn__etcd_ask *ask, enum tn__etcd_error error)
+{
+    struct tn__service *service = ask->service;
+    tn_assert(ask == &service->member.ask && !service->is_open);
+    tn__etcd_ask_clear(ask);
+    if (TN__HOST(service, has_halted)) {
+        /* The store stays closed. */
+    } else if (service->member.opening == TN_ETCD_OPENING_READS) {
+        take_catching_up(service, error == TN_ETCD_ERROR_NONE);
+    } else if (error == TN_ETCD_ERROR_NONE) {
+        open_for_clients(service);
+    } else {
+        service->member.try_at = service->now + OPENING_PAUSE_NS;
+    }
+}
+
+void tn__etcd_try_opening(struct tn__service *service)
+{
+    struct tn__etcd_own_state *member = &service->member;
+    member->try_at = TN_TIME_NEVER;
+    if (member->opening == TN_ETCD_OPENING_RAISES) {
+        tn__kv_command(TN_KV_RAISE, &(uint8_t){0}, service->options.memory, &member->ask.command);
+        tn__etcd_propose_once(&member->ask, OPENING_NS);
+    } else {
+        tn_assert(member->opening == TN_ETCD_OPENING_READS);
+        tn__etcd_read_once(&member->ask, OPENING_NS);
+    }
+}
+
+void tn__service_opened(struct tn__service *service, tn_time now)
+{
+    tn_assert(service->member.opening == TN_ETCD_OPENING_CLOSED);
+    tn__etcd_event_begin(service, now);
+    service->member.opening = TN_ETCD_OPENING_READS;
+    service->member.ask = (struct tn__etcd_ask){.service = service, .done = on_opening_asked};
+    tn__etcd_try_opening(service);
+    tn__etcd_event_end(service);
+}
+
+/* ---- Fitness --------------------------------------------------------------------------------- */
+
+static tn_time patience_of(const struct tn__service *service)
+{
+    return ELECTIONS_MAX * service->options.election_ns;
+}
+
+/* The wait for a slot counts from the first look that finds it, as the process itself may have
+ * stood still. */
+void tn__etcd_find_fitness(struct tn__service *service)
+{
+    struct tn__etcd_own_state *member = &service->member;
+    tn_time now = service->now;
+    tn_assert(service->is_open && member->led_at <= now && member->kept_up_at <= now);
+    const struct tn__service_facts facts = facts_of(service);
+    bool lacks = facts.executed < facts.committed || facts.executed < facts.ahead;
+    if (tn__etcd_is_led(service)) {
+        member->led_at = now;
+    }
+    if (!lacks || facts.executed + 1 != member->lacked_slot) {
+        member->kept_up_at = now;
+    }
+    member->lacked_slot = lacks ? facts.executed + 1 : 0;
+    bool is_behind =
+        facts.has_failed || now >= member->kept_up_at + patience_of(service) + SLOW_COMMAND_NS;
+    member->fitness = TN__HOST(service, has_halted)                  ? TN_ETCD_HALTED
+                      : is_behind                                    ? TN_ETCD_BEHIND
+                      : now >= member->led_at + patience_of(service) ? TN_ETCD_LEADERLESS
+                                                                     : TN_ETCD_FIT;
+}
+
+/* A store that was just opened answers reads before its first election is over. New calls that need
+ * a leader are taken meanwhile. */
+static bool lacks_leader(const struct tn__service *service, bool is_new)
+{
+    const struct tn__etcd_own_state *member = &service->member;
+    bool is_due = member->fitness != TN_ETCD_FIT || (is_new && member->has_had_leader);
+    tn_assert(!is_due || service->is_open);
+    return is_due && !tn__etcd_is_led(service);
+}
+
+/* A call with a command under way waits for its outcome, also in a store that has halted. "No
+ * leader" promises that nothing was done. A bid that waits has put its key. */
+enum tn__etcd_error tn__etcd_obstacle(const struct tn__etcd_call *call, bool is_new)
+{
+    const struct tn__service *service = call->service;
+    uint8_t traits = call->route->traits;
+    bool follows = (traits & TN_ETCD_FOLLOWS) != 0;
+    bool has_no_effect = is_new || call->state == TN_ETCD_PARKED || (traits & TN_ETCD_STREAMS) != 0;
+    bool is_behind = follows && service->member.fitness == TN_ETCD_BEHIND;
+    tn_assert(tn__etcd_is_open(call));
+    if ((traits & TN_ETCD_NEEDS_STORE) != 0 && TN__HOST(service, has_halted)) {
+        return tn__etcd_awaits_outcome(call) ? TN_ETCD_ERROR_NONE : TN_ETCD_ERROR_STOPPED;
+    }
+    if (call->needs_leader && (is_behind || lacks_leader(service, is_new))) {
+        return has_no_effect ? TN_ETCD_ERROR_NO_LEADER
+               : follows     ? TN_ETCD_ERROR_TIMEOUT
+                             : TN_ETCD_ERROR_NONE;
+    }
+    if (is_behind) {
+        return has_no_effect ? TN_ETCD_ERROR_STOPPED : TN_ETCD_ERROR_TIMEOUT;
+    }
+    return TN_ETCD_ERROR_NONE;
+}
+
+bool tn__service_sends_away(const struct tn__service *service, tn_time connected_at, tn_time now)
+{
+    return service->member.fitness != TN_ETCD_FIT && now >= connected_at + patience_of(service);
+}
+
+void tn__etcd_member_check(const struct tn__service *service)
+{
+    const struct tn__etcd_own_state *member = &service->member;
+    bool opens =
+        member->opening == TN_ETCD_OPENING_READS || member->opening == TN_ETCD_OPENING_RAISES;
+    tn_assert(service->is_open == (member->opening == TN_ETCD_OPENING_OVER));
+    tn_assert(opens || (member->ask.state == TN_ETCD_ASK_IDLE && member->try_at == TN_TIME_NEVER));
+    tn_assert(member->ask.state == TN_ETCD_ASK_IDLE || member->try_at == TN_TIME_NEVER);
+    tn_assert(service->is_open || (member->fitness == TN_ETCD_FIT && !member->has_had_leader));
+    tn_assert(!service->is_open || service->tick_at != TN_TIME_NEVER);
+}

@@ -1,0 +1,215 @@
+/* When the service opens the store, and what it does at a member that can't serve. */
+#include "service_stage.h"
+
+static struct tn__etcd_watch_create_request key_k = {.key = {(const uint8_t *)"k", 1}};
+static const struct tn__etcd_watch_request watch_k = {.which = 1, .create_request = &key_k};
+static const struct tn__etcd_range_request own_k = {.key = {(const uint8_t *)"k", 1},
+                                                    .serializable = true};
+
+/* ---- Opening --------------------------------------------------------------------------------- */
+
+static void a_member_without_a_state_of_its_own_answers_nothing(void **state)
+{
+    (void)state;
+    const struct tn__service_facts lacking[] = {
+        {.has_joined = false},                               /* it is new, or was emptied */
+        {.has_joined = true},                                /* a founder that has got nothing */
+        {.executed = 9, .committed = 9},                     /* a part of its first copy */
+        {.executed = 8, .committed = 9, .has_joined = true}, /* it reads its log */
+        {.executed = 9, .committed = 9, .has_joined = true, .needs_checkpoint = true},
+    };
+    struct client client;
+    tn__service_opened(&world.service, world.stage.now);
+    for (size_t i = 0; i < sizeof(lacking) / sizeof(lacking[0]); i++) {
+        world.facts = lacking[i];
+        call(&client, "kv/range", &own_k);
+        end_attempt(TN_ERROR_TIMEOUT);
+        pass(HOLD + TN_SECOND);
+        assert_true(!world.is_open && client.answers_count == 0);
+        expect_refusal(&client, TN_ETCD_ERROR_NO_LEADER);
+    }
+    end_attempt(TN_OK);
+    assert_true(world.is_open);
+}
+
+static void a_member_without_a_majority_answers_from_its_own_state(void **state)
+{
+    (void)state;
+    struct client client;
+    world.leader = 0;
+    world.facts = (struct tn__service_facts){.executed = 9, .committed = 9, .has_joined = true};
+    tn__service_opened(&world.service, world.stage.now);
+    call(&client, "kv/range", &own_k);
+    assert_int_equal(client.answers_count, 0);
+    end_attempt(TN_ERROR_TIMEOUT);
+    assert_int_equal(client.answers_count, 1);
+    assert_int_equal(world.service.counters.failed_reads, 0);
+    leave(&client);
+}
+
+static void a_recovered_store_is_raised_before_the_first_answer(void **state)
+{
+    (void)state;
+    struct client client;
+    world.facts.was_recovered = true;
+    tn__service_opened(&world.service, world.stage.now);
+    call(&client, "kv/range", &own_k);
+    end_attempt(TN_OK);
+    end_attempt(TN_ERROR_UNKNOWN);
+    pass(TN_SECOND);
+    assert_false(world.is_open);
+    commit();
+    assert_int_equal(client.header.revision, TN_KV_RAISED + 1);
+    leave(&client);
+}
+
+static void a_store_that_has_halted_stays_closed(void **state)
+{
+    (void)state;
+    tn__service_opened(&world.service, world.stage.now);
+    world.has_halted = true;
+    world.facts = (struct tn__service_facts){.executed = 9, .committed = 9, .has_joined = true};
+    end_attempt(TN_ERROR_VERSION);
+    pass(10 * TN_SECOND);
+    assert_false(world.is_open);
+}
+
+/* ---- Fitness --------------------------------------------------------------------------------- */
+
+static bool is_sent_away(void)
+{
+    return tn__service_sends_away(&world.service, 0, world.stage.now);
+}
+
+/* A client that waits for a lock. */
+static void begin_waiting(struct client *client, bool needs_leader)
+{
+    (void)grant(&world.stage, 5, 600);
+    (void)put(&world.stage, "l/holder", "");
+    call_as(client, "lock/lock", &(struct tn__etcd_lock_request){.name = text("l"), .lease = 5},
+            needs_leader);
+    commit();
+    end_attempt(TN_OK);
+    assert_true(client->answers_count == 0 && client->refusal == NULL);
+}
+
+static void a_member_that_falls_behind_ends_the_calls_that_follow_the_store(void **state)
+{
+    (void)state;
+    struct client strict;
+    struct client plain;
+    struct client waiter;
+    struct client other;
+    call_as(&strict, "watch", &watch_k, true);
+    call(&plain, "watch", &watch_k);
+    begin_waiting(&waiter, false);
+    world.facts.ahead = 1000;
+    for (uint32_t i = 0; i < 20; i++) { /* it is slow, but it goes on */
+        world.facts.committed = ++world.facts.executed;
+        pass(4 * TN_SECOND);
+        assert_false(is_sent_away());
+    }
+    pass(2 * TN_SECOND);
+    assert_true(is_sent_away());
+    expect_refusal(&strict, TN_ETCD_ERROR_NO_LEADER);
+    expect_refusal(&plain, TN_ETCD_ERROR_STOPPED);
+    expect_refusal(&waiter, TN_ETCD_ERROR_TIMEOUT);
+    commit(); /* its key is deleted */
+    call(&plain, "watch", &watch_k);
+    expect_refusal(&plain, TN_ETCD_ERROR_STOPPED);
+    call_as(&other, "kv/range", &own_k, true);
+    assert_int_equal(other.answers_count, 1);
+    leave(&other);
+
+    world.facts.executed += 1;
+    pass(TN_SECOND);
+    assert_false(is_sent_away());
+    call_as(&strict, "watch", &watch_k, true);
+    assert_null(strict.refusal);
+    world.facts.has_failed = true;
+    pass(TN_SECOND);
+    expect_refusal(&strict, TN_ETCD_ERROR_NO_LEADER);
+}
+
+static void without_a_leader_only_the_calls_end_that_need_one(void **state)
+{
+    (void)state;
+    struct client strict;
+    struct client plain;
+    struct client waiter;
+    struct client writer;
+    call_as(&strict, "watch", &watch_k, true);
+    call(&plain, "watch", &watch_k);
+    begin_waiting(&waiter, true);
+    call_as(&writer, "kv/put", &(struct tn__etcd_put_request){.key = text("k")}, true);
+    world.leader = 0;
+    pass(3 * ELECTION - 1);
+    assert_true(!is_sent_away() && strict.refusal == NULL);
+    pass(1);
+    assert_true(is_sent_away());
+    assert_false(tn__service_sends_away(&world.service, world.stage.now, world.stage.now));
+    assert_true(plain.refusal == NULL && writer.refusal == NULL); /* the put may still happen */
+    commit();
+    assert_int_equal(writer.answers_count, 1);
+    expect_refusal(&strict, TN_ETCD_ERROR_NO_LEADER);
+    expect_refusal(&waiter, TN_ETCD_ERROR_TIMEOUT);
+    commit();
+    leave(&writer);
+    leave(&plain);
+}
+
+static void a_new_call_that_needs_a_leader_waits_only_for_the_first_one(void **state)
+{
+    (void)state;
+    struct client client;
+    world.leader = 0;
+    call_as(&client, "kv/range", &own_k, true);
+    assert_int_equal(client.answers_count, 1);
+    leave(&client);
+    tn__service_led(&world.service, world.stage.now);
+    call_as(&client, "kv/range", &own_k, true);
+    expect_refusal(&client, TN_ETCD_ERROR_NO_LEADER);
+}
+
+static void a_store_that_halts_ends_all_calls(void **state)
+{
+    (void)state;
+    struct client client;
+    call(&client, "watch", &watch_k);
+    world.has_halted = true;
+    pass(TN_SECOND);
+    assert_true(is_sent_away());
+    expect_refusal(&client, TN_ETCD_ERROR_STOPPED);
+    call(&client, "kv/range", &own_k);
+    expect_refusal(&client, TN_ETCD_ERROR_STOPPED);
+}
+
+static void a_watch_goes_on_behind_the_last_request(void **state)
+{
+    (void)state;
+    struct client client;
+    call(&client, "watch", &watch_k);
+    client.has_sent_all = true;
+    tn__service_messages(&client.call, world.stage.now);
+    (void)put(&world.stage, "k", "v");
+    tell_change();
+    take_turns(&client);
+    assert_true(client.puts_count == 1 && tn__etcd_is_open(&client.call));
+    leave(&client);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        CLOSED(a_member_without_a_state_of_its_own_answers_nothing),
+        CLOSED(a_member_without_a_majority_answers_from_its_own_state),
+        CLOSED(a_recovered_store_is_raised_before_the_first_answer),
+        CLOSED(a_store_that_has_halted_stays_closed),
+        OPEN(a_member_that_falls_behind_ends_the_calls_that_follow_the_store),
+        OPEN(without_a_leader_only_the_calls_end_that_need_one),
+        OPEN(a_new_call_that_needs_a_leader_waits_only_for_the_first_one),
+        OPEN(a_store_that_halts_ends_all_calls),
+        OPEN(a_watch_goes_on_behind_the_last_request),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

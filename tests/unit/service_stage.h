@@ -1,0 +1,397 @@
+/* The service with a scripted host, and without a node: the test decides the outcome of each
+ * attempt, the leader, and the time. The clients speak structs. */
+#ifndef TN_UNIT_SERVICE_STAGE_H
+#define TN_UNIT_SERVICE_STAGE_H
+
+#include "kv_stage.h"
+
+#include "service/etcd_call.h"
+
+#define ELECTION TN_SECOND
+#define HOLD (ELECTION + ELECTION / 2)
+#define SELF 1U
+
+/* ---- The host -------------------------------------------------------------------------------- */
+
+static struct {
+    struct stage stage;
+    struct tn__kv_host kv_host;
+    struct tn__kv_quota quota;
+    struct tn__service service;
+    tn_node_id leader;
+    struct tn__service_facts facts;
+    bool has_halted;
+    bool is_wanted;
+    bool is_open; /* as the service has reported */
+    bool is_followed;
+    bool is_busy;             /* a long command holds the store */
+    struct tn__etcd_ask *ask; /* the attempt under way; the stories have one at a time */
+    bool is_cancelled;
+    uint64_t charged_count; /* units of work */
+} world;
+
+static void host_open(void *context)
+{
+    (void)context;
+    world.is_wanted = true;
+}
+
+static void host_report_open(void *context)
+{
+    (void)context;
+    assert_false(world.is_open);
+    world.is_open = true;
+}
+
+static void host_look(void *context, struct tn__service_facts *facts)
+{
+    (void)context;
+    *facts = world.facts;
+}
+
+static bool host_has_halted(void *context)
+{
+    (void)context;
+    return world.has_halted;
+}
+
+static bool host_no(void *context)
+{
+    (void)context;
+    return false;
+}
+
+static bool host_awaits_first_leader(void *context, tn_time begun_at)
+{
+    (void)begun_at;
+    return host_no(context);
+}
+
+static bool host_try_hold(void *context)
+{
+    if (!world.is_busy) {
+        stage_lock(context);
+    }
+    return !world.is_busy;
+}
+
+static void host_hold(void *context)
+{
+    assert_true(host_try_hold(context));
+}
+
+static void host_follow(void *context, bool follows)
+{
+    (void)context;
+    world.is_followed = follows;
+}
+
+static bool host_measure(void *context, const struct tn__kv_status *status)
+{
+    (void)context;
+    return status->bytes > world.quota.bound_bytes;
+}
+
+static void host_attempt(void *context, struct tn__etcd_ask *ask, tn_time timeout)
+{
+    (void)context;
+    assert_true(world.ask == NULL && timeout >= HOLD);
+    world.ask = ask;
+    world.is_cancelled = false;
+}
+
+static void host_cancel(void *context, struct tn__etcd_ask *ask)
+{
+    (void)context;
+    assert_ptr_equal(ask, world.ask);
+    world.is_cancelled = true;
+}
+
+static tn_node_id host_leader(void *context)
+{
+    (void)context;
+    return world.leader;
+}
+
+static bool host_leads(void *context)
+{
+    return host_leader(context) == SELF;
+}
+
+static uint64_t host_term(void *context)
+{
+    (void)context;
+    return 7;
+}
+
+static struct tn__service_roster host_roster(void *context)
+{
+    static const tn_node_id ids[] = {SELF, 2, 3};
+    static const char addresses[][TN_ADDRESS_BYTES_MAX + 1] = {"a:1", "b:1", "c:1"};
+    (void)context;
+    return (struct tn__service_roster){.count = 3,
+                                       .ids = ids,
+                                       .addresses = addresses,
+                                       .last_id = 3,
+                                       .self = SELF,
+                                       .cluster_id = text("cluster")};
+}
+
+static void host_charge(void *context, uint32_t keys_count)
+{
+    (void)context;
+    world.charged_count += keys_count;
+}
+
+static tn_time host_stopwatch(void *context)
+{
+    (void)context;
+    return 0;
+}
+
+/* Below the level of renewals in memory, which renewals_test.c has. */
+static void host_standing(void *context, struct tn__standing *standing)
+{
+    (void)context;
+    *standing = (struct tn__standing){.run = 1, .self = SELF, .level = 1};
+}
+
+static const struct tn__service_host host = {
+    .open = host_open,
+    .report_open = host_report_open,
+    .look = host_look,
+    .awaits_first_leader = host_awaits_first_leader,
+    .has_halted = host_has_halted,
+    .hold = host_hold,
+    .release = stage_unlock,
+    .try_hold = host_try_hold,
+    .follow = host_follow,
+    .measure = host_measure,
+    .propose = host_attempt,
+    .cancel = host_cancel,
+    .is_current = host_no,
+    .read = host_attempt,
+    .leader = host_leader,
+    .leads = host_leads,
+    .term = host_term,
+    .roster = host_roster,
+    .standing = host_standing,
+    .charge = host_charge,
+    .stopwatch = host_stopwatch,
+};
+
+/* Let time pass, with all timers that are due. */
+static inline void pass(tn_time span)
+{
+    tn_time end = world.stage.now + span;
+    for (tn_time due; (due = tn__service_deadline(&world.service)) <= end;) {
+        world.stage.now = due > world.stage.now ? due : world.stage.now;
+        tn__service_timer(&world.service, world.stage.now);
+        tn__service_check(&world.service);
+        assert_true(tn__service_deadline(&world.service) > world.stage.now);
+    }
+    world.stage.now = end;
+}
+
+static inline void end_attempt(int error)
+{
+    struct tn__etcd_ask *ask = world.ask;
+    assert_non_null(ask);
+    world.ask = NULL;
+    tn__service_outcome(ask, error, ++world.stage.slot, world.stage.now);
+    tn__service_check(&world.service);
+}
+
+static inline void tell_change(void)
+{
+    if (world.is_followed) {
+        tn__service_changed(&world.service, world.stage.now);
+    }
+}
+
+/* The group executes the command under way, after the registration that it may need. */
+static inline void commit(void)
+{
+    assert_non_null(world.ask);
+    if (world.ask->state == TN_ETCD_ASK_REGISTERS) {
+        end_attempt(TN_OK);
+    }
+    struct tn__kv_long_result *result = &world.ask->result;
+    stage_execute(&world.stage, world.ask->command.bytes, world.ask->command.length);
+    assert_true(tn__buffer_make_room(&result->bytes, result->memory, world.stage.result.length));
+    memcpy(result->bytes.bytes, world.stage.result.bytes, world.stage.result.length);
+    result->bytes.length = world.stage.result.length;
+    end_attempt(TN_OK);
+    tell_change();
+}
+
+static inline int begin_closed(void **state)
+{
+    (void)state;
+    memset(&world, 0, sizeof(world));
+    stage_open(&world.stage);
+    world.stage.level = 1;
+    world.kv_host = (struct tn__kv_host){.memory = &memory, .txn_ops_max = 128};
+    world.quota = tn__kv_quota_of(1ULL << 30, 0, 0);
+    world.leader = SELF;
+    const struct tn__service_options options = {
+        .host = &host,
+        .context = &world.stage,
+        .kv = world.stage.kv,
+        .kv_host = &world.kv_host,
+        .memory = &memory,
+        .heap = &memory,
+        .quota = &world.quota,
+        .election_ns = ELECTION,
+        .notify_ns = 600 * TN_SECOND,
+        .request_bytes_max = 1U << 20,
+    };
+    tn__service_init(&world.service, &options);
+    return 0;
+}
+
+static inline int begin_open(void **state)
+{
+    (void)begin_closed(state);
+    tn__service_opened(&world.service, world.stage.now);
+    end_attempt(TN_OK);
+    return 0;
+}
+
+static inline int end(void **state)
+{
+    (void)state;
+    assert_true(world.ask == NULL && world.service.calls == NULL && !world.is_followed);
+    stage_close(&world.stage);
+    assert_int_equal(blocks, 0);
+    return 0;
+}
+
+/* ---- Clients --------------------------------------------------------------------------------- */
+
+struct client {
+    struct tn__etcd_call call; /* the first member */
+    const void *message;       /* that the service has not read yet */
+    bool has_sent_all;
+    uint32_t answers_count;
+    struct tn__etcd_header header; /* of the last answer */
+    uint32_t puts_count;           /* events of a watch */
+    uint32_t deletes_count;
+    const char *refusal;
+    bool is_freed;
+};
+
+static struct client *client_of(struct tn__etcd_call *call)
+{
+    return (struct client *)(void *)call;
+}
+
+static enum tn__etcd_input form_next(struct tn__etcd_call *call, const struct tn__etcd_type *type,
+                                     struct tn__arena *arena, void *message)
+{
+    (void)arena;
+    struct client *client = client_of(call);
+    if (client->message == NULL) {
+        return client->has_sent_all ? TN_ETCD_INPUT_END : TN_ETCD_INPUT_NONE;
+    }
+    memcpy(message, client->message, type->bytes);
+    client->message = NULL;
+    return TN_ETCD_INPUT_MESSAGE;
+}
+
+static void form_write(struct tn__etcd_call *call, const struct tn__etcd_type *type,
+                       const void *message, bool is_last)
+{
+    struct client *client = client_of(call);
+    const struct tn__etcd_watch_response *watched = message;
+    client->answers_count += 1;
+    client->header = **(struct tn__etcd_header *const *)message; /* each response begins so */
+    for (size_t i = 0; type == &tn__etcd_watch_response_type && i < watched->events.count; i++) {
+        bool is_delete = watched->events.at[i].type == TN_ETCD_DELETE;
+        *(is_delete ? &client->deletes_count : &client->puts_count) += 1;
+    }
+    call->answer = is_last ? TN_ETCD_ANSWER_WRITTEN : TN_ETCD_ANSWER_OPEN;
+}
+
+static void form_refuse(struct tn__etcd_call *call, uint32_t code, const char *message)
+{
+    assert_int_not_equal(code, 0);
+    client_of(call)->refusal = message;
+    call->answer = TN_ETCD_ANSWER_WRITTEN;
+}
+
+/* These clients have no queue and no share of memory: see take_turns(). */
+static void form_ignore(struct tn__etcd_call *call)
+{
+    (void)call;
+}
+
+static bool form_keep(struct tn__etcd_call *call, size_t bytes)
+{
+    (void)call;
+    (void)bytes;
+    return true;
+}
+
+static void form_free(struct tn__etcd_call *call)
+{
+    client_of(call)->is_freed = true;
+}
+
+static const struct tn__etcd_form form = {
+    .next = form_next,
+    .write = form_write,
+    .refuse = form_refuse,
+    .queue = form_ignore,
+    .keep = form_keep,
+    .leave = form_ignore,
+    .free = form_free,
+};
+
+static inline void call_as(struct client *client, const char *path, const void *message,
+                           bool needs_leader)
+{
+    bool is_missing;
+    *client = (struct client){.call.form = &form, .message = message};
+    tn__service_begin(&world.service, &client->call, world.stage.now);
+    client->call.route = tn__etcd_route_of(path, strlen(path), &is_missing);
+    client->call.needs_leader = needs_leader;
+    tn__service_call(&client->call, world.stage.now);
+    tn__service_check(&world.service);
+}
+
+static inline void call(struct client *client, const char *path, const void *message)
+{
+    call_as(client, path, message, false);
+}
+
+static inline void call_put(struct client *client)
+{
+    call(client, "kv/put", &(struct tn__etcd_put_request){.key = text("k"), .value = text("v")});
+}
+
+static inline void take_turns(struct client *client)
+{
+    while (client->call.has_more) {
+        tn__service_room(&client->call, world.stage.now);
+    }
+}
+
+static inline void leave(struct client *client)
+{
+    tn__service_gone(&client->call, world.stage.now);
+    tn__service_check(&world.service);
+    assert_true(client->is_freed);
+}
+
+static inline void expect_refusal(struct client *client, enum tn__etcd_error error)
+{
+    assert_non_null(client->refusal);
+    assert_string_equal(client->refusal, tn__etcd_error_text(error));
+    leave(client);
+}
+
+#define CLOSED(test) cmocka_unit_test_setup_teardown(test, begin_closed, end)
+#define OPEN(test) cmocka_unit_test_setup_teardown(test, begin_open, end)
+
+#endif
