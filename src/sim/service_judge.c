@@ -191,14 +191,14 @@ static void see_answered(struct tn__service_judge *judge, const struct tn__sight
         call->stream->restart_word == judge->world->processes[sight->process].restart_word;
     if (parcel->code != 0) {
         judge_error(judge, call, parcel);
-    } else if (REPAIRED && is_same_run && parcel->slot < judge->members[sight->process].opens_at) {
+    } else if (is_same_run && parcel->slot < judge->members[sight->process].opens_at) {
         CALL_BREAKS("opened", "answered at slot %" PRIu64 ", before slot %" PRIu64, parcel->slot,
                     judge->members[sight->process].opens_at);
     } else if (parcel->kind == TN_PARCEL_MESSAGE && call->need != TN_NEED_NOTHING) {
         tn__judge_allowed(judge, call, call->need, call->from, call->to);
     }
     if (parcel->kind == TN_PARCEL_END && parcel->code == 0) {
-        if (!is_whole(call) && (REPAIRED || call->method->answered != tn__judge_watch)) {
+        if (!is_whole(call)) {
             CALL_BREAKS("silent", "it ends well after %u answers", call->answers_count);
         }
     } else if (call->method->answered != NULL) {
@@ -304,9 +304,9 @@ static void patrol_call(struct tn__service_judge *judge, struct tn__judged_call 
     if (asks &&
         call->waited > 3 * (tn__judged_stretched(judge, ASK_NS_MAX) + 4 * election) + slack) {
         CALL_BREAKS("silent", "no answer for %" PRIu64 " ns", call->waited);
-    } else if ((asks || (REPAIRED && options->needs_leader)) && unled > 4 * election + slack) {
+    } else if ((asks || options->needs_leader) && unled > 4 * election + slack) {
         CALL_BREAKS("silent", "it waits for %" PRIu64 " ns without a leader", unled);
-    } else if (REPAIRED && follows && stuck > 3 * election + 2 * TICK_NS + slack) {
+    } else if (follows && stuck > 3 * election + 2 * TICK_NS + slack) {
         CALL_BREAKS("silent", "it waits for %" PRIu64 " ns at a member that executes nothing",
                     stuck);
     } else if (call->owed > election + TICK_NS + options->read_ns + judge->command_ns) {

@@ -13,7 +13,7 @@
 #include "sim/members_judge.h"
 
 #define EVENTS_MAX_DEFAULT 20000U
-#define STORE_EVENTS_MAX_DEFAULT 6000U
+#define STORE_EVENTS_MAX_DEFAULT 4000U
 #define CRC_OFFSET 12U /* of a frame's checksum, which stands for all its bytes */
 #define STEADY_LEASES 10U
 #define RETRY_NS (2 * TN_SECOND) /* a failed write is tried again after a second (F4) */
@@ -383,6 +383,15 @@ static void hinder(struct tn__simulation *simulation, uint32_t process)
     tn__service_judge_calm(simulation->service, true);
 }
 
+static void compare_stores(struct tn__simulation *simulation, const char *rule)
+{
+    tn__service_clients_rest(simulation->callers, true);
+    await_equality(simulation, are_equal, rule);
+    if (!has_failed(simulation)) {
+        tn__service_judge_stores(simulation->service);
+    }
+}
+
 static void run_trial(struct tn__simulation *simulation)
 {
     struct tn__world *world = simulation->world;
@@ -403,16 +412,7 @@ static void run_trial(struct tn__simulation *simulation)
     (simulation->swarm.trial <= TN_TRIAL_HAND_OVER ? change_leader : hinder)(simulation, process);
     await(simulation, PATIENCE_NS, is_settled, "liveness", "etcd's clients still wait");
     tn__service_judge_calm(simulation->service, false);
-}
-
-static void end_service(struct tn__simulation *simulation)
-{
-    await_callers(simulation, "restart");
-    tn__service_clients_rest(simulation->callers, true);
-    await_equality(simulation, are_equal, "restart");
-    if (!has_failed(simulation)) {
-        tn__service_judge_stores(simulation->service);
-    }
+    compare_stores(simulation, "converged");
 }
 
 /* ---- A run ----------------------------------------------------------------------------------- */
@@ -438,9 +438,10 @@ static void run_calm(struct tn__simulation *simulation)
     if (simulation->swarm.world.store != 0) {
         run_trial(simulation);
     }
-    if (has_failed(simulation)) {
-        return;
-    }
+}
+
+static void restart_all(struct tn__simulation *simulation)
+{
     for (uint32_t i = 0; i < simulation->world->nodes_count; i++) {
         tn__world_crash(simulation->world, i, TN_SIM_DISK_LOSE_ALL, UINT64_MAX);
     }
@@ -450,7 +451,8 @@ static void run_calm(struct tn__simulation *simulation)
     come_to_rest(simulation, "restart", "restart");
     await_owners(simulation, "restart");
     if (simulation->swarm.world.store != 0) {
-        end_service(simulation);
+        await_callers(simulation, "restart");
+        compare_stores(simulation, "restart");
     }
 }
 
@@ -501,6 +503,9 @@ void tn__simulation_run(const struct tn__simulation_request *request,
     }
     if (!has_failed(&simulation)) {
         run_calm(&simulation);
+    }
+    if (!has_failed(&simulation) && !simulation.swarm.spares_last_crash) {
+        restart_all(&simulation);
     }
     tn__world_check(world);
     tn__log_judge_histories(simulation.logs);

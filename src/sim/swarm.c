@@ -47,7 +47,9 @@ static void draw_leases(uint64_t *random, struct tn__swarm *swarm)
     tn_time granularity = swarm->faults.granularity;
     tn_time alone = PICK(random, 20, 1000, 1000, 7000, 10000, 60000) * TN_MILLISECOND;
     tn_time leading = PICK(random, 300, 1000, 3000) * TN_MILLISECOND;
-    leading = swarm->world.store != 0 && leading > TN_SECOND ? TN_SECOND : leading;
+    if (swarm->world.store != 0) { /* a run has a few seconds */
+        leading = leading > TN_SECOND ? TN_SECOND : leading < TN_SECOND ? TN_SECOND / 2 : leading;
+    }
     tn_time lease = logs ? leading : alone;
     uint64_t slack = PICK(random, 0, 0, 0, 10, 100); /* percent above T2 and T3 */
     tn_time exclusion = tn_lease_exclusion_ns(lease, swarm->world.lease.drift_ppm);
@@ -261,14 +263,19 @@ static void draw_list(uint64_t *random, struct tn__world_options *world)
 static void draw_store(uint64_t *random, struct tn__swarm *swarm)
 {
     struct tn__world_options *world = &swarm->world;
+    struct tn_lease_table_options *table = &world->lease.tables[0];
     world->modes[0] = TN_LOG_MODE_LEASED;
     world->awaits = 0;
+    world->segment_bytes = world->block_bytes == 512 ? 65536 : 262144;
     world->once_max = (uint32_t)PICK(random, 8, 30, 1000);
     world->once_bytes_max = (uint32_t)PICK(random, 0, 0, 0, 400);
-    world->log.heartbeat_ns = PICK(random, 50, 100, 100) * TN_MILLISECOND;
+    world->log.heartbeat_ns = PICK(random, 50, 100, 200) * TN_MILLISECOND;
     world->log.idle_heartbeat_ns = TN_SECOND;
+    table->renew_ns = table->proposer_ns / PICK(random, 2, 2, 3);
+    table->resend_ns = table->proposer_ns / PICK(random, 4, 8, 16);
     swarm->faults.episode_ns = PICK(random, 500, 1000, 2000) * TN_MILLISECOND;
     swarm->faults.names_count = swarm->locks.count = swarm->clients.count = 0;
+    swarm->spares_last_crash = tn__random_below(random, 4) != 0;
     swarm->trial = (enum tn__trial)PICK(random, TN_TRIAL_RESTART, TN_TRIAL_RESTART,
                                         TN_TRIAL_RESTART, TN_TRIAL_RESTART, TN_TRIAL_HAND_OVER,
                                         TN_TRIAL_HAND_OVER, TN_TRIAL_ALONE, TN_TRIAL_STALL);
@@ -309,7 +316,8 @@ static enum tn__workload draw_shape(uint64_t *random, const struct tn__swarm_req
     uint64_t groups = PICK(random, 1, 1, 2, 3);
     uint64_t drift = PICK(random, 1, 500, 500, 10000, 100000, 333333);
     bool diskless = tn__random_below(random, 8) == 0;
-    nodes = world->store != 0 && nodes > 5 ? 3 : nodes;
+    nodes = world->store != 0 && nodes > 3 && world->seed / 4 % 3 != 0 ? 3 : nodes;
+    nodes = world->store != 0 && nodes > 5 ? 5 : nodes;
     world->nodes_count = request->nodes != 0 ? request->nodes : (uint32_t)nodes;
     world->groups_count = about == TN_WORKLOAD_LEASE ? 0 : world->store != 0 ? 1 : (uint32_t)groups;
     world->single_message = tn__random_below(random, 4) == 0;

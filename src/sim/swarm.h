@@ -34,6 +34,7 @@ struct tn__swarm {
     struct tn__log_clients_options clients;     /* count 0: there are none */
     struct tn__service_clients_options callers; /* with world.store */
     enum tn__trial trial;                       /* likewise */
+    bool spares_last_crash;                     /* the run ends without a crash of all nodes */
 };
 
 struct tn__swarm_request {

@@ -15,10 +15,6 @@
 #include "kv/kv_internal.h"
 #include "sim/world_internal.h"
 
-/* As in a node: the opening waits so long for a majority, and then looks again after a pause. */
-#define CATCH_UP_NS (5 * TN_SECOND)
-#define OPEN_AGAIN_NS (10 * TN_MILLISECOND)
-
 #define ERRAND_NS_MAX (100 * TN_MICROSECOND) /* from another thread to the loop */
 #define HASH_NS_MAX (100 * TN_MILLISECOND)
 
@@ -29,7 +25,7 @@ struct tn__world_errand {
     struct tn__world_errand *next;
     struct tn__world_service *host;
     void (*end)(struct tn__world_errand *errand);
-    void *waiter;                   /* an ask or a call; NULL: the opening */
+    void *waiter;                   /* an ask or a call */
     struct tn__world_errand **link; /* in the call or read of the replica; NULL: that has ended */
     struct tn__call *proposal;      /* valid while `link` is */
     tn_time due;                    /* real time; TN_TIME_NEVER: the replica has it */
@@ -61,6 +57,13 @@ static uint64_t next_random(void *context)
 static struct tn__world_group *group_of(void *context)
 {
     return &((struct tn__world_service *)context)->process->groups[0];
+}
+
+/* For an event of the replica. Only then does the job end with a turn. */
+static struct tn__replica *replica_of(struct tn__world_service *host)
+{
+    host->needs_turn = true;
+    return host->process->replica;
 }
 
 static void *allocate(void *context, void *block, size_t bytes)
@@ -129,6 +132,15 @@ static void give_outcome(struct tn__world_errand *errand)
     tn__service_outcome(ask, errand->error, errand->slot, now_of(errand->host));
 }
 
+/* In a process that ends, the replica does not get it. */
+static struct tn__world_errand *begin_attempt(struct tn__world_service *host,
+                                              struct tn__etcd_ask *ask)
+{
+    tn_assert(ask->attempt == NULL);
+    ask->attempt = add_errand(host, ask, give_outcome);
+    return ask->attempt;
+}
+
 static void end_attempt(struct tn__world_errand *errand, int error)
 {
     errand->error = error;
@@ -158,9 +170,7 @@ static void on_proposed(struct tn__call *call, const struct tn_proposal_result *
 static void propose(void *context, struct tn__etcd_ask *ask, tn_time timeout)
 {
     struct tn__world_service *host = context;
-    struct tn__world_errand *errand = add_errand(host, ask, give_outcome);
-    tn_assert(ask->attempt == NULL);
-    ask->attempt = errand;
+    struct tn__world_errand *errand = begin_attempt(host, ask);
     if (host->is_stopped) {
         return;
     }
@@ -178,7 +188,7 @@ static void propose(void *context, struct tn__etcd_ask *ask, tn_time timeout)
     errand->proposal->ended = on_proposed;
     errand->link = &((struct attempt_call *)(void *)errand->proposal)->errand;
     *errand->link = errand;
-    tn__replica_propose(host->process->replica, 0, errand->proposal);
+    tn__replica_propose(replica_of(host), 0, errand->proposal);
 }
 
 static void cancel(void *context, struct tn__etcd_ask *ask)
@@ -186,7 +196,7 @@ static void cancel(void *context, struct tn__etcd_ask *ask)
     struct tn__world_service *host = context;
     const struct tn__world_errand *errand = ask->attempt;
     if (errand->link != NULL) {
-        TN__GIVE(host->process, tn__replica_cancel, 0, errand->proposal);
+        tn__replica_cancel(replica_of(host), 0, errand->proposal, now_of(host), next_random(host));
     }
 }
 
@@ -198,27 +208,21 @@ static void on_read(struct tn__read *read, const struct tn_read_result *result)
     }
 }
 
-static void begin_read(struct tn__world_errand *errand, tn_time timeout)
-{
-    struct tn__world_process *process = errand->host->process;
-    if (errand->host->is_stopped) {
-        return;
-    }
-    bool is_stale = tn__world_unsafe(process->world, TN_UNSAFE_STALE_READ);
-    struct attempt_read *read = process->memory.allocate(process, NULL, sizeof(*read));
-    *read = (struct attempt_read){.read = {.ended = on_read,
-                                           .kind = is_stale ? TN_READ_STALE : TN_READ_LATEST,
-                                           .deadline = tn__sim_now(process) + timeout},
-                                  .errand = errand};
-    errand->link = &read->errand;
-    TN__GIVE(process, tn__replica_read, 0, &read->read);
-}
-
 static void read_latest(void *context, struct tn__etcd_ask *ask, tn_time timeout)
 {
-    tn_assert(ask->attempt == NULL);
-    ask->attempt = add_errand(context, ask, give_outcome);
-    begin_read(ask->attempt, timeout);
+    struct tn__world_service *host = context;
+    struct tn__world_errand *errand = begin_attempt(host, ask);
+    if (host->is_stopped) {
+        return;
+    }
+    bool is_stale = tn__world_unsafe(host->process->world, TN_UNSAFE_STALE_READ);
+    struct attempt_read *read = host->process->memory.allocate(host->process, NULL, sizeof(*read));
+    *read = (struct attempt_read){.read = {.ended = on_read,
+                                           .kind = is_stale ? TN_READ_STALE : TN_READ_LATEST,
+                                           .deadline = now_of(host) + timeout},
+                                  .errand = errand};
+    errand->link = &read->errand;
+    tn__replica_read(replica_of(host), 0, &read->read, now_of(host), next_random(host));
 }
 
 static bool has_halted(void *context)
@@ -235,25 +239,21 @@ static bool is_current(void *context)
 
 /* ---- The store ------------------------------------------------------------------------------- */
 
-static void open_store(void *context)
+static void look(void *context, struct tn__service_facts *facts)
 {
-    struct tn__world_service *host = context;
-    if (host->opens_at == 0) {
-        host->opens_at = host->process->world->now;
-        tn__sim_service_wake(host, host->opens_at);
-    }
-}
-
-static void end_opening(struct tn__world_errand *errand)
-{
-    struct tn__world_service *host = errand->host;
-    const struct tn__executor *executor = group_of(host)->executor;
-    if (!host->is_stopped && (errand->error == TN_OK || tn__executor_executed(executor) >=
-                                                            tn__executor_committed(executor))) {
-        tn__service_opened(&host->service, now_of(host));
-    } else {
-        host->opens_at = host->process->world->now + OPEN_AGAIN_NS;
-    }
+    const struct tn__world_group *group = group_of(context);
+    const struct tn__world_process *process = group->process;
+    const struct tn_log_status log = tn__world_log_status(process->world, process->index, 0);
+    *facts = (struct tn__service_facts){
+        .executed = tn__executor_executed(group->executor),
+        .committed = log.committed,
+        .ahead = log.ahead,
+        .has_joined = ((log.voters | log.learners) >> process->member & 1U) != 0 &&
+                      tn__members_means(tn__world_roster(process->world, process->index),
+                                        process->member, log.configuration),
+        .needs_checkpoint = log.needs_checkpoint != 0,
+        .has_failed = log.state == TN_LOG_STATE_STOPPED,
+    };
 }
 
 static bool awaits_first_leader(void *context, tn_time begun_at)
@@ -262,7 +262,7 @@ static bool awaits_first_leader(void *context, tn_time begun_at)
     return false;
 }
 
-/* The simulation has one thread. */
+/* The simulation has one thread, and the group is open from the start. */
 static void do_nothing(void *context)
 {
     (void)context;
@@ -473,7 +473,9 @@ static void serve(void *context, struct tn__etcd_call *call)
 }
 
 static const struct tn__service_host host_table = {
-    .open = open_store,
+    .open = do_nothing,
+    .report_open = do_nothing,
+    .look = look,
     .awaits_first_leader = awaits_first_leader,
     .has_halted = has_halted,
     .hold = do_nothing,
@@ -510,9 +512,8 @@ void tn__sim_service_run(struct tn__world_service *host)
     struct tn__world_process *process = host->process;
     struct tn__world *world = process->world;
     struct tn__service *service = &host->service;
-    if (host->opens_at != 0 && host->opens_at <= world->now) {
-        host->opens_at = TN_TIME_NEVER;
-        begin_read(add_errand(host, NULL, end_opening), CATCH_UP_NS);
+    if (service->member.opening == TN_ETCD_OPENING_CLOSED) {
+        tn__service_opened(service, now_of(host));
     }
     tn_time due = run_errands(host, world->now);
     if (host->has_new_leader) {
@@ -530,11 +531,14 @@ void tn__sim_service_run(struct tn__world_service *host)
     tn__service_check(service);
     if (host->is_awaited != host->follows) {
         host->is_awaited = host->follows;
-        TN__GIVE(process, tn__replica_await, 0, host->follows);
+        tn__replica_await(replica_of(host), 0, host->follows, now_of(host), next_random(host));
     }
     due = tn__smaller(due, tn__world_real(world, process->index, tn__service_deadline(service)));
-    tn__sim_service_wake(host, host->opens_at != 0 ? tn__smaller(due, host->opens_at) : due);
-    tn__sim_turn_end(process);
+    tn__sim_service_wake(host, due);
+    if (host->needs_turn || process->is_dying) {
+        host->needs_turn = false;
+        tn__sim_turn_end(process);
+    }
 }
 
 /* ---- Life ------------------------------------------------------------------------------------ */
@@ -585,7 +589,7 @@ void tn__sim_service_new(struct tn__world_group *group)
 void tn__sim_service_start(struct tn__world_service *host)
 {
     host->is_started = true;
-    open_store(host);
+    tn__sim_service_wake(host, host->process->world->now);
 }
 
 void tn__sim_service_stop(struct tn__world_service *host, bool is_orderly)

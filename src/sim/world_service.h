@@ -125,15 +125,15 @@ struct tn__world_service {
     uint32_t blocks;          /* of it, not freed yet */
     struct tn__world_stream *streams;
     struct tn__world_errand *errands; /* under way or due, the oldest first */
-    tn_time opens_at;  /* when to try the opening again; 0: not wanted; NEVER: under way, or done */
-    uint64_t readings; /* of the stopwatch */
-    bool is_started;   /* the replica has the group */
-    bool is_stopped;   /* the process ends */
-    bool is_stalled;   /* the store executes nothing; the simulation sets this */
-    bool has_changed;  /* tn__service_changed() is due */
-    bool has_new_leader; /* tn__service_led() is due */
-    bool follows;        /* as the service has asked */
-    bool is_awaited;     /* as the replica was told */
+    uint64_t readings;                /* of the stopwatch */
+    bool is_started;                  /* the replica has the group */
+    bool is_stopped;                  /* the process ends */
+    bool is_stalled;                  /* the store executes nothing; the simulation sets this */
+    bool needs_turn;                  /* the replica has got an event in this job */
+    bool has_changed;                 /* tn__service_changed() is due */
+    bool has_new_leader;              /* tn__service_led() is due */
+    bool follows;                     /* as the service has asked */
+    bool is_awaited;                  /* as the replica was told */
     struct tn__service service;
 };
 

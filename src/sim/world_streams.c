@@ -321,6 +321,7 @@ static void begin_call(struct tn__world_service *host, struct tn__world_stream *
     tn__service_begin(&host->service, &own->call, now);
     own->call.route = stream->route;
     own->call.token = stream->options.token;
+    own->call.needs_leader = stream->options.needs_leader;
     own->call.api_version = stream->options.measures ? "3.5" : NULL;
     if (stream->options.timeout_ns != 0) {
         own->call.deadline = now + stream->options.timeout_ns;
