@@ -1,5 +1,6 @@
-/* The store as a state machine: each command takes the lock, runs, and writes its result while what
- * the response points to is still there. */
+/* The store as a state machine: each command takes the lock, runs, and writes its result without
+ * the lock. The response points only to versions that are not compacted, and these stay until a
+ * later command (inv.K4). */
 #include "kv/kv.h"
 
 #include <string.h>
@@ -8,6 +9,7 @@
 #include "base/feature_level.h"
 #include "etcd/protobuf.h"
 #include "kv/kv_internal.h"
+#include "kv/kv_pause.h"
 #include "kv/kv_range.h"
 
 struct tn__kv *tn__kv_new(const struct tn__kv_host *host)
@@ -189,6 +191,7 @@ static void sweep_for(struct tn__kv_store *store, uint64_t bytes_before)
     uint64_t changes_left = added / sizeof(struct tn__kv_version);
     while (changes_left > 0 && store->bytes > bytes_before && tn__kv_store_sweep(store, 1)) {
         changes_left -= 1;
+        tn__kv_step(store, 1);
     }
 }
 
@@ -235,19 +238,18 @@ static void run_committed(struct tn__kv *kv, const struct committed_command *com
     enum tn__etcd_error error = TN_ETCD_ERROR_CORRUPT;
     const struct tn__etcd_type *type = committed->types.response;
     void *response = committed->request != NULL ? tn__kv_take(arena, type->bytes) : NULL;
-    kv->host.lock(kv->host.context);
-    uint64_t bytes_before = kv->store->bytes;
+    struct tn__kv_store *store = tn__kv_begin_command(kv);
+    uint64_t bytes_before = store->bytes;
     if (committed->request != NULL) {
         error = run_request(kv, committed->has_client ? &committed->client : NULL, committed->code,
                             committed->request, arena, response);
-        (void)tn__kv_end_change(kv->store);
+        (void)tn__kv_end_change(store);
+        sweep_for(store, bytes_before);
     }
+    tn__kv_end_command(store);
     if (error == TN_ETCD_ERROR_NONE) {
         tn__kv_write(TN_ETCD_ERROR_NONE, type, response, kv->host.memory, result);
-        sweep_for(kv->store, bytes_before);
-    }
-    kv->host.unlock(kv->host.context);
-    if (error != TN_ETCD_ERROR_NONE) {
+    } else {
         bool room = tn__buffer_make_room(result, kv->host.memory, 1);
         tn_assert(room);
         result->bytes[result->length++] = (uint8_t)error;

@@ -15,7 +15,7 @@
  *
  * Threads. The applier executes, the loop reads, and a saver writes checkpoints. All of them hold
  * the host's lock while they use the store; what a scan has returned is valid until the lock is
- * released. Nothing holds the lock for long: scans, compaction and saving go in steps.
+ * released. Commands (kv_pause.h), scans, compaction and saving go in steps.
  *
  * Memory. host.memory never returns NULL: a member without memory ends, since it cannot skip a
  * command. The bound of an arena does not count here: what is taken is bounded by the
@@ -50,6 +50,8 @@ struct tn__kv_host {
     tn_time (*now)(void *context);
     void (*lock)(void *context);
     void (*unlock)(void *context);
+    void (*lock_in_turn)(
+        void *context); /* as `lock`, but a thread that waits goes first; NULL: `lock` */
     void (*changed)(void *context); /* a command has succeeded, or a checkpoint was loaded; it is
                                        called without the lock */
     uint32_t txn_ops_max;           /* operations in one list of a transaction. [128] */
@@ -176,7 +178,7 @@ struct tn__kv_counters {
     uint64_t leases_renewed;
     uint64_t leases_ended; /* revoked by clients, or over */
     uint64_t leases_expired;
-    uint64_t looks; /* nodes and versions that walks over ranges have looked at: units of work */
+    uint64_t looks; /* units of work: nodes and versions that were looked at, and operations */
 };
 
 struct tn__kv_status {

@@ -16,6 +16,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "kv/kv_internal.h"
+#include "kv/kv_pause.h"
 #include "kv/kv_range.h"
 
 #define FORMAT 4U
@@ -23,7 +24,7 @@
 
 /* What is written or looked at while the lock is held once. */
 #define PART_BYTES ((size_t)64 << 10)
-#define PART_KEYS 1024U
+#define PART_LOOKS 1024U
 
 enum head {
     HEAD_FORMAT,
@@ -47,10 +48,11 @@ struct tn__kv_copy {
     int64_t revision;      /* of the copy */
     uint64_t changes_next; /* places in the journal */
     uint64_t changes_end;
-    struct tn__buffer part; /* what is to be written next */
-    struct tn__buffer key;  /* the next key to look at */
-    bool has_begun;         /* the head was given out */
-    bool has_keys;          /* there may be more of them */
+    struct tn__buffer part;               /* what is to be written next */
+    struct tn__buffer key;                /* the next key to look at */
+    const struct tn__kv_version *version; /* of that key, to go on with; NULL: its last one */
+    bool has_begun;                       /* the head was given out */
+    bool has_keys;                        /* there may be more of them */
     bool has_changes;
 };
 
@@ -143,20 +145,30 @@ struct tn__kv_copy *tn__kv_copy_begin(struct tn__kv *kv)
 }
 
 /* Append keys whose version at the compacted revision is older than that. Returns false at the end
- * of the keys. */
+ * of the keys. A key with a long history takes several parts. The pin keeps its later versions. */
 static bool append_keys(struct tn__kv_copy *copy)
 {
     struct tn__kv_walk walk;
     struct tn__span next = {copy->key.bytes, copy->key.length};
     tn__kv_tree_seek(&copy->store->keys, tn__kv_key_place(next), &walk);
     const struct tn__kv_key *key = tn__kv_tree_next(&walk);
-    for (uint32_t i = 0; i < PART_KEYS && copy->part.length < PART_BYTES && key != NULL; i++) {
-        const struct tn__kv_version *version = tn__kv_version_at(key, copy->pin.revision);
-        if (version != NULL && version->mod_revision < copy->pin.revision) {
+    uint32_t looks = 0;
+    for (; looks < PART_LOOKS && copy->part.length < PART_BYTES && key != NULL; looks++) {
+        const struct tn__kv_version *version = copy->version != NULL ? copy->version : key->last;
+        const struct tn__kv_version *before = version->before;
+        bool is_later = version->mod_revision > copy->pin.revision;
+        if (is_later && before != NULL && before->mod_revision > copy->pin.revision) {
+            copy->version = before;
+            continue;
+        }
+        version = is_later ? before : version;
+        if (version != NULL && version->version > 0 && version->mod_revision < copy->pin.revision) {
             append_record(copy, version);
         }
+        copy->version = NULL;
         key = tn__kv_tree_next(&walk);
     }
+    copy->store->counters.looks += looks;
     if (key == NULL) {
         memset(append_bytes(copy, VERSION_RECORD_BYTES), 0, VERSION_RECORD_BYTES);
         return false;
@@ -190,7 +202,7 @@ bool tn__kv_copy_next(struct tn__kv *kv, struct tn__kv_copy *copy, struct tn__sp
     }
     if (copy->has_begun) {
         copy->part.length = 0;
-        kv->host.lock(kv->host.context);
+        tn__kv_lock_in_turn(&kv->host);
         if (copy->has_keys) {
             copy->has_keys = append_keys(copy);
         } else {

@@ -1,6 +1,7 @@
 /* Leases: their commands, their end, and reading them. */
 #include "base/assert.h"
 #include "kv/kv_internal.h"
+#include "kv/kv_pause.h"
 #include "kv/kv_range.h"
 
 #define TTL_MAX INT64_C(9000000000) /* seconds */
@@ -208,6 +209,10 @@ uint32_t tn__kv_expired(struct tn__kv *kv, uint64_t version, uint32_t leases_max
                         struct tn__buffer *bytes, tn_time *due)
 {
     tn_time now = now_of(kv);
+    if (kv->store->command.state == TN_KV_PAUSES) { /* renewals may be waiting for the command */
+        *due = now;
+        return 0;
+    }
     struct tn__arena arena;
     tn__arena_init(&arena, kv->host.memory, SIZE_MAX);
     struct tn__kv_expiries expiries = {0};
@@ -246,12 +251,12 @@ void tn__kv_time_to_live(const struct tn__kv *kv,
     }
     response->ttl = tn__kv_seconds_left(kv, lease->id);
     response->granted_ttl = lease->ttl;
-    struct tn__kv_walk walk;
+    struct tn__kv_lease_walk walk;
     for (int pass = 0; pass < 2 && request->keys; pass++) { /* count, then take */
         size_t count = 0;
         const struct tn__kv_key *key;
-        tn__kv_tree_seek(&store->attached, tn__kv_lease_place(lease->id), &walk);
-        for (; (key = tn__kv_tree_next(&walk)) != NULL && key->last->lease == lease->id; count++) {
+        tn__kv_lease_walk_begin(store, lease->id, &walk);
+        for (; (key = tn__kv_lease_walk_next(&walk)) != NULL; count++) {
             if (pass == 1) {
                 response->keys.at[count] = tn__kv_key_span(key);
             }

@@ -11,6 +11,7 @@
  * A range may be covered by several permissions together, also by those of several roles. */
 #include "base/assert.h"
 #include "kv/kv_internal.h"
+#include "kv/kv_pause.h"
 #include "kv/kv_range.h"
 
 struct rights {
@@ -108,13 +109,13 @@ static bool may(const struct rights *rights, uint32_t type, struct tn__span key,
 
 static bool may_lease(const struct rights *rights, uint32_t type, int64_t lease)
 {
-    struct tn__kv_walk walk;
+    struct tn__kv_lease_walk walk;
     const struct tn__kv_key *key;
     if (rights->user == NULL || lease == 0) {
         return true;
     }
-    tn__kv_tree_seek(&rights->store->attached, tn__kv_lease_place(lease), &walk);
-    while ((key = tn__kv_tree_next(&walk)) != NULL && key->last->lease == lease) {
+    tn__kv_lease_walk_begin(rights->store, lease, &walk);
+    while ((key = tn__kv_lease_walk_next(&walk)) != NULL) {
         if (!may(rights, type, tn__kv_key_span(key), (struct tn__span){0})) {
             return false;
         }

@@ -65,9 +65,13 @@ struct tn__etcd_header *tn__kv_new_header(struct tn__arena *arena, int64_t revis
 /* Zeroed memory of an arena, also beyond its bound: never NULL. */
 void *tn__kv_take(struct tn__arena *arena, size_t bytes);
 
-/* Read a range whole. Its revision can be read. */
+/* Read a range whole. Its revision can be read. A command pauses while it reads a long one. */
 void tn__kv_read_range(struct tn__kv_store *store, const struct tn__etcd_range_request *request,
                        struct tn__arena *arena, struct tn__etcd_range_response *response);
+
+/* As above, but return only the bytes that the pairs would take in memory. */
+uint64_t tn__kv_measure_range(struct tn__kv_store *store,
+                              const struct tn__etcd_range_request *request);
 
 /* Can this revision be read? Errors: COMPACTED, FUTURE_REVISION. */
 enum tn__etcd_error tn__kv_check_revision(const struct tn__kv_store *store, int64_t revision);

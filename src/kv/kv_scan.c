@@ -16,6 +16,7 @@
 #include "base/assert.h"
 #include "base/numbers.h"
 #include "kv/kv_internal.h"
+#include "kv/kv_pause.h"
 #include "kv/kv_range.h"
 
 /* What a pair costs in a response, beside its key and value, about. */
@@ -362,15 +363,54 @@ bool tn__kv_scan_next(struct tn__kv_scan *scan, uint32_t keys_max, size_t bytes_
 
 /* ---- Whole reads and steps ------------------------------------------------------------------- */
 
+/* Bring a scan to GIVE. Returns true if the command has paused for that (inv.K6). */
+static bool begin_whole_scan(struct tn__kv_scan *scan, struct tn__kv_store *store,
+                             const struct tn__etcd_range_request *request)
+{
+    begin_scan(scan, store, request);
+    take_scan_step(scan, (struct scan_step){TN_KV_STEP_LOOKS, SIZE_MAX});
+    bool pauses = scan->state != GIVE && tn__kv_pause(store);
+    take_scan_step(scan, (struct scan_step){UINT64_MAX, SIZE_MAX});
+    tn_assert(scan->state == GIVE);
+    return pauses;
+}
+
+static void end_whole_scan(struct tn__kv_scan *scan, bool pauses)
+{
+    end_scan(scan);
+    if (pauses) {
+        tn__kv_resume(scan->store);
+        scan->store->counters.looks += scan->looks;
+    } else {
+        tn__kv_step(scan->store, scan->looks);
+    }
+}
+
 void tn__kv_read_range(struct tn__kv_store *store, const struct tn__etcd_range_request *request,
                        struct tn__arena *arena, struct tn__etcd_range_response *response)
 {
     struct tn__kv_scan scan;
-    begin_scan(&scan, store, request);
-    while (tn__kv_scan_next(&scan, UINT32_MAX, SIZE_MAX, arena, response)) {
-        tn_assert(response->kvs.count == 0); /* it has walked, or sorted */
+    bool pauses = begin_whole_scan(&scan, store, request);
+    *response = (struct tn__etcd_range_response){
+        .header = tn__kv_new_header(arena, scan.present),
+        .count = scan.count,
+        .more = has_more(&scan),
+    };
+    give(&scan, SIZE_MAX, arena, response);
+    end_whole_scan(&scan, pauses);
+}
+
+uint64_t tn__kv_measure_range(struct tn__kv_store *store,
+                              const struct tn__etcd_range_request *request)
+{
+    struct tn__kv_scan scan;
+    bool pauses = begin_whole_scan(&scan, store, request);
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < scan.found_count; i++) {
+        bytes += sizeof(struct tn__etcd_pair) + pair_bytes(&scan, scan.found[i]) - PAIR_BYTES;
     }
-    end_scan(&scan);
+    end_whole_scan(&scan, pauses);
+    return bytes;
 }
 
 enum tn__etcd_error tn__kv_scan_begin(struct tn__kv *kv,

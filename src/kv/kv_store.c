@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/numbers.h"
+#include "kv/kv_pause.h"
 
 static void *take_block(const struct tn__kv_store *store, size_t bytes)
 {
@@ -28,6 +29,12 @@ static struct tn__kv_place place_of_attached(const void *item)
     return (struct tn__kv_place){(uint64_t)key->last->lease, tn__kv_key_span(key)};
 }
 
+static struct tn__kv_place place_of_detached(const void *item)
+{
+    const struct tn__kv_version *version = item;
+    return (struct tn__kv_place){(uint64_t)version->lease, tn__kv_key_span(version->key)};
+}
+
 static struct tn__kv_place place_of_lease(const void *item)
 {
     return tn__kv_lease_place(((const struct tn__kv_lease *)item)->id);
@@ -48,6 +55,7 @@ struct tn__kv_store *tn__kv_store_new(const struct tn__memory *memory)
         .memory = memory,
         .keys = {.memory = memory, .place_of = place_of_key},
         .attached = {.memory = memory, .place_of = place_of_attached},
+        .detached = {.memory = memory, .place_of = place_of_detached},
         .leases = {.memory = memory, .place_of = place_of_lease},
         .dues = {.memory = memory, .place_of = place_of_due},
         .journal = {.memory = memory},
@@ -156,7 +164,7 @@ const struct tn__kv_version *tn__kv_version_at(const struct tn__kv_key *key, int
 const struct tn__kv_version *tn__kv_find(const struct tn__kv_store *store, struct tn__span key)
 {
     const struct tn__kv_key *found = find_key(store, key);
-    return found != NULL ? tn__kv_version_at(found, INT64_MAX) : NULL;
+    return found != NULL ? tn__kv_version_at(found, tn__kv_present(store)) : NULL;
 }
 
 struct tn__kv_key *tn__kv_need_key(struct tn__kv_store *store, struct tn__span bytes)
@@ -231,9 +239,19 @@ struct tn__kv_version *tn__kv_add_version(struct tn__kv_store *store, struct tn_
     return version;
 }
 
+static void begin_change(struct tn__kv_store *store)
+{
+    if (!store->changing) {
+        store->command.other = tn__kv_totals_of(store);
+        store->command.listed_end = store->journal.end;
+        store->changing = true;
+    }
+}
+
 void tn__kv_put_key(struct tn__kv_store *store, struct tn__span bytes, struct tn__span value,
                     int64_t lease)
 {
+    begin_change(store);
     struct tn__kv_key *key = tn__kv_need_key(store, bytes);
     const struct tn__kv_version *last = tn__kv_version_at(key, INT64_MAX);
     struct tn__kv_change change = {
@@ -244,15 +262,14 @@ void tn__kv_put_key(struct tn__kv_store *store, struct tn__span bytes, struct tn
         .auth = store->auth.hash,
     };
     tn__kv_journal_append(&store->journal, tn__kv_add_version(store, key, change, value));
-    store->changing = true;
 }
 
 void tn__kv_delete_key(struct tn__kv_store *store, struct tn__kv_key *key)
 {
+    begin_change(store);
     struct tn__kv_change change = {.mod_revision = store->revision + 1, .auth = store->auth.hash};
     tn__kv_journal_append(&store->journal,
                           tn__kv_add_version(store, key, change, (struct tn__span){0}));
-    store->changing = true;
 }
 
 bool tn__kv_end_change(struct tn__kv_store *store)
@@ -260,6 +277,7 @@ bool tn__kv_end_change(struct tn__kv_store *store)
     bool changed = store->changing;
     store->revision = tn__kv_present(store);
     store->changing = false;
+    tn__kv_tree_clear(&store->detached);
     return changed;
 }
 
@@ -306,6 +324,9 @@ bool tn__kv_store_can_sweep(const struct tn__kv_store *store)
 
 bool tn__kv_store_sweep(struct tn__kv_store *store, uint32_t changes_max)
 {
+    if (store->command.state == TN_KV_PAUSES) {
+        return tn__kv_store_can_sweep(store); /* inv.K6 */
+    }
     int64_t revision = lowest_read(store);
     for (uint32_t i = 0; i < changes_max; i++) {
         uint64_t place;
@@ -388,6 +409,7 @@ void tn__kv_end_lease(struct tn__kv_store *store, struct tn__kv_lease *lease)
     for (;;) {
         struct tn__kv_walk walk;
         tn__kv_tree_seek(&store->attached, tn__kv_lease_place(lease->id), &walk);
+        tn__kv_step(store, 1 + walk.entered);
         struct tn__kv_key *key = tn__kv_tree_next(&walk);
         if (key == NULL || key->last->lease != lease->id) {
             break;

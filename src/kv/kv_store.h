@@ -89,14 +89,37 @@ struct tn__kv_seat {
     uint8_t reserved;
 };
 
+/* What each change adds to: fields of struct tn__kv_store. */
+struct tn__kv_totals {
+    bool changing;
+    uint64_t journal_end;
+    uint64_t keys_count;
+    uint64_t bytes;
+    uint64_t bytes_alive;
+    uint64_t bytes_spent;
+};
+
+/* The command that is executed: see kv_pause.h. */
+struct tn__kv_execution {
+    enum { TN_KV_IDLE, TN_KV_RUNS, TN_KV_PAUSES } state;
+    const struct tn__kv_host *host;
+    uint64_t looks; /* since it has taken the lock */
+    /* From the first change of a revision to its end: */
+    struct tn__kv_totals other; /* RUNS: those before the revision; PAUSES: those with it */
+    uint64_t listed_end; /* `detached` has what the changes before this place have replaced */
+};
+
 struct tn__kv_store {
     const struct tn__memory *memory;
     struct tn__kv_tree keys;     /* struct tn__kv_key, by their bytes */
     struct tn__kv_tree attached; /* those with a lease, by lease, then by their bytes */
-    struct tn__kv_tree leases;   /* struct tn__kv_lease, by id */
-    struct tn__kv_tree dues;     /* the same, by due time */
+    struct tn__kv_tree
+        detached; /* versions with a lease that the next revision replaces; same order */
+    struct tn__kv_tree leases; /* struct tn__kv_lease, by id */
+    struct tn__kv_tree dues;   /* the same, by due time */
     struct tn__kv_journal journal;
     struct tn__kv_pin *pins;
+    struct tn__kv_execution command;
     int64_t revision;
     int64_t compacted; /* -1: never */
     bool changing;     /* the command that runs has made the next revision */
@@ -147,10 +170,16 @@ static inline int64_t tn__kv_present(const struct tn__kv_store *store)
     return store->revision + (store->changing ? 1 : 0);
 }
 
+static inline struct tn__kv_totals tn__kv_totals_of(const struct tn__kv_store *store)
+{
+    return (struct tn__kv_totals){store->changing, store->journal.end, store->keys_count,
+                                  store->bytes,    store->bytes_alive, store->bytes_spent};
+}
+
 /* The version of a key at a revision; NULL: there was no such key. */
 const struct tn__kv_version *tn__kv_version_at(const struct tn__kv_key *key, int64_t revision);
 
-/* The last version of a key; NULL: there is no such key. */
+/* The present version of a key; NULL: there is no such key. */
 const struct tn__kv_version *tn__kv_find(const struct tn__kv_store *store, struct tn__span key);
 
 /* The numbers of a version. */
@@ -199,7 +228,7 @@ void tn__kv_age_lease(struct tn__kv_store *store, struct tn__kv_lease *lease, tn
 tn_time tn__kv_lease_age(const struct tn__kv_store *store, const struct tn__kv_lease *lease,
                          tn_time now);
 
-/* Delete the attached keys, in their order, and the lease. */
+/* Delete the attached keys, in their order and in steps, and the lease. */
 void tn__kv_end_lease(struct tn__kv_store *store, struct tn__kv_lease *lease);
 
 /* The first key of a lease, for a walk over `attached`. */

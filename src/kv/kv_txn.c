@@ -3,11 +3,17 @@
  * A transaction runs in three passes over the same tree of responses:
  *   decide()  all compares read the state before the transaction, also those of inner ones;
  *   check()   all operations of the taken branches must be possible, or nothing is changed;
- *   run()     the operations in their order; later ones see what earlier ones have changed. */
+ *   run()     the operations in their order; later ones see what earlier ones have changed.
+ *
+ * As a command, it may pause after each key and each operation (kv_pause.h). */
 #include "base/assert.h"
 #include "base/numbers.h"
 #include "kv/kv_internal.h"
+#include "kv/kv_pause.h"
 #include "kv/kv_range.h"
+
+/* To store so many bytes is as much work as one look. */
+#define STORED_BYTES_PER_LOOK 256U
 
 /* ---- Single operations ----------------------------------------------------------------------- */
 
@@ -58,14 +64,17 @@ enum tn__etcd_error tn__kv_put(struct tn__kv_store *store,
 }
 
 /* The version of the next key of a walk; NULL: the end. */
-static const struct tn__kv_version *next_alive(struct tn__kv_range_walk *walk)
+static const struct tn__kv_version *next_alive(struct tn__kv_store *store,
+                                               struct tn__kv_range_walk *walk)
 {
-    while (tn__kv_range_next(walk)) {
-        if (walk->version != NULL) {
-            return walk->version;
+    for (;;) {
+        uint64_t looks = tn__kv_range_looks(walk);
+        bool has_key = tn__kv_range_next(walk);
+        tn__kv_step(store, has_key ? tn__kv_range_looks(walk) - looks : 1);
+        if (!has_key || walk->version != NULL) {
+            return has_key ? walk->version : NULL;
         }
     }
-    return NULL;
 }
 
 /* The pairs that the changes from a place of the journal on have deleted. */
@@ -73,11 +82,16 @@ static void list_deleted(struct tn__kv_store *store, uint64_t first, struct tn__
                          struct tn__etcd_delete_range_response *response)
 {
     size_t count = (size_t)response->deleted;
+    bool pauses = count > TN_KV_STEP_LOOKS && tn__kv_pause(store); /* the memory is zeroed */
     response->prev_kvs.at = tn__kv_take(arena, count * sizeof(response->prev_kvs.at[0]));
+    if (pauses) {
+        tn__kv_resume(store);
+    }
     response->prev_kvs.count = count;
     for (size_t i = 0; i < count; i++) {
         response->prev_kvs.at[i] =
             tn__kv_pair(tn__kv_journal_at(&store->journal, first + i)->before);
+        tn__kv_step(store, 1);
     }
 }
 
@@ -89,14 +103,13 @@ void tn__kv_delete_range(struct tn__kv_store *store,
     struct tn__kv_range_walk walk;
     uint64_t first = store->journal.end;
     tn__kv_range_begin(store, range, range.key, tn__kv_present(store), &walk);
-    for (const struct tn__kv_version *version; (version = next_alive(&walk)) != NULL;) {
+    for (const struct tn__kv_version *version; (version = next_alive(store, &walk)) != NULL;) {
         tn__kv_delete_key(store, version->key); /* it stays in the tree, so the walk goes on */
         response->deleted += 1;
     }
     if (request->prev_kv && response->deleted > 0) {
         list_deleted(store, first, arena, response);
     }
-    store->counters.looks += tn__kv_range_looks(&walk);
     store->counters.deletes += 1;
     response->header = tn__kv_new_header(arena, tn__kv_present(store));
 }
@@ -152,12 +165,11 @@ static bool holds(struct tn__kv_store *store, const struct tn__etcd_compare *com
     struct tn__kv_range_walk walk;
     struct tn__kv_range range = {compare->key, compare->range_end};
     tn__kv_range_begin(store, range, range.key, tn__kv_present(store), &walk);
-    const struct tn__kv_version *version = next_alive(&walk);
+    const struct tn__kv_version *version = next_alive(store, &walk);
     bool held = holds_for(compare, version);
-    while (held && version != NULL && (version = next_alive(&walk)) != NULL) {
+    while (held && version != NULL && (version = next_alive(store, &walk)) != NULL) {
         held = holds_for(compare, version);
     }
-    store->counters.looks += tn__kv_range_looks(&walk);
     return held;
 }
 
@@ -210,18 +222,9 @@ static enum tn__etcd_error check_range(struct tn__kv_store *store,
     if (error != TN_ETCD_ERROR_NONE) {
         return error;
     }
-    struct tn__arena arena;
-    struct tn__etcd_range_response response;
-    tn__arena_init(&arena, store->memory, SIZE_MAX);
-    tn__kv_read_range(store, request, &arena, &response);
-    size_t bytes = 0;
-    for (size_t i = 0; i < response.kvs.count; i++) {
-        const struct tn__etcd_pair *pair = &response.kvs.at[i];
-        bytes += sizeof(*pair) + pair->key.count + pair->value.count;
-    }
-    tn__arena_clear(&arena);
+    uint64_t bytes = tn__kv_measure_range(store, request);
     bool fits = bytes <= *bytes_left;
-    *bytes_left -= fits ? bytes : 0;
+    *bytes_left -= fits ? (size_t)bytes : 0;
     return fits ? TN_ETCD_ERROR_NONE : TN_ETCD_ERROR_TOO_LARGE;
 }
 
@@ -245,6 +248,7 @@ static enum tn__etcd_error check(struct tn__kv_store *store, uint32_t which,
             /* If both are missing, etcd reports the key here, and the lease for a single put. */
             error = check_key(store, op->request_put);
             error = error == TN_ETCD_ERROR_NONE ? check_lease(store, op->request_put) : error;
+            tn__kv_step(store, 1);
         }
     }
     return error;
@@ -257,6 +261,7 @@ static void run(struct tn__kv_store *store, const struct tn__etcd_txn_request *r
     for (size_t i = 0; i < taken.count; i++) {
         const struct tn__etcd_request_op *op = &taken.at[i];
         struct tn__etcd_response_op *answer = &response->responses.at[i];
+        uint64_t bytes = store->bytes;
         switch (op->which) {
         case TN_ETCD_OP_RANGE:
             answer->response_range = tn__kv_take(arena, sizeof(*answer->response_range));
@@ -266,6 +271,7 @@ static void run(struct tn__kv_store *store, const struct tn__etcd_txn_request *r
         case TN_ETCD_OP_PUT:
             answer->response_put = tn__kv_take(arena, sizeof(*answer->response_put));
             put_key(store, op->request_put, arena, answer->response_put);
+            tn__kv_step(store, 1 + (store->bytes - bytes) / STORED_BYTES_PER_LOOK);
             break;
         case TN_ETCD_OP_DELETE_RANGE:
             answer->response_delete_range =

@@ -89,6 +89,7 @@ struct stage {
     struct tn__buffer result;
     struct tn__kv_long_result *long_result; /* the context of the next command */
     struct tn__arena arena;                 /* responses, until the stage is closed */
+    void (*released)(struct stage *stage);  /* another thread has its turn; NULL: there is none */
 };
 
 static tn_time stage_now(void *context)
@@ -108,6 +109,12 @@ static inline void stage_unlock(void *context)
     struct stage *stage = context;
     assert_int_equal(stage->locks, 1);
     stage->locks = 0;
+    void (*released)(struct stage * stage) = stage->released;
+    if (released != NULL) {
+        stage->released = NULL; /* it may take the lock, too */
+        released(stage);
+        stage->released = released;
+    }
 }
 
 static inline void stage_changed(void *context)

@@ -28,9 +28,21 @@ static tn_time now(void *context)
     return tn__clock_now();
 }
 
-static void lock(void *context)
+/* A mutex is not fair: a thread that releases it and takes it again at once keeps the others out.
+ * A thread that waits holds the gate until it has the mutex, so it goes first. */
+static void lock_in_turn(void *context)
 {
-    pthread_mutex_lock(&((struct tn__etcd_store *)context)->mutex);
+    struct tn__etcd_store *store = context;
+    pthread_mutex_lock(&store->gate);
+    pthread_mutex_lock(&store->mutex);
+    pthread_mutex_unlock(&store->gate);
+}
+
+void tn__etcd_store_hold(void *context)
+{
+    if (pthread_mutex_trylock(&((struct tn__etcd_store *)context)->mutex) != 0) {
+        lock_in_turn(context);
+    }
 }
 
 static void unlock(void *context)
@@ -224,12 +236,14 @@ struct tn__etcd_store *tn__etcd_store_new(struct tn__api *api)
     store->led.run = tell_leader;
     store->awaited.run = tell_awaited;
     pthread_mutex_init(&store->mutex, NULL); /* does not fail on Linux */
+    pthread_mutex_init(&store->gate, NULL);
     store->host = (struct tn__kv_host){
         .context = store,
         .memory = &tn__memory_certain, /* a member that leaves out a command would differ */
         .now = now,
-        .lock = lock,
+        .lock = tn__etcd_store_hold,
         .unlock = unlock,
+        .lock_in_turn = lock_in_turn,
         .changed = on_changed,
         .txn_ops_max = node->config.store_txn_ops_max,
         .lease_ttl_min = (uint32_t)((tn__etcd_hold(election_ns) + TN_SECOND - 1) / TN_SECOND),
@@ -285,5 +299,6 @@ void tn__etcd_store_free(struct tn__etcd_store *store)
     tn__service_end(&store->service);
     tn__kv_free(store->kv);
     pthread_mutex_destroy(&store->mutex);
+    pthread_mutex_destroy(&store->gate);
     free(store);
 }

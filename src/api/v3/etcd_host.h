@@ -40,6 +40,7 @@ struct tn__etcd_store {
     struct tn__kv_host host;
     struct tn__kv *kv;
     pthread_mutex_t mutex; /* held while `kv` is used */
+    pthread_mutex_t gate;  /* held by a thread that waits for `mutex` */
     struct tn__worker opener;
     _Atomic bool is_wanted;
     _Atomic bool has_opener;            /* the opener runs, and looks at `is_wanted` */
@@ -67,6 +68,9 @@ struct tn__etcd_store {
     struct tn__passwords passwords;
     struct tn__etcd_token_uses token_uses;
 };
+
+/* Take `mutex`. `context` is the store. */
+void tn__etcd_store_hold(void *context);
 
 /* The store and the node that serve a call. */
 static inline struct tn__etcd_store *tn__etcd_store_of(const struct tn__etcd_call *call)

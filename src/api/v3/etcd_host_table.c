@@ -59,12 +59,6 @@ static bool has_halted(void *context)
     return tn__node_group_has_halted(store->node, TN_STORE_GROUP);
 }
 
-static void hold(void *context)
-{
-    struct tn__etcd_store *store = context;
-    pthread_mutex_lock(&store->mutex);
-}
-
 static void release(void *context)
 {
     struct tn__etcd_store *store = context;
@@ -397,7 +391,7 @@ const struct tn__service_host tn__etcd_host = {
     .look = look,
     .awaits_first_leader = awaits_first_leader,
     .has_halted = has_halted,
-    .hold = hold,
+    .hold = tn__etcd_store_hold,
     .release = release,
     .try_hold = try_hold,
     .follow = follow,

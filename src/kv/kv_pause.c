@@ -1,0 +1,135 @@
+/* See kv_pause.h. */
+#include "kv/kv_pause.h"
+
+#include "base/assert.h"
+#include "kv/kv_internal.h"
+
+void tn__kv_lock_in_turn(const struct tn__kv_host *host)
+{
+    (host->lock_in_turn != NULL ? host->lock_in_turn : host->lock)(host->context);
+}
+
+struct tn__kv_store *tn__kv_begin_command(struct tn__kv *kv)
+{
+    kv->host.lock(kv->host.context);
+    struct tn__kv_store *store = kv->store;
+    tn_assert(store->command.state == TN_KV_IDLE);
+    store->command.state = TN_KV_RUNS;
+    store->command.host = &kv->host;
+    store->command.looks = 0;
+    return store;
+}
+
+void tn__kv_end_command(struct tn__kv_store *store)
+{
+    const struct tn__kv_host *host = store->command.host;
+    tn_assert(store->command.state == TN_KV_RUNS && !store->changing);
+    store->command.state = TN_KV_IDLE;
+    host->unlock(host->context);
+}
+
+/* ---- Pauses ---------------------------------------------------------------------------------- */
+
+static void list_detached(struct tn__kv_store *store)
+{
+    for (; store->command.listed_end < store->journal.end; store->command.listed_end++) {
+        struct tn__kv_version *before =
+            tn__kv_journal_at(&store->journal, store->command.listed_end)->before;
+        if (before != NULL && before->lease != 0 && before->mod_revision <= store->revision) {
+            tn__kv_tree_insert(&store->detached, before);
+        }
+    }
+}
+
+/* Hide the revision that is not whole, or show it again. */
+static void exchange_totals(struct tn__kv_store *store)
+{
+    struct tn__kv_totals other = store->command.other;
+    store->command.other = tn__kv_totals_of(store);
+    store->changing = other.changing;
+    store->journal.end = other.journal_end;
+    store->keys_count = other.keys_count;
+    store->bytes = other.bytes;
+    store->bytes_alive = other.bytes_alive;
+    store->bytes_spent = other.bytes_spent;
+}
+
+bool tn__kv_pause(struct tn__kv_store *store)
+{
+    if (store->command.state != TN_KV_RUNS) {
+        return false;
+    }
+    if (store->changing) {
+        list_detached(store);
+        exchange_totals(store);
+    }
+    store->command.state = TN_KV_PAUSES;
+    store->command.host->unlock(store->command.host->context);
+    return true;
+}
+
+void tn__kv_resume(struct tn__kv_store *store)
+{
+    tn__kv_lock_in_turn(store->command.host);
+    tn_assert(store->command.state == TN_KV_PAUSES && !store->changing);
+    store->command.state = TN_KV_RUNS;
+    store->command.looks = 0;
+    if (store->command.other.changing) {
+        exchange_totals(store);
+    }
+}
+
+void tn__kv_step(struct tn__kv_store *store, uint64_t looks)
+{
+    store->counters.looks += looks;
+    store->command.looks += looks;
+    if (store->command.looks >= TN_KV_STEP_LOOKS && tn__kv_pause(store)) {
+        tn__kv_resume(store);
+    }
+}
+
+/* ---- The keys of a lease --------------------------------------------------------------------- */
+
+/* A key that the next revision has changed is in `detached` if it had the lease before. */
+static void find_kept(struct tn__kv_lease_walk *walk)
+{
+    const struct tn__kv_key *key;
+    do {
+        key = tn__kv_tree_next(&walk->attached);
+        key = key != NULL && key->last->lease == walk->lease ? key : NULL;
+    } while (key != NULL && key->last->mod_revision > walk->revision);
+    walk->kept = key;
+}
+
+static void find_lost(struct tn__kv_lease_walk *walk)
+{
+    const struct tn__kv_version *version = tn__kv_tree_next(&walk->detached);
+    walk->lost = version != NULL && version->lease == walk->lease ? version->key : NULL;
+}
+
+void tn__kv_lease_walk_begin(const struct tn__kv_store *store, int64_t lease,
+                             struct tn__kv_lease_walk *walk)
+{
+    tn_assert(!store->changing);
+    walk->lease = lease;
+    walk->revision = store->revision;
+    tn__kv_tree_seek(&store->attached, tn__kv_lease_place(lease), &walk->attached);
+    tn__kv_tree_seek(&store->detached, tn__kv_lease_place(lease), &walk->detached);
+    find_kept(walk);
+    find_lost(walk);
+}
+
+const struct tn__kv_key *tn__kv_lease_walk_next(struct tn__kv_lease_walk *walk)
+{
+    const struct tn__kv_key *kept = walk->kept;
+    const struct tn__kv_key *lost = walk->lost;
+    if (lost != NULL &&
+        (kept == NULL || tn__span_compare(tn__kv_key_span(lost), tn__kv_key_span(kept)) < 0)) {
+        find_lost(walk);
+        return lost;
+    }
+    if (kept != NULL) {
+        find_kept(walk);
+    }
+    return kept;
+}
