@@ -245,7 +245,11 @@ enum tn__etcd_error tn__kv_hash(const struct tn__kv *kv, int64_t revision, uint3
 struct tn__kv_watcher {
     struct tn__span key; /* of the owner; they stay as long as the watcher */
     struct tn__span range_end;
-    int64_t next; /* it has seen everything below this revision */
+    int64_t next;      /* it has seen everything below this revision */
+    int64_t compacted; /* when it began: no pin gives it what is below */
+    uint64_t first;    /* places in the journal: tn__kv_watch_note() has found its events between */
+    uint64_t end;      /* these two, and it reads no others. Equal: it reads all from `next` on */
+    uint32_t looks_count; /* changes that its last tn__kv_watch_next() has looked at */
     bool no_put;
     bool no_delete;
     bool prev_kv;
@@ -270,6 +274,36 @@ enum tn__kv_watch_outcome tn__kv_watch_next(const struct tn__kv *kv, struct tn__
                                             uint32_t looks_max, size_t bytes_max,
                                             struct tn__arena *arena,
                                             struct tn__etcd_watch_response *response);
+
+/* The store has one cursor, which passes each change once. It is pinned: all watchers can read what
+ * it has not released, also behind a compaction. It begins behind the present revision. */
+void tn__kv_cursor_begin(struct tn__kv *kv);
+void tn__kv_cursor_end(struct tn__kv *kv);
+
+enum tn__kv_cursor_outcome {
+    TN_KV_CURSOR_CHANGE, /* it stands at a change */
+    TN_KV_CURSOR_END,    /* it has passed all */
+    TN_KV_CURSOR_JUMPED, /* by a checkpoint or tn__kv_raise(); all former places are void */
+};
+
+struct tn__kv_news {
+    int64_t seen;        /* the cursor is behind all changes up to this revision */
+    struct tn__span key; /* the rest is of a CHANGE, which has the next revision */
+    uint64_t place;
+    bool is_delete;
+};
+
+enum tn__kv_cursor_outcome tn__kv_cursor_look(struct tn__kv *kv, struct tn__kv_news *news);
+
+/* Go behind the change that was just found. */
+void tn__kv_cursor_pass(struct tn__kv *kv);
+
+/* Compactions count up to this revision, which the cursor has seen. */
+void tn__kv_cursor_release(struct tn__kv *kv, int64_t revision);
+
+/* Is the change an event of the watcher? Then its places cover the change. The watcher has got all
+ * earlier changes this way, or has read them. */
+bool tn__kv_watch_note(struct tn__kv_watcher *watcher, const struct tn__kv_news *news);
 
 /* ---- Users and roles: with the lock ---------------------------------------------------------- */
 

@@ -460,6 +460,7 @@ int tn__kv_load(struct tn__kv *kv, const struct tn__kv_source *from)
     bool is_free = true;
     if (error == TN_OK) {
         host->lock(host->context);
+        tn__kv_cursor_move(kv, loader.store);
         over = kv->store;
         over->retired = true;
         loader.store->counters = over->counters;

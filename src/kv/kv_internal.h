@@ -9,10 +9,23 @@
 #include "kv/kv.h"
 #include "kv/kv_store.h"
 
+/* See tn__kv_cursor_begin(). */
+struct tn__kv_cursor {
+    bool is_open;
+    bool has_moved;        /* to another state, since its last look */
+    struct tn__kv_pin pin; /* in the present state */
+    int64_t seen;
+    uint64_t place; /* of the next change */
+};
+
 struct tn__kv {
     struct tn__kv_host host;
     struct tn__kv_store *store;
+    struct tn__kv_cursor cursor;
 };
+
+/* This state is about to replace the present one: the cursor goes over to it [with the lock]. */
+void tn__kv_cursor_move(struct tn__kv *kv, struct tn__kv_store *store);
 
 /* ---- Commands: kv_command.c ------------------------------------------------------------------ */
 

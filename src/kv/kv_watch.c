@@ -1,5 +1,7 @@
-/* Watching: each watcher reads the journal from its own revision on. A compaction leaves what is at
- * the compacted revision in the journal, so a watcher may begin exactly there. */
+/* Watching: a watcher reads the journal from its own revision on, or between the places that the
+ * cursor has found for it. A compaction leaves what is at the compacted revision in the journal, so
+ * a watcher may begin exactly there. */
+#include "base/assert.h"
 #include "kv/kv_internal.h"
 #include "kv/kv_range.h"
 
@@ -14,6 +16,7 @@ void tn__kv_watch_begin(const struct tn__kv *kv, struct tn__kv_watcher *watcher,
         .key = request->key.count > 0 ? request->key : (struct tn__span){&zero, 1},
         .range_end = request->range_end,
         .next = request->start_revision > 0 ? request->start_revision : kv->store->revision + 1,
+        .compacted = kv->store->compacted,
         .prev_kv = request->prev_kv,
     };
     for (size_t i = 0; i < request->filters.count; i++) {
@@ -22,63 +25,194 @@ void tn__kv_watch_begin(const struct tn__kv *kv, struct tn__kv_watcher *watcher,
     }
 }
 
-static bool wants(const struct tn__kv_watcher *watcher, const struct tn__kv_version *version)
+static bool wants(const struct tn__kv_watcher *watcher, struct tn__span key, bool is_delete)
 {
     struct tn__kv_range range = {watcher->key, watcher->range_end};
-    return !(version->version > 0 ? watcher->no_put : watcher->no_delete) &&
-           tn__kv_range_has(range, tn__kv_key_span(version->key));
+    return !(is_delete ? watcher->no_delete : watcher->no_put) && tn__kv_range_has(range, key);
+}
+
+static int64_t later_revision(int64_t a, int64_t b)
+{
+    return a > b ? a : b;
+}
+
+/* The revision of the change at a place; behind the last one, the next revision. */
+static int64_t revision_at(const struct tn__kv_store *store, uint64_t place)
+{
+    const struct tn__kv_journal *journal = &store->journal;
+    return place < journal->end ? tn__kv_journal_at(journal, place)->mod_revision
+                                : store->revision + 1;
+}
+
+/* The compacted revision, as far as it counts for watchers. */
+static int64_t kept_revision(const struct tn__kv *kv)
+{
+    const struct tn__kv_cursor *cursor = &kv->cursor;
+    int64_t compacted = kv->store->compacted;
+    return cursor->is_open && cursor->pin.revision < compacted ? cursor->pin.revision : compacted;
+}
+
+/* ---- The cursor ------------------------------------------------------------------------------ */
+
+void tn__kv_cursor_begin(struct tn__kv *kv)
+{
+    struct tn__kv_store *store = kv->store;
+    tn_assert(!kv->cursor.is_open);
+    kv->cursor = (struct tn__kv_cursor){
+        .is_open = true,
+        .seen = store->revision,
+        .place = tn__kv_journal_find(&store->journal, store->revision + 1),
+    };
+    tn__kv_pin(store, &kv->cursor.pin, store->revision);
+}
+
+void tn__kv_cursor_end(struct tn__kv *kv)
+{
+    tn_assert(kv->cursor.is_open);
+    (void)tn__kv_unpin(kv->store, &kv->cursor.pin); /* the present state is not retired */
+    kv->cursor.is_open = false;
+}
+
+void tn__kv_cursor_move(struct tn__kv *kv, struct tn__kv_store *store)
+{
+    struct tn__kv_cursor *cursor = &kv->cursor;
+    if (cursor->is_open) {
+        (void)tn__kv_unpin(kv->store, &cursor->pin); /* it is not retired yet */
+        tn__kv_pin(store, &cursor->pin, later_revision(cursor->pin.revision, store->compacted));
+        cursor->has_moved = true;
+    }
+}
+
+/* Each revision has a change, but for those that tn__kv_raise() leaves out. */
+enum tn__kv_cursor_outcome tn__kv_cursor_look(struct tn__kv *kv, struct tn__kv_news *news)
+{
+    struct tn__kv_cursor *cursor = &kv->cursor;
+    const struct tn__kv_store *store = kv->store;
+    tn_assert(cursor->is_open);
+    bool jumps = cursor->has_moved || revision_at(store, cursor->place) != cursor->seen + 1;
+    if (jumps) {
+        int64_t next = later_revision(cursor->seen + 1, kept_revision(kv));
+        cursor->has_moved = false;
+        cursor->place = tn__kv_journal_find(&store->journal, next);
+        cursor->seen = revision_at(store, cursor->place) - 1;
+        if (cursor->seen >= next) {
+            tn__kv_cursor_release(kv, cursor->seen);
+        }
+    }
+    *news = (struct tn__kv_news){.seen = cursor->seen, .place = cursor->place};
+    if (jumps || cursor->seen == store->revision) {
+        return jumps ? TN_KV_CURSOR_JUMPED : TN_KV_CURSOR_END;
+    }
+    const struct tn__kv_version *version = tn__kv_journal_at(&store->journal, cursor->place);
+    news->key = tn__kv_key_span(version->key);
+    news->is_delete = version->version == 0;
+    return TN_KV_CURSOR_CHANGE;
+}
+
+void tn__kv_cursor_pass(struct tn__kv *kv)
+{
+    struct tn__kv_cursor *cursor = &kv->cursor;
+    tn_assert(cursor->is_open && !cursor->has_moved && cursor->place < kv->store->journal.end);
+    cursor->place += 1;
+    cursor->seen += revision_at(kv->store, cursor->place) > cursor->seen + 1 ? 1 : 0;
+}
+
+void tn__kv_cursor_release(struct tn__kv *kv, int64_t revision)
+{
+    struct tn__kv_cursor *cursor = &kv->cursor;
+    tn_assert(cursor->is_open && revision <= cursor->seen);
+    cursor->pin.revision = later_revision(cursor->pin.revision, revision);
+}
+
+bool tn__kv_watch_note(struct tn__kv_watcher *watcher, const struct tn__kv_news *news)
+{
+    if (news->seen + 1 < watcher->next || !wants(watcher, news->key, news->is_delete)) {
+        return false;
+    }
+    if (watcher->first == watcher->end) {
+        watcher->first = news->place;
+        watcher->next = news->seen + 1;
+    }
+    tn_assert(watcher->first <= news->place);
+    watcher->end = news->place + 1;
+    return true;
+}
+
+/* ---- Reading --------------------------------------------------------------------------------- */
+
+/* What a watcher gets next: the changes between two places, and how many of them are events. */
+struct batch {
+    const struct tn__kv_journal *journal;
+    const struct tn__kv_watcher *watcher;
+    int64_t kept; /* the compacted revision that counts for it */
+    uint64_t first;
+    uint64_t end;
+    size_t events_count;
+    size_t bytes; /* of these, about */
+};
+
+static bool is_event(const struct batch *batch, const struct tn__kv_version *version)
+{
+    return wants(batch->watcher, tn__kv_key_span(version->key), version->version == 0);
 }
 
 /* The pair before a change; NULL: there was none, it is compacted, or the watcher does not want it.
  * What the change at the compacted revision has replaced may be freed or not: it counts as gone. */
-static const struct tn__kv_version *pair_before(const struct tn__kv_store *store,
-                                                const struct tn__kv_watcher *watcher,
+static const struct tn__kv_version *pair_before(const struct batch *batch,
                                                 const struct tn__kv_version *version)
 {
-    bool is_kept = version->mod_revision > store->compacted && version->before != NULL;
-    return watcher->prev_kv && is_kept && version->before->version > 0 ? version->before : NULL;
+    bool is_kept = version->mod_revision > batch->kept && version->before != NULL;
+    return batch->watcher->prev_kv && is_kept && version->before->version > 0 ? version->before
+                                                                              : NULL;
 }
 
-/* What a watcher gets next: the changes up to a place, and how many of them are events. */
-struct batch {
-    uint64_t first;
-    uint64_t end;
-    size_t events_count;
-};
-
-static struct batch look(const struct tn__kv_store *store, const struct tn__kv_watcher *watcher,
-                         uint32_t looks_max, size_t bytes_max)
+static bool is_full_batch(const struct batch *batch, uint32_t looks_max, size_t bytes_max)
 {
-    const struct tn__kv_journal *journal = &store->journal;
-    uint64_t first = tn__kv_journal_find(journal, watcher->next);
-    struct batch batch = {.first = first, .end = first};
-    size_t bytes = 0;
+    return batch->end > batch->first &&
+           (batch->end - batch->first >= looks_max || batch->bytes >= bytes_max);
+}
+
+static void take_next_change(struct batch *batch)
+{
+    const struct tn__kv_version *version = tn__kv_journal_at(batch->journal, batch->end++);
+    if (is_event(batch, version)) {
+        const struct tn__kv_version *before = pair_before(batch, version);
+        batch->events_count += 1;
+        batch->bytes += EVENT_BYTES + version->key->count + version->value_count;
+        batch->bytes += before != NULL ? before->key->count + before->value_count : 0;
+    }
+}
+
+/* Take whole revisions before the place `limit`, and up to the revision `last`. */
+static void fill_batch(struct batch *batch, uint64_t limit, int64_t last, uint32_t looks_max,
+                       size_t bytes_max)
+{
     int64_t revision = 0;
-    for (; batch.end < journal->end; batch.end++) {
-        const struct tn__kv_version *version = tn__kv_journal_at(journal, batch.end);
-        bool is_full = batch.end - first >= looks_max || bytes >= bytes_max;
-        if (is_full && batch.end > first && version->mod_revision != revision) {
+    while (batch->end < limit) {
+        int64_t next = tn__kv_journal_at(batch->journal, batch->end)->mod_revision;
+        if (next > last || (is_full_batch(batch, looks_max, bytes_max) && next != revision)) {
             break;
         }
-        revision = version->mod_revision;
-        if (wants(watcher, version)) {
-            const struct tn__kv_version *before = pair_before(store, watcher, version);
-            batch.events_count += 1;
-            bytes += EVENT_BYTES + version->key->count + version->value_count;
-            bytes += before != NULL ? before->key->count + before->value_count : 0;
-        }
+        revision = next;
+        take_next_change(batch);
     }
-    return batch;
 }
 
-static void add_event(const struct tn__kv_store *store, const struct tn__kv_watcher *watcher,
-                      const struct tn__kv_version *version, struct tn__arena *arena,
-                      struct tn__etcd_event *event)
+static void list_events(const struct batch *batch, struct tn__arena *arena,
+                        struct tn__etcd_watch_response *response)
 {
-    const struct tn__kv_version *before = pair_before(store, watcher, version);
-    event->type = version->version > 0 ? TN_ETCD_PUT : TN_ETCD_DELETE;
-    event->kv = tn__kv_new_pair(arena, version);
-    event->prev_kv = before != NULL ? tn__kv_new_pair(arena, before) : NULL;
+    response->events.at = tn__kv_take(arena, batch->events_count * sizeof(response->events.at[0]));
+    for (uint64_t place = batch->first; place < batch->end; place++) {
+        const struct tn__kv_version *version = tn__kv_journal_at(batch->journal, place);
+        if (is_event(batch, version)) {
+            const struct tn__kv_version *before = pair_before(batch, version);
+            response->events.at[response->events.count++] = (struct tn__etcd_event){
+                .type = version->version > 0 ? TN_ETCD_PUT : TN_ETCD_DELETE,
+                .kv = tn__kv_new_pair(arena, version),
+                .prev_kv = before != NULL ? tn__kv_new_pair(arena, before) : NULL,
+            };
+        }
+    }
 }
 
 enum tn__kv_watch_outcome tn__kv_watch_next(const struct tn__kv *kv, struct tn__kv_watcher *watcher,
@@ -87,28 +221,33 @@ enum tn__kv_watch_outcome tn__kv_watch_next(const struct tn__kv *kv, struct tn__
                                             struct tn__etcd_watch_response *response)
 {
     const struct tn__kv_store *store = kv->store;
+    const struct tn__kv_journal *journal = &store->journal;
+    bool has_places = watcher->first < watcher->end;
+    struct batch batch = {.journal = journal,
+                          .watcher = watcher,
+                          .kept = later_revision(watcher->compacted, kept_revision(kv))};
+    tn_assert(!has_places || (kv->cursor.is_open && !kv->cursor.has_moved));
     *response = (struct tn__etcd_watch_response){0};
-    if (watcher->next < store->compacted) {
+    watcher->looks_count = 0;
+    if (watcher->next < batch.kept) {
         response->canceled = true;
         response->compact_revision = store->compacted;
         return TN_KV_WATCH_COMPACTED;
     }
-    struct batch batch = look(store, watcher, looks_max, bytes_max);
-    bool is_last = batch.end == store->journal.end;
-    int64_t next =
-        is_last ? store->revision + 1 : tn__kv_journal_at(&store->journal, batch.end)->mod_revision;
-    watcher->next = next > watcher->next ? next : watcher->next;
+    uint64_t limit = has_places ? watcher->end : journal->end;
+    int64_t last = has_places ? kv->cursor.seen : store->revision;
+    batch.first = has_places ? watcher->first : tn__kv_journal_find(journal, watcher->next);
+    batch.end = batch.first;
+    fill_batch(&batch, limit, last, looks_max, bytes_max);
+    int64_t next = batch.end < limit ? revision_at(store, batch.end) : last + 1;
+    watcher->next = later_revision(watcher->next, next);
+    watcher->first = has_places ? batch.end : watcher->first;
+    watcher->looks_count = (uint32_t)(batch.end - batch.first);
     if (batch.events_count == 0) {
+        bool is_last = has_places ? batch.end == limit : next > last;
         return is_last ? TN_KV_WATCH_SYNCED : TN_KV_WATCH_BEHIND;
     }
     response->header = tn__kv_new_header(arena, watcher->next - 1);
-    response->events.at = tn__kv_take(arena, batch.events_count * sizeof(response->events.at[0]));
-    for (uint64_t place = batch.first; place < batch.end; place++) {
-        const struct tn__kv_version *version = tn__kv_journal_at(&store->journal, place);
-        if (wants(watcher, version)) {
-            add_event(store, watcher, version, arena,
-                      &response->events.at[response->events.count++]);
-        }
-    }
+    list_events(&batch, arena, response);
     return TN_KV_WATCH_EVENTS;
 }

@@ -6,6 +6,7 @@
  *   etcd_keeper.c   what is done without a call: ends of leases, compaction
  *   etcd_kv.c       range, put, delete, transactions, compaction
  *   etcd_lease.c    leases; etcd_renewals.h has what the members do for them
+ *   etcd_feed.c     who is woken by a change of the store; etcd_index.c finds them
  *   etcd_watch.c    streams of changes
  *   etcd_election.c locks and elections
  *   etcd_auth.c     the user of a call; users, roles and logins
@@ -106,7 +107,7 @@ struct tn__etcd_form {
 };
 
 /* How a family goes on with a call that it has begun to serve. Each function is needed only by a
- * family that does what leads to it. All but `take_change` and `end` run only while the call is
+ * family that does what leads to it. All but `end` run only while the call is
  * SERVED and its answer is OPEN. */
 struct tn__etcd_family {
     /* tn__etcd_latest(): the store has all that was committed. */
@@ -120,8 +121,6 @@ struct tn__etcd_family {
     void (*take_hash)(struct tn__etcd_call *call, bool succeeded, const char *hash);
     /* The client has sent more, or its end. */
     void (*take_messages)(struct tn__etcd_call *call);
-    /* tn__etcd_follow(): the store has changed. This must not end the call. */
-    void (*take_change)(struct tn__etcd_call *call);
     /* tn__etcd_queue(), or `has_more`: `out` is empty. */
     void (*make_more)(struct tn__etcd_call *call);
     /* Once a second. */
@@ -247,10 +246,6 @@ void tn__etcd_change(struct tn__etcd_call *call);
 /* The same with another request. */
 void tn__etcd_run(struct tn__etcd_call *call, enum tn__kv_command command, void *request,
                   const struct tn__etcd_type *response);
-
-/* Have take_change() run after each change of the store, until tn__etcd_unfollow(). */
-void tn__etcd_follow(struct tn__etcd_call *call);
-void tn__etcd_unfollow(struct tn__etcd_call *call);
 
 /* ---- etcd_routes.c --------------------------------------------------------------------------- */
 

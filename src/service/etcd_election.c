@@ -7,9 +7,8 @@
  *
  *   no lease? --> grant one --> put the key --> look for the key before it --none--> answer
  *                                                   ^        |
- *                                                   |      wait: each change of the store
- *                                                   '--------'   is a reason to look whether
- *                                                                one of the two keys is gone
+ *                                                   |      wait until one of the two
+ *                                                   '--------'   keys is deleted
  *
  * No key can come before one that is there already. So when a member finds none before the own key,
  * there is none at any member, however far behind it is.
@@ -21,7 +20,7 @@
  *   - this bid has created the key, so no other bid has had it; or
  *   - this bid has waited, and an older key is still there, so no bid can have been answered.
  * A key that is not deleted ends with its lease. */
-#include "service/etcd_internal.h"
+#include "service/etcd_feed.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -31,8 +30,7 @@
 /* Seconds of a lease that the server grants. */
 #define LEASE_TTL 60
 
-/* Changes that an observer looks at in one turn, and bytes of its events. */
-#define OBSERVER_LOOKS_MAX 1000U
+/* Bytes of events that an observer takes in one turn. */
 #define OBSERVER_BYTES (48U << 10)
 
 /* The status code of the errors below, which are not in the table of errors.h. */
@@ -50,11 +48,12 @@ struct bid {
     struct place place;
     struct tn__etcd_leader_key own; /* `rev` is 0 until the key was put */
     struct tn__span value;
-    int64_t written_revision; /* at which this bid has written the key; 0: not known */
-    bool is_lock;             /* else a campaign */
-    bool is_over;             /* the client has got its key */
-    struct tn__buffer before; /* the key that the own one waits for */
-    int64_t before_revision;  /* its create_revision */
+    int64_t written_revision;              /* at which this bid has written the key; 0: not known */
+    bool is_lock;                          /* else a campaign */
+    bool is_over;                          /* the client has got its key */
+    struct tn__buffer before;              /* the key that the own one waits for */
+    int64_t before_revision;               /* its create_revision */
+    struct tn__etcd_follower followers[2]; /* of both keys, while it waits */
     struct tn__etcd_lease_grant_request grant;
 
     /* The transaction that creates the key, or writes it again. */
@@ -138,7 +137,37 @@ static void answer_bid(struct tn__etcd_call *call)
     }
 }
 
-/* Some key has changed. Look anew if the own key is gone, or the one before it. */
+/* From the present revision on [with the lock]. */
+static void follow_key(struct tn__etcd_call *call, struct tn__etcd_follower *follower,
+                       struct tn__span key, struct tn__span range_end, bool only_deletions)
+{
+    uint32_t filter = TN_ETCD_NOPUT;
+    tn__etcd_unfollow(call->service, follower);
+    follower->owner = call;
+    tn__etcd_follow(
+        call->service, follower,
+        &(struct tn__etcd_watch_create_request){
+            .key = key, .range_end = range_end, .filters = {&filter, only_deletions ? 1 : 0}});
+}
+
+static void follow_both_keys(struct tn__etcd_call *call)
+{
+    struct bid *bid = call->detail;
+    const struct tn__span keys[] = {bid->own.key, {bid->before.bytes, bid->before.length}};
+    tn_assert(call->state == TN_ETCD_SERVED && !bid->is_over);
+    for (uint32_t i = 0; i < 2; i++) {
+        follow_key(call, &bid->followers[i], keys[i], (struct tn__span){0}, true);
+    }
+}
+
+static void unfollow_both_keys(struct tn__etcd_call *call)
+{
+    struct bid *bid = call->detail;
+    tn__etcd_unfollow(call->service, &bid->followers[0]);
+    tn__etcd_unfollow(call->service, &bid->followers[1]);
+}
+
+/* The bid was woken. Look anew if the own key is gone, or the one before it. */
 static void go_on_bid(struct tn__etcd_call *call)
 {
     struct bid *bid = call->detail;
@@ -152,6 +181,11 @@ static void go_on_bid(struct tn__etcd_call *call)
     tn__etcd_arena_init(call->service, &arena);
     tn__etcd_lock(call->service);
     bool is_read = read_store(call, TXN_REQUEST(.compare = {both, 2}), &arena, &response);
+    if (is_read && response.succeeded) {
+        follow_both_keys(call);
+    } else {
+        unfollow_both_keys(call);
+    }
     tn__etcd_unlock(call->service);
     tn__arena_clear(&arena);
     if (is_read && !response.succeeded) {
@@ -164,6 +198,7 @@ static void wait_for(struct tn__etcd_call *call, const struct tn__etcd_pair *bef
     struct bid *bid = call->detail;
     size_t count = before->key.count;
     tn_assert(before->create_revision < bid->own.rev);
+    tn_assert(bid->followers[1].state == TN_ETCD_FOLLOWER_OFF); /* it points into `before` */
     bid->before.length = 0;
     if (!tn__etcd_keep(call, count) ||
         !tn__buffer_make_room(&bid->before, call->service->options.heap, count)) {
@@ -173,6 +208,7 @@ static void wait_for(struct tn__etcd_call *call, const struct tn__etcd_pair *bef
     memcpy(bid->before.bytes, before->key.at, count);
     bid->before.length = count;
     bid->before_revision = before->create_revision;
+    follow_both_keys(call);
 }
 
 /* The store has all that was committed when the call asked for it. Find the last key before the own
@@ -341,7 +377,12 @@ static void withdraw_bid(struct tn__etcd_call *call)
 static void end_bid(struct tn__etcd_call *call)
 {
     struct bid *bid = call->detail;
-    tn__etcd_unfollow(call);
+    if (bid->followers[0].state != TN_ETCD_FOLLOWER_OFF) {
+        tn__etcd_lock(call->service);
+        unfollow_both_keys(call);
+        tn__etcd_unlock(call->service);
+    }
+    tn_assert(bid->followers[1].state == TN_ETCD_FOLLOWER_OFF);
     if (bid->written_revision == 0) {
         note_late_result(call);
     }
@@ -354,7 +395,6 @@ static void end_bid(struct tn__etcd_call *call)
 static const struct tn__etcd_family bid_family = {
     .take_latest = find_key_before,
     .take_response = take_bid_response,
-    .take_change = tn__etcd_queue,
     .make_more = go_on_bid,
     .end = end_bid,
 };
@@ -372,7 +412,6 @@ static void begin_bid(struct tn__etcd_call *call, struct tn__span name, int64_t 
     bid->is_lock = is_lock;
     call->detail = bid;
     call->family = &bid_family;
-    tn__etcd_follow(call);
     if (!make_place(call, name, &bid->place)) {
         return;
     }
@@ -522,11 +561,12 @@ void tn__etcd_leader(struct tn__etcd_call *call)
     tn__etcd_unlock(call->service);
 }
 
-/* An observer follows the key of one leader after the other. */
+/* An observer follows the key of one leader after the other. Without a leader it follows all keys
+ * of the name. */
 struct observation {
     struct place place;
     struct tn__buffer key; /* of the leader; empty: there is none */
-    struct tn__kv_watcher watcher;
+    struct tn__etcd_follower follower;
 };
 
 /* `revision`: of the store; 0: the present one. */
@@ -544,8 +584,11 @@ static void begin_leader(struct tn__etcd_call *call, struct tn__arena *arena)
     struct observation *observation = call->detail;
     struct tn__buffer *key = &observation->key;
     tn_assert(key->length == 0);
-    struct tn__etcd_pair *leader = find_leader(call, &observation->place, arena);
+    const struct place *place = &observation->place;
+    tn__etcd_unfollow(call->service, &observation->follower); /* it may point into `key` */
+    struct tn__etcd_pair *leader = find_leader(call, place, arena);
     if (leader == NULL) {
+        follow_key(call, &observation->follower, place->from, place->end, false);
         return;
     }
     if (!tn__etcd_keep(call, leader->key.count) ||
@@ -555,8 +598,8 @@ static void begin_leader(struct tn__etcd_call *call, struct tn__arena *arena)
     }
     memcpy(key->bytes, leader->key.at, leader->key.count);
     key->length = leader->key.count;
-    tn__kv_watch_begin(call->service->kv, &observation->watcher,
-                       &(struct tn__etcd_watch_create_request){.key = {key->bytes, key->length}});
+    follow_key(call, &observation->follower, (struct tn__span){key->bytes, key->length},
+               (struct tn__span){0}, false);
     tell_leader(call, leader, 0);
 }
 
@@ -565,9 +608,14 @@ static bool follow_leader(struct tn__etcd_call *call, struct tn__arena *arena)
 {
     struct observation *observation = call->detail;
     struct tn__etcd_watch_response response = {0};
+    if (!tn__etcd_feed_step(call->service)) {
+        return true;
+    }
+    if (!tn__etcd_has_news(&observation->follower)) {
+        return false;
+    }
     enum tn__kv_watch_outcome outcome =
-        tn__kv_watch_next(call->service->kv, &observation->watcher, OBSERVER_LOOKS_MAX,
-                          OBSERVER_BYTES, arena, &response);
+        tn__etcd_take_news(call->service, &observation->follower, OBSERVER_BYTES, arena, &response);
     bool is_gone = outcome == TN_KV_WATCH_COMPACTED;
     for (size_t i = 0; i < response.events.count && !is_gone; i++) {
         is_gone = response.events.at[i].type == TN_ETCD_DELETE;
@@ -579,7 +627,7 @@ static bool follow_leader(struct tn__etcd_call *call, struct tn__arena *arena)
     if (is_gone) {
         observation->key.length = 0;
     }
-    return outcome != TN_KV_WATCH_SYNCED;
+    return is_gone || tn__etcd_has_news(&observation->follower);
 }
 
 static void go_on_observing(struct tn__etcd_call *call)
@@ -604,13 +652,14 @@ static void go_on_observing(struct tn__etcd_call *call)
 
 static void end_observing(struct tn__etcd_call *call)
 {
-    const struct observation *observation = call->detail;
-    tn__etcd_unfollow(call);
+    struct observation *observation = call->detail;
+    tn__etcd_lock(call->service);
+    tn__etcd_unfollow(call->service, &observation->follower);
+    tn__etcd_unlock(call->service);
     tn__etcd_free(call->service->options.heap, observation->key.bytes);
 }
 
 static const struct tn__etcd_family observation_family = {
-    .take_change = tn__etcd_queue,
     .make_more = go_on_observing,
     .end = end_observing,
 };
@@ -625,7 +674,6 @@ void tn__etcd_observe(struct tn__etcd_call *call)
     }
     call->detail = observation;
     call->family = &observation_family;
-    tn__etcd_follow(call);
     if (make_place(call, request->name, &observation->place)) {
         tn__etcd_queue(call);
     }

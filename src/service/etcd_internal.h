@@ -117,6 +117,24 @@ tn_time tn__etcd_renewals_deadline(const struct tn__service *service);
 void tn__etcd_renewals_timer(struct tn__service *service);
 void tn__etcd_renewals_check(const struct tn__service *service);
 
+/* ---- etcd_feed.c ----------------------------------------------------------------------------- */
+
+/* Have the timer take a step. */
+void tn__etcd_feed_soon(struct tn__service *service);
+
+/* Once a second. */
+void tn__etcd_feed_tick(struct tn__service *service);
+
+/* Do what is due by `step_at`. */
+void tn__etcd_feed_timer(struct tn__service *service);
+
+void tn__etcd_feed_check(const struct tn__service *service);
+
+/* ---- etcd_watch.c ---------------------------------------------------------------------------- */
+
+/* Free some watchers of service->left_watches [with the lock]. */
+void tn__etcd_drop_watchers(struct tn__service *service);
+
 /* ---- etcd_kv.c ------------------------------------------------------------------------------- */
 
 /* Long answers rest between their steps. Let the first of them go on. */

@@ -299,32 +299,6 @@ void tn__etcd_run(struct tn__etcd_call *call, enum tn__kv_command command, void 
     tn__etcd_execute(call, command, response);
 }
 
-/* ---- Changes of the store -------------------------------------------------------------------- */
-
-void tn__etcd_follow(struct tn__etcd_call *call)
-{
-    struct tn__service *service = call->service;
-    tn_assert(call->family->take_change != NULL && call->family->end != NULL);
-    call->link = service->followers;
-    service->followers = call;
-    if (call->link == NULL) {
-        TN__HOST_WITH(service, follow, true);
-    }
-}
-
-void tn__etcd_unfollow(struct tn__etcd_call *call)
-{
-    struct tn__etcd_call **link = &call->service->followers;
-    while (*link != call) {
-        tn_assert(*link != NULL);
-        link = &(*link)->link;
-    }
-    *link = call->link;
-    if (call->service->followers == NULL) {
-        TN__HOST_WITH(call->service, follow, false);
-    }
-}
-
 /* ---- Counting -------------------------------------------------------------------------------- */
 
 /* A version becomes a label of a metric. So only the first few have a count of their own, and only

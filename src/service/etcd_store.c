@@ -18,6 +18,7 @@ void tn__service_init(struct tn__service *service, const struct tn__service_opti
     service->kv = options->kv;
     service->tick_at = TN_TIME_NEVER;
     service->member.try_at = TN_TIME_NEVER;
+    service->feed.step_at = TN_TIME_NEVER;
     tn__etcd_renewals_init(service);
     tn__etcd_keeper_init(service);
 }
@@ -154,20 +155,12 @@ void tn__etcd_event_end(struct tn__service *service)
     tn_assert(service->events_count > 0 || !service->is_held); /* S4 */
 }
 
-void tn__service_changed(struct tn__service *service, tn_time now)
-{
-    tn__etcd_event_begin(service, now);
-    for (struct tn__etcd_call *call = service->followers; call != NULL; call = call->link) {
-        call->family->take_change(call);
-    }
-    tn__etcd_event_end(service);
-}
-
 tn_time tn__service_deadline(const struct tn__service *service)
 {
     tn_time rests_until = service->resting != NULL ? service->rests_until : TN_TIME_NEVER;
     tn_time keeper_at = tn__smaller(service->keeper.chore_at, service->keeper.sweep_at);
-    tn_time own_at = tn__smaller(service->tick_at, service->member.try_at);
+    tn_time own_at =
+        tn__smaller(tn__smaller(service->tick_at, service->member.try_at), service->feed.step_at);
     return tn__smaller(tn__smaller(own_at, rests_until),
                        tn__smaller(keeper_at, tn__etcd_renewals_deadline(service)));
 }
@@ -178,6 +171,7 @@ static void take_tick(struct tn__service *service)
     service->tick_at = goes_on ? service->now + TN_ETCD_TICK_NS : TN_TIME_NEVER;
     if (service->is_open) {
         tn__etcd_find_fitness(service);
+        tn__etcd_feed_tick(service);
     }
     for (struct tn__etcd_call *call = service->calls; call != NULL; call = call->older) {
         tn__etcd_tick(call);
@@ -192,6 +186,9 @@ void tn__service_timer(struct tn__service *service, tn_time now)
     }
     if (service->tick_at <= service->now) {
         take_tick(service);
+    }
+    if (service->feed.step_at <= service->now) {
+        tn__etcd_feed_timer(service);
     }
     if (service->resting != NULL && service->rests_until <= service->now) {
         tn__etcd_end_rest(service);
@@ -212,6 +209,7 @@ void tn__service_check(const struct tn__service *service)
               service->keeper.chore_at == TN_TIME_NEVER);
     tn_assert(service->once_count <= TN_ETCD_ONCE_MAX);
     tn__etcd_member_check(service);
+    tn__etcd_feed_check(service);
     for (const struct tn__etcd_call *call = service->calls; call != NULL; call = call->older) {
         tn_assert(call->service == service && call->state != TN_ETCD_OVER);
         tn_assert(call->state != TN_ETCD_PARKED || !service->is_open);

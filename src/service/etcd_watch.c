@@ -1,28 +1,31 @@
 /* Streams of changes.
  *
- * A stream has any number of watchers. The store keeps the changes, and a watcher is only a place
- * in them. So a client that reads slowly costs no memory: its watchers wait at their places.
+ * A stream has any number of watchers, which are followers (etcd_feed.h). The store keeps the
+ * changes. So a client that reads slowly costs no memory: its watchers wait at their places.
  *
- *     the store has changed --> each stream gets a turn --> its watchers look in rotation
- *                                       ^                     |               |
- *                                       '--- events were sent-'    all have looked, none has news
+ *     the feed wakes a watcher --> it joins the stream's line --> the stream gets a turn --> the
+ *     first ones of the line look, and join it again if they have more
  *
  * Progress. A message with a revision and without events promises that all events up to that
- * revision were sent. So it is sent only when every watcher that it speaks of has seen them. */
-#include "service/etcd_internal.h"
+ * revision were sent. So it has the revision that the feed has seen, and speaks only of watchers
+ * that are SYNCED (F4). It waits until that revision is not below one that the client knows.
+ *
+ * No event of the service looks at all watchers of a stream. They are even freed in steps. */
+#include "service/etcd_feed.h"
 
 #include <string.h>
 
 #include "base/assert.h"
 #include "etcd/protobuf.h"
 
-/* Watchers that look in one turn of their stream, changes that one looks at, and bytes of events,
- * but always whole revisions. */
+/* In one turn of a stream: requests that it takes, watchers that look, changes that they look at
+ * together, and bytes of events. */
+#define REQUESTS_AT_ONCE 256U
 #define WATCHERS_AT_ONCE 64U
-#define WATCHER_LOOKS_MAX 1000U
+#define STREAM_LOOKS_MAX 4000U
 #define EVENTS_BYTES (48U << 10)
 
-/* The same for a watcher that is behind and takes fragments. */
+/* Bytes of events for a watcher that is behind and takes fragments. */
 #define FRAGMENTED_BYTES (12U << 20)
 
 /* In protobuf, at most: the header and the other fields of a response; the tag and the length of an
@@ -30,32 +33,82 @@
 #define AROUND_EVENTS_BYTES 64U
 #define AROUND_EVENT_BYTES 6U
 
+/* Watchers of streams that are over, freed in one step. */
+#define DROPPED_AT_ONCE 500U
+
+/* A place in a ring of watchers, or its head. Alone it points to itself. */
+struct ring {
+    struct ring *next;
+    struct ring *before;
+    struct watcher *watcher; /* NULL: it is the head */
+};
+
 struct watcher {
-    struct tn__kv_watcher place;
-    uint32_t rights; /* tn__kv_rights() when it was found that the client may watch this */
-    struct watcher *next;
+    struct tn__etcd_follower follower; /* the first member; its owner is the stream */
+    struct tn__etcd_entry by_id;
+    struct ring turn;  /* in `line` while it has news; else maybe in `early` */
+    struct ring quiet; /* in `quiet`, if `progress_notify` was set */
     int64_t id;
-    bool notifies;        /* `progress_notify` was set */
+    uint32_t rights;      /* tn__kv_rights() when it was found that the client may watch this */
     bool takes_fragments; /* `fragment` was set */
     tn_time told_at;      /* when the last message was sent */
     uint8_t keys[];       /* the bytes of its range */
 };
 
-struct watch {
-    struct watcher *first;
-    struct watcher **at; /* the next to look */
-    uint32_t count;
-    size_t bytes;        /* of all watchers */
-    uint32_t idle_count; /* so many have looked in a row, and have seen everything */
+struct tn__etcd_watch {
+    struct tn__service *service;
+    struct tn__etcd_call *call;  /* NULL: the stream is over */
+    struct tn__etcd_watch *next; /* then: in service->left_watches */
+    struct tn__etcd_index ids;
+    struct ring line;  /* watchers that have news, the next to look first */
+    struct ring early; /* those that may begin behind the next revision */
+    struct ring quiet; /* those that get progress, by `told_at` */
+    size_t bytes;      /* of all watchers */
     int64_t next_id;
+    int64_t known; /* the highest revision that the client has got, or may know by other ways */
     bool wants_progress;
+    bool has_requests; /* that the last turn has left */
 };
+
+/* ---- Rings ----------------------------------------------------------------------------------- */
+
+static void begin_ring(struct ring *ring, struct watcher *watcher)
+{
+    *ring = (struct ring){.next = ring, .before = ring, .watcher = watcher};
+}
+
+static void leave_ring(struct ring *place)
+{
+    tn_assert(place->watcher != NULL && place->next->before == place);
+    place->next->before = place->before;
+    place->before->next = place->next;
+    begin_ring(place, place->watcher);
+}
+
+/* Go to the end of this ring, from any other. */
+static void join_ring(struct ring *head, struct ring *place)
+{
+    tn_assert(head->watcher == NULL);
+    leave_ring(place);
+    place->next = head;
+    place->before = head->before;
+    head->before->next = place;
+    head->before = place;
+}
+
+/* NULL: the ring is empty. */
+static struct watcher *first_of_ring(const struct ring *head)
+{
+    return head->next->watcher;
+}
 
 /* ---- Messages -------------------------------------------------------------------------------- */
 
 static void send_message(struct tn__etcd_call *call, struct tn__etcd_watch_response *response,
                          struct tn__etcd_header *header)
 {
+    struct tn__etcd_watch *watch = call->detail;
+    watch->known = header->revision > watch->known ? header->revision : watch->known;
     response->header = header;
     tn__etcd_result(call, &tn__etcd_watch_response_type, response, false);
 }
@@ -101,16 +154,55 @@ static void refuse_watcher(struct tn__etcd_call *call, struct tn__etcd_header *h
         header);
 }
 
-/* ---- Requests -------------------------------------------------------------------------------- */
-
-/* The link to the watcher with this id; to NULL: there is none. */
-static struct watcher **find(struct watch *watch, int64_t id)
+static void note_message(struct tn__etcd_watch *watch, struct watcher *watcher)
 {
-    struct watcher **link = &watch->first;
-    while (*link != NULL && (*link)->id != id) {
-        link = &(*link)->next;
+    watcher->told_at = watch->service->now;
+    if (watcher->quiet.next != &watcher->quiet) {
+        join_ring(&watch->quiet, &watcher->quiet);
     }
-    return link;
+}
+
+/* ---- Watchers -------------------------------------------------------------------------------- */
+
+static struct tn__span span_of_id(const int64_t *id)
+{
+    return (struct tn__span){(const uint8_t *)id, sizeof(*id)};
+}
+
+/* `id` NULL: any watcher. NULL: there is none. */
+static struct watcher *find_watcher(struct tn__etcd_watch *watch, const int64_t *id)
+{
+    struct tn__span key = span_of_id(id);
+    uint8_t *entry = (uint8_t *)tn__etcd_index_next(&watch->ids, NULL, id != NULL ? &key : NULL);
+    return entry != NULL ? (void *)(entry - offsetof(struct watcher, by_id)) : NULL;
+}
+
+static void wake_watcher(struct tn__etcd_follower *follower)
+{
+    struct tn__etcd_watch *watch = follower->owner;
+    tn_assert(tn__etcd_has_news(follower));
+    join_ring(&watch->line, &((struct watcher *)(void *)follower)->turn);
+    watch->service->watch_count.behind += 1;
+    if (watch->call != NULL && !watch->call->has_more) {
+        tn__etcd_queue(watch->call);
+    }
+}
+
+/* Does it begin behind the next revision? */
+static bool is_early(const struct watcher *watcher, int64_t revision)
+{
+    return watcher->follower.watcher.next - 1 > revision;
+}
+
+/* A watcher that is SYNCED stands in no line. */
+static void rest_watcher(struct tn__etcd_watch *watch, struct watcher *watcher, int64_t revision)
+{
+    tn_assert(watcher->follower.state == TN_ETCD_FOLLOWER_SYNCED);
+    if (is_early(watcher, revision)) {
+        join_ring(&watch->early, &watcher->turn);
+    } else {
+        leave_ring(&watcher->turn);
+    }
 }
 
 static size_t watcher_bytes(struct tn__span key, struct tn__span range_end)
@@ -118,19 +210,23 @@ static size_t watcher_bytes(struct tn__span key, struct tn__span range_end)
     return sizeof(struct watcher) + key.count + range_end.count;
 }
 
-static void remove_watcher(struct tn__etcd_call *call, struct watcher **link)
+static void remove_watcher(struct tn__etcd_watch *watch, struct watcher *watcher)
 {
-    struct watch *watch = call->detail;
-    struct watcher *watcher = *link;
-    tn_assert(watcher != NULL && watch->count > 0);
-    *link = watcher->next;
-    watch->at = &watch->first;
-    watch->idle_count = 0;
-    watch->count -= 1;
-    tn_assert(watch->bytes >= watcher_bytes(watcher->place.key, watcher->place.range_end));
-    watch->bytes -= watcher_bytes(watcher->place.key, watcher->place.range_end);
-    (void)tn__etcd_keep(call, watch->bytes);
-    tn__etcd_free(call->service->options.heap, watcher);
+    struct tn__service *service = watch->service;
+    size_t bytes = watcher_bytes(watcher->follower.entry.key, watcher->follower.entry.end);
+    tn_assert(watcher->follower.owner == watch && watch->bytes >= bytes);
+    tn_assert(service->watch_count.watchers > 0);
+    service->watch_count.watchers -= 1;
+    service->watch_count.behind -= tn__etcd_has_news(&watcher->follower) ? 1 : 0;
+    tn__etcd_unfollow(service, &watcher->follower);
+    tn__etcd_index_remove(&watch->ids, &watcher->by_id);
+    leave_ring(&watcher->turn);
+    leave_ring(&watcher->quiet);
+    watch->bytes -= bytes;
+    if (watch->call != NULL) {
+        (void)tn__etcd_keep(watch->call, watch->bytes);
+    }
+    tn__etcd_free(service->options.heap, watcher);
 }
 
 /* A copy of the bytes behind `at`, which moves on. */
@@ -144,11 +240,12 @@ static struct tn__span copy_span(struct tn__span bytes, uint8_t **at)
     return copied;
 }
 
-/* A watcher at the end of the list. NULL: there is no room for it. */
+/* `revision`: the present one. NULL: there is no room for it. */
 static struct watcher *add_watcher(struct tn__etcd_call *call,
-                                   const struct tn__etcd_watch_create_request *create)
+                                   const struct tn__etcd_watch_create_request *create, int64_t id,
+                                   int64_t revision)
 {
-    struct watch *watch = call->detail;
+    struct tn__etcd_watch *watch = call->detail;
     size_t bytes = watcher_bytes(create->key, create->range_end);
     const struct tn__memory *heap = call->service->options.heap;
     struct watcher *made = tn__etcd_keep(call, watch->bytes + bytes)
@@ -163,16 +260,33 @@ static struct watcher *add_watcher(struct tn__etcd_call *call,
     memset(made, 0, sizeof(*made));
     own.key = copy_span(create->key, &keys);
     own.range_end = copy_span(create->range_end, &keys);
-    tn__kv_watch_begin(call->service->kv, &made->place, &own);
-    *find(watch, -1) = made; /* at the end: no watcher has this id */
+    made->id = id;
+    made->by_id.key = span_of_id(&made->id);
+    made->rights = tn__kv_rights(call->service->kv);
+    made->takes_fragments = create->fragment;
+    made->told_at = call->service->now;
+    made->follower.wake = wake_watcher;
+    made->follower.owner = watch;
+    begin_ring(&made->turn, made);
+    begin_ring(&made->quiet, made);
+    if (create->progress_notify) {
+        join_ring(&watch->quiet, &made->quiet);
+    }
+    tn__etcd_index_add(&watch->ids, &made->by_id);
+    tn__etcd_follow(call->service, &made->follower, &own);
+    if (!tn__etcd_has_news(&made->follower)) {
+        rest_watcher(watch, made, revision);
+    }
     watch->bytes += bytes;
-    watch->count += 1;
-    watch->idle_count = 0;
+    call->service->watch_count.watchers += 1;
     return made;
 }
 
+/* ---- Requests -------------------------------------------------------------------------------- */
+
 /* Why the watcher can't be; NULL: it can. */
-static const char *fault_of(struct watch *watch, const struct tn__etcd_watch_create_request *create)
+static const char *fault_of(struct tn__etcd_watch *watch,
+                            const struct tn__etcd_watch_create_request *create)
 {
     static const uint8_t zero = 0;
     struct tn__span rest = {.at = &zero, .count = 1}; /* all keys from this one on */
@@ -183,7 +297,7 @@ static const char *fault_of(struct watch *watch, const struct tn__etcd_watch_cre
     if (create->start_revision < 0) {
         return tn__etcd_error_text(TN_ETCD_ERROR_COMPACTED);
     }
-    return create->watch_id != 0 && *find(watch, create->watch_id) != NULL
+    return create->watch_id != 0 && find_watcher(watch, &create->watch_id) != NULL
                ? "mvcc: duplicate watch ID provided on the WatchStream"
                : NULL;
 }
@@ -201,7 +315,7 @@ static const char *refusal_of(enum tn__etcd_error error)
 static void create_watcher(struct tn__etcd_call *call, struct tn__etcd_watch_create_request *create,
                            struct tn__etcd_header *header)
 {
-    struct watch *watch = call->detail;
+    struct tn__etcd_watch *watch = call->detail;
     if (create->key.count == 0) { /* the first key that there can be */
         create->key = (struct tn__span){.at = (const uint8_t *)"", .count = 1};
     }
@@ -209,29 +323,27 @@ static void create_watcher(struct tn__etcd_call *call, struct tn__etcd_watch_cre
     enum tn__etcd_error error = tn__kv_may_read(kv, &call->client, create->key, create->range_end);
     const char *fault = error == TN_ETCD_ERROR_NONE ? fault_of(watch, create) : refusal_of(error);
     int64_t id = create->watch_id;
-    while (fault == NULL && create->watch_id == 0 && *find(watch, id = watch->next_id++) != NULL) {
+    if (fault == NULL && id == 0) {
+        do {
+            id = watch->next_id++;
+        } while (find_watcher(watch, &id) != NULL);
     }
-    struct watcher *made = fault == NULL ? add_watcher(call, create) : NULL;
+    struct watcher *made = fault == NULL ? add_watcher(call, create, id, header->revision) : NULL;
     if (made == NULL) {
         refuse_watcher(call, header,
                        fault != NULL ? fault
                                      : tn__etcd_error_text(TN_ETCD_ERROR_TOO_MANY_REQUESTS));
         return;
     }
-    made->id = id;
-    made->rights = tn__kv_rights(kv);
-    made->notifies = create->progress_notify;
-    made->takes_fragments = create->fragment;
-    made->told_at = call->service->now;
     send_message(call, &(struct tn__etcd_watch_response){.watch_id = made->id, .created = true},
                  header);
 }
 
 static void cancel_watcher(struct tn__etcd_call *call, int64_t id, struct tn__etcd_header *header)
 {
-    struct watcher **link = find(call->detail, id);
-    if (*link != NULL) {
-        remove_watcher(call, link);
+    struct watcher *watcher = find_watcher(call->detail, &id);
+    if (watcher != NULL) {
+        remove_watcher(call->detail, watcher);
         send_message(call, &(struct tn__etcd_watch_response){.watch_id = id, .canceled = true},
                      header);
     }
@@ -240,7 +352,7 @@ static void cancel_watcher(struct tn__etcd_call *call, int64_t id, struct tn__et
 static void take_watch_request(struct tn__etcd_call *call,
                                const struct tn__etcd_watch_request *request)
 {
-    struct watch *watch = call->detail;
+    struct tn__etcd_watch *watch = call->detail;
     struct tn__etcd_header header;
     tn__etcd_lock(call->service);
     tn__etcd_header(call->service, &header);
@@ -250,8 +362,28 @@ static void take_watch_request(struct tn__etcd_call *call,
         cancel_watcher(call, request->cancel_request->watch_id, &header);
     } else if (request->progress_request != NULL) {
         watch->wants_progress = true;
+        watch->known = header.revision;
     }
     tn__etcd_unlock(call->service);
+}
+
+/* A watch goes on behind the last request of its client. */
+static void take_requests(struct tn__etcd_call *call)
+{
+    struct tn__etcd_watch *watch = call->detail;
+    watch->has_requests = true;
+    for (uint32_t i = 0; i < REQUESTS_AT_ONCE && watch->has_requests; i++) {
+        struct tn__etcd_watch_request request = {0};
+        struct tn__arena arena;
+        tn__etcd_arena_init(call->service, &arena);
+        watch->has_requests = tn__etcd_next_message(call, &tn__etcd_watch_request_type, &arena,
+                                                    &request) == TN_ETCD_INPUT_MESSAGE;
+        if (watch->has_requests) {
+            take_watch_request(call, &request);
+        }
+        tn__arena_clear(&arena);
+    }
+    tn__etcd_queue(call);
 }
 
 /* ---- Events ---------------------------------------------------------------------------------- */
@@ -263,7 +395,8 @@ static enum tn__etcd_error check_rights(const struct tn__etcd_call *call, struct
     enum tn__etcd_error error = TN_ETCD_ERROR_NONE;
     if (watcher->rights != tn__kv_rights(kv)) {
         watcher->rights = tn__kv_rights(kv);
-        error = tn__kv_may_read(kv, &call->client, watcher->place.key, watcher->place.range_end);
+        error = tn__kv_may_read(kv, &call->client, watcher->follower.entry.key,
+                                watcher->follower.entry.end);
     }
     return error;
 }
@@ -273,8 +406,8 @@ static enum tn__etcd_error check_rights(const struct tn__etcd_call *call, struct
 static uint32_t answer_bytes(struct tn__etcd_call *call, const struct watcher *watcher,
                              int64_t revision)
 {
-    const struct watch *watch = call->detail;
-    if (!watcher->takes_fragments || watcher->place.next >= revision) {
+    const struct tn__etcd_watch *watch = call->detail;
+    if (!watcher->takes_fragments || watcher->follower.watcher.next >= revision) {
         return EVENTS_BYTES;
     }
     bool has_room = tn__etcd_keep(call, watch->bytes + 2 * (size_t)FRAGMENTED_BYTES);
@@ -282,163 +415,181 @@ static uint32_t answer_bytes(struct tn__etcd_call *call, const struct watcher *w
     return has_room ? FRAGMENTED_BYTES : EVENTS_BYTES;
 }
 
-/* Let one watcher look. Returns true if it has seen everything now. */
-static bool let_watcher_look(struct tn__etcd_call *call, struct watcher **link,
-                             const struct tn__etcd_header *newest)
+static void send_events(struct tn__etcd_call *call, struct watcher *watcher,
+                        struct tn__etcd_watch_response *response, struct tn__etcd_header *header)
 {
-    struct watcher *watcher = *link;
-    struct tn__etcd_header header = *newest;
+    tn_assert(response->events.count > 0 && response->header->revision <= header->revision);
+    header->revision = response->header->revision; /* a client may go on behind it */
+    note_message(call->detail, watcher);
+    call->service->counters.events += response->events.count;
+    if (watcher->takes_fragments) {
+        send_fragments(call, response, header);
+    }
+    send_message(call, response, header);
+}
+
+/* Let the first watcher of the line look. `header` has the present revision. */
+static void let_watcher_look(struct tn__etcd_call *call, struct watcher *watcher,
+                             struct tn__etcd_header header)
+{
+    struct tn__etcd_watch *watch = call->detail;
     struct tn__etcd_watch_response response = {.watch_id = watcher->id, .canceled = true};
     struct tn__arena arena;
     enum tn__etcd_error error = check_rights(call, watcher);
     if (error != TN_ETCD_ERROR_NONE) {
         response.cancel_reason = span_of(refusal_of(error));
-        remove_watcher(call, link);
+        remove_watcher(watch, watcher);
         send_message(call, &response, &header);
-        return false;
+        return;
     }
     tn__etcd_arena_init(call->service, &arena);
     enum tn__kv_watch_outcome outcome =
-        tn__kv_watch_next(call->service->kv, &watcher->place, WATCHER_LOOKS_MAX,
-                          answer_bytes(call, watcher, newest->revision), &arena, &response);
+        tn__etcd_take_news(call->service, &watcher->follower,
+                           answer_bytes(call, watcher, header.revision), &arena, &response);
     response.watch_id = watcher->id;
+    if (tn__etcd_has_news(&watcher->follower)) {
+        join_ring(&watch->line, &watcher->turn);
+    } else {
+        tn_assert(call->service->watch_count.behind > 0);
+        call->service->watch_count.behind -= 1;
+        rest_watcher(watch, watcher, header.revision);
+    }
     if (outcome == TN_KV_WATCH_EVENTS) {
-        header.revision = watcher->place.next - 1; /* a client may go on behind it */
-        tn_assert(response.events.count > 0 && header.revision <= newest->revision);
-        watcher->told_at = call->service->now;
-        call->service->counters.events += response.events.count;
-        if (watcher->takes_fragments) {
-            send_fragments(call, &response, &header);
-        }
-        send_message(call, &response, &header);
+        send_events(call, watcher, &response, &header);
     } else if (outcome == TN_KV_WATCH_COMPACTED) {
         header.revision = 0;
-        remove_watcher(call, link);
+        remove_watcher(watch, watcher);
         send_message(call, &response, &header);
     }
     tn__arena_clear(&arena);
-    return outcome == TN_KV_WATCH_SYNCED ||
-           (outcome == TN_KV_WATCH_EVENTS && header.revision == newest->revision);
 }
 
-/* All watchers have looked. Send progress, if it is wanted and if no change has come since. */
-static void tell_progress(struct tn__etcd_call *call)
+/* ---- Progress -------------------------------------------------------------------------------- */
+
+/* The watcher that has had no message for the longest time, if that is too long; else NULL. */
+static struct watcher *find_quiet(const struct tn__etcd_watch *watch)
 {
-    struct watch *watch = call->detail;
-    struct tn__etcd_header header;
-    tn__etcd_header(call->service, &header);
-    tn_time now = call->service->now;
-    bool all = true;
-    tn_assert(watch->idle_count >= watch->count);
-    for (struct watcher *watcher = watch->first; watcher != NULL; watcher = watcher->next) {
-        bool has_seen_all = watcher->place.next == header.revision + 1;
-        all = all && has_seen_all;
-        if (watcher->notifies && has_seen_all &&
-            now >= watcher->told_at + call->service->options.notify_ns) {
-            watcher->told_at = now;
+    const struct tn__service *service = watch->service;
+    struct watcher *watcher = first_of_ring(&watch->quiet);
+    return watcher != NULL && service->now - watcher->told_at >= service->options.notify_ns
+               ? watcher
+               : NULL;
+}
+
+/* Send the progress that is due. Returns true if the next turn may send more. As in etcd, no
+ * progress speaks of a watcher that has not begun. */
+static bool tell_progress(struct tn__etcd_call *call, struct tn__etcd_header header)
+{
+    struct tn__etcd_watch *watch = call->detail;
+    const struct tn__etcd_feed *feed = &call->service->feed;
+    struct watcher *watcher;
+    uint32_t count = 0;
+    tn_assert(feed->telling != TN_ETCD_TELLS_JUMP); /* F4 */
+    header.revision = feed->followers_count > 0 ? feed->seen : header.revision;
+    if (header.revision < watch->known) {
+        return watch->wants_progress || find_quiet(watch) != NULL;
+    }
+    for (; count < WATCHERS_AT_ONCE && (watcher = find_quiet(watch)) != NULL; count++) {
+        note_message(watch, watcher);
+        if (!tn__etcd_has_news(&watcher->follower) && !is_early(watcher, header.revision)) {
             send_message(call, &(struct tn__etcd_watch_response){.watch_id = watcher->id}, &header);
         }
     }
-    if (watch->wants_progress && all) {
+    for (; count < WATCHERS_AT_ONCE && (watcher = first_of_ring(&watch->early)) != NULL &&
+           !is_early(watcher, header.revision);
+         count++) {
+        leave_ring(&watcher->turn);
+    }
+    if (watch->wants_progress && first_of_ring(&watch->line) == NULL &&
+        first_of_ring(&watch->early) == NULL) {
         watch->wants_progress = false;
         send_message(call, &(struct tn__etcd_watch_response){.watch_id = -1}, &header);
     }
+    return count == WATCHERS_AT_ONCE;
+}
+
+/* ---- Turns ----------------------------------------------------------------------------------- */
+
+/* Returns true if the stream needs another turn [with the lock]. */
+static bool serve_line(struct tn__etcd_call *call)
+{
+    struct tn__etcd_watch *watch = call->detail;
+    const struct tn__etcd_feed *feed = &call->service->feed;
+    struct tn__etcd_header header;
+    struct watcher *watcher;
+    if (!tn__etcd_feed_step(call->service)) {
+        return true;
+    }
+    tn__etcd_header(call->service, &header);
+    uint64_t looks_end = feed->looks_count + STREAM_LOOKS_MAX;
+    for (uint32_t i = 0;
+         i < WATCHERS_AT_ONCE && feed->looks_count < looks_end && call->out.length < EVENTS_BYTES &&
+         (watcher = first_of_ring(&watch->line)) != NULL;
+         i++) {
+        let_watcher_look(call, watcher, header);
+    }
+    return tell_progress(call, header) || first_of_ring(&watch->line) != NULL;
 }
 
 static void go_on_watch(struct tn__etcd_call *call)
 {
-    struct watch *watch = call->detail;
-    struct tn__etcd_header header;
+    const struct tn__etcd_watch *watch = call->detail;
+    tn_assert(watch->call == call);
+    if (watch->has_requests) {
+        take_requests(call);
+    }
+    call->has_more = true; /* so its own step does not queue it */
     tn__etcd_lock(call->service);
-    tn__etcd_header(call->service, &header);
-    for (uint32_t i = 0; i < WATCHERS_AT_ONCE && watch->idle_count < watch->count &&
-                         call->out.length < EVENTS_BYTES;
-         i++) {
-        if (*watch->at == NULL) {
-            watch->at = &watch->first;
-        }
-        struct watcher *watcher = *watch->at;
-        tn_assert(watcher != NULL); /* `count` is the length of the list */
-        watch->idle_count = let_watcher_look(call, watch->at, &header) ? watch->idle_count + 1 : 0;
-        if (*watch->at == watcher) { /* else it was removed */
-            watch->at = &watcher->next;
-        }
-    }
-    call->has_more = watch->idle_count < watch->count;
-    if (!call->has_more) {
-        tell_progress(call);
-    }
+    call->has_more = serve_line(call) || watch->has_requests;
     tn__etcd_unlock(call->service);
 }
 
-static void take_change(struct tn__etcd_call *call)
-{
-    struct watch *watch = call->detail;
-    watch->idle_count = 0;
-    tn__etcd_queue(call);
-}
-
-struct tn__etcd_watch_count tn__etcd_watch_count(const struct tn__service *service,
-                                                 int64_t revision)
-{
-    struct tn__etcd_watch_count count = {0};
-    for (const struct tn__etcd_call *call = service->followers; call != NULL; call = call->link) {
-        if (call->family->take_change != take_change) {
-            continue; /* it is no watch */
-        }
-        const struct watch *watch = call->detail;
-        count.streams += 1;
-        count.watchers += watch->count;
-        for (const struct watcher *one = watch->first; one != NULL; one = one->next) {
-            count.behind += one->place.next <= revision;
-        }
-    }
-    return count;
-}
-
+/* A request for progress may wait for a revision that wakes no watcher. */
 static void tick_watch(struct tn__etcd_call *call)
 {
-    tn_time now = call->service->now;
-    const struct watch *watch = call->detail;
-    for (const struct watcher *watcher = watch->first; watcher != NULL; watcher = watcher->next) {
-        if (watcher->notifies && now >= watcher->told_at + call->service->options.notify_ns) {
-            tn__etcd_queue(call);
-            return;
-        }
+    const struct tn__etcd_watch *watch = call->detail;
+    tn_assert(first_of_ring(&watch->line) == NULL || call->has_more);
+    if (watch->wants_progress || find_quiet(watch) != NULL) {
+        tn__etcd_queue(call);
     }
 }
 
 /* ---- Begin and end --------------------------------------------------------------------------- */
 
-static void end_watch(struct tn__etcd_call *call)
+void tn__etcd_drop_watchers(struct tn__service *service)
 {
-    const struct watch *watch = call->detail;
-    for (struct watcher *watcher = watch->first, *next; watcher != NULL; watcher = next) {
-        next = watcher->next;
-        tn__etcd_free(call->service->options.heap, watcher);
+    for (uint32_t i = 0; i < DROPPED_AT_ONCE && service->left_watches != NULL; i++) {
+        struct tn__etcd_watch *watch = service->left_watches;
+        struct watcher *watcher = find_watcher(watch, NULL);
+        tn_assert(watch->call == NULL && (watcher == NULL) == (watch->bytes == 0));
+        if (watcher != NULL) {
+            remove_watcher(watch, watcher);
+        } else {
+            service->left_watches = watch->next;
+            tn__etcd_free(service->options.memory, watch);
+        }
     }
-    tn__etcd_unfollow(call);
+    if (service->left_watches != NULL) {
+        tn__etcd_feed_soon(service);
+    }
 }
 
-static void take_requests(struct tn__etcd_call *call)
+static void end_watch(struct tn__etcd_call *call)
 {
-    enum tn__etcd_input input;
-    do {
-        struct tn__etcd_watch_request request = {0};
-        struct tn__arena arena;
-        tn__etcd_arena_init(call->service, &arena);
-        input = tn__etcd_next_message(call, &tn__etcd_watch_request_type, &arena, &request);
-        if (input == TN_ETCD_INPUT_MESSAGE) {
-            take_watch_request(call, &request);
-        }
-        tn__arena_clear(&arena);
-    } while (input == TN_ETCD_INPUT_MESSAGE);
-    tn__etcd_queue(call); /* also behind the client's last request */
+    struct tn__service *service = call->service;
+    struct tn__etcd_watch *watch = call->detail;
+    tn_assert(watch->call == call && service->watch_count.streams > 0);
+    service->watch_count.streams -= 1;
+    watch->call = NULL;
+    watch->next = service->left_watches;
+    service->left_watches = watch;
+    tn__etcd_lock(service);
+    tn__etcd_drop_watchers(service);
+    tn__etcd_unlock(service);
 }
 
 static const struct tn__etcd_family watch_family = {
     .take_messages = take_requests,
-    .take_change = take_change,
     .make_more = go_on_watch,
     .tick = tick_watch,
     .end = end_watch,
@@ -446,11 +597,14 @@ static const struct tn__etcd_family watch_family = {
 
 void tn__etcd_watch(struct tn__etcd_call *call)
 {
-    struct watch *watch = tn__arena_take(&call->arena, sizeof(*watch));
-    tn_assert(watch != NULL); /* the first piece of an arena */
-    watch->at = &watch->first;
+    const struct tn__memory *memory = call->service->options.memory;
+    struct tn__etcd_watch *watch = memory->allocate(memory->context, NULL, sizeof(*watch));
+    *watch = (struct tn__etcd_watch){.service = call->service, .call = call};
+    begin_ring(&watch->line, NULL);
+    begin_ring(&watch->early, NULL);
+    begin_ring(&watch->quiet, NULL);
     call->detail = watch;
     call->family = &watch_family;
-    tn__etcd_follow(call);
+    call->service->watch_count.streams += 1;
     take_requests(call);
 }

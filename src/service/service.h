@@ -63,6 +63,7 @@
 #include "kv/kv.h"
 #include "kv/kv_history.h"
 #include "kv/kv_quota.h"
+#include "service/etcd_index.h"
 #include "service/etcd_note.h"
 
 struct tn__service;
@@ -338,6 +339,40 @@ struct tn__etcd_own_state {
     uint64_t lacked_slot; /* the next to execute, if it was committed at the last look; else 0 */
 };
 
+/* What the feed is telling its followers (etcd_feed.h). */
+enum tn__etcd_telling {
+    TN_ETCD_TELLS_NOTHING = 0,
+    TN_ETCD_TELLS_CHANGE, /* the one at the cursor, to those that have its key */
+    TN_ETCD_TELLS_JUMP,   /* to all */
+    TN_ETCD_TELLS_RIGHTS, /* to all */
+};
+
+struct tn__etcd_feed {
+    struct tn__etcd_index index;
+    uint64_t followers_count;
+    uint64_t woken_count; /* of these: WOKEN or BEHIND */
+    uint64_t looks_count; /* changes and followers that were looked at, since the start */
+    tn_time step_at;      /* of the timer's next step; TN_TIME_NEVER: none is needed */
+
+    /* While there are followers. */
+    enum tn__etcd_telling telling;
+    struct tn__etcd_entry *next; /* the follower that is told next; NULL: none is left */
+    int64_t seen;                /* the cursor is behind all changes up to this revision */
+    int64_t ticked;              /* `seen` at the last tick */
+    int64_t released;            /* `seen` at the tick before */
+    int64_t jumped_from;         /* JUMP: the first revision that the cursor had not passed */
+    uint32_t rights;             /* tn__kv_rights(), as they were told last */
+};
+
+/* The watchers of this member's clients. */
+struct tn__etcd_watch_count {
+    uint64_t streams;
+    uint64_t watchers;
+    uint64_t behind; /* that have something to look at */
+};
+
+struct tn__etcd_watch;
+
 /* A once-only id without a request under way. */
 struct tn__etcd_once {
     uint64_t client;
@@ -402,15 +437,17 @@ struct tn__service {
     struct tn__etcd_renewals renewals;
     struct tn__etcd_keeper keeper;
     struct tn__etcd_own_state member;
+    struct tn__etcd_feed feed;
+    struct tn__etcd_watch *left_watches; /* streams that are over, and still have watchers */
+    struct tn__etcd_watch_count watch_count;
 
     struct tn__etcd_call *calls; /* all, the newest first */
     struct tn__etcd_call *over;  /* those to be freed when the event ends */
     tn_time tick_at; /* of the next look at all calls; TN_TIME_NEVER: no call, and not open */
-    struct tn__etcd_call *followers; /* calls that follow the store's changes */
-    struct tn__etcd_call *resting;   /* long answers, the first to go on first (etcd_kv.c) */
-    tn_time rests_until;             /* then the first of them goes on */
-    tn_time written_at;              /* when a long answer last found another revision */
-    int64_t read_revision;           /* that it found */
+    struct tn__etcd_call *resting; /* long answers, the first to go on first (etcd_kv.c) */
+    tn_time rests_until;           /* then the first of them goes on */
+    tn_time written_at;            /* when a long answer last found another revision */
+    int64_t read_revision;         /* that it found */
 
     struct tn__etcd_counters counters;
     struct tn__etcd_method_count methods[TN_ETCD_METHODS_MAX]; /* by tn__etcd_route_place() */
@@ -496,14 +533,5 @@ bool tn__service_sends_away(const struct tn__service *service, tn_time connected
 bool tn__etcd_is_led(const struct tn__service *service);
 /* How long a request waits for a leader: one and a half election timeouts. */
 tn_time tn__etcd_hold(tn_time election_ns);
-
-/* The watchers of this member's clients. */
-struct tn__etcd_watch_count {
-    uint64_t streams;
-    uint64_t watchers;
-    uint64_t behind; /* that have not seen all changes up to `revision` */
-};
-struct tn__etcd_watch_count tn__etcd_watch_count(const struct tn__service *service,
-                                                 int64_t revision);
 
 #endif

@@ -272,11 +272,17 @@ static inline int end(void **state)
 struct client {
     struct tn__etcd_call call; /* the first member */
     const void *message;       /* that the service has not read yet */
+    const void *(*make_message)(
+        struct client *client); /* further ones; it returns NULL behind the last one */
+    uint32_t made_count;
     bool has_sent_all;
     uint32_t answers_count;
     struct tn__etcd_header header; /* of the last answer */
     uint32_t puts_count;           /* events of a watch */
     uint32_t deletes_count;
+    uint32_t prevs_count; /* events with the pair before */
+    uint32_t cancels_count;
+    uint32_t progress_count;
     const char *refusal;
     bool is_freed;
 };
@@ -291,6 +297,9 @@ static enum tn__etcd_input form_next(struct tn__etcd_call *call, const struct tn
 {
     (void)arena;
     struct client *client = client_of(call);
+    if (client->message == NULL && client->make_message != NULL) {
+        client->message = client->make_message(client);
+    }
     if (client->message == NULL) {
         return client->has_sent_all ? TN_ETCD_INPUT_END : TN_ETCD_INPUT_NONE;
     }
@@ -299,16 +308,26 @@ static enum tn__etcd_input form_next(struct tn__etcd_call *call, const struct tn
     return TN_ETCD_INPUT_MESSAGE;
 }
 
+static void count_watched(struct client *client, const struct tn__etcd_watch_response *response)
+{
+    for (size_t i = 0; i < response->events.count; i++) {
+        bool is_delete = response->events.at[i].type == TN_ETCD_DELETE;
+        *(is_delete ? &client->deletes_count : &client->puts_count) += 1;
+        client->prevs_count += response->events.at[i].prev_kv != NULL;
+    }
+    client->cancels_count += response->canceled;
+    client->progress_count +=
+        !response->created && !response->canceled && response->events.count == 0;
+}
+
 static void form_write(struct tn__etcd_call *call, const struct tn__etcd_type *type,
                        const void *message, bool is_last)
 {
     struct client *client = client_of(call);
-    const struct tn__etcd_watch_response *watched = message;
     client->answers_count += 1;
     client->header = **(struct tn__etcd_header *const *)message; /* each response begins so */
-    for (size_t i = 0; type == &tn__etcd_watch_response_type && i < watched->events.count; i++) {
-        bool is_delete = watched->events.at[i].type == TN_ETCD_DELETE;
-        *(is_delete ? &client->deletes_count : &client->puts_count) += 1;
+    if (type == &tn__etcd_watch_response_type) {
+        count_watched(client, message);
     }
     call->answer = is_last ? TN_ETCD_ANSWER_WRITTEN : TN_ETCD_ANSWER_OPEN;
 }
@@ -374,6 +393,7 @@ static inline void take_turns(struct client *client)
 {
     while (client->call.has_more) {
         tn__service_room(&client->call, world.stage.now);
+        tn__service_check(&world.service);
     }
 }
 

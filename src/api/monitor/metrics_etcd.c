@@ -74,7 +74,7 @@ void tn__etcd_metrics_gather(struct tn__etcd_metrics *metrics, struct tn__etcd_s
     tn__etcd_unlock(&store->service);
     metrics->counters = store->service.counters;
     metrics->methods = store->service.methods;
-    metrics->watches = tn__etcd_watch_count(&store->service, metrics->store.revision);
+    metrics->watches = store->service.watch_count;
 }
 
 /* ---- The server ------------------------------------------------------------------------------ */

@@ -1,0 +1,277 @@
+/* See etcd_feed.h. */
+#include "service/etcd_feed.h"
+
+#include "base/assert.h"
+
+/* Changes and followers that one step looks at. */
+#define FEED_LOOKS_MAX 1000U
+
+/* Changes that a follower looks at in one turn. */
+#define FOLLOWER_LOOKS_MAX 1000U
+
+/* A follower that has so many events waiting is BEHIND. */
+#define FOLLOWER_EVENTS_MAX 1000U
+
+/* The timer's pause after the store was found in use. */
+#define FEED_PAUSE_NS (1 * TN_MILLISECOND)
+
+/* ---- Followers ------------------------------------------------------------------------------- */
+
+static bool is_indexed(enum tn__etcd_following state)
+{
+    return state == TN_ETCD_FOLLOWER_SYNCED || state == TN_ETCD_FOLLOWER_WOKEN;
+}
+
+static void move_follower(struct tn__etcd_feed *feed, struct tn__etcd_follower *follower,
+                          enum tn__etcd_following state)
+{
+    struct tn__etcd_entry *entry = &follower->entry;
+    bool had_news = tn__etcd_has_news(follower);
+    tn_assert(is_indexed(follower->state) == (entry->height > 0)); /* F2 */
+    tn_assert(feed->woken_count >= (had_news ? 1U : 0U));
+    if (is_indexed(state) && !is_indexed(follower->state)) {
+        tn__etcd_index_add(&feed->index, entry);
+    } else if (!is_indexed(state) && is_indexed(follower->state)) {
+        if (feed->next == entry) {
+            feed->next = tn__etcd_index_next(&feed->index, entry, NULL);
+        }
+        tn__etcd_index_remove(&feed->index, entry);
+    }
+    follower->state = state;
+    if (state != TN_ETCD_FOLLOWER_WOKEN) { /* F3 */
+        follower->watcher.first = follower->watcher.end = 0;
+        follower->events_count = 0;
+    }
+    feed->woken_count += tn__etcd_has_news(follower) ? 1 : 0;
+    feed->woken_count -= had_news ? 1 : 0;
+    if (had_news || !tn__etcd_has_news(follower)) {
+        return;
+    }
+    if (follower->wake != NULL) {
+        follower->wake(follower);
+    } else {
+        tn__etcd_queue(follower->owner);
+    }
+}
+
+static int64_t present_revision(const struct tn__service *service)
+{
+    struct tn__kv_status status;
+    tn__kv_status(service->kv, &status);
+    return status.revision;
+}
+
+static void move_pin(struct tn__service *service)
+{
+    const struct tn__etcd_feed *feed = &service->feed;
+    tn_assert(feed->released <= feed->ticked && feed->ticked <= feed->seen);
+    tn__kv_cursor_release(service->kv, feed->woken_count == 0 ? feed->seen : feed->released);
+}
+
+void tn__etcd_follow(struct tn__service *service, struct tn__etcd_follower *follower,
+                     const struct tn__etcd_watch_create_request *request)
+{
+    struct tn__etcd_feed *feed = &service->feed;
+    int64_t revision = present_revision(service);
+    tn_assert(service->is_held && service->is_open);
+    tn_assert(follower->state == TN_ETCD_FOLLOWER_OFF && follower->owner != NULL);
+    if (feed->followers_count++ == 0) { /* F1 */
+        tn_assert(feed->index.root == NULL && feed->woken_count == 0);
+        tn__kv_cursor_begin(service->kv);
+        feed->seen = feed->ticked = feed->released = revision;
+        feed->rights = tn__kv_rights(service->kv);
+        TN__HOST_WITH(service, follow, true);
+    }
+    tn__kv_watch_begin(service->kv, &follower->watcher, request);
+    follower->entry.key = follower->watcher.key;
+    follower->entry.end = follower->watcher.range_end;
+    move_follower(feed, follower,
+                  follower->watcher.next > revision ? TN_ETCD_FOLLOWER_SYNCED
+                                                    : TN_ETCD_FOLLOWER_BEHIND);
+}
+
+void tn__etcd_unfollow(struct tn__service *service, struct tn__etcd_follower *follower)
+{
+    struct tn__etcd_feed *feed = &service->feed;
+    tn_assert(service->is_held);
+    if (follower->state == TN_ETCD_FOLLOWER_OFF) {
+        return;
+    }
+    tn_assert(feed->followers_count > 0);
+    move_follower(feed, follower, TN_ETCD_FOLLOWER_OFF);
+    if (--feed->followers_count > 0) {
+        move_pin(service);
+        return;
+    }
+    tn_assert(feed->index.root == NULL && feed->woken_count == 0 && feed->next == NULL);
+    feed->telling = TN_ETCD_TELLS_NOTHING;
+    tn__kv_cursor_end(service->kv); /* F1 */
+    TN__HOST_WITH(service, follow, false);
+}
+
+enum tn__kv_watch_outcome tn__etcd_take_news(struct tn__service *service,
+                                             struct tn__etcd_follower *follower, size_t bytes_max,
+                                             struct tn__arena *arena,
+                                             struct tn__etcd_watch_response *response)
+{
+    struct tn__kv_watcher *watcher = &follower->watcher;
+    bool is_behind = follower->state == TN_ETCD_FOLLOWER_BEHIND;
+    enum tn__kv_watch_outcome outcome = TN_KV_WATCH_SYNCED;
+    tn_assert(service->is_held && tn__etcd_has_news(follower));
+    tn_assert(service->feed.telling != TN_ETCD_TELLS_JUMP);
+    tn_assert(!is_behind || watcher->first == watcher->end); /* F3 */
+    *response = (struct tn__etcd_watch_response){0};
+    if (is_behind || watcher->first < watcher->end) {
+        outcome =
+            tn__kv_watch_next(service->kv, watcher, FOLLOWER_LOOKS_MAX, bytes_max, arena, response);
+        service->feed.looks_count += watcher->looks_count;
+    }
+    if (is_behind ? watcher->next > present_revision(service) : watcher->first == watcher->end) {
+        tn_assert(outcome != TN_KV_WATCH_COMPACTED && outcome != TN_KV_WATCH_BEHIND);
+        move_follower(&service->feed, follower, TN_ETCD_FOLLOWER_SYNCED);
+        move_pin(service);
+    }
+    return outcome;
+}
+
+/* ---- Steps ----------------------------------------------------------------------------------- */
+
+/* Places mean nothing behind a jump. A follower without events had seen all before the jump. */
+static void tell_jump(struct tn__etcd_feed *feed, struct tn__etcd_follower *follower)
+{
+    struct tn__kv_watcher *watcher = &follower->watcher;
+    bool has_events = watcher->first < watcher->end;
+    if (!has_events && watcher->next < feed->jumped_from) {
+        watcher->next = feed->jumped_from;
+    }
+    if (watcher->next <= feed->seen || has_events) {
+        move_follower(feed, follower, TN_ETCD_FOLLOWER_BEHIND);
+    }
+}
+
+static void tell_follower(struct tn__etcd_feed *feed, struct tn__etcd_follower *follower,
+                          const struct tn__kv_news *news)
+{
+    tn_assert(is_indexed(follower->state)); /* F2 */
+    if (feed->telling == TN_ETCD_TELLS_JUMP) {
+        tell_jump(feed, follower);
+    } else if (feed->telling == TN_ETCD_TELLS_RIGHTS) {
+        move_follower(feed, follower, TN_ETCD_FOLLOWER_WOKEN);
+    } else if (tn__kv_watch_note(&follower->watcher, news)) {
+        bool is_slow = ++follower->events_count >= FOLLOWER_EVENTS_MAX;
+        move_follower(feed, follower, is_slow ? TN_ETCD_FOLLOWER_BEHIND : TN_ETCD_FOLLOWER_WOKEN);
+    }
+}
+
+static void begin_telling(struct tn__etcd_feed *feed, enum tn__etcd_telling telling,
+                          const struct tn__span *key)
+{
+    feed->telling = telling;
+    feed->next = tn__etcd_index_next(&feed->index, NULL, key);
+}
+
+/* Find what to tell next, unless that is known. False: there is nothing. Rights come last, since a
+ * follower checks them by itself before it takes events. */
+static bool find_news(struct tn__service *service, struct tn__kv_news *news)
+{
+    struct tn__etcd_feed *feed = &service->feed;
+    enum tn__kv_cursor_outcome outcome = tn__kv_cursor_look(service->kv, news);
+    tn_assert(news->seen >= feed->seen);
+    if (outcome == TN_KV_CURSOR_JUMPED) {
+        if (feed->telling != TN_ETCD_TELLS_JUMP) {
+            feed->jumped_from = feed->seen + 1;
+        }
+        begin_telling(feed, TN_ETCD_TELLS_JUMP, NULL);
+    } else if (feed->telling != TN_ETCD_TELLS_NOTHING) {
+        tn_assert(feed->telling != TN_ETCD_TELLS_CHANGE || outcome == TN_KV_CURSOR_CHANGE);
+    } else if (outcome == TN_KV_CURSOR_CHANGE) {
+        begin_telling(feed, TN_ETCD_TELLS_CHANGE, &news->key);
+    } else if (feed->rights != tn__kv_rights(service->kv)) {
+        feed->rights = tn__kv_rights(service->kv);
+        begin_telling(feed, TN_ETCD_TELLS_RIGHTS, NULL);
+    }
+    feed->seen = news->seen;
+    return feed->telling != TN_ETCD_TELLS_NOTHING;
+}
+
+bool tn__etcd_feed_step(struct tn__service *service)
+{
+    struct tn__etcd_feed *feed = &service->feed;
+    struct tn__kv_news news;
+    uint64_t looks_end = feed->looks_count + FEED_LOOKS_MAX;
+    tn_assert(service->is_held && service->events_count > 0);
+    if (feed->followers_count == 0) {
+        return true;
+    }
+    while (find_news(service, &news) && feed->looks_count < looks_end) {
+        const struct tn__span *key = feed->telling == TN_ETCD_TELLS_CHANGE ? &news.key : NULL;
+        for (; feed->next != NULL && feed->looks_count < looks_end; feed->looks_count++) {
+            struct tn__etcd_entry *entry = feed->next;
+            feed->next = tn__etcd_index_next(&feed->index, entry, key);
+            tell_follower(feed, (struct tn__etcd_follower *)(void *)entry, &news);
+        }
+        feed->looks_count += 1;
+        if (feed->next == NULL && key != NULL) {
+            tn__kv_cursor_pass(service->kv);
+        }
+        feed->telling = feed->next != NULL ? feed->telling : TN_ETCD_TELLS_NOTHING;
+    }
+    if (feed->telling != TN_ETCD_TELLS_NOTHING) {
+        tn__etcd_feed_soon(service);
+    }
+    move_pin(service);
+    return feed->telling != TN_ETCD_TELLS_JUMP;
+}
+
+/* ---- Events ---------------------------------------------------------------------------------- */
+
+void tn__service_changed(struct tn__service *service, tn_time now)
+{
+    tn__etcd_event_begin(service, now);
+    if (service->feed.followers_count > 0) {
+        tn__etcd_lock(service);
+        (void)tn__etcd_feed_step(service);
+        tn__etcd_unlock(service);
+    }
+    tn__etcd_event_end(service);
+}
+
+/* Other events come between two steps. */
+void tn__etcd_feed_soon(struct tn__service *service)
+{
+    service->feed.step_at = service->now + 1;
+}
+
+void tn__etcd_feed_tick(struct tn__service *service)
+{
+    struct tn__etcd_feed *feed = &service->feed;
+    feed->released = feed->ticked;
+    feed->ticked = feed->seen;
+    if (feed->woken_count > 0) {
+        feed->step_at = service->now;
+    }
+}
+
+void tn__etcd_feed_timer(struct tn__service *service)
+{
+    if (!tn__etcd_try_lock(service)) {
+        service->feed.step_at = service->now + FEED_PAUSE_NS;
+        return;
+    }
+    service->feed.step_at = TN_TIME_NEVER;
+    tn__etcd_drop_watchers(service);
+    (void)tn__etcd_feed_step(service);
+    tn__etcd_unlock(service);
+}
+
+void tn__etcd_feed_check(const struct tn__service *service)
+{
+    const struct tn__etcd_feed *feed = &service->feed;
+    tn_assert(feed->woken_count <= feed->followers_count);
+    tn_assert(feed->index.root != NULL || feed->woken_count == feed->followers_count); /* F2 */
+    tn_assert(feed->telling != TN_ETCD_TELLS_NOTHING || feed->next == NULL);
+    tn_assert(feed->step_at != TN_TIME_NEVER ||
+              (feed->telling == TN_ETCD_TELLS_NOTHING && service->left_watches == NULL));
+    tn_assert(service->watch_count.watchers <= feed->followers_count);
+    tn_assert(service->watch_count.behind <= feed->woken_count);
+}

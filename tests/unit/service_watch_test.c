@@ -1,0 +1,401 @@
+/* Watchers and waiters of the service: who is woken, what a compaction cancels, and how much work
+ * an event takes. */
+#include "service_stage.h"
+
+#include <stdio.h>
+
+#include "kv/kv_range.h"
+
+/* Entries of the index and changes that have been looked at. */
+static uint64_t work(void)
+{
+    return world.service.feed.looks_count + world.service.feed.index.visits_count;
+}
+
+static void send_request(struct client *client, struct tn__etcd_watch_request request)
+{
+    client->message = &request;
+    tn__service_messages(&client->call, world.stage.now);
+    assert_null(client->message);
+}
+
+static void watch(struct client *client, struct tn__etcd_watch_create_request create)
+{
+    call(client, "watch", &(struct tn__etcd_watch_request){.which = 1, .create_request = &create});
+    take_turns(client);
+}
+
+#define WATCH(client, ...) watch(client, (struct tn__etcd_watch_create_request){__VA_ARGS__})
+
+static void ask_progress(struct client *client)
+{
+    send_request(client,
+                 (struct tn__etcd_watch_request){
+                     .which = 3, .progress_request = &(struct tn__etcd_watch_progress_request){0}});
+}
+
+static const char *key_of(uint32_t number)
+{
+    static char key[16];
+    snprintf(key, sizeof(key), "k%07u", number);
+    return key;
+}
+
+static void put_often(const char *key, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        (void)put(&world.stage, key, "v");
+    }
+}
+
+static void compact_all(void)
+{
+    assert_int_equal(compact(&world.stage, revision_of(&world.stage)), NONE);
+    sweep(&world.stage);
+}
+
+/* ---- The index ------------------------------------------------------------------------------- */
+
+static void the_index_finds_what_a_walk_finds(void **state)
+{
+    (void)state;
+    static const uint8_t letters[] = "\0abcdefghijklmnopqrstuvwxyz";
+    struct tn__etcd_entry entries[200] = {0};
+    struct tn__etcd_index index = {0};
+    uint64_t random = 1;
+    for (uint32_t round = 0; round < 20000; round++) {
+        struct tn__etcd_entry *entry = &entries[tn__random_below(&random, 200)];
+        uint64_t from = tn__random_below(&random, 24);
+        uint64_t kind = tn__random_below(&random, 20);
+        if (entry->height > 0) {
+            tn__etcd_index_remove(&index, entry);
+        } else {
+            entry->key = (struct tn__span){&letters[from], 1 + kind % 2};
+            entry->end = (struct tn__span){&letters[kind == 0 ? 0 : from + 1 + kind % 3], kind < 9};
+            tn__etcd_index_add(&index, entry);
+        }
+        assert_true(index.root == NULL || index.root->height <= 10);
+        const struct tn__span key = {&letters[tn__random_below(&random, 26)], 1 + round % 2};
+        int32_t missing = 0;
+        for (size_t i = 0; i < 200; i++) {
+            const struct tn__kv_range range = {entries[i].key, entries[i].end};
+            missing += entries[i].height > 0 && tn__kv_range_has(range, key);
+        }
+        for (entry = NULL; (entry = tn__etcd_index_next(&index, entry, &key)) != NULL; missing--) {
+            assert_true(tn__kv_range_has((struct tn__kv_range){entry->key, entry->end}, key));
+        }
+        assert_int_equal(missing, 0);
+    }
+}
+
+/* ---- Compaction ------------------------------------------------------------------------------ */
+
+static void a_compaction_cancels_no_watcher_that_keeps_up(void **state)
+{
+    (void)state;
+    struct client idle;
+    struct client busy;
+    WATCH(&idle, .key = text("idle"));
+    WATCH(&busy, .key = text("busy"), .prev_kv = true);
+    for (uint32_t count = 5; count <= 5000; count *= 1000) { /* then the cursor needs steps */
+        busy.puts_count = busy.prevs_count = 0;
+        put_often("busy", count);
+        compact_all();
+        tell_change();
+        pass(TN_MILLISECOND);
+        sweep(&world.stage);
+        assert_false(idle.call.has_more);
+        take_turns(&busy);
+        assert_true(busy.puts_count == count && busy.prevs_count >= count - 1);
+    }
+    put_often("idle", 1);
+    tell_change();
+    take_turns(&idle);
+    assert_true(idle.puts_count == 1 && idle.cancels_count + busy.cancels_count == 0);
+    leave(&idle);
+    leave(&busy);
+}
+
+static void a_compaction_cancels_a_watcher_that_leaves_its_events(void **state)
+{
+    (void)state;
+    struct client idle;
+    struct client slow;
+    struct client late;
+    struct tn__kv_status status;
+    WATCH(&idle, .key = text("idle"));
+    WATCH(&slow, .key = text("busy"));
+    put_often("busy", 100);
+    compact_all();
+    tell_change();
+    WATCH(&late, .key = text("busy"), .start_revision = 50); /* though the pin still keeps it */
+    assert_true(late.cancels_count == 1 && late.puts_count == 0);
+    int64_t before = blocks;
+    pass(3 * TN_SECOND);
+    assert_true(blocks <= before - 99);
+    take_turns(&slow);
+    assert_true(slow.cancels_count == 1 && slow.puts_count == 0);
+    ask_progress(&idle);
+    take_turns(&idle);
+    tn__kv_status(world.stage.kv, &status);
+    assert_true(idle.cancels_count == 0 && idle.header.revision == status.revision);
+    leave(&idle);
+    leave(&slow);
+    leave(&late);
+}
+
+/* The store is replaced by a copy of another one that has got so many puts of "k". */
+static void load_other(uint32_t puts_count, int64_t compacted)
+{
+    struct stage other;
+    struct tn_checkpoint checkpoint = {.room = SIZE_MAX};
+    stage_open(&other);
+    for (uint32_t i = 0; i < puts_count; i++) {
+        (void)put(&other, "k", "v");
+    }
+    assert_int_equal(compact(&other, compacted), NONE);
+    void *pinned = other.machine.pin(other.machine.data, 0);
+    assert_int_equal(other.machine.save(other.machine.data, pinned, &checkpoint), TN_OK);
+    other.machine.unpin(other.machine.data, pinned);
+    stage_close(&other);
+    assert_int_equal(world.stage.machine.load(world.stage.kv, 0, &checkpoint), TN_OK);
+    buffer_free(&checkpoint.bytes);
+}
+
+static void a_checkpoint_cancels_only_if_it_lacks_changes(void **state)
+{
+    (void)state;
+    struct client idle;
+    struct client busy;
+    WATCH(&idle, .key = text("idle"));
+    WATCH(&busy, .key = text("k"));
+    put_often("k", 5);
+    tell_change();
+    take_turns(&busy);
+    put_often("k", 3);
+    tell_change(); /* the watcher has places in the former state */
+    load_other(20, 7);
+    take_turns(&busy);
+    take_turns(&idle);
+    assert_true(busy.puts_count == 20 && idle.cancels_count + busy.cancels_count == 0);
+    load_other(40, 23); /* revision 22 is lost */
+    tell_change();
+    take_turns(&busy);
+    take_turns(&idle);
+    assert_true(busy.puts_count == 20 && busy.cancels_count == 1 && idle.cancels_count == 1);
+    leave(&idle);
+    leave(&busy);
+}
+
+static void a_raise_cancels_all_watchers(void **state)
+{
+    (void)state;
+    struct client idle;
+    struct client early;
+    WATCH(&idle, .key = text("idle"));
+    WATCH(&early, .key = text("idle"), .start_revision = 500);
+    tn__kv_raise(world.stage.kv, TN_KV_RAISED);
+    put_often("k", 1);
+    tell_change();
+    take_turns(&idle);
+    take_turns(&early);
+    assert_true(idle.cancels_count == 1 && early.cancels_count == 1);
+    leave(&idle);
+    leave(&early);
+}
+
+/* ---- Progress and rights --------------------------------------------------------------------- */
+
+static void progress_waits_for_the_cursor_and_for_all_events(void **state)
+{
+    (void)state;
+    struct client client;
+    WATCH(&client, .key = text("k"));
+    put_often("other", 3000);
+    put_often("k", 1);
+    ask_progress(&client); /* before the service is told of the changes */
+    while (client.progress_count == 0) {
+        tn__service_room(&client.call, world.stage.now);
+    }
+    assert_true(client.puts_count == 1 && client.header.revision == 3002);
+
+    struct tn__etcd_watch_create_request early = {.key = text("k"), .start_revision = 3004};
+    send_request(&client, (struct tn__etcd_watch_request){.which = 1, .create_request = &early});
+    ask_progress(&client);
+    take_turns(&client);
+    assert_int_equal(client.progress_count, 1);
+    put_often("other", 1);
+    tell_change();
+    pass(TN_SECOND);
+    take_turns(&client);
+    assert_true(client.progress_count == 2 && client.header.revision == 3003);
+    leave(&client);
+}
+
+static void a_watcher_without_events_ends_with_its_permission(void **state)
+{
+    (void)state;
+    struct client client;
+    struct tn__etcd_header_response response;
+    const struct tn__etcd_user_add_request root = {.name = text("root")};
+    const struct tn__etcd_user_grant_role_request role = {text("root"), text("root")};
+    const struct tn__kv_enabling enabling = {text("0123456789abcdef0123456789abcdef")};
+    WATCH(&client, .key = text("k"));
+    assert_int_equal(stage_run(&world.stage, TN_KV_USER_ADD, &root, &response), NONE);
+    assert_int_equal(stage_run(&world.stage, TN_KV_USER_GRANT_ROLE, &role, &response), NONE);
+    tell_change();
+    take_turns(&client);
+    assert_int_equal(client.answers_count, 1);
+    assert_int_equal(stage_run(&world.stage, TN_KV_AUTH_ENABLE, &enabling, &response), NONE);
+    tell_change();
+    take_turns(&client);
+    assert_int_equal(client.cancels_count, 1);
+    leave(&client);
+}
+
+/* ---- Work ------------------------------------------------------------------------------------ */
+
+#define MANY 100000U
+#define LEVELS 24U /* of an index with so many entries, at most */
+
+/* Half of the watchers have a key of their own, the others all keys that begin with "all". */
+static const void *make_watcher(struct client *client)
+{
+    static struct tn__etcd_watch_create_request create;
+    static const struct tn__etcd_watch_request request = {.which = 1, .create_request = &create};
+    uint32_t number = client->made_count;
+    create = number % 2 == 0 ? (struct tn__etcd_watch_create_request){.key = text(key_of(number))}
+                             : (struct tn__etcd_watch_create_request){.key = text("all"),
+                                                                      .range_end = text("alm")};
+    client->made_count += number < MANY;
+    return number < MANY ? &request : NULL;
+}
+
+/* No event takes more than a step of the feed and a turn of a stream. Returns all the work. */
+static uint64_t run_in_steps(struct client *client)
+{
+    uint64_t begun = work();
+    while (client->call.has_more || world.service.feed.step_at != TN_TIME_NEVER) {
+        uint64_t before = work();
+        uint32_t answers_count = client->answers_count;
+        if (client->call.has_more) {
+            tn__service_room(&client->call, world.stage.now);
+        } else {
+            pass(1);
+        }
+        assert_in_range(work() - before, 0, 1000 * LEVELS);
+        assert_in_range(client->answers_count - answers_count, 0, 500);
+    }
+    return work() - begun;
+}
+
+static void a_change_costs_only_the_watchers_that_it_concerns(void **state)
+{
+    (void)state;
+    struct client client;
+    call(&client, "watch", NULL);
+    client.make_message = make_watcher;
+    tn__service_messages(&client.call, world.stage.now);
+    assert_in_range(run_in_steps(&client), MANY, MANY * LEVELS);
+    assert_int_equal(world.service.watch_count.watchers, MANY);
+
+    uint64_t before = work();
+    put_often(key_of(MANY / 2 + 1), 1);
+    tell_change();
+    pass(2 * TN_SECOND);
+    assert_false(client.call.has_more);
+    put_often(key_of(MANY / 2), 1);
+    tell_change();
+    take_turns(&client);
+    send_request(&client,
+                 (struct tn__etcd_watch_request){
+                     .which = 2, .cancel_request = &(struct tn__etcd_watch_cancel_request){0}});
+    ask_progress(&client);
+    take_turns(&client);
+    assert_true(client.puts_count == 1 && client.cancels_count == 1 && client.progress_count == 1);
+    assert_in_range(work() - before, 1, 6 * LEVELS);
+
+    put_often("all", 1);
+    tell_change();
+    assert_in_range(run_in_steps(&client), MANY / 2, 5 * MANY);
+    assert_int_equal(client.puts_count, 1 + MANY / 2);
+
+    put_often("all", 1);
+    tell_change(); /* the stream ends while the feed is among its watchers */
+    leave(&client);
+    assert_true(world.service.watch_count.watchers > MANY - 1000);
+    client.call.has_more = false;
+    (void)run_in_steps(&client);
+    assert_true(world.service.watch_count.watchers == 0 && world.service.watch_count.behind == 0);
+}
+
+static void a_client_that_does_not_read_costs_nothing(void **state)
+{
+    (void)state;
+    struct client client;
+    WATCH(&client, .key = text("k"));
+    put_often("k", 1000);
+    tell_change();
+    pass(TN_MILLISECOND);
+    assert_null(world.service.feed.index.root);
+    put_often("k", 9000);
+    tell_change();
+    (void)run_in_steps(&client);
+    assert_true(client.puts_count == 10000 && client.answers_count > 10);
+    assert_non_null(world.service.feed.index.root);
+    leave(&client);
+}
+
+static void an_unlock_wakes_only_the_next_waiter(void **state)
+{
+    (void)state;
+    static struct client waiters[50];
+    struct client observer;
+    for (int64_t i = 0; i < 50; i++) {
+        (void)grant(&world.stage, i + 1, 600);
+        call(&waiters[i], "lock/lock", &(struct tn__etcd_lock_request){text("l"), i + 1});
+        commit();
+        end_attempt(TN_OK);
+    }
+    call(&observer, "election/observe", &(struct tn__etcd_leader_request){text("l")});
+    end_attempt(TN_OK);
+    take_turns(&observer);
+    put_often("l/2", 1); /* as a bid that is repeated */
+    put_often("other", 1);
+    tell_change();
+    assert_false(observer.call.has_more || waiters[1].call.has_more);
+    assert_int_equal(delete_range(&world.stage, "l/1", ""), 1);
+    compact_all();
+    tell_change();
+    for (size_t i = 0; i < 50; i++) {
+        assert_int_equal(waiters[i].call.has_more, i == 1);
+    }
+    take_turns(&waiters[1]);
+    end_attempt(TN_OK);
+    take_turns(&observer);
+    assert_true(waiters[1].answers_count == 1 && observer.answers_count == 2);
+    leave(&observer);
+    for (size_t i = 50; i-- > 0;) {
+        leave(&waiters[i]);
+        if (i > 1) {
+            commit(); /* its key is deleted */
+        }
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_index_finds_what_a_walk_finds),
+        OPEN(a_compaction_cancels_no_watcher_that_keeps_up),
+        OPEN(a_compaction_cancels_a_watcher_that_leaves_its_events),
+        OPEN(a_checkpoint_cancels_only_if_it_lacks_changes),
+        OPEN(a_raise_cancels_all_watchers),
+        OPEN(progress_waits_for_the_cursor_and_for_all_events),
+        OPEN(a_watcher_without_events_ends_with_its_permission),
+        OPEN(a_change_costs_only_the_watchers_that_it_concerns),
+        OPEN(a_client_that_does_not_read_costs_nothing),
+        OPEN(an_unlock_wakes_only_the_next_waiter),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
