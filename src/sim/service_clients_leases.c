@@ -68,12 +68,12 @@ static void renew(void *context, uint64_t renewals)
         tn__client_open(client, "Lease/LeaseKeepAlive", take_renewed);
     }
     const struct tn__etcd_type *type = &tn__etcd_lease_keep_alive_request_type;
+    tn__world_stream_send(client->stream, type,
+                          &(struct tn__etcd_lease_keep_alive_request){session->lease});
     if (tn__client_one_in(client, 8)) { /* one that never was */
         tn__world_stream_send(client->stream, type,
                               &(struct tn__etcd_lease_keep_alive_request){-1});
     }
-    tn__world_stream_send(client->stream, type,
-                          &(struct tn__etcd_lease_keep_alive_request){session->lease});
     session->unanswered++;
     if (tn__client_one_in(client, 8)) {
         tn__world_stream_close(client->stream);

@@ -147,8 +147,6 @@ struct tn__service_judge {
     uint64_t leader_version;
 };
 
-#define REPAIRED false
-
 /* The member of a call has broken a rule. */
 #define CALL_BREAKS(rule, format, ...)                                                             \
     tn__world_object(judge->world, call->stream->options.process, rule,                            \

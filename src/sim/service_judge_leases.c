@@ -168,6 +168,11 @@ void tn__judge_grant(struct tn__service_judge *judge, struct tn__judged_call *ca
     }
 }
 
+static int64_t lease_of(const struct tn__world_parcel *renewal)
+{
+    return ((const struct tn__etcd_lease_keep_alive_request *)renewal->message)->id;
+}
+
 static void touch(struct tn__service_judge *judge, int64_t id, tn_time at)
 {
     struct tn__judged_lease *lease = find_lease(judge, id, judge->last, judge->last);
@@ -180,16 +185,14 @@ void tn__judge_renewal_sent(struct tn__service_judge *judge, struct tn__judged_c
                             const struct tn__world_parcel *parcel)
 {
     APPEND(call->requests, call->requests_count, (struct tn__judged_request){parcel, judge->last});
-    touch(judge, ((const struct tn__etcd_lease_keep_alive_request *)parcel->message)->id,
-          parcel->arrives_at);
+    touch(judge, lease_of(parcel), parcel->arrives_at);
 }
 
 void tn__judge_touches(struct tn__service_judge *judge, const struct tn__judged_call *call)
 {
     for (uint32_t i = call->answers_count; i < call->requests_count; i++) {
-        const struct tn__etcd_lease_keep_alive_request *request = call->requests[i].parcel->message;
         if (call->stream->call->state != TN_ETCD_SERVED) {
-            touch(judge, request->id, judge->world->now);
+            touch(judge, lease_of(call->requests[i].parcel), judge->world->now);
         }
     }
 }
@@ -221,6 +224,22 @@ static struct tn__judged_lease *renewed(struct tn__service_judge *judge,
     return count == 1 ? found : NULL;
 }
 
+/* The oldest renewal of this lease without an answer. The answer for another lease may overtake
+ * it. NULL: there is none. */
+static const struct tn__judged_request *take_request(struct tn__judged_call *call, int64_t id)
+{
+    for (uint32_t i = call->answers_count; i < call->requests_count; i++) {
+        const struct tn__judged_request request = call->requests[i];
+        struct tn__judged_request *first = &call->requests[call->answers_count];
+        if (lease_of(request.parcel) == id) {
+            memmove(first + 1, first, (i - call->answers_count++) * sizeof(request));
+            *first = request;
+            return first;
+        }
+    }
+    return NULL;
+}
+
 void tn__judge_renewal(struct tn__service_judge *judge, struct tn__judged_call *call,
                        const struct tn__world_parcel *parcel)
 {
@@ -228,12 +247,10 @@ void tn__judge_renewal(struct tn__service_judge *judge, struct tn__judged_call *
     if (response == NULL) {
         return;
     }
-    const struct tn__judged_request *request =
-        call->answers_count < call->requests_count ? &call->requests[call->answers_count++] : NULL;
     int64_t id = response->id;
-    if (request == NULL ||
-        ((const struct tn__etcd_lease_keep_alive_request *)request->parcel->message)->id != id) {
-        CALL_BREAKS("linear", "it has not asked for lease %" PRId64 " next", id);
+    const struct tn__judged_request *request = take_request(call, id);
+    if (request == NULL) {
+        CALL_BREAKS("linear", "it has not asked for lease %" PRId64, id);
         return;
     }
     if (response->ttl <= 0) {

@@ -157,7 +157,7 @@ static void judge_cancelled(struct tn__service_judge *judge, struct tn__judged_c
     enum tn__etcd_error error = error_of(response->cancel_reason);
     int64_t compacted = response->compact_revision;
     bool may_have_missed =
-        !REPAIRED || (due != NULL && due->kv->mod_revision < compacted) || watcher->began_late ||
+        (due != NULL && due->kv->mod_revision < compacted) || watcher->began_late ||
         judge->members[call->stream->options.process].replaced_at >= watcher->created_at;
     watcher->is_over = true;
     judge->world->counts.served[TN_SERVED_COMPACTED] += compacted > 0;
