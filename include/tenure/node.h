@@ -266,6 +266,9 @@ struct tn_node_options {
      * only the nodes that they would admit without TLS. [0: none] */
     uint32_t client_self_signed_years;
     uint32_t peer_self_signed_years;
+    /* Connections that one client may have at once. A client is the name in its certificate, or
+     * else its address. [all that the node has: see docs/api.md] */
+    uint64_t client_connections_max;
 };
 
 /* Set options from the command line of your program, with the flags of tenured(8): --name, --peers,

@@ -29,16 +29,26 @@ static uint32_t find_share(const struct tn__shares *shares, uint64_t client)
     return at;
 }
 
+static void add_to_share(struct tn__shares *shares, struct tn__share *share, uint64_t client)
+{
+    share->client = client;
+    share->held++;
+    shares->used++;
+}
+
 bool tn__shares_take(struct tn__shares *shares, uint64_t client)
 {
     struct tn__share *share = &shares->table[find_share(shares, client)];
     if (share->held >= shares->places - shares->used) {
         return false;
     }
-    share->client = client;
-    share->held++;
-    shares->used++;
+    add_to_share(shares, share, client);
     return true;
+}
+
+void tn__shares_add(struct tn__shares *shares, uint64_t client)
+{
+    add_to_share(shares, &shares->table[find_share(shares, client)], client);
 }
 
 /* Free an entry, and move up those behind it that would not be found any more. */

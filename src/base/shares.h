@@ -34,6 +34,10 @@ void tn__shares_init(struct tn__shares *shares, struct tn__share *table, uint32_
 /* Take a place for the client. False: it holds as many as are free, or none is free. */
 bool tn__shares_take(struct tn__shares *shares, uint64_t client);
 
+/* Take a place without the rule, for a caller that has another one. No more clients than `places`
+ * may hold any. */
+void tn__shares_add(struct tn__shares *shares, uint64_t client);
+
 /* Give a place back that the client holds. */
 void tn__shares_give(struct tn__shares *shares, uint64_t client);
 

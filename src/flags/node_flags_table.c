@@ -99,6 +99,9 @@ static const struct tn__flag option_table[] = {
     TN_FLAG(TEXT, "want",
             "this member itself tries to own that lock of\nthe first table; may be repeated",
             .argument = "LOCK", .repeats = true),
+    TN_FLAG(NUMBER, "client-connections-max",
+            "connections of one client at once [as many as\nulimit -n allows]", .least = 1,
+            .most = UINT32_MAX),
     TN_FLAG(
         TEXT, "backup-to",
         "directory for backups of the key-value store, which\ntenure restore reads [no backups]",

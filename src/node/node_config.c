@@ -459,6 +459,7 @@ static int take_client_addresses(const struct context *context, bool plain)
     if (options->listen_metrics != NULL && options->listen_client == NULL) {
         return refuse(context, "listen_metrics: it needs listen_client");
     }
+    config->client_connections_max = given_or(options->client_connections_max, UINT64_MAX);
     int error = take_list(context, config->listen_client, options->listen_client, plain, true,
                           "listen_client (--listen-client)");
     return error != 0 ? error

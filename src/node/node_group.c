@@ -247,6 +247,12 @@ static int open_group(struct tn_node *node, const struct tn_group_options *optio
         tn__node_why(why, why_size, "a group of this id is open at this node");
         return TN_ERROR_BUSY;
     }
+    if (node->groups->count == TN_GROUPS_MAX) {
+        tn__node_why(why, why_size,
+                     "this node has 1024 groups open, which is the limit (TN_GROUPS_MAX). Its log "
+                     "of members and its key-value store count, too. Close a group first");
+        return TN_ERROR_FULL;
+    }
     bool was_deleted;
     error = tn__group_settle(node->groups, options->id, &was_deleted, why, why_size);
     if (error != 0) {

@@ -81,9 +81,10 @@ struct tn__node_config {
     bool bootstrap;
     bool diskless;
     char data_dir[1024];
-    char listen_peer[TN_ADDRESS_LIST_BYTES];      /* with commas; "": does not listen */
-    char listen_client[TN_ADDRESS_LIST_BYTES];    /* the same; "": no client API */
-    char listen_metrics[TN_ADDRESS_LIST_BYTES];   /* the same; "": none */
+    char listen_peer[TN_ADDRESS_LIST_BYTES];    /* with commas; "": does not listen */
+    char listen_client[TN_ADDRESS_LIST_BYTES];  /* the same; "": no client API */
+    char listen_metrics[TN_ADDRESS_LIST_BYTES]; /* the same; "": none */
+    uint64_t client_connections_max;
     char client_url[TN_CLIENT_URL_BYTES_MAX + 1]; /* "" until the port is bound, if not given */
     char cluster_key_file[1024];                  /* "": none */
     char reporter[1024];                          /* the program; "": none */

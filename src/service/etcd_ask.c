@@ -8,15 +8,22 @@
  * Otherwise the disks or the network are slow, and the ask goes on for as long as etcd's servers
  * wait. When another member leads, each command is proposed again at once, since the former leader
  * may have got it and died. All attempts have the same once-only id, so the command is executed
- * once. */
+ * once.
+ *
+ * The group takes a limited number of commands. Further ones wait in the *backlog*, in their order.
+ * That wait does not count as their time while the commands before them succeed. */
 #include "service/etcd_internal.h"
 
 #include <tenure/error.h>
 
 #include "base/assert.h"
+#include "base/numbers.h"
 
 /* The longest ask, besides two election timeouts. */
 #define ASK_NS_MAX (5 * TN_SECOND)
+
+/* Commands wait while so many bytes are under way, or as many commands as ids are kept. */
+#define PROPOSED_BYTES_MAX (32U << 20)
 
 /* ---- Once-only ids --------------------------------------------------------------------------- */
 
@@ -106,6 +113,8 @@ static void enlist(struct tn__etcd_ask *ask)
         ask->after->before = ask;
     }
     service->proposed = ask;
+    service->backlog.proposed_count += 1;
+    service->backlog.proposed_bytes += ask->command.length;
 }
 
 static void delist(struct tn__etcd_ask *ask)
@@ -113,6 +122,8 @@ static void delist(struct tn__etcd_ask *ask)
     struct tn__etcd_ask **link =
         ask->before != NULL ? &ask->before->after : &ask->service->proposed;
     tn_assert(*link == ask); /* S5 */
+    ask->service->backlog.proposed_count -= 1;
+    ask->service->backlog.proposed_bytes -= ask->command.length;
     *link = ask->after;
     if (ask->after != NULL) {
         ask->after->before = ask->before;
@@ -173,6 +184,42 @@ static void end_read_attempt(struct tn__etcd_ask *ask, int error)
     }
 }
 
+static bool takes_command(const struct tn__etcd_backlog *backlog)
+{
+    return backlog->proposed_count < TN_ETCD_ONCE_MAX &&
+           backlog->proposed_bytes < PROPOSED_BYTES_MAX;
+}
+
+void tn__etcd_withdraw(struct tn__etcd_ask *ask)
+{
+    struct tn__etcd_backlog *backlog = &ask->service->backlog;
+    tn_assert(ask->state == TN_ETCD_ASK_WAITS);
+    *(ask->before != NULL ? &ask->before->after : &backlog->first) = ask->after;
+    *(ask->after != NULL ? &ask->after->before : &backlog->last) = ask->before;
+    ask->state = TN_ETCD_ASK_IDLE;
+}
+
+/* A host that has stopped gives each outcome at once, which leads here again. */
+static void move_backlog(struct tn__service *service)
+{
+    struct tn__etcd_backlog *backlog = &service->backlog;
+    if (backlog->is_moving) {
+        return;
+    }
+    backlog->is_moving = true;
+    while (backlog->first != NULL && takes_command(backlog)) {
+        struct tn__etcd_ask *ask = backlog->first;
+        tn__etcd_withdraw(ask);
+        ask->begun_at = tn__larger(ask->begun_at, backlog->executed_at);
+        if (tn__etcd_has_patience(service, ask->begun_at)) {
+            attempt_command(ask);
+        } else {
+            end_ask(ask, TN_ERROR_TIMEOUT, &service->counters.failed_commands);
+        }
+    }
+    backlog->is_moving = false;
+}
+
 static void end_command_attempt(struct tn__etcd_ask *ask, int error, uint64_t slot)
 {
     bool has_registered = ask->state == TN_ETCD_ASK_REGISTERS && error == TN_OK;
@@ -191,8 +238,11 @@ static void end_command_attempt(struct tn__etcd_ask *ask, int error, uint64_t sl
     if (has_registered || may_try_again(ask, error)) {
         attempt_command(ask);
     } else {
+        struct tn__service *service = ask->service;
+        service->backlog.executed_at = error == TN_OK ? service->now : service->backlog.executed_at;
         give_once(ask);
-        end_ask(ask, error, &ask->service->counters.failed_commands);
+        end_ask(ask, error, &service->counters.failed_commands);
+        move_backlog(service);
     }
 }
 
@@ -229,6 +279,22 @@ void tn__etcd_propose(struct tn__etcd_ask *ask)
     begin_ask(ask);
     ask->may_happen = false;
     attempt_command(ask);
+}
+
+void tn__etcd_propose_in_turn(struct tn__etcd_ask *ask)
+{
+    struct tn__etcd_backlog *backlog = &ask->service->backlog;
+    if (backlog->first == NULL && takes_command(backlog)) {
+        tn__etcd_propose(ask);
+        return;
+    }
+    begin_ask(ask);
+    ask->may_happen = false;
+    ask->state = TN_ETCD_ASK_WAITS;
+    ask->before = backlog->last;
+    ask->after = NULL;
+    *(backlog->last != NULL ? &backlog->last->after : &backlog->first) = ask;
+    backlog->last = ask;
 }
 
 void tn__etcd_propose_once(struct tn__etcd_ask *ask, tn_time timeout)

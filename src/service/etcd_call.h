@@ -104,6 +104,8 @@ struct tn__etcd_form {
     void (*leave)(struct tn__etcd_call *call);
     /* Free the call itself. Its answer is GONE. */
     void (*free)(struct tn__etcd_call *call);
+    /* See tn__etcd_await_room(). NULL: there is always room. */
+    bool (*await_room)(struct tn__etcd_call *call, size_t bytes);
 };
 
 /* How a family goes on with a call that it has begun to serve. Each function is needed only by a
@@ -222,11 +224,18 @@ void tn__etcd_finish(struct tn__etcd_call *call);
 
 /* The call has failed: answer so, and end it. */
 void tn__etcd_fail(struct tn__etcd_call *call, enum tn__etcd_error error);
+/* The same for an error that the store has found in executing or reading a request. */
+void tn__etcd_fail_executed(struct tn__etcd_call *call, enum tn__etcd_error error);
 /* The same with a code of gRPC and any message. */
 void tn__etcd_refuse(struct tn__etcd_call *call, uint32_t code, const char *message);
 
 /* Have make_more() run as soon as the client has read what was written. */
 void tn__etcd_queue(struct tn__etcd_call *call);
+
+/* Has the client room for a message of about so many bytes? Then the form accepts all that is
+ * written next. If not, write nothing and do not queue the call: make_more() runs when the client
+ * has read other answers. */
+bool tn__etcd_await_room(struct tn__etcd_call *call, size_t bytes);
 
 /* Count `bytes` as what the family keeps for the client, beside `arena` and `out`. False: the
  * client has no share left for so much. */

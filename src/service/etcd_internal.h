@@ -36,6 +36,10 @@ void tn__etcd_arena_init(const struct tn__service *service, struct tn__arena *ar
 /* Propose ask->command, which is a command of kv.h. With NONE, ask->result has its result. The
  * outcome is never "not done" for a command that may be executed later. */
 void tn__etcd_propose(struct tn__etcd_ask *ask);
+/* The same for the command of a call. It WAITS while many others are under way. */
+void tn__etcd_propose_in_turn(struct tn__etcd_ask *ask);
+/* End an ask that WAITS, without its done(). */
+void tn__etcd_withdraw(struct tn__etcd_ask *ask);
 
 /* The same in one attempt of at most `timeout`, for the keeper. It is not counted as a client's. */
 void tn__etcd_propose_once(struct tn__etcd_ask *ask, tn_time timeout);

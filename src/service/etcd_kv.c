@@ -7,13 +7,15 @@
  *     first step --finds all--> answer
  *         '--> MEASURE: only if the form must know the length first --> WRITE: part after part
  *
- * To measure a range is to read it once more. But no answer is ever held whole.
+ * To measure a range is to read it once more. But no answer is ever held whole. While the client has
+ * no room, the pairs of a step wait. They only point into the store.
  *
  * While other clients write, the long answers of a member rest after each step. So together they
  * take only a part of a processor, and the writes hardly wait for them. */
 #include "service/etcd_internal.h"
 
 #include "base/assert.h"
+#include "etcd/protobuf.h"
 
 /* One step of a range. */
 #define STEP_LOOKS_MAX 1000U
@@ -27,6 +29,10 @@ struct range_answer {
     struct tn__kv_scan *scan;
     struct tn__kv_scan *measured; /* goes ahead of `scan`; NULL: there is nothing to measure */
     struct tn__etcd_header header;
+    struct tn__arena arena;              /* of `part` */
+    struct tn__etcd_range_response part; /* of the last step */
+    bool is_last;                        /* that part is */
+    bool waits;                          /* that part is not written yet */
     size_t bytes;   /* of the answer, as far as it was measured; 0: it was not */
     bool streams;   /* each part is a message */
     bool has_begun; /* a part was written */
@@ -96,6 +102,7 @@ static void end_range(struct tn__etcd_call *call)
 {
     struct range_answer *range = call->detail;
     end_rest(call);
+    tn__arena_clear(&range->arena);
     tn__etcd_lock(call->service);
     free_scan(&range->scan);
     free_scan(&range->measured);
@@ -146,29 +153,48 @@ static void measure_part(struct tn__etcd_call *call, struct tn__etcd_range_respo
     }
 }
 
-/* Read the next part [with the lock]. */
-static void take_step(struct tn__etcd_call *call)
+static size_t pairs_bytes(const struct tn__etcd_range_response *part)
+{
+    size_t bytes = 0;
+    for (size_t i = 0; i < part->kvs.count; i++) {
+        bytes += sizeof(part->kvs.at[i]) + part->kvs.at[i].key.count + part->kvs.at[i].value.count;
+    }
+    return bytes;
+}
+
+static void read_part(struct tn__etcd_call *call)
 {
     struct range_answer *range = call->detail;
     struct tn__kv_scan *scan = range->measured != NULL ? range->measured : range->scan;
-    struct tn__etcd_range_response part = {0};
     tn_assert(call->service->is_held && scan != NULL);
+    range->is_last =
+        !tn__kv_scan_next(scan, STEP_LOOKS_MAX, STEP_BYTES, &range->arena, &range->part);
+    TN__HOST_WITH(call->service, charge, (uint32_t)range->part.kvs.count);
+    range->header.revision = range->part.header->revision; /* clients watch from the next one on */
+    if (!range->is_last && !range->has_begun && range->bytes == 0) {
+        choose_way(call, &range->part);
+    }
+}
+
+/* Read the next part, unless one waits [with the lock]. */
+static void take_step(struct tn__etcd_call *call)
+{
+    struct range_answer *range = call->detail;
     tn_time begun_at = TN__HOST(call->service, stopwatch);
-    struct tn__arena arena;
-    tn__etcd_arena_init(call->service, &arena);
-    bool is_last = !tn__kv_scan_next(scan, STEP_LOOKS_MAX, STEP_BYTES, &arena, &part);
-    TN__HOST_WITH(call->service, charge, (uint32_t)part.kvs.count);
-    range->header.revision = part.header->revision; /* clients watch from the next one on */
-    if (!is_last && !range->has_begun && range->bytes == 0) {
-        choose_way(call, &part);
+    if (!range->waits) {
+        read_part(call);
     }
-    bool is_done = is_last && range->measured == NULL;
+    range->waits = range->measured == NULL && !tn__etcd_await_room(call, pairs_bytes(&range->part));
+    if (range->waits) {
+        return;
+    }
+    bool is_done = range->is_last && range->measured == NULL;
     if (range->measured != NULL) {
-        measure_part(call, &part, is_last);
+        measure_part(call, &range->part, range->is_last);
     } else {
-        write_part(call, &part, is_last);
+        write_part(call, &range->part, range->is_last);
     }
-    tn__arena_clear(&arena);
+    tn__arena_clear(&range->arena);
     if (!is_done) {
         rest(call, begun_at);
     }
@@ -214,6 +240,7 @@ void tn__etcd_range(struct tn__etcd_call *call)
         tn__etcd_fail(call, TN_ETCD_ERROR_TOO_LARGE);
         return;
     }
+    tn__etcd_arena_init(call->service, &range->arena);
     range->streams = (call->route->traits & TN_ETCD_STREAMS) != 0;
     call->family = &range_family;
     call->detail = range;
@@ -239,27 +266,32 @@ void tn__etcd_range_stream(struct tn__etcd_call *call)
 
 /* ---- Changes --------------------------------------------------------------------------------- */
 
+/* Without room for the answer, it is read again later. */
 static void read_txn(struct tn__etcd_call *call)
 {
     struct tn__etcd_header header;
     struct tn__etcd_txn_response response = {0};
+    struct tn__arena arena;
+    tn__arena_init(&arena, call->service->options.memory, SIZE_MAX); /* the store has a bound */
     tn__etcd_lock(call->service);
     tn__etcd_header(call->service, &header);
     struct tn__kv *kv = call->service->kv;
     enum tn__etcd_error error = tn__kv_may_run(kv, &call->client, TN_KV_TXN, call->request);
     if (error == TN_ETCD_ERROR_NONE) {
-        error = tn__kv_read(kv, call->request, &call->arena, &response);
+        error = tn__kv_read(kv, call->request, &arena, &response);
     }
-    if (error == TN_ETCD_ERROR_NONE) {
-        response.header = &header;
+    response.header = &header;
+    if (error != TN_ETCD_ERROR_NONE) {
+        tn__etcd_fail_executed(call, error);
+    } else if (tn__etcd_await_room(call,
+                                   tn__protobuf_size(&tn__etcd_txn_response_type, &response))) {
         tn__etcd_answer(call, &tn__etcd_txn_response_type, &response);
-    } else {
-        tn__etcd_fail(call, error);
     }
     tn__etcd_unlock(call->service);
+    tn__arena_clear(&arena);
 }
 
-static const struct tn__etcd_family txn_family = {.take_latest = read_txn};
+static const struct tn__etcd_family txn_family = {.take_latest = read_txn, .make_more = read_txn};
 
 void tn__etcd_txn(struct tn__etcd_call *call)
 {

@@ -76,12 +76,30 @@ void tn__etcd_fail(struct tn__etcd_call *call, enum tn__etcd_error error)
     tn__etcd_refuse(call, tn__etcd_error_code(error), tn__etcd_error_text(error));
 }
 
+void tn__etcd_fail_executed(struct tn__etcd_call *call, enum tn__etcd_error error)
+{
+    _Static_assert(TN_KV_TXN_BYTES_MAX == (size_t)64 << 20, "the text has this number");
+    if (error == TN_ETCD_ERROR_TOO_LARGE && (call->command == 0 || call->command == TN_KV_TXN)) {
+        tn__etcd_refuse(call, tn__etcd_error_code(error),
+                        "the ranges of this transaction would make an answer of more than 64 MiB, "
+                        "so nothing was changed: read them by themselves, or with a limit");
+    } else {
+        tn__etcd_fail(call, error);
+    }
+}
+
 void tn__etcd_queue(struct tn__etcd_call *call)
 {
     if (may_write(call)) {
         call->has_more = true;
         call->form->queue(call);
     }
+}
+
+bool tn__etcd_await_room(struct tn__etcd_call *call, size_t bytes)
+{
+    return !may_write(call) || call->form->await_room == NULL ||
+           call->form->await_room(call, bytes);
 }
 
 bool tn__etcd_keep(struct tn__etcd_call *call, size_t bytes)
@@ -130,7 +148,8 @@ void tn__etcd_call_check(const struct tn__etcd_call *call)
     bool proposes = state == TN_ETCD_PROPOSES || state == TN_ETCD_RAISES_ALARM;
     tn_assert(*call->listed_at == call);
     tn_assert(reads == (asks == TN_ETCD_ASK_READS)); /* S2 */
-    tn_assert(proposes == (asks == TN_ETCD_ASK_REGISTERS || asks == TN_ETCD_ASK_PROPOSES));
+    tn_assert(proposes == (asks == TN_ETCD_ASK_WAITS || asks == TN_ETCD_ASK_REGISTERS ||
+                           asks == TN_ETCD_ASK_PROPOSES));
     tn_assert((state == TN_ETCD_OVER) ==
               (call->answer == TN_ETCD_ANSWER_GONE && !tn__etcd_awaits_outcome(call))); /* S3 */
     tn_assert(!tn__etcd_awaits_outcome(call) || call->service->is_open);                /* S1 */
@@ -144,13 +163,14 @@ void tn__etcd_call_check(const struct tn__etcd_call *call)
 static void answer_command(struct tn__etcd_call *call)
 {
     struct tn__etcd_header header;
+    call->arena.bytes_max = SIZE_MAX; /* the length of the result bounds what is taken */
     struct tn__etcd_header **place = tn__arena_take(&call->arena, call->response->bytes);
     const struct tn__buffer *result = &call->ask.result.bytes;
     enum tn__etcd_error error = place == NULL ? TN_ETCD_ERROR_TIMEOUT
                                               : tn__kv_result(call->command, result->bytes,
                                                               result->length, &call->arena, place);
     if (error != TN_ETCD_ERROR_NONE) {
-        tn__etcd_fail(call, error);
+        tn__etcd_fail_executed(call, error);
         return;
     }
     tn__etcd_lock(call->service);
@@ -215,7 +235,7 @@ static void propose_command(struct tn__etcd_call *call, bool is_latest)
     if (!status.no_space && !has_room && tn__kv_grows(call->command, call->request)) {
         raise_no_space(call); /* not every member knows it yet */
     }
-    tn__etcd_propose(&call->ask);
+    tn__etcd_propose_in_turn(&call->ask);
 }
 
 static void enter_family(struct tn__etcd_call *call)
@@ -529,6 +549,10 @@ void tn__service_gone(struct tn__etcd_call *call, tn_time now)
     count_end(call);
     call->form->leave(call);
     call->answer = TN_ETCD_ANSWER_GONE;
+    if (call->ask.state == TN_ETCD_ASK_WAITS) {
+        tn__etcd_withdraw(&call->ask);
+        call->state = TN_ETCD_SERVED;
+    }
     settle_call(call);
     tn__etcd_event_end(service);
 }

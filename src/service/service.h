@@ -76,6 +76,7 @@ enum tn__etcd_ask_state {
     TN_ETCD_ASK_READS,
     TN_ETCD_ASK_REGISTERS, /* the attempt is for a once-only id */
     TN_ETCD_ASK_PROPOSES,
+    TN_ETCD_ASK_WAITS, /* in service->backlog, before its first attempt */
     TN_ETCD_ASK_KEEPS, /* of the keeper or the opening: one attempt, without a once-only id */
 };
 
@@ -93,7 +94,7 @@ struct tn__etcd_ask {
     tn_time begun_at;
     bool may_happen;             /* an attempt ended with TN_ERROR_UNKNOWN */
     void *attempt;               /* the host's */
-    struct tn__etcd_ask *before; /* in service->proposed */
+    struct tn__etcd_ask *before; /* in service->proposed, or in its backlog */
     struct tn__etcd_ask *after;
 };
 
@@ -381,6 +382,16 @@ struct tn__etcd_once {
 
 #define TN_ETCD_ONCE_MAX 1024U
 
+/* Commands of calls that wait until fewer are under way (etcd_ask.c). */
+struct tn__etcd_backlog {
+    struct tn__etcd_ask *first;
+    struct tn__etcd_ask *last;
+    uint32_t proposed_count; /* of the asks in service->proposed */
+    size_t proposed_bytes;   /* of their commands */
+    tn_time executed_at;     /* when one of them last succeeded */
+    bool is_moving;          /* asks are being taken out of it */
+};
+
 /* The calls of one method, over gRPC and as JSON. */
 #define TN_ETCD_METHODS_MAX 64U
 #define TN_ETCD_CODES_END 17U
@@ -432,6 +443,7 @@ struct tn__service {
     uint64_t term;     /* the highest that a client was told; 0: none yet */
 
     struct tn__etcd_ask *proposed; /* commands of clients under way */
+    struct tn__etcd_backlog backlog;
     struct tn__etcd_once once[TN_ETCD_ONCE_MAX];
     uint32_t once_count;
     struct tn__etcd_renewals renewals;

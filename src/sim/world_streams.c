@@ -303,9 +303,10 @@ static void free_call(struct tn__etcd_call *call)
 
 /* By options.measures. */
 static const struct tn__etcd_form forms[2] = {
-    {next_message, write_message, NULL, write_part, finish, refuse, queue, keep, leave, free_call},
+    {next_message, write_message, NULL, write_part, finish, refuse, queue, keep, leave, free_call,
+     NULL},
     {next_message, write_message, part_bytes, write_part, finish, refuse, queue, keep, leave,
-     free_call},
+     free_call, NULL},
 };
 
 /* ---- At the member --------------------------------------------------------------------------- */

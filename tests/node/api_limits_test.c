@@ -152,7 +152,8 @@ static bool files_suffice(rlim_t count)
 
 /* ---- Connections ------------------------------------------------------------------------- */
 
-_Static_assert(TN_API_CONNECTIONS_MAX == 4096 && TN_API_WATCHERS_MAX == 256,
+_Static_assert(TN_API_FILES_RESERVED == 1024 && TN_API_INNERS_MAX == 4096 &&
+                   TN_API_WATCHERS_MAX == 256,
                "docs/api.md says these numbers");
 
 /* An idle connection, its stream included: measured 5.5 KiB. */
@@ -181,8 +182,8 @@ static void places_follow_the_limit_of_open_files(void **state)
     assert_int_equal(tn__api_places_count(0), 4); /* unknown */
     assert_int_equal(tn__api_places_count(100), 50);
     assert_int_equal(tn__api_places_count(1024), 512);
-    assert_int_equal(tn__api_places_count(8192), 4096);
-    assert_int_equal(tn__api_places_count(UINT64_MAX), 4096); /* no limit */
+    assert_int_equal(tn__api_places_count(8192), 7168);
+    assert_int_equal(tn__api_places_count(UINT64_MAX), TN_API_CONNECTIONS_MAX); /* no limit */
 }
 
 /* Connect as this client until it has no ordinary place any more; returns how many it got. The last
@@ -200,23 +201,34 @@ static uint32_t take_places(uint8_t client, int *files, int status)
     }
 }
 
-static void no_client_takes_the_places_of_others_and_monitors_are_always_served(void **state)
+static void an_option_limits_the_connections_of_each_client(void **state)
+{
+    (void)state;
+    int files[8];
+    cluster_stop(&client_port_cluster, 0);
+    client_port_cluster.nodes[0].options.client_connections_max = 3;
+    cluster_start(&client_port_cluster, 0);
+    assert_int_equal(take_places(2, files, 429), 3);
+    assert_int_equal(take_places(3, files + 3, 429), 3);
+    for (uint32_t i = 0; i < 6; i++) {
+        close(files[i]);
+    }
+}
+
+static void one_client_may_take_all_places_and_monitors_are_always_served(void **state)
 {
     (void)state;
     static int files[FEW_FILES];
     struct held held = client_port_acquire(0, "n", 60000); /* healthy from now on */
     client_port_release(0, &held, 200);
-    uint32_t count = take_places(2, files, 429);
-    assert_int_equal(count, FEW_PLACES / 2);
+    uint32_t count = take_places(2, files, 503);
+    assert_in_range(count, FEW_PLACES - 2, FEW_PLACES); /* the two before may not be closed yet */
     int file = connect_as(2);
-    assert_int_equal(status_of(file, "/health"), 200); /* also for the client that has its share */
+    assert_int_equal(status_of(file, "/health"), 200); /* also for the client that has all */
     assert_int_equal(status_of(file, "/health"), 0);   /* once a connection */
     close(file);
-    for (uint8_t client = 3; count < FEW_PLACES; client++) {
-        uint32_t free_places = FEW_PLACES - count;
-        uint32_t more = take_places(client, files + count, free_places == 1 ? 503 : 429);
-        assert_in_range(more, free_places / 2, free_places / 2 + 1);
-        count += more;
+    for (tn_time since = 0; count < FEW_PLACES; assert_true(cluster_patience(&since))) {
+        count += take_places(3, files + count, 503);
     }
     static const struct {
         const char *target;
@@ -246,8 +258,8 @@ static void no_client_takes_the_places_of_others_and_monitors_are_always_served(
 static void two_thousand_idle_connections_cost_little(void **state)
 {
     (void)state;
-    enum { COUNT = (TN_API_CONNECTIONS_MAX - TN_API_SPARES_MAX) / 2 };
-    if (!files_suffice(TN_API_CONNECTIONS_MAX)) {
+    enum { COUNT = 2500 };
+    if (!files_suffice(COUNT)) {
         print_message("this machine does not allow so many open files\n");
         skip();
     }
@@ -406,9 +418,10 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(places_follow_the_limit_of_open_files),
         cmocka_unit_test_setup_teardown(
-            no_client_takes_the_places_of_others_and_monitors_are_always_served,
-            start_with_few_files, client_port_end),
+            one_client_may_take_all_places_and_monitors_are_always_served, start_with_few_files,
+            client_port_end),
         cmocka_unit_test(two_thousand_idle_connections_cost_little),
+        WITH_ONE(an_option_limits_the_connections_of_each_client),
         WITH_ONE(each_client_has_its_share_of_the_watchers_and_each_watcher_is_told),
         WITH_ONE(a_watcher_that_does_not_keep_up_is_cut_and_the_others_are_told),
         WITH_ONE(clients_that_never_read_cost_bounded_memory_until_they_are_cut),

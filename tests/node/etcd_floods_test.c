@@ -301,7 +301,7 @@ static int count_blocks(struct tn_node *node, void *unused)
 {
     (void)unused;
     const struct tn__api *api = node->front.context;
-    return (int)api->blocks.used;
+    return (int)(api->blocks.used + api->answers.used);
 }
 
 /* What all calls of a client hold stays below its share, which is less than the answers have. */
@@ -311,8 +311,7 @@ static void expect_little_memory(void)
     assert_in_range(used, 1, TN_API_BLOCKS_MAX / 4);
 }
 
-/* Ask for long answers, with a window of `window` bytes for each, and of the longest for all. */
-static void ask_for_much(struct http2_client *client, uint32_t window)
+static void set_window(struct http2_client *client, uint32_t window)
 {
     const uint8_t settings[] = {0,
                                 NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE,
@@ -320,9 +319,20 @@ static void ask_for_much(struct http2_client *client, uint32_t window)
                                 (uint8_t)(window >> 16),
                                 (uint8_t)(window >> 8),
                                 (uint8_t)window};
-    http2_connect(client, client_port_of(0));
     http2_frame(client, NGHTTP2_SETTINGS, 0, 0, settings, sizeof(settings));
+}
+
+/* With a window of `window` bytes for each answer, and of the longest for all. */
+static void connect_with(struct http2_client *client, uint32_t window)
+{
+    http2_connect(client, client_port_of(0));
+    set_window(client, window);
     http2_frame_number(client, NGHTTP2_WINDOW_UPDATE, 0, INT32_MAX - 65535);
+}
+
+static void ask_for_much(struct http2_client *client, uint32_t window)
+{
+    connect_with(client, window);
     for (uint32_t i = 0; i < CALLS_COUNT; i++) {
         http2_begin_call(client, false);
         http2_frame(client, NGHTTP2_DATA, NGHTTP2_FLAG_END_STREAM, client->stream, all_keys,
@@ -378,6 +388,75 @@ static void data_dribble(void **state)
     expect_patience(&client, add_byte);
     expect_little_memory();
     http2_close(&client);
+}
+
+static int count_roomless(struct tn_node *node, void *unused)
+{
+    (void)unused;
+    const struct tn__api *api = node->front.context;
+    int count = 0;
+    for (uint32_t i = 0; i < TN_API_QUEUES; i++) {
+        count += api->roomless[i] != NULL;
+    }
+    return count;
+}
+
+/* The answers are half as long again as the client's share. */
+static void answers_beyond_the_share_wait_until_the_client_reads(void **state)
+{
+    (void)state;
+    enum { COUNT = 2048, VALUE_BYTES = LONG_BYTES / 4 * 3 };
+    static const uint8_t one_key[] = {0, 0, 0, 0, 5, 0x0a, 3, 0xd3, 0x4d, 0x34}; /* "0000" */
+    struct tn_node *node = client_port_cluster.nodes[0].node;
+    struct http2_client client;
+    tn_time since = 0;
+    connect_with(&client, 0);
+    for (uint32_t i = 0; i < COUNT; i++) {
+        http2_begin_call(&client, false);
+        http2_frame(&client, NGHTTP2_DATA, NGHTTP2_FLAG_END_STREAM, client.stream, one_key,
+                    sizeof(one_key));
+        assert_true(i % 64 != 63 || (http2_flush(&client) && http2_receive(&client, false)));
+    }
+    while (tn__node_call(node, count_roomless, NULL, true) == 0) {
+        assert_true(http2_receive(&client, false) && cluster_patience(&since));
+    }
+    expect_service();
+    assert_in_range(tn__node_call(node, count_blocks, NULL, true), TN_API_ANSWER_BLOCKS_MAX / 2,
+                    TN_API_ANSWER_BLOCKS_MAX / 2 + COUNT / 8);
+    set_window(&client, INT32_MAX);
+    assert_true(http2_flush(&client));
+    while (client.overs < COUNT) {
+        assert_true(http2_receive(&client, true));
+    }
+    assert_in_range(client.data_bytes, COUNT * VALUE_BYTES, COUNT * (VALUE_BYTES + 100));
+    http2_close(&client);
+}
+
+/* More than the group takes at once. */
+static void a_burst_of_puts_is_served(void **state)
+{
+    (void)state;
+    enum { CLIENTS = 3, COUNT = 6720 };
+    static const uint8_t put[] = {0, 0, 0, 0, 3, 0x0a, 1, 'b'};
+    static struct http2_client clients[CLIENTS];
+    for (struct http2_client *client = clients; client < clients + CLIENTS; client++) {
+        connect_with(client, INT32_MAX);
+        for (uint32_t i = 0; i < COUNT; i++) {
+            http2_begin_method(client, "/etcdserverpb.KV/Put");
+            http2_frame(client, NGHTTP2_DATA, NGHTTP2_FLAG_END_STREAM, client->stream, put,
+                        sizeof(put));
+            assert_true(i % 64 != 63 || (http2_flush(client) && http2_receive(client, false)));
+        }
+    }
+    for (struct http2_client *client = clients; client < clients + CLIENTS; client++) {
+        while (client->overs < COUNT) {
+            assert_true(http2_receive(client, true));
+        }
+        http2_close(client);
+    }
+    struct http_answer answer = client_port_call(0, "/v3/kv/range", "{\"key\":\"Yg==\"}");
+    assert_non_null(strstr(answer.text, "\"version\":\"20160\""));
+    http_answer_free(&answer);
 }
 
 struct future {
@@ -441,6 +520,8 @@ int main(void)
         cmocka_unit_test(long_answers_delay_no_short_one),
         cmocka_unit_test(data_dribble),
         cmocka_unit_test(slow_reads),
+        cmocka_unit_test(answers_beyond_the_share_wait_until_the_client_reads),
+        cmocka_unit_test(a_burst_of_puts_is_served),
     };
     return cmocka_run_group_tests(tests, start, client_port_end);
 }

@@ -84,12 +84,11 @@ void http2_frame_number(struct http2_client *client, uint8_t type, uint32_t stre
     http2_frame(client, type, 0, stream, payload, sizeof(payload));
 }
 
-size_t http2_write_call(uint8_t block[256])
+static size_t write_method(uint8_t block[256], const char *path)
 {
     /* ":method: POST" and ":scheme: http" are in the table that every client and server has. */
-    static const char *const headers[][2] = {{":authority", "localhost"},
-                                             {":path", "/etcdserverpb.KV/Range"},
-                                             {"content-type", "application/grpc"}};
+    const char *const headers[][2] = {
+        {":authority", "localhost"}, {":path", path}, {"content-type", "application/grpc"}};
     size_t length = 0;
     block[length++] = 0x83;
     block[length++] = 0x86;
@@ -103,6 +102,19 @@ size_t http2_write_call(uint8_t block[256])
         }
     }
     return length;
+}
+
+size_t http2_write_call(uint8_t block[256])
+{
+    return write_method(block, "/etcdserverpb.KV/Range");
+}
+
+void http2_begin_method(struct http2_client *client, const char *path)
+{
+    uint8_t block[256];
+    client->stream += client->stream == 0 ? 1 : 2;
+    http2_frame(client, NGHTTP2_HEADERS, NGHTTP2_FLAG_END_HEADERS, client->stream, block,
+                write_method(block, path));
 }
 
 void http2_begin_call(struct http2_client *client, bool ends)
@@ -131,10 +143,13 @@ bool http2_flush(struct http2_client *client)
 static void take_frame(struct http2_client *client, const uint8_t *frame)
 {
     if (frame[3] == NGHTTP2_HEADERS && (frame[4] & NGHTTP2_FLAG_END_STREAM) != 0 &&
-        client->first_over == 0) {
+        client->overs++ == 0) {
         client->first_over = number_at(frame + 5, 4);
     }
     switch (frame[3]) {
+    case NGHTTP2_DATA:
+        client->data_bytes += number_at(frame, 3);
+        return;
     case NGHTTP2_GOAWAY:
         client->goaway = (int)number_at(frame + HEAD_BYTES + 4, 4);
         return;

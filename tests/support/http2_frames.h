@@ -21,6 +21,8 @@ struct http2_client {
     uint32_t resets;     /* RST_STREAM frames of the server */
     uint32_t acks;       /* answered pings */
     uint32_t first_over; /* the stream whose answer was over first; 0: none was */
+    uint32_t overs;      /* answers that are over */
+    uint64_t data_bytes; /* of all answers */
 };
 
 void http2_connect(struct http2_client *client, uint16_t port);
@@ -35,6 +37,9 @@ void http2_frame_number(struct http2_client *client, uint8_t type, uint32_t stre
 
 /* Write the headers of a call of "/etcdserverpb.KV/Range", compressed. Returns their length. */
 size_t http2_write_call(uint8_t block[256]);
+
+/* Open a stream with a call of the method at `path`. A message follows. */
+void http2_begin_method(struct http2_client *client, const char *path);
 
 /* Open a stream with such a call. `ends`: the client sends no message. */
 void http2_begin_call(struct http2_client *client, bool ends);

@@ -50,12 +50,16 @@
 
 /* ---- Bounds ------------------------------------------------------------------------------ */
 
-/* Connections at once: each costs some KiB, and a body or unread output while it has them. Fewer if
- * the process may not open twice as many files: the other half is for members, files and the
- * program (tn__api_places_count()). */
-#define TN_API_CONNECTIONS_MAX 4096U
+/* Connections at once: each costs some KiB, and a body or unread output while it has them. They may
+ * take all files that the process may open, less a reserve for members, the log and the program.
+ * The reserve is at most half of them (tn__api_places_count()). */
+#define TN_API_CONNECTIONS_MAX (1U << 20)
+#define TN_API_FILES_RESERVED 1024U
 
-/* Of these, so many are kept for operators and monitors when all others are taken. */
+/* Inner connections at once (api_exchange.h). They need no file, so they are shared out. */
+#define TN_API_INNERS_MAX 4096U
+
+/* Of the connections, so many are kept for operators and monitors when all others are taken. */
 #define TN_API_SPARES_MAX 16U
 
 /* Watchers at once: each change costs one copy each. */
@@ -73,6 +77,9 @@
 #define TN_API_OUTPUT_BYTES_MAX (1U << 20)
 #define TN_API_BLOCK_BYTES (64U << 10)
 #define TN_API_BLOCKS_MAX 2048U
+
+/* The same for answers of etcd's API that are not sent yet. Further ones wait (etcd_form.h). */
+#define TN_API_ANSWER_BLOCKS_MAX 2048U
 
 /* Work for clients in one turn of the loop, in microseconds of a usual machine, and what it is made
  * of. The shortest leases in use last some tenths of a second, so a turn is a hundredth of one. */
@@ -98,8 +105,12 @@
 /* Messages about refused certificates between two sweeps, so that no client can fill the log. */
 #define TN_API_REFUSALS_LOGGED_MAX 10U
 
-/* How often limits are looked at. */
+/* How often limits are looked at, and of how many connections in one turn. */
 #define TN_API_SWEEP_NS TN_SECOND
+#define TN_API_SWEPT_MAX 512U
+
+/* Between two messages about a limit of connections. */
+#define TN_API_LIMIT_LOGGED_NS (60 * TN_SECOND)
 
 /* The last bytes of a connection that is ended here may take this long to leave. */
 #define TN_API_LINGER_MS 2000U
@@ -200,12 +211,12 @@ struct tn__api_watch {
 struct tn__connection {
     struct tn__api *api;
     struct tn__stream *stream; /* NULL: gone */
+    struct tn__shares *places; /* of which it has one (api_connections.c); NULL: it has none */
     uint32_t slot;
     uint8_t state;   /* enum tn__api_state */
     bool dirty;      /* output is gathered */
     bool queued;     /* waits for its turn (api_turns.c) */
     bool has_turn;   /* may take one request, even beyond the budget */
-    bool has_place;  /* of its client's share (api_connections.c) */
     bool spare;      /* it is a spare place: it is ended after one request */
     bool certified;  /* `client` is the name in a certificate */
     bool monitors;   /* it came to listen_metrics: only monitors are served */
@@ -218,6 +229,7 @@ struct tn__connection {
     uint64_t sent;        /* tn__stream_sent() then */
     uint32_t blocks;      /* TN_API_BLOCK_BYTES each, that its unread output is counted with */
     uint32_t body_blocks; /* the same for a large body */
+    size_t answer_bytes;  /* in `out` of its calls; their blocks are counted in api->answers */
     const char *allow;    /* 405: the methods that the path serves */
     char *body;           /* of the request being read */
     struct tn__etcd_port_call *calls; /* of etcd's API that are served */
@@ -250,9 +262,10 @@ struct tn__api {
     size_t clients_bytes;                  /* of its mapping */
     struct tn__etcd_store *store;          /* NULL: etcd's API is not served */
     struct tn__connection **connections;   /* by slot */
-    uint32_t *free_slots;
+    uint32_t *free_slots;                  /* below `slots_count` */
     uint32_t free_slots_count;
-    uint32_t slots_count;
+    uint32_t slots_count; /* that were ever used */
+    uint32_t slots_max;
     uint32_t connections_count; /* without inner ones */
     struct tn__connection *dirty;
     struct tn__connection *dead;
@@ -261,11 +274,14 @@ struct tn__api {
     struct tn__api_queue queues[TN_API_QUEUES];
     uint32_t queue_at; /* the queue that is looked at next */
     uint32_t queued_count;
-    int32_t budget;           /* work left for this turn; below 0 after a large request */
-    uint32_t refusals_logged; /* refused TLS connections logged since the last sweep */
-    tn_time sweep_at;         /* TN_TIME_NEVER: no client is connected */
+    int32_t budget;             /* work left for this turn; below 0 after a large request */
+    uint32_t refusals_logged;   /* refused TLS connections logged since the last sweep */
+    tn_time sweep_at;           /* TN_TIME_NEVER: no client is connected */
+    uint32_t sweep_slot;        /* the sweep goes on there */
+    tn_time limit_logged_until; /* no further message about a limit of connections before */
     tn_time stop_at; /* the node stops then, or when no command is under way; 0: it does not */
     uint32_t roster_version; /* at the last look at the connections with a `leaver` */
+    bool has_leavers;        /* a connection may have one */
     bool stopping;
     char successor_url[TN_CLIENT_URL_BYTES_MAX + 1]; /* C9: where its clients may go on */
     json_t *permissions;                             /* NULL: every client may do everything */
@@ -273,8 +289,13 @@ struct tn__api {
     uint64_t client_seed; /* secret, so that no client can choose the hash of its key */
     struct tn__shares places;
     struct tn__shares spare_places;
+    struct tn__shares inner_places;
     struct tn__shares watcher_places;
-    struct tn__shares blocks; /* of unread output */
+    struct tn__shares blocks;  /* of unread output */
+    struct tn__shares answers; /* blocks, too: see "Room" in etcd_form.h */
+    /* Rings of calls that wait for room, by their clients as `queues`. */
+    struct tn__etcd_port_call *roomless[TN_API_QUEUES];
+    bool may_have_room; /* one of these calls may go on */
     struct tn__api_counters counters;
     struct tn__api_probes probes;
 };
@@ -289,7 +310,7 @@ void tn__api_on_accept_monitor(void *owner, struct tn__net *net, uv_stream_t *li
 struct tn__connection *tn__api_open_inner(const struct tn__connection *carrier,
                                           struct tn__exchange *exchange);
 
-/* End connections that are over their time limits. */
+/* End connections that are over their time limits. One call looks at TN_API_SWEPT_MAX slots. */
 void tn__api_sweep(struct tn__api *api, tn_time now);
 
 /* Free the connections that have ended in this turn. */
@@ -403,6 +424,9 @@ int tn__api_permissions_reload(struct tn_node *node, char *why, size_t why_size)
 
 /* May the connection's client change the key-value store? */
 bool tn__api_may_write(const struct tn__connection *connection);
+
+/* Why the connection has a spare place, for its client. */
+const char *tn__api_spare_refusal(const struct tn__connection *connection);
 
 /* May this request be served? `vital`: also on a spare place. If not, it is answered. */
 bool tn__api_may(struct tn__api_call *call, enum tn__api_right right, bool vital);
@@ -545,6 +569,8 @@ bool tn__etcd_answer_error(struct tn__connection *connection, enum tn__api_error
                            const char *message);
 /* A connection in the state ETCD has a turn. */
 void tn__etcd_go_on(struct tn__connection *connection);
+/* Give a turn to some of the calls that wait for room, and have it now. */
+void tn__etcd_share_room(struct tn__api *api);
 /* The connection is over. */
 void tn__etcd_gone(struct tn__connection *connection);
 /* The node stops: answer all calls so. */
@@ -554,6 +580,8 @@ void tn__etcd_stop(struct tn__connection *connection);
 
 /* Put the connection into the state GRPC. False: there is no memory. */
 bool tn__grpc_begin(struct tn__connection *connection);
+/* May the client send on? If not, the connection is queued when it may. */
+bool tn__grpc_takes_more(struct tn__connection *connection);
 /* Take bytes that the client has sent. */
 void tn__grpc_take(struct tn__connection *connection, const uint8_t *bytes, size_t length);
 /* The connection has a turn: one of its calls gets it. */

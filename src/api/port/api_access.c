@@ -148,6 +148,18 @@ static bool is_permitted(struct tn__api_call *call, enum tn__api_right right)
     return false;
 }
 
+const char *tn__api_spare_refusal(const struct tn__connection *connection)
+{
+    bool full = connection->refusal == TN_API_ERROR_BUSY;
+    if (connection->exchange != NULL) {
+        return "too many requests over HTTP/2 are under way: wait for answers before you send more";
+    }
+    return full ? "this node has as many connections as it can serve: use another one, or raise "
+                  "its limit of open files"
+                : "this client has as many connections as --client-connections-max allows: close "
+                  "some, or send requests one after the other on one";
+}
+
 bool tn__api_may(struct tn__api_call *call, enum tn__api_right right, bool vital)
 {
     struct tn__connection *connection = call->connection;
@@ -155,13 +167,8 @@ bool tn__api_may(struct tn__api_call *call, enum tn__api_right right, bool vital
         return false;
     }
     if (connection->spare && !vital) {
-        bool full = connection->refusal == TN_API_ERROR_BUSY;
-        tn__api_fail(connection, (enum tn__api_error)connection->refusal, NULL,
-                     full
-                         ? "this node has as many connections as it can serve: use another one, or "
-                           "raise its limit of open files"
-                         : "this client has as many connections as are free for all others: close "
-                           "some, or send requests one after the other on one");
+        tn__api_fail(connection, (enum tn__api_error)connection->refusal, NULL, "%s",
+                     tn__api_spare_refusal(connection));
         return false;
     }
     return is_permitted(call, right);

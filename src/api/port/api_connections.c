@@ -10,14 +10,56 @@
 
 #include "api/port/api_exchange.h"
 #include "base/assert.h"
+#include "base/numbers.h"
 #include "os/clock.h"
 
 /* ---- Places ------------------------------------------------------------------------------ */
 
 uint32_t tn__api_places_count(uint64_t files_max)
 {
-    uint64_t half = files_max / 2;
-    return half > TN_API_CONNECTIONS_MAX ? TN_API_CONNECTIONS_MAX : half < 4 ? 4 : (uint32_t)half;
+    uint64_t count = files_max - tn__smaller(files_max / 2, TN_API_FILES_RESERVED);
+    return (uint32_t)tn__larger(tn__smaller(count, TN_API_CONNECTIONS_MAX), 4);
+}
+
+static void report_limit(const struct tn__connection *connection)
+{
+    struct tn__api *api = connection->api;
+    tn_time now = tn__clock_now();
+    if (now < api->limit_logged_until) {
+        return;
+    }
+    api->limit_logged_until = now + TN_API_LIMIT_LOGGED_NS;
+    uint32_t held = tn__shares_held(&api->places, connection->client_key);
+    if (connection->refusal == TN_API_ERROR_BUSY) {
+        tn__node_log(
+            api->node, TN_LEVEL_WARNING,
+            "all %u connections for clients are in use, %u of them by %s. Further ones are "
+            "refused. Raise the limit of open files (ulimit -n, LimitNOFILE=)",
+            api->places.places, held, connection->client);
+    } else {
+        tn__node_log(api->node, TN_LEVEL_WARNING,
+                     "client %s has %u connections, and further ones are refused. Raise "
+                     "--client-connections-max if it needs more",
+                     connection->client, held);
+    }
+}
+
+/* False: there is none, and `refusal` has the reason. */
+static bool take_ordinary_place(struct tn__connection *connection, struct tn__shares *places)
+{
+    uint64_t key = connection->client_key;
+    bool full = places->used == places->places;
+    connection->refusal = full ? TN_API_ERROR_BUSY : TN_API_ERROR_LIMIT;
+    if (connection->exchange != NULL) {
+        return tn__shares_take(places, key);
+    }
+    if (full ||
+        tn__shares_held(places, key) >= connection->api->node->config.client_connections_max) {
+        report_limit(connection);
+        return false;
+    }
+    tn__shares_add(places, key);
+    return true;
 }
 
 /* Take a place for the connection's client: an ordinary one, else a spare one. On a spare one only
@@ -26,27 +68,23 @@ uint32_t tn__api_places_count(uint64_t files_max)
 static bool take_place(struct tn__connection *connection)
 {
     struct tn__api *api = connection->api;
-    connection->has_place = tn__shares_take(&api->places, connection->client_key);
-    connection->spare = !connection->has_place;
-    if (connection->has_place) {
-        return true;
+    struct tn__shares *places = connection->exchange != NULL ? &api->inner_places : &api->places;
+    connection->spare = !take_ordinary_place(connection, places);
+    if (connection->spare && !tn__shares_take(&api->spare_places, connection->client_key)) {
+        api->counters.connections_refused++;
+        return false;
     }
-    bool full = api->places.used == api->places.places;
-    connection->refusal = full ? TN_API_ERROR_BUSY : TN_API_ERROR_LIMIT;
-    connection->has_place = tn__shares_take(&api->spare_places, connection->client_key);
-    api->counters.connections_spare += connection->has_place;
-    api->counters.connections_refused += !connection->has_place;
-    return connection->has_place;
+    connection->places = connection->spare ? &api->spare_places : places;
+    api->counters.connections_spare += connection->spare;
+    return true;
 }
 
 static void give_place(struct tn__connection *connection)
 {
-    struct tn__api *api = connection->api;
-    if (connection->has_place) {
-        tn__shares_give(connection->spare ? &api->spare_places : &api->places,
-                        connection->client_key);
+    if (connection->places != NULL) {
+        tn__shares_give(connection->places, connection->client_key);
     }
-    connection->has_place = false;
+    connection->places = NULL;
 }
 
 uint64_t tn__api_client_key(const struct tn__api *api, const char *client, size_t bytes)
@@ -172,8 +210,9 @@ static const struct tn__stream_events stream_events = {
 static void enter(struct tn__connection *connection)
 {
     struct tn__api *api = connection->api;
-    tn_assert(api->free_slots_count > 0); /* as many as places */
-    connection->slot = api->free_slots[--api->free_slots_count];
+    connection->slot =
+        api->free_slots_count > 0 ? api->free_slots[--api->free_slots_count] : api->slots_count++;
+    tn_assert(connection->slot < api->slots_max); /* as many as places */
     connection->at = tn__clock_now();
     connection->sent_at = connection->at;
     tn__http_request_init(&connection->request);
@@ -338,11 +377,18 @@ static void look_at_limits(struct tn__connection *connection, tn_time now)
 
 void tn__api_sweep(struct tn__api *api, tn_time now)
 {
-    for (uint32_t i = 0; i < api->slots_count; i++) {
-        if (api->connections[i] != NULL) {
-            look_at_limits(api->connections[i], now);
+    for (uint32_t i = 0; i < TN_API_SWEPT_MAX && api->sweep_slot < api->slots_count; i++) {
+        struct tn__connection *connection = api->connections[api->sweep_slot++];
+        if (connection != NULL) {
+            look_at_limits(connection, now);
         }
     }
+    if (api->sweep_slot < api->slots_count) {
+        api->sweep_at = now;
+        return;
+    }
+    api->sweep_slot = 0;
     api->refusals_logged = 0;
+    api->may_have_room = true; /* for calls behind one of another client */
     api->sweep_at = api->connections_count > 0 ? now + TN_API_SWEEP_NS : TN_TIME_NEVER;
 }

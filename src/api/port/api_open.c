@@ -81,6 +81,7 @@ static void front_turn_end(void *context)
     tn__api_removals_look(api);
     tn__api_turn_end(api);
     tn__api_bury(api);
+    tn__etcd_share_room(api);
     if (api->stop_at != 0 && !api->stopping && has_finished(api)) {
         uv_async_send(&api->node->calls.wake);
     }
@@ -169,6 +170,11 @@ static void front_stop(void *context)
     front_turn_end(api);
 }
 
+static void close_shares(const struct tn__shares *shares)
+{
+    tn__memory_unmap(shares->table, (shares->table_mask + 1) * sizeof(struct tn__share));
+}
+
 static void front_free(void *context)
 {
     struct tn__api *api = context;
@@ -177,12 +183,14 @@ static void front_free(void *context)
     tn__etcd_store_free(api->store);
     tn__memory_unmap(api->clients, api->clients_bytes);
     json_decref(api->permissions);
-    free(api->connections);
-    free(api->free_slots);
-    free(api->places.table);
-    free(api->spare_places.table);
-    free(api->watcher_places.table);
-    free(api->blocks.table);
+    tn__memory_unmap((void *)api->connections, api->slots_max * sizeof(struct tn__connection *));
+    tn__memory_unmap(api->free_slots, api->slots_max * sizeof(uint32_t));
+    close_shares(&api->places);
+    close_shares(&api->spare_places);
+    close_shares(&api->inner_places);
+    close_shares(&api->watcher_places);
+    close_shares(&api->blocks);
+    close_shares(&api->answers);
     free(api);
     node->front = (struct tn__node_front){0};
 }
@@ -276,7 +284,7 @@ static int open_clients(struct tn__api *api)
 
 static bool open_shares(struct tn__shares *shares, uint32_t places)
 {
-    struct tn__share *table = calloc(tn__shares_table_size(places), sizeof(*table));
+    struct tn__share *table = tn__memory_map(tn__shares_table_size(places) * sizeof(*table));
     if (table == NULL) {
         return false;
     }
@@ -284,26 +292,25 @@ static bool open_shares(struct tn__shares *shares, uint32_t places)
     return true;
 }
 
+/* The tables take memory as they are used. */
 static int open_places(struct tn__api *api)
 {
     struct rlimit files;
     uint64_t files_max = getrlimit(RLIMIT_NOFILE, &files) == 0 ? files.rlim_cur : 0;
-    api->slots_count = tn__api_places_count(files_max);
-    uint32_t spares =
-        api->slots_count / 4 < TN_API_SPARES_MAX ? api->slots_count / 4 : TN_API_SPARES_MAX;
-    api->connections = calloc(api->slots_count, sizeof(struct tn__connection *));
-    api->free_slots = calloc(api->slots_count, sizeof(uint32_t));
-    if (api->connections == NULL || api->free_slots == NULL ||
-        !open_shares(&api->places, api->slots_count - spares) ||
-        !open_shares(&api->spare_places, spares) ||
-        !open_shares(&api->watcher_places, TN_API_WATCHERS_MAX) ||
-        !open_shares(&api->blocks, TN_API_BLOCKS_MAX)) {
-        return TN_ERROR_NO_MEMORY;
-    }
-    for (uint32_t i = 0; i < api->slots_count; i++) {
-        api->free_slots[api->free_slots_count++] = api->slots_count - 1 - i;
-    }
-    return 0;
+    uint32_t count = tn__api_places_count(files_max);
+    uint32_t spares = count / 4 < TN_API_SPARES_MAX ? count / 4 : TN_API_SPARES_MAX;
+    api->slots_max = count + TN_API_INNERS_MAX;
+    api->connections =
+        (struct tn__connection **)tn__memory_map(api->slots_max * sizeof(struct tn__connection *));
+    api->free_slots = tn__memory_map(api->slots_max * sizeof(uint32_t));
+    bool is_made = api->connections != NULL && api->free_slots != NULL &&
+                   open_shares(&api->places, count - spares) &&
+                   open_shares(&api->spare_places, spares) &&
+                   open_shares(&api->inner_places, TN_API_INNERS_MAX) &&
+                   open_shares(&api->watcher_places, TN_API_WATCHERS_MAX) &&
+                   open_shares(&api->blocks, TN_API_BLOCKS_MAX) &&
+                   open_shares(&api->answers, count); /* each connection may hold some */
+    return is_made ? 0 : TN_ERROR_NO_MEMORY;
 }
 
 static int open_ports(struct tn__api *api, char *why, size_t why_size)

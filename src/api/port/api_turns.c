@@ -227,7 +227,8 @@ size_t tn__api_on_bytes(void *owner, const uint8_t *bytes, size_t length)
     struct tn__connection *connection = owner;
     struct tn__api *api = connection->api;
     tn__node_turn_begin(api->node);
-    if (!is_read(connection)) {
+    if (!is_read(connection) ||
+        (connection->state == TN_API_GRPC && !tn__grpc_takes_more(connection))) {
         tn__stream_pause(connection->stream);
         return 0;
     }

@@ -66,7 +66,7 @@ static struct tn__connection *connection_of(const struct tn__api *api,
                                             const struct tn__client_answer *answer)
 {
     struct tn__connection *connection =
-        answer->cookie < TN_API_CONNECTIONS_MAX ? api->connections[answer->cookie] : NULL;
+        answer->cookie < api->slots_count ? api->connections[answer->cookie] : NULL;
     return connection != NULL && tn__lock_equal(connection->lock, answer->lock) ? connection : NULL;
 }
 

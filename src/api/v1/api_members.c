@@ -104,10 +104,13 @@ void tn__api_removals_look(struct tn__api *api)
 {
     const struct tn_node *node = api->node;
     uint32_t version = node->greeting.removed ? UINT32_MAX : node->config.roster.version;
-    for (uint32_t i = 0; version != api->roster_version && i < api->slots_count; i++) {
+    bool is_due = api->has_leavers && version != api->roster_version;
+    api->has_leavers = api->has_leavers && !is_due;
+    for (uint32_t i = 0; is_due && i < api->slots_count; i++) {
         struct tn__connection *connection = api->connections[i];
         if (connection != NULL && connection->state == TN_API_WAITING && connection->leaver != 0) {
             tn__api_removal_look(connection, node->now);
+            api->has_leavers = api->has_leavers || connection->leaver != 0;
         }
     }
     api->roster_version = version;
@@ -143,6 +146,7 @@ void tn__api_member_remove(struct tn__api_call *call)
     if (waits) {
         call->connection->state = TN_API_WAITING;
         call->connection->leaver = id;
+        call->api->has_leavers = true;
         call->connection->line_at = call->now;
     } else {
         tn__api_answer(call->connection, 200, json_pack("{s:b}", "leaving", true));

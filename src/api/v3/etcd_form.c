@@ -9,6 +9,129 @@
 /* A buffer with more memory than this gives it back when it is empty. */
 #define KEPT_BYTES (64U << 10)
 
+/* A call may always have so much in `out`. */
+#define SHORT_BYTES 2048U
+
+/* Calls of one ring that get a turn at once. */
+#define WOKEN_MAX 8U
+
+/* ---- Room ------------------------------------------------------------------------------------ */
+
+static struct tn__etcd_port_call *port_of(struct tn__etcd_call *call)
+{
+    return (struct tn__etcd_port_call *)(void *)call;
+}
+
+static bool has_share(const struct tn__connection *connection)
+{
+    const struct tn__shares *answers = &connection->api->answers;
+    return tn__shares_held(answers, connection->client_key) + answers->used <
+           TN_API_ANSWER_BLOCKS_MAX;
+}
+
+static void count_out(struct tn__etcd_port_call *port, size_t bytes)
+{
+    struct tn__connection *connection = port->connection;
+    struct tn__api *api = connection->api;
+    size_t blocks = connection->answer_bytes / TN_API_BLOCK_BYTES;
+    connection->answer_bytes += bytes - port->counted_bytes;
+    port->counted_bytes = bytes;
+    for (; blocks < connection->answer_bytes / TN_API_BLOCK_BYTES; blocks++) {
+        tn__shares_add(&api->answers, connection->client_key);
+    }
+    for (; blocks > connection->answer_bytes / TN_API_BLOCK_BYTES; blocks--) {
+        tn__shares_give(&api->answers, connection->client_key);
+        api->may_have_room = true;
+    }
+}
+
+bool tn__etcd_has_room(const struct tn__etcd_call *call, size_t bytes)
+{
+    const struct tn__etcd_port_call *port = (const void *)call;
+    size_t others = port->connection->answer_bytes - port->counted_bytes;
+    return bytes <= SHORT_BYTES || others + bytes < TN_API_BLOCK_BYTES ||
+           has_share(port->connection);
+}
+
+bool tn__etcd_admit(struct tn__etcd_call *call)
+{
+    struct tn__etcd_port_call *port = port_of(call);
+    if (!port->is_admitted && !tn__etcd_has_room(call, call->out.length)) {
+        return false;
+    }
+    port->is_admitted = port->is_admitted || call->out.length >= TN_API_BLOCK_BYTES;
+    count_out(port, call->out.length);
+    return true;
+}
+
+void tn__etcd_refuse_unread(struct tn__etcd_call *call)
+{
+    if (call->command != 0) { /* no client repeats a command after this code */
+        tn__etcd_refuse(call, 2,
+                        "the request was executed, but its answer is dropped: this client leaves "
+                        "its share of 128 MiB of answers unread");
+    } else {
+        tn__etcd_fail(call, TN_ETCD_ERROR_TOO_MANY_REQUESTS);
+    }
+}
+
+static struct tn__etcd_port_call **ring_of(const struct tn__etcd_port_call *port)
+{
+    return &port->connection->api->roomless[port->connection->client_key % TN_API_QUEUES];
+}
+
+static void leave_ring(struct tn__etcd_port_call *port)
+{
+    struct tn__etcd_port_call **ring = ring_of(port);
+    if (port->ring_next == NULL) {
+        return;
+    }
+    if (*ring == port) {
+        *ring = port->ring_next != port ? port->ring_next : NULL;
+    }
+    port->ring_next->ring_before = port->ring_before;
+    port->ring_before->ring_next = port->ring_next;
+    port->ring_next = NULL;
+}
+
+bool tn__etcd_form_await_room(struct tn__etcd_call *call, size_t bytes)
+{
+    struct tn__etcd_port_call *port = port_of(call);
+    struct tn__etcd_port_call **ring = ring_of(port);
+    port->is_admitted = tn__etcd_has_room(call, call->out.length + bytes);
+    if (port->is_admitted) {
+        leave_ring(port);
+    } else if (port->ring_next == NULL) {
+        *ring = *ring != NULL ? *ring : port;
+        port->ring_next = *ring;
+        port->ring_before = *ring != port ? (*ring)->ring_before : port;
+        port->ring_before->ring_next = port;
+        port->ring_next->ring_before = port;
+    }
+    return port->is_admitted;
+}
+
+void tn__etcd_share_room(struct tn__api *api)
+{
+    bool has_woken = false;
+    for (uint32_t i = 0; i < TN_API_QUEUES && api->may_have_room; i++) {
+        for (uint32_t woken = 0; woken < WOKEN_MAX && api->roomless[i] != NULL; woken++) {
+            struct tn__etcd_port_call *port = api->roomless[i];
+            if (!has_share(port->connection)) {
+                api->roomless[i] = port->ring_next; /* it may be of another client */
+                break;
+            }
+            leave_ring(port);
+            port->call.has_more = true;
+            port->call.form->queue(&port->call);
+            has_woken = true;
+        }
+    }
+    api->may_have_room = has_woken; /* they may leave some of it */
+}
+
+/* ---- A call ---------------------------------------------------------------------------------- */
+
 void tn__etcd_call_init(struct tn__etcd_port_call *port, const struct tn__etcd_form *form,
                         struct tn__connection *connection)
 {
@@ -25,6 +148,8 @@ void tn__etcd_call_init(struct tn__etcd_port_call *port, const struct tn__etcd_f
 
 void tn__etcd_unlink(struct tn__etcd_port_call *port)
 {
+    leave_ring(port);
+    count_out(port, 0);
     *port->listed_at = port->next;
     if (port->next != NULL) {
         port->next->listed_at = port->listed_at;
@@ -64,11 +189,13 @@ void tn__etcd_empty(struct tn__buffer *buffer)
 
 void tn__etcd_taken(struct tn__etcd_call *call, size_t bytes)
 {
+    port_of(call)->is_admitted = false;
     call->out_at += bytes;
     tn_assert(call->out_at <= call->out.length);
     if (call->out_at == call->out.length) {
         call->out_at = 0;
         tn__etcd_empty(&call->out);
+        count_out(port_of(call), 0);
     }
 }
 

@@ -1,7 +1,15 @@
 /* What the two forms of a call share: its connection, and its output.
  *
  *   etcd_http.c     calls as JSON over HTTP/1.1
- *   etcd_grpc.c     calls as protobuf over gRPC (etcd_grpc.h), on connections of etcd_http2.c */
+ *   etcd_grpc.c     calls as protobuf over gRPC (etcd_grpc.h), on connections of etcd_http2.c
+ *
+ * Room. What the calls of a client have in `out` counts against its share of
+ * TN_API_ANSWER_BLOCKS_MAX: it has room while it holds fewer blocks than are free. A call with room
+ * is *admitted* until its client takes a byte, and may write any length meanwhile. So a share is
+ * overdrawn by one answer at most. Short messages need no room.
+ *
+ * Without room, a family that can write later waits in api->roomless (tn__etcd_await_room()). The
+ * long message of another family is refused. */
 #ifndef TN_API_ETCD_FORM_H
 #define TN_API_ETCD_FORM_H
 
@@ -18,6 +26,10 @@ struct tn__etcd_port_call {
     struct tn__connection *connection;     /* NULL: the answer is GONE */
     struct tn__etcd_port_call *next;       /* of the same connection */
     struct tn__etcd_port_call **listed_at; /* what points to this one in that list */
+    size_t counted_bytes;                  /* of `out`, in connection->answer_bytes */
+    bool is_admitted;
+    struct tn__etcd_port_call *ring_next; /* in api->roomless; NULL: it does not wait */
+    struct tn__etcd_port_call *ring_before;
 };
 
 static inline struct tn__connection *tn__etcd_connection(const struct tn__etcd_call *call)
@@ -40,6 +52,18 @@ void tn__etcd_reject(struct tn__etcd_call *call, enum tn__etcd_error error);
 
 /* Let the family add to an empty `out`, if it has more. That may free the call. */
 void tn__etcd_make_more(struct tn__etcd_call *call);
+
+/* The form's `await_room`. */
+bool tn__etcd_form_await_room(struct tn__etcd_call *call, size_t bytes);
+
+/* May the call's `out` grow to so many bytes? */
+bool tn__etcd_has_room(const struct tn__etcd_call *call, size_t bytes);
+
+/* The form has added to `out`. False: there is no room for that, and the form must take it out. */
+bool tn__etcd_admit(struct tn__etcd_call *call);
+
+/* Refuse the call, as its message was not admitted. */
+void tn__etcd_refuse_unread(struct tn__etcd_call *call);
 
 /* Empty a buffer. It keeps a little memory. */
 void tn__etcd_empty(struct tn__buffer *buffer);

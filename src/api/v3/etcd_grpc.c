@@ -24,11 +24,11 @@ static struct tn__grpc_call *grpc_of(struct tn__etcd_call *call)
 
 /* ---- Memory ---------------------------------------------------------------------------------- */
 
-/* Count what the call holds now. False: the client has no share left for it. */
+/* Count what the call holds now, beside its answer. False: the client has no share left for it. */
 static bool count(struct tn__grpc_call *own)
 {
     struct tn__grpc *grpc = own->grpc;
-    size_t bytes = STREAM_BYTES + own->in.length + own->port.call.out.length + own->kept_bytes;
+    size_t bytes = STREAM_BYTES + own->in.length + own->kept_bytes;
     grpc->bytes += bytes - own->bytes;
     own->bytes = bytes;
     return tn__api_hold(grpc->connection, &grpc->blocks, grpc->bytes);
@@ -82,6 +82,16 @@ static void queue(struct tn__etcd_call *call)
     wake(grpc_of(call));
 }
 
+static void end_command(struct tn__grpc_call *own)
+{
+    struct tn__grpc *grpc = own->grpc;
+    grpc->commands_count -= own->is_command;
+    if (own->is_command && grpc->is_held_back) {
+        tn__api_queue(grpc->connection);
+    }
+    own->is_command = false;
+}
+
 void tn__grpc_take_turn(struct tn__grpc *grpc)
 {
     struct tn__grpc_call *own = grpc->first;
@@ -98,6 +108,9 @@ void tn__grpc_take_turn(struct tn__grpc *grpc)
         api->counters.requests++;
         tn__api_charge(api, TN_API_COST_REQUEST);
         tn__service_call(call, tn__clock_now());
+        own->is_command = call->state == TN_ETCD_PROPOSES && tn__etcd_is_open(call) &&
+                          call->family->take_response == NULL;
+        grpc->commands_count += own->is_command;
     } else if (own->has_news) {
         own->has_news = false;
         tn__service_messages(call, tn__clock_now());
@@ -158,7 +171,8 @@ static enum tn__etcd_input next(struct tn__etcd_call *call, const struct tn__etc
 {
     struct tn__grpc_call *own = grpc_of(call);
     struct tn__grpc_prefix prefix;
-    if (call->out.length > UNREAD_BYTES) {
+    if (call->out.length > UNREAD_BYTES ||
+        (call->out.length > 0 && !tn__etcd_has_room(call, UNREAD_BYTES))) {
         own->has_news = true; /* looked at when `out` is empty */
         return TN_ETCD_INPUT_NONE;
     }
@@ -245,6 +259,7 @@ static void send_out(struct tn__grpc_call *own)
     nghttp2_nv headers[4] = {HEADER(":status", "200"), HEADER("content-type", "application/grpc")};
     struct tn__connection *connection = own->port.connection;
     int error = 0;
+    end_command(own);
     if (!own->has_head && !tn__etcd_is_open(&own->port.call) && own->port.call.out.length == 0) {
         char number[12];
         size_t headers_count = write_status(own, number, headers + 2);
@@ -269,16 +284,23 @@ static void end_message(struct tn__etcd_call *call, size_t from, bool is_last)
     struct tn__grpc_call *own = grpc_of(call);
     tn__api_charge(tn__etcd_connection(call)->api,
                    (uint32_t)((call->out.length - from) / TN_API_BYTES_PER_COST));
-    if (!count(own)) {
+    if (!tn__etcd_admit(call)) {
         call->out.length = from;
-        (void)count(own);
-        /* A command was executed all the same. */
-        tn__etcd_fail(call,
-                      call->command != 0 ? TN_ETCD_ERROR_TIMEOUT : TN_ETCD_ERROR_TOO_MANY_REQUESTS);
+        tn__etcd_refuse_unread(call);
         return;
     }
     call->answer = is_last ? TN_ETCD_ANSWER_WRITTEN : TN_ETCD_ANSWER_OPEN;
     send_out(own);
+}
+
+/* The prefix of a message has 32 bits for its length. False: the call is refused. */
+static bool fits_message(struct tn__etcd_call *call, size_t bytes)
+{
+    if (bytes > UINT32_MAX) {
+        tn__etcd_refuse(call, TN_GRPC_RESOURCE_EXHAUSTED,
+                        "grpc: the answer is longer than 4 GiB: read it in pages, with a limit");
+    }
+    return bytes <= UINT32_MAX;
 }
 
 static void write_message(struct tn__etcd_call *call, const struct tn__etcd_type *type,
@@ -286,7 +308,7 @@ static void write_message(struct tn__etcd_call *call, const struct tn__etcd_type
 {
     size_t from = call->out.length;
     size_t length = tn__protobuf_size(type, message);
-    if (make_room(call, &call->out, TN__GRPC_PREFIX_BYTES + length)) {
+    if (fits_message(call, length) && make_room(call, &call->out, TN__GRPC_PREFIX_BYTES + length)) {
         uint8_t *bytes = call->out.bytes + from;
         tn__grpc_prefix_write((uint32_t)length, bytes);
         (void)tn__protobuf_write(type, message, bytes + TN__GRPC_PREFIX_BYTES);
@@ -307,7 +329,7 @@ static void write_part(struct tn__etcd_call *call, const struct tn__etcd_range_r
     size_t from = call->out.length;
     size_t prefix_bytes = part->header != NULL ? TN__GRPC_PREFIX_BYTES : 0;
     size_t length = prefix_bytes + part_bytes(part);
-    if (make_room(call, &call->out, length)) {
+    if (fits_message(call, bytes) && make_room(call, &call->out, length)) {
         if (prefix_bytes > 0) {
             tn__grpc_prefix_write((uint32_t)bytes, call->out.bytes + from);
         }
@@ -344,6 +366,7 @@ static void leave(struct tn__etcd_call *call)
     struct tn__grpc_call *own = grpc_of(call);
     struct tn__grpc *grpc = own->grpc;
     unqueue(own);
+    end_command(own);
     tn__etcd_unlink(&own->port);
     grpc->bytes -= own->bytes;
     (void)tn__api_hold(grpc->connection, &grpc->blocks, grpc->bytes);
@@ -364,6 +387,7 @@ static const struct tn__etcd_form form = {
     .refuse = refuse,
     .queue = queue,
     .keep = keep,
+    .await_room = tn__etcd_form_await_room,
     .leave = leave,
     .free = free_call,
 };

@@ -17,7 +17,8 @@
  *
  * Bounds. nghttp2 takes bytes out of `out` only as far as the client allows it to send, and a
  * family writes no more before `out` is empty. What a client sends ahead is bounded for each
- * stream. All of it counts as the client's share of memory (tn__api_hold()). A client
+ * stream, and counts as the client's share of memory (tn__api_hold()). From two thirds of that share
+ * on, a connection is not read while it has commands under way, as their end frees memory. A client
  * that sends frames without a use is disconnected (docs/etcd_compatibility.md, Hostile clients). */
 #ifndef TN_API_ETCD_GRPC_H
 #define TN_API_ETCD_GRPC_H
@@ -50,10 +51,11 @@ struct tn__grpc_call {
 
     /* Messages in. */
     struct tn__buffer in;
-    size_t in_at;  /* what is before it was read */
-    bool has_all;  /* the client sends no more */
-    bool has_news; /* `in` may have what the family has not seen */
-    bool is_begun; /* the family has the call */
+    size_t in_at;    /* what is before it was read */
+    bool has_all;    /* the client sends no more */
+    bool has_news;   /* `in` may have what the family has not seen */
+    bool is_begun;   /* the family has the call */
+    bool is_command; /* it is counted in grpc->commands_count */
 
     /* Messages out. */
     bool has_head;   /* the response was submitted */
@@ -82,6 +84,8 @@ struct tn__grpc {
     struct tn__grpc_call *last;
     size_t bytes;               /* held for all calls */
     uint32_t blocks;            /* TN_API_BLOCK_BYTES each, that they are counted with */
+    uint32_t commands_count;    /* calls that end when their command is executed */
+    bool is_held_back;          /* the connection is not read because of them */
     uint32_t useless_count;     /* frames without a use; falls with time */
     uint32_t message_bytes_max; /* that the client may send */
     tn_time begun_at;

@@ -29,8 +29,7 @@ struct http_call {
     struct tn__etcd_port_call port; /* the first member */
     const char *rest;               /* of the body, behind the messages that were read */
     size_t rest_bytes;
-    size_t kept_bytes;  /* tn__etcd_keep() */
-    uint32_t blocks;    /* TN_API_BLOCK_BYTES each, that a long `out` is counted with */
+    uint32_t blocks;    /* TN_API_BLOCK_BYTES each: tn__etcd_keep() */
     size_t message_at;  /* the message being written begins here in `out` */
     size_t pairs_count; /* written as parts of an answer */
     bool streams;       /* the head of an answer in chunks was sent */
@@ -131,14 +130,14 @@ static void answer_whole(struct tn__etcd_call *call, uint16_t status, const char
     tn__api_answer_text(tn__etcd_leave(call), status, "application/json", text, length);
 }
 
-/* The client leaves too much unread for this answer. A command was executed all the same. */
+/* The client leaves too much unread for this answer. */
 static void refuse_long(struct tn__etcd_call *call)
 {
+    call->out.length = http_of(call)->message_at;
     if (http_of(call)->streams) {
         tn__api_cut(tn__etcd_connection(call), TN_ERROR_BUSY, "the client leaves too much unread");
     } else {
-        tn__etcd_fail(call,
-                      call->command != 0 ? TN_ETCD_ERROR_TIMEOUT : TN_ETCD_ERROR_TOO_MANY_REQUESTS);
+        tn__etcd_refuse_unread(call);
     }
 }
 
@@ -160,9 +159,7 @@ static void cut_chunk(struct tn__etcd_call *call, size_t length)
 
 static bool keep(struct tn__etcd_call *call, size_t bytes)
 {
-    struct http_call *http = http_of(call);
-    http->kept_bytes = bytes;
-    return tn__api_hold(tn__etcd_connection(call), &http->blocks, bytes + call->out.length);
+    return tn__api_hold(tn__etcd_connection(call), &http_of(call)->blocks, bytes);
 }
 
 static void end_message(struct tn__etcd_call *call, bool is_last)
@@ -178,7 +175,7 @@ static void end_message(struct tn__etcd_call *call, bool is_last)
         answer_whole(call, 200, (const char *)call->out.bytes + CHUNK_BEGIN_BYTES, length);
         return;
     }
-    if (!keep(call, http->kept_bytes)) {
+    if (!tn__etcd_admit(call)) {
         refuse_long(call);
         return;
     }
@@ -311,9 +308,6 @@ static void send_piece(struct tn__etcd_call *call)
     size_t piece = left < PIECE_BYTES ? left : PIECE_BYTES;
     tn__api_append(tn__etcd_connection(call), call->out.bytes + call->out_at, piece);
     tn__etcd_taken(call, piece);
-    if (call->out.length == 0) {
-        (void)keep(call, http_of(call)->kept_bytes);
-    }
 }
 
 void tn__etcd_go_on(struct tn__connection *connection)
@@ -358,6 +352,7 @@ static const struct tn__etcd_form form = {
     .refuse = refuse,
     .queue = queue,
     .keep = keep,
+    .await_room = tn__etcd_form_await_room,
     .leave = leave,
     .free = free_call,
 };

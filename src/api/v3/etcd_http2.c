@@ -76,7 +76,8 @@ static void take_head(struct tn__grpc_call *own)
     } else if (call->api_version != NULL && !is_utf8(call->api_version)) {
         tn__etcd_reject(call, TN_ETCD_ERROR_INVALID_API_VERSION);
     } else if (connection->spare) {
-        tn__etcd_reject(call, TN_ETCD_ERROR_TOO_MANY_REQUESTS);
+        tn__service_refuse(call, TN_GRPC_RESOURCE_EXHAUSTED, tn__api_spare_refusal(connection),
+                           tn__clock_now());
     } else if (own->is_page ||
                ((call->route->traits & TN_ETCD_WRITES) != 0 && !tn__api_may_write(connection))) {
         tn__etcd_reject(call, TN_ETCD_ERROR_PERMISSION_DENIED);
@@ -377,6 +378,16 @@ bool tn__grpc_begin(struct tn__connection *connection)
     connection->grpc = grpc;
     connection->state = TN_API_GRPC;
     return true;
+}
+
+bool tn__grpc_takes_more(struct tn__connection *connection)
+{
+    struct tn__grpc *grpc = connection->grpc;
+    const struct tn__shares *blocks = &connection->api->blocks;
+    grpc->is_held_back =
+        grpc->commands_count > 0 &&
+        2 * tn__shares_held(blocks, connection->client_key) >= blocks->places - blocks->used;
+    return !grpc->is_held_back;
 }
 
 void tn__grpc_take(struct tn__connection *connection, const uint8_t *bytes, size_t length)
