@@ -34,7 +34,7 @@ _tenure() {
     del | role) options+=" --user --prefix" ;;
     watch) options+=" --user --prefix --rev --duration" ;;
     txn | lease | compact | alarm | auth | user) options+=" --user" ;;
-    bench) options+=" --clients --connections --watchers --rate --count --key-size --value-size --duration" ;;
+    bench) options+=" --clients --connections --watchers --factor --rate --count --key-size --value-size --duration" ;;
     backup) options+=" --user --data-dir --verify --yes" ;;
     init) options="--name --data-dir --cluster --initial-cluster-token --json --help --version" ;;
     restore) options="--name --data-dir --cluster --initial-cluster-token --bump-revision --json --help --version" ;;

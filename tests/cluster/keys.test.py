@@ -242,6 +242,12 @@ def measures(store):
                                  "50", "--json")
     suite.check(f"{store.name}: a_bound_on_the_rate_is_kept", status == 0 and
                 last_object(out)["per_second"] < 210, f"status {status}\n{out}{err}")
+    status, out, err = store.run("bench", "kubernetes", "--factor", "0.004", "--duration", "1s",
+                                 "--json")
+    result = last_object(out)  # 2 renewals, 1 change and 1 event, each seen by three clients
+    suite.check(f"{store.name}: bench_kubernetes", status == 0 and result["writes"] == 4
+                and result["events"] == 12 and result["lists"] >= 1 and result["compactions"] == 1,
+                f"status {status}\n{out}{err}")
     store.expect("bench_leaves_no_key", ["get", "tenure-bench/", "--prefix"], 0)
     store.expect("an_unknown_measurement_is_wrong_usage", ["bench", "fly"], 2,
                  err="write: tenure bench put|range")

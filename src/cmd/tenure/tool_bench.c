@@ -19,13 +19,14 @@
 
 #include "base/assert.h"
 #include "base/histogram.h"
+#include "cmd/tenure/tool_bench.h"
 #include "cmd/tenure/tool_grpc.h"
 #include "cmd/tenure/tool_store.h"
 #include "etcd/messages.h"
 #include "os/clock.h"
 #include "os/thread.h"
 
-#define KEYS_PREFIX "tenure-bench/"
+#define KEYS_PREFIX TN_BENCH_PREFIX
 #define KEYS_COUNT 100U
 #define KEY_BYTES_MAX 512U
 #define EVENTS_MAX 64                /* of connections, at once */
@@ -571,8 +572,22 @@ static int measure(struct bench *bench, enum operation operation)
                                               (unsigned long long)bench->failed, bench->why);
 }
 
+int tn__tool_bench_clear(struct tn__tool *tool)
+{
+    struct tn__tool_answer answer;
+    int status = tn__tool_change(tool, "/v3/kv/deleterange",
+                                 tn__tool_range(KEYS_PREFIX, strlen(KEYS_PREFIX), true), &answer);
+    if (status == TN_CMD_DONE) {
+        json_decref(answer.json);
+    }
+    return status;
+}
+
 int tn__tool_bench(struct tn__tool *tool)
 {
+    if (strcmp(tool->options.arguments[0], "kubernetes") == 0) {
+        return tn__tool_bench_kubernetes(tool);
+    }
     enum operation operation = 0;
     while (operation < UNLOCK &&
            strcmp(tool->options.arguments[0], operations[operation].name) != 0) {
@@ -616,11 +631,6 @@ int tn__tool_bench(struct tn__tool *tool)
     }
     int status = measure(&bench, operation);
     close_all(&bench);
-    struct tn__tool_answer answer;
-    if (tn__tool_change(tool, "/v3/kv/deleterange",
-                        tn__tool_range(KEYS_PREFIX, strlen(KEYS_PREFIX), true),
-                        &answer) == TN_CMD_DONE) {
-        json_decref(answer.json);
-    }
+    (void)tn__tool_bench_clear(tool); /* it complains by itself */
     return status;
 }

@@ -189,7 +189,7 @@ static const struct tn__flags_command command_table[] = {
                                    "compact before you end it.\n"},
     [TN_TOOL_BENCH] =
         {.name = "bench",
-         .arguments = "put|range|keep-alive|watch|lock",
+         .arguments = "put|range|keep-alive|watch|lock|kubernetes",
          .help = "measure how fast the store answers",
          .arguments_min = 1,
          .arguments_max = 1,
@@ -197,7 +197,8 @@ static const struct tn__flags_command command_table[] = {
                      "measures from\na put until all watchers have seen it. They are spread over "
                      "the endpoints, and share a\nconnection there. lock locks a name of the "
                      "client's own and unlocks it. Keys that\nbegin with \"tenure-bench/\" are "
-                     "deleted afterwards.\n"},
+                     "deleted afterwards. kubernetes plays the load\nof a cluster for 3 minutes, "
+                     "checks what it reads, and compacts the whole store.\n"},
     [TN_TOOL_MIGRATE] =
         {.name = "migrate",
          .arguments = "--from HOST:PORT,...",
@@ -309,6 +310,8 @@ static const struct tn__flag option_table[] = {
             .most = 1024, .commands = ON(TN_TOOL_BENCH)),
     TN_FLAG(NUMBER, "watchers", "watch: each of them sees each change", .fallback = "1", .least = 1,
             .most = 10000, .commands = ON(TN_TOOL_BENCH)),
+    TN_FLAG(TEXT, "factor", "kubernetes: times 5000 nodes and 150000 pods", .argument = "NUMBER",
+            .fallback = "1", .commands = ON(TN_TOOL_BENCH)),
     TN_FLAG(NUMBER, "rate", "at most so many requests a second [no bound]", .least = 1,
             .most = 1000000, .commands = ON(TN_TOOL_BENCH)),
     TN_FLAG(NUMBER, "count", "stop after so many requests", .argument = "REQUESTS", .least = 1,
