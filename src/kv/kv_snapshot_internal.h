@@ -1,0 +1,35 @@
+/* What the readers of etcd's database file share: see kv_snapshot.h. */
+#ifndef TN_KV_KV_SNAPSHOT_INTERNAL_H
+#define TN_KV_KV_SNAPSHOT_INTERNAL_H
+
+#include "kv/kv_internal.h"
+#include "kv/kv_snapshot.h"
+
+/* Of revisions, versions and the changes of users. The rest is room for later ones. */
+#define TN_KV_SNAPSHOT_NUMBER_MAX (INT64_MAX - (INT64_C(1) << 59))
+
+/* ---- kv_snapshot_read.c ---------------------------------------------------------------------- */
+
+/* State that a record of the bucket is wrong. Returns TN_ERROR_DAMAGED. */
+int tn__kv_snapshot_refuse(const struct tn__bolt_reader *file, const char *bucket,
+                           const char *what);
+
+/* Read the message of a record. Errors: TN_ERROR_DAMAGED, TN_ERROR_VERSION. */
+int tn__kv_snapshot_message(const struct tn__bolt_reader *file, const char *bucket,
+                            const struct tn__etcd_type *type, struct tn__span bytes,
+                            struct tn__arena *arena, void *message);
+
+/* Fill a new state with all but users and roles. Errors: as tn__kv_snapshot_load(). */
+int tn__kv_snapshot_fill(const struct tn__kv_host *host, struct tn__kv_store *store,
+                         const struct tn__bolt_reader *file, struct tn__kv_snapshot_found *found);
+
+/* Let a state take the place of the present one. Without the lock. */
+void tn__kv_replace(struct tn__kv *kv, struct tn__kv_store *store);
+
+/* ---- kv_snapshot_users.c --------------------------------------------------------------------- */
+
+/* Errors: as tn__kv_snapshot_load(). */
+int tn__kv_snapshot_users(struct tn__kv_auth *auth, const struct tn__bolt_reader *file,
+                          const uint8_t secret[TN_KV_SECRET_BYTES]);
+
+#endif

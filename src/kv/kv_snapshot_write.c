@@ -1,0 +1,405 @@
+/* The state at one revision as etcd's database file: see kv_snapshot.h.
+ *
+ *     SORTS --> COUNTS: all buckets, for the layout --> WRITES: all buckets again --> ENDS
+ *
+ * As a copy (kv_checkpoint.c), a snapshot takes what is not versioned when it begins, and pins the
+ * rest. The file has all records in the order of revisions. The journal has that order, but the
+ * keys that are older than the journal must be sorted first. That takes a pointer for each of
+ * them. */
+#include "kv/kv_snapshot.h"
+
+#include <tenure/error.h>
+
+#include "base/assert.h"
+#include "etcd/buckets.h"
+#include "etcd/protobuf.h"
+#include "kv/kv_internal.h"
+#include "kv/kv_range.h"
+
+/* Of one step. */
+#define SNAPSHOT_STEP_RECORDS 512U
+#define SNAPSHOT_STEP_BYTES ((size_t)64 << 10)
+
+/* A long record is given out in pieces, as clients of gRPC limit a message. */
+#define SNAPSHOT_PIECE_BYTES_MAX ((size_t)256 << 10)
+
+enum snapshot_state { SNAPSHOT_SORTS, SNAPSHOT_COUNTS, SNAPSHOT_WRITES, SNAPSHOT_ENDS };
+
+#define SNAPSHOT_ALARM_BYTES_MAX 24U
+
+struct snapshot_alarm {
+    size_t count;
+    uint8_t bytes[SNAPSHOT_ALARM_BYTES_MAX]; /* its message, which is the key of its record */
+};
+
+/* Where a pass is. */
+struct snapshot_pass {
+    uint32_t bucket;
+    uint64_t done;                   /* leases, or changes of the journal, in this bucket */
+    struct tn__kv_walk old;          /* the next of the old keys */
+    struct tn__bucket_revision last; /* of the last record */
+};
+
+struct tn__kv_snapshot {
+    struct tn__kv *kv;
+    struct tn__kv_store *store;
+    struct tn__kv_snapshot_options options;
+    struct tn__kv_pin pin;
+    int64_t compacted;
+    uint64_t changes_first; /* places in the journal */
+    uint64_t changes_end;
+    struct tn__kv_auth auth;
+    struct tn__arena arena; /* has the leases */
+    TN__ETCD_LIST(struct tn__bucket_lease) leases;
+    uint32_t alarms_count;
+    struct snapshot_alarm alarms[TN_KV_ALARMS_MAX]; /* sorted */
+
+    enum snapshot_state state;
+    struct tn__buffer next_key; /* SORTS: the next key to look at */
+    struct tn__kv_tree old;     /* the versions from before the journal, by revision */
+    struct snapshot_pass pass;
+    struct tn__bolt_layout layout; /* from WRITES on */
+    struct tn__bolt_writer writer;
+    size_t given; /* bytes of writer.out */
+};
+
+/* ---- The beginning --------------------------------------------------------------------------- */
+
+static struct tn__kv_place place_of_old(const void *item)
+{
+    const struct tn__kv_version *version = item;
+    return (struct tn__kv_place){.number = (uint64_t)version->mod_revision};
+}
+
+static void take_leases(struct tn__kv_snapshot *snapshot)
+{
+    const struct tn__kv_snapshot_options *options = &snapshot->options;
+    const struct tn__kv_tree *leases = &snapshot->store->leases;
+    struct tn__kv_walk walk;
+    snapshot->leases.at =
+        tn__kv_take(&snapshot->arena, (size_t)leases->count * sizeof(snapshot->leases.at[0]) + 1);
+    tn__kv_tree_seek(leases, (struct tn__kv_place){0}, &walk);
+    for (const struct tn__kv_lease *lease; (lease = tn__kv_tree_next(&walk)) != NULL;) {
+        int64_t left =
+            options->time_left != NULL ? options->time_left(options->context, lease->id) : 0;
+        snapshot->leases.at[snapshot->leases.count++] =
+            (struct tn__bucket_lease){lease->id, lease->ttl, left};
+    }
+}
+
+static struct tn__span key_of_alarm(const struct snapshot_alarm *alarm)
+{
+    return (struct tn__span){alarm->bytes, alarm->count};
+}
+
+static void take_alarms(struct tn__kv_snapshot *snapshot)
+{
+    const struct tn__kv_store *store = snapshot->store;
+    struct snapshot_alarm *alarms = snapshot->alarms;
+    for (uint32_t i = 0; i < store->alarms_count; i++) {
+        struct tn__etcd_alarm_member raised = {store->alarms[i].member_id, store->alarms[i].alarm};
+        struct snapshot_alarm one = {tn__protobuf_size(&tn__etcd_alarm_member_type, &raised), {0}};
+        tn_assert(one.count <= sizeof(one.bytes));
+        (void)tn__protobuf_write(&tn__etcd_alarm_member_type, &raised, one.bytes);
+        uint32_t at = snapshot->alarms_count++;
+        for (; at > 0 && tn__span_compare(key_of_alarm(&alarms[at - 1]), key_of_alarm(&one)) > 0;
+             at--) {
+            alarms[at] = alarms[at - 1];
+        }
+        alarms[at] = one;
+    }
+}
+
+struct tn__kv_snapshot *tn__kv_snapshot_begin(struct tn__kv *kv,
+                                              const struct tn__kv_snapshot_options *options)
+{
+    const struct tn__memory *memory = kv->host.memory;
+    struct tn__kv_snapshot *snapshot = memory->allocate(memory->context, NULL, sizeof(*snapshot));
+    *snapshot = (struct tn__kv_snapshot){
+        .kv = kv,
+        .options = *options,
+        .compacted = -1,
+        .old = {.memory = memory, .place_of = place_of_old},
+    };
+    tn__arena_init(&snapshot->arena, memory, SIZE_MAX);
+    tn__kv_auth_init(&snapshot->auth, memory);
+    kv->host.lock(kv->host.context);
+    struct tn__kv_store *store = kv->store;
+    snapshot->store = store;
+    tn__kv_pin(store, &snapshot->pin, store->compacted);
+    if (store->auth.bytes.count > 0) {
+        int error = tn__kv_auth_load(&snapshot->auth, store->auth.bytes);
+        tn_assert(error == TN_OK);
+    }
+    if (!options->only_users) {
+        snapshot->compacted = store->compacted;
+        snapshot->changes_first = tn__kv_journal_find(&store->journal, store->compacted);
+        snapshot->changes_end = store->journal.end;
+        take_leases(snapshot);
+        take_alarms(snapshot);
+    }
+    kv->host.unlock(kv->host.context);
+    return snapshot;
+}
+
+/* Returns false at the end of the keys. */
+static bool sort_old_keys(struct tn__kv_snapshot *snapshot)
+{
+    struct tn__buffer *next = &snapshot->next_key;
+    struct tn__kv_walk walk;
+    tn__kv_tree_seek(&snapshot->store->keys,
+                     tn__kv_key_place((struct tn__span){next->bytes, next->length}), &walk);
+    const struct tn__kv_key *key = snapshot->compacted > 0 ? tn__kv_tree_next(&walk) : NULL;
+    for (uint32_t i = 0; i < SNAPSHOT_STEP_RECORDS && key != NULL; i++) {
+        struct tn__kv_version *version = key->last;
+        while (version != NULL && version->mod_revision > snapshot->compacted) {
+            version = version->before;
+        }
+        if (version != NULL && version->version > 0 &&
+            version->mod_revision < snapshot->compacted) {
+            tn__kv_tree_insert(&snapshot->old, version);
+        }
+        key = tn__kv_tree_next(&walk);
+    }
+    if (key != NULL) {
+        next->length = 0;
+        bool room = tn__buffer_make_room(next, snapshot->store->memory, key->count);
+        tn_assert(room);
+        memcpy(next->bytes, key->bytes, key->count);
+        next->length = key->count;
+    }
+    return key != NULL;
+}
+
+/* ---- The buckets: each function returns true if its bucket has more -------------------------- */
+
+static void save_message(struct tn__kv_snapshot *snapshot, struct tn__span key,
+                         const struct tn__etcd_type *type, const void *message)
+{
+    size_t count = tn__protobuf_size(type, message);
+    uint8_t *value = tn__bolt_add(&snapshot->writer, key, count);
+    if (!snapshot->writer.only_counts) {
+        (void)tn__protobuf_write_before(type, message, value + count);
+    }
+}
+
+static void save_bytes(struct tn__kv_snapshot *snapshot, const char *key, struct tn__span value)
+{
+    memcpy(tn__bolt_add(&snapshot->writer, tn__span_of(key), value.count), value.at, value.count);
+}
+
+static void save_number(struct tn__kv_snapshot *snapshot, const char *key, uint64_t number)
+{
+    tn__bucket_put_number(tn__bolt_add(&snapshot->writer, tn__span_of(key), 8), number);
+}
+
+static bool save_alarms(struct tn__kv_snapshot *snapshot)
+{
+    for (uint32_t i = 0; i < snapshot->alarms_count; i++) {
+        (void)tn__bolt_add(&snapshot->writer, key_of_alarm(&snapshot->alarms[i]), 0);
+    }
+    return false;
+}
+
+static bool save_auth(struct tn__kv_snapshot *snapshot)
+{
+    const uint8_t is_enabled = snapshot->auth.state.enabled ? 1 : 0;
+    save_bytes(snapshot, TN_BUCKET_AUTH_ENABLED, (struct tn__span){&is_enabled, 1});
+    save_number(snapshot, TN_BUCKET_AUTH_REVISION, snapshot->auth.state.changes + 1);
+    return false;
+}
+
+static bool save_roles(struct tn__kv_snapshot *snapshot)
+{
+    struct tn__arena arena;
+    tn__arena_init(&arena, snapshot->store->memory, SIZE_MAX);
+    for (size_t i = 0; i < snapshot->auth.state.roles.count; i++) {
+        const struct tn__kv_role *role = &snapshot->auth.state.roles.at[i];
+        struct tn__etcd_permission *all =
+            tn__kv_take(&arena, role->grants.count * sizeof(*all) + 1);
+        for (size_t j = 0; j < role->grants.count; j++) {
+            const struct tn__kv_grant *grant = &role->grants.at[j];
+            all[j] = (struct tn__etcd_permission){grant->type, grant->key, grant->range_end};
+        }
+        const struct tn__bucket_role record = {role->name, {all, role->grants.count}};
+        save_message(snapshot, role->name, &tn__bucket_role_type, &record);
+    }
+    tn__arena_clear(&arena);
+    return false;
+}
+
+static bool save_users(struct tn__kv_snapshot *snapshot)
+{
+    for (size_t i = 0; i < snapshot->auth.state.users.count; i++) {
+        const struct tn__kv_user *user = &snapshot->auth.state.users.at[i];
+        struct tn__etcd_user_options options = {.no_password = user->hash.count == 0};
+        const struct tn__bucket_user record = {
+            user->name, user->hash, {user->roles.at, user->roles.count}, &options};
+        save_message(snapshot, user->name, &tn__bucket_user_type, &record);
+    }
+    return false;
+}
+
+/* NULL: there is none. */
+static const struct tn__kv_version *next_to_save(struct tn__kv_snapshot *snapshot)
+{
+    struct snapshot_pass *pass = &snapshot->pass;
+    const struct tn__kv_version *version = tn__kv_tree_next(&pass->old);
+    if (version == NULL && snapshot->changes_first + pass->done < snapshot->changes_end) {
+        version =
+            tn__kv_journal_at(&snapshot->store->journal, snapshot->changes_first + pass->done);
+        pass->done += 1;
+    }
+    return version;
+}
+
+static bool save_keys(struct tn__kv_snapshot *snapshot)
+{
+    struct tn__bucket_revision *last = &snapshot->pass.last;
+    uint8_t key[TN_BUCKET_REVISION_BYTES_MAX];
+    for (uint32_t i = 0;
+         i < SNAPSHOT_STEP_RECORDS && snapshot->writer.out.length < SNAPSHOT_STEP_BYTES; i++) {
+        const struct tn__kv_version *version = next_to_save(snapshot);
+        if (version == NULL) {
+            return false;
+        }
+        *last = (struct tn__bucket_revision){
+            .revision = version->mod_revision,
+            .position = version->mod_revision == last->revision ? last->position + 1 : 0,
+            .is_deletion = version->version == 0,
+        };
+        struct tn__etcd_pair pair = tn__kv_pair(version);
+        pair = last->is_deletion ? (struct tn__etcd_pair){.key = pair.key} : pair;
+        save_message(snapshot, tn__bucket_revision_write(*last, key), &tn__etcd_pair_type, &pair);
+    }
+    return true;
+}
+
+static bool save_leases(struct tn__kv_snapshot *snapshot)
+{
+    uint64_t *done = &snapshot->pass.done;
+    for (uint32_t i = 0; i < SNAPSHOT_STEP_RECORDS && *done < snapshot->leases.count; i++) {
+        const struct tn__bucket_lease *lease = &snapshot->leases.at[(*done)++];
+        uint8_t id[8];
+        tn__bucket_put_number(id, (uint64_t)lease->id);
+        save_message(snapshot, (struct tn__span){id, sizeof(id)}, &tn__bucket_lease_type, lease);
+    }
+    return *done < snapshot->leases.count;
+}
+
+/* The revision is that of the last record, or the compacted one after tn__kv_raise(). */
+static bool save_meta(struct tn__kv_snapshot *snapshot)
+{
+    uint8_t bytes[TN_BUCKET_REVISION_BYTES_MAX];
+    struct tn__span compacted = tn__bucket_revision_write(
+        (struct tn__bucket_revision){.revision = snapshot->compacted}, bytes);
+    if (snapshot->compacted >= 0) {
+        save_bytes(snapshot, TN_BUCKET_COMPACTION_FINISHED, compacted);
+        save_bytes(snapshot, TN_BUCKET_COMPACTION_BEGUN, compacted);
+    }
+    return false;
+}
+
+static bool save_own(struct tn__kv_snapshot *snapshot)
+{
+    const struct tn__kv_snapshot_options *options = &snapshot->options;
+    save_number(snapshot, TN_KV_BUCKET_CEILING, options->ceiling);
+    save_bytes(snapshot, TN_KV_BUCKET_SALT,
+               (struct tn__span){options->salt, sizeof(options->salt)});
+    return false;
+}
+
+/* ---- The passes ------------------------------------------------------------------------------ */
+
+/* Returns false behind the last bucket. etcd expects those without a function, too. */
+static bool save_some(struct tn__kv_snapshot *snapshot)
+{
+    static const struct {
+        const char *name;
+        bool (*save)(struct tn__kv_snapshot *snapshot);
+    } buckets[] = {
+        {TN_BUCKET_ALARMS, save_alarms}, {TN_BUCKET_AUTH, save_auth}, {TN_BUCKET_ROLES, save_roles},
+        {TN_BUCKET_USERS, save_users},   {"cluster", NULL},           {TN_BUCKET_KEYS, save_keys},
+        {TN_BUCKET_LEASES, save_leases}, {"members", NULL},           {"members_removed", NULL},
+        {TN_BUCKET_META, save_meta},     {TN_KV_BUCKET, save_own},
+    };
+    struct snapshot_pass *pass = &snapshot->pass;
+    if (buckets[pass->bucket].save == NULL || !buckets[pass->bucket].save(snapshot)) {
+        tn__bolt_end_bucket(&snapshot->writer, buckets[pass->bucket].name);
+        pass->bucket += 1;
+        pass->done = 0;
+    }
+    return pass->bucket < sizeof(buckets) / sizeof(buckets[0]);
+}
+
+static void begin_pass(struct tn__kv_snapshot *snapshot, enum snapshot_state state)
+{
+    snapshot->state = state;
+    snapshot->pass = (struct snapshot_pass){0};
+    tn__kv_tree_seek(&snapshot->old, (struct tn__kv_place){0}, &snapshot->pass.old);
+    tn__bolt_free(&snapshot->writer);
+    tn__bolt_begin(&snapshot->writer, snapshot->store->memory,
+                   state == SNAPSHOT_WRITES ? &snapshot->layout : NULL);
+}
+
+static void step_snapshot(struct tn__kv_snapshot *snapshot)
+{
+    if (snapshot->state == SNAPSHOT_SORTS) {
+        if (!sort_old_keys(snapshot)) {
+            begin_pass(snapshot, SNAPSHOT_COUNTS);
+        }
+    } else if (save_some(snapshot)) {
+        /* The pass goes on. */
+    } else if (snapshot->state == SNAPSHOT_COUNTS) {
+        snapshot->layout = tn__bolt_finish(&snapshot->writer);
+        begin_pass(snapshot, SNAPSHOT_WRITES);
+    } else {
+        struct tn__bolt_layout layout = tn__bolt_finish(&snapshot->writer);
+        tn_assert(layout.root == snapshot->layout.root && layout.pages == snapshot->layout.pages);
+        snapshot->state = SNAPSHOT_ENDS;
+    }
+}
+
+bool tn__kv_snapshot_next(struct tn__kv_snapshot *snapshot, struct tn__span *bytes)
+{
+    const struct tn__kv_host *host = &snapshot->kv->host;
+    struct tn__buffer *out = &snapshot->writer.out;
+    if (snapshot->given == out->length) {
+        if (snapshot->state == SNAPSHOT_ENDS) {
+            return false;
+        }
+        snapshot->given = out->length = 0;
+        host->lock(host->context);
+        step_snapshot(snapshot);
+        host->unlock(host->context);
+    }
+    size_t left = out->length - snapshot->given;
+    *bytes = (struct tn__span){left > 0 ? out->bytes + snapshot->given : NULL,
+                               left < SNAPSHOT_PIECE_BYTES_MAX ? left : SNAPSHOT_PIECE_BYTES_MAX};
+    snapshot->given += bytes->count;
+    return true;
+}
+
+uint64_t tn__kv_snapshot_bytes(const struct tn__kv_snapshot *snapshot)
+{
+    return snapshot->layout.pages * TN_BOLT_PAGE_BYTES;
+}
+
+void tn__kv_snapshot_end(struct tn__kv_snapshot *snapshot)
+{
+    const struct tn__kv_host *host = &snapshot->kv->host;
+    tn__kv_tree_clear(&snapshot->old);
+    host->lock(host->context);
+    bool is_last = tn__kv_unpin(snapshot->store, &snapshot->pin);
+    host->unlock(host->context);
+    if (is_last) {
+        tn__kv_store_free(snapshot->store);
+    }
+    tn__bolt_free(&snapshot->writer);
+    tn__kv_auth_clear(&snapshot->auth);
+    tn__arena_clear(&snapshot->arena);
+    if (snapshot->next_key.bytes != NULL) {
+        (void)host->memory->allocate(host->memory->context, snapshot->next_key.bytes, 0);
+    }
+    (void)host->memory->allocate(host->memory->context, snapshot, 0);
+}
