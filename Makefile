@@ -25,7 +25,7 @@ INSTALLED := program_tenured program_tenure program_tenure_sim tenure_shared ten
 .DEFAULT_GOAL := build
 .PHONY: help setup build run test bench sim explore mutants patroni kubernetes clients fuzz asan \
 	asan-runtime recipes calls tsan clang format lint tidy amalgamation deb static fresh \
-	asan-build subproject upgrade trial arm64 install clean
+	asan-build subproject upgrade swap trial arm64 install clean
 
 help: ## this list
 	@sed -n 's/^\([a-z0-9-]*\):.*## /\1|/p' Makefile | \
@@ -106,6 +106,11 @@ upgrade: setup ## upgrade three hosts under load, from the last release or from 
 	@cmake --build build -j $(JOBS) --target program_tenured program_tenure
 	@tools/setup.sh test
 	@tests/releases/upgrade.py $(OLD)
+
+swap: build ## a random store goes from etcd to tenure and back, 20 times
+	@tools/setup.sh test
+	@tools/unpack.sh etcd
+	@tests/cluster/snapshot.test.py 20
 
 trial: build ## upgrade to a patched build with one more feature level, and to two that ignore it
 	@tools/setup.sh test

@@ -53,4 +53,7 @@
 /* Renewals of keys' leases are held in memory, by notes (service/etcd_renewals.h). */
 #define TN_FEATURE_HELD_RENEWALS 2U
 
+/* The call Snapshot sends etcd's format over gRPC, and the store can import such a file. */
+#define TN_FEATURE_SNAPSHOTS 2U
+
 #endif

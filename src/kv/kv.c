@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/feature_level.h"
 #include "etcd/protobuf.h"
+#include "kv/kv_import.h"
 #include "kv/kv_internal.h"
 #include "kv/kv_pause.h"
 #include "kv/kv_range.h"
@@ -30,7 +31,7 @@ void tn__kv_free(struct tn__kv *kv)
 
 bool tn__kv_grows(enum tn__kv_command command, const void *request)
 {
-    return command == TN_KV_PUT || command == TN_KV_LEASE_GRANT ||
+    return command == TN_KV_PUT || command == TN_KV_LEASE_GRANT || command == TN_KV_IMPORT ||
            (command == TN_KV_TXN && tn__kv_txn_puts(request));
 }
 
@@ -167,6 +168,8 @@ static enum tn__etcd_error run_request(struct tn__kv *kv, const struct tn__kv_cl
     case TN_KV_UNRESERVE:
     case TN_KV_TAKE:
         return change_seats(store, command, request, arena, response);
+    case TN_KV_IMPORT:
+        return tn__kv_import(kv, request, arena, response);
     case TN_KV_RAISE:
         tn__kv_raise(kv, TN_KV_RAISED);
         ((struct tn__etcd_header_response *)response)->header =

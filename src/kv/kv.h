@@ -99,6 +99,7 @@ enum tn__kv_command {
     TN_KV_RAISE,     /* tn__kv_raise() by TN_KV_RAISED; it has no message */
     TN_KV_TAKE,      /* tn__kv_reservation: `member` takes the free place with this address */
     TN_KV_LEASE_END, /* as TN_KV_LEASE_EXPIRE, but proposed for one version of the leader (Y4) */
+    TN_KV_IMPORT,    /* kv_import.h; from TN_FEATURE_SNAPSHOTS on */
 };
 
 /* The client that a request comes from. */

@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "etcd/protobuf.h"
+#include "kv/kv_import.h"
 #include "kv/kv_internal.h"
 
 /* A command of a client begins with this byte, the length of the user's name, `since`, and the
@@ -90,6 +91,17 @@ static const struct tn__etcd_field reservation_rows[] = {
 static const struct tn__etcd_type reservation_type =
     COMMAND_TYPE(tn__kv_reservation, reservation_rows);
 
+static const struct tn__etcd_field import_rows[] = {
+    FIELD(tn__kv_import, 1, part, .kind = TN_ETCD_UINT32),
+    FIELD(tn__kv_import, 2, bytes, .kind = TN_ETCD_BYTES),
+    FIELD(tn__kv_import, 3, is_last, .kind = TN_ETCD_BOOL),
+    FIELD(tn__kv_import, 4, checksum, .kind = TN_ETCD_UINT32),
+    FIELD(tn__kv_import, 5, keeps_users, .kind = TN_ETCD_BOOL),
+    FIELD(tn__kv_import, 6, marker, .kind = TN_ETCD_BYTES),
+    FIELD(tn__kv_import, 7, secret, .kind = TN_ETCD_BYTES),
+};
+const struct tn__etcd_type tn__kv_import_type = COMMAND_TYPE(tn__kv_import, import_rows);
+
 static const struct tn__etcd_type no_fields_type = {"no_fields", 1, NULL, 0, -1};
 
 /* ---- Commands -------------------------------------------------------------------------------- */
@@ -126,6 +138,7 @@ struct tn__kv_command_types tn__kv_command_types(uint32_t command)
         [TN_KV_UNRESERVE] = {&reservation_type, HEADER},
         [TN_KV_RAISE] = {&no_fields_type, HEADER},
         [TN_KV_TAKE] = {&reservation_type, HEADER},
+        [TN_KV_IMPORT] = {&tn__kv_import_type, HEADER},
         [TN_KV_LEASE_END] = {&expiries_type, &tn__etcd_lease_revoke_response_type},
     };
     return command < sizeof(types) / sizeof(types[0]) ? types[command]

@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "kv/kv_import.h"
+
 #define ETCD "etcdserverpb."
 #define LOCK "v3lockpb.Lock/"
 #define ELECTION "v3electionpb.Election/"
@@ -73,6 +75,7 @@ static const struct tn__etcd_route routes[] = {
     HOSTED(ETCD "Maintenance/HashKV", "maintenance/hashkv", ROW_TYPE(hash_kv_request), HASH,
            STORE | LATEST | ALONE),
     HOSTED(ETCD "Maintenance/Snapshot", "maintenance/snapshot", NULL, SNAPSHOT, STORE | STREAMS),
+    HOSTED("tenure.Store/Import", "maintenance/import", &tn__kv_import_type, IMPORT, WRITES),
     HOSTED(ETCD "Maintenance/Defragment", "maintenance/defragment", NULL, DEFRAGMENT, STORE),
     HOSTED(ETCD "Maintenance/MoveLeader", "maintenance/transfer-leadership",
            ROW_TYPE(move_leader_request), MOVE_LEADER, WRITES),

@@ -118,9 +118,9 @@ def saves_by_etcdctl(member):
     path = SCRATCH / "snapshot"
     _, _, err = run(["etcdctl", "--endpoints", member.endpoint, "snapshot", "save", str(path)],
                     env=cluster.environment(ETCDCTL_API="3"))
-    suite.check("etcdctl_saves_the_same",
-                path.exists() and path.read_bytes()[512:-32] == FILE.read_bytes()[512:-32],
-                err)
+    told = [{**last_object(run([TENURE, "backup", "--verify", str(one), "--json"])[1]),
+             "file": "", "bytes": 0} for one in (path, FILE)]
+    suite.check("etcdctl_saves_the_same", told[0] == told[1] and told[0]["keys"] > 100, err)
 
 
 def refuses():

@@ -30,8 +30,7 @@ TOOZ = ("--pyargs", "tooz.tests.test_coordination", "tooz.tests.test_partitioner
 SUITES = (
     ("tooz_over_grpc", TOOZ, {"TOOZ_TEST_URL": "etcd3://localhost:2379"}, 50),
     ("tooz_over_json", TOOZ, {"TOOZ_TEST_URL": "etcd3+http://localhost:2379"}, 50),
-    # test_snapshot has etcdctl read a backup, which has tenure's own format.
-    ("etcd3", ("tests", "-k", "not test_snapshot"),
+    ("etcd3", ("tests",),
      {"PYTHON_ETCD_HTTP_URL": "http://localhost:2379", "TEST_ETCD_VERSION": "v3.4"}, 81),
 )
 

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""tenure migrate: from an etcd, where one is installed, and from a tenured, into a tenured."""
+"""tenure migrate: from an etcd, where one is installed, and from a tenured, into a tenured.
+Into an etcd the copy is not exact."""
 # timeout: 200
 import base64
 import json
@@ -43,6 +44,13 @@ def pairs(port):
     return [(pair["key"], pair.get("value"), pair.get("lease")) for pair in found]
 
 
+def exactly(port):
+    """With all revisions, and the oldest state."""
+    found = call(port, "kv/range", {"key": "AA==", "range_end": "AA=="})
+    oldest = call(port, "kv/range", {"key": "AA==", "range_end": "AA==", "revision": 2})
+    return found["header"]["revision"], found["kvs"], oldest["kvs"]
+
+
 def left(port, lease):
     return int(call(port, "lease/timetolive", {"ID": lease}).get("TTL", 0))
 
@@ -53,11 +61,17 @@ def migrate(source, target, *flags):
     return status, last_object(out), out + err
 
 
-def start_target():
+def start_target(*flags):
     """A tenured of its own, which can be used."""
     folder = tempfile.mkdtemp(prefix="target-", dir=SCRATCH)
-    port = cluster.Cluster(1, scratch=folder).start_all().client_ports[0]
+    port = cluster.Cluster(1, scratch=folder).start_all(*flags).client_ports[0]
     assert cluster.wait_for(lambda: etcd_pair.is_ready(port)), "no target"
+    return port
+
+
+def start_etcd():
+    port = etcd_pair.start_etcd(pathlib.Path(tempfile.mkdtemp(prefix="etcd-", dir=SCRATCH)))[0]
+    assert cluster.wait_for(lambda: etcd_pair.is_ready(port)), "no etcd"
     return port
 
 
@@ -81,6 +95,8 @@ def check_copy(name, source):
     suite.check(f"{name}: all_is_copied", status == 0 and result.get("equal") is True
                 and result["copied"] == KEYS + 3 and result["leases"] == 2, said)
     suite.check(f"{name}: values_and_leases_are_equal", pairs(source) == pairs(target))
+    suite.check(f"{name}: revisions_and_history_are_equal", result.get("exact") is True
+                and exactly(source) == exactly(target), said)
     suite.check(f"{name}: leases_keep_their_time", 0 < left(target, TTL) <= TTL
                 and left(target, TTL) <= left(source, TTL) + 1)
     status, result, said = migrate(source, target)
@@ -111,17 +127,24 @@ def check_time(source):
     suite.check("a_renewal_gives_the_whole_time", left(target, 500) > 400, left(target, 500))
 
 
-def check_resumed(source):
+def check_resumed(name, source, target):
     """An interrupted run has left the marker, some keys, and one that the source has no more."""
-    target = start_target()
     cluster_id = call(source, "kv/range", {"key": "AA=="})["header"]["cluster_id"]
     put(target, b"tenure-migration", cluster_id.encode())
     put(target, b"/n/00001", b"old")
     put(target, b"/gone", b"1")
     status, result, said = migrate(source, target)
-    suite.check("an_interrupted_run_goes_on", status == 0 and result["deleted"] == 1
+    suite.check(f"{name}: an_interrupted_run_goes_on", status == 0
                 and pairs(source) == pairs(target), said)
-    other = start_target()
+    suite.check(f"{name}: what_is_missing_is_named", result.get("exact") is (name == "tenured")
+                and ("will be missing" in said) != result["exact"], said)
+
+
+def check_refusals(source):
+    other = start_target("--quota-backend-bytes", "1000000")
+    status, result, said = migrate(source, other)
+    suite.check("the_quota_bounds_the_parts", status == 1 and "space exceeded" in said
+                and len(pairs(other)) == 1, said)
     put(other, b"tenure-migration", b"1")
     status, result, said = migrate(source, other)
     suite.check("keys_of_another_source_are_not_mixed", status == 1
@@ -145,8 +168,8 @@ def check_busy(source):
     writer.join()
     suite.check("a_change_of_the_source_is_told", status == 3 and result["changes"] > 0, said)
     status, result, said = migrate(source, target)
-    suite.check("the_next_run_copies_the_rest", status == 0 and result["copied"] == 1
-                and pairs(source) == pairs(target), said)
+    suite.check("the_next_run_copies_the_rest", status == 0
+                and exactly(source) == exactly(target), said)
 
 
 def check_login(name, source):
@@ -158,23 +181,39 @@ def check_login(name, source):
     status, _, said = migrate(source, target)
     suite.check(f"{name}: without_a_login_nothing_is_read", status == 1 and not pairs(target), said)
     status, _, said = migrate(source, target, "--from-user", "root:secret")
-    suite.check(f"{name}: a_user_may_copy", status == 0 and len(pairs(target)) > KEYS, said)
+    suite.check(f"{name}: a_user_may_copy", status == 0, said)
+    get = [TENURE, "get", "/leased", "--endpoints", f"127.0.0.1:{target}"]
+    suite.check(f"{name}: the_keys_stay_protected", run(get)[0] == 1
+                and run([*get, "--user", "root:secret"])[1] == "ends")
+    status, result, said = migrate(source, target, "--from-user", "root:secret")
+    suite.check(f"{name}: the_same_command_compares_again", status == 0 and result["copied"] == 0,
+                said)
+
+
+def check_left_open(source, target):
+    """The source needs a login, and the target can't take its users."""
+    call(target, "kv/deleterange", {"key": "AA==", "range_end": "AA=="})
+    status, result, said = migrate(source, target, "--from-user", "root:secret")
+    suite.check("protected_keys_are_not_left_open", status == 1 and not pairs(target)
+                and result.get("error") == "unprotected", said)
 
 
 def main():
-    if shutil.which("etcd"):
-        port = etcd_pair.start_etcd(SCRATCH)[0]
-        assert cluster.wait_for(lambda: etcd_pair.is_ready(port)), "no etcd"
-        check_copy("etcd", port)
-        check_login("etcd", port)
-    else:
-        suite.skip("etcd: all_is_copied", "no etcd here")
     source = start_target()
     check_copy("tenured", source)
     check_itself(source)
     check_time(source)
-    check_resumed(source)
+    check_resumed("tenured", source, start_target())
+    check_refusals(source)
     check_busy(source)
+    if shutil.which("etcd"):
+        port, other = start_etcd(), start_etcd()
+        check_copy("etcd", port)
+        check_resumed("etcd", port, other)
+        check_login("etcd", port)
+        check_left_open(port, other)
+    else:
+        suite.skip("etcd: all_is_copied", "no etcd here")
     check_login("tenured", source)
     status, _, err = run([TENURE, "migrate"])
     suite.check("without_a_source_it_is_wrong_usage", status == 2 and "--from" in err, err)

@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "os/entropy.h"
 #include "os/file_posix.h"
 
 /* The disk gets a file bit by bit. So the last sync is short, and the syncs of the log do not wait
@@ -17,14 +18,35 @@
 
 /* ---- Making ---------------------------------------------------------------------------------- */
 
-bool tn__backup_begin(struct tn__backup *backup, struct tn__kv *kv, uint64_t ceiling)
+static bool begin_digest(struct tn__backup *backup, struct tn__kv *kv, uint64_t ceiling)
 {
     *backup = (struct tn__backup){.kv = kv, .ceiling = ceiling, .digest = EVP_MD_CTX_new()};
     if (backup->digest == NULL || EVP_DigestInit_ex(backup->digest, EVP_sha256(), NULL) != 1) {
         EVP_MD_CTX_free(backup->digest);
         return false;
     }
+    return true;
+}
+
+bool tn__backup_begin(struct tn__backup *backup, struct tn__kv *kv, uint64_t ceiling)
+{
+    if (!begin_digest(backup, kv, ceiling)) {
+        return false;
+    }
     backup->copy = tn__kv_copy_begin(kv);
+    return true;
+}
+
+bool tn__backup_begin_snapshot(struct tn__backup *backup, struct tn__kv *kv, uint64_t ceiling)
+{
+    struct tn__kv_snapshot_options options = {.ceiling = ceiling};
+    *backup = (struct tn__backup){0};
+    if (tn__entropy_draw(options.salt, sizeof(options.salt)) != TN_OK ||
+        !begin_digest(backup, kv, ceiling)) {
+        return false;
+    }
+    backup->snapshot = tn__kv_snapshot_begin(kv, &options);
+    backup->next = TN_BACKUP_PAGES;
     return true;
 }
 
@@ -53,12 +75,16 @@ bool tn__backup_next(struct tn__backup *backup, struct tn__span *piece)
     if (backup->next == TN_BACKUP_STATE && !tn__kv_copy_next(backup->kv, backup->copy, piece)) {
         backup->next = TN_BACKUP_PADDING;
     }
+    if (backup->next == TN_BACKUP_PAGES && !tn__kv_snapshot_next(backup->snapshot, piece)) {
+        backup->next = TN_BACKUP_DIGEST;
+    }
     switch (backup->next) {
     case TN_BACKUP_HEAD:
         *piece = make_head(backup);
         backup->next = TN_BACKUP_STATE;
         break;
     case TN_BACKUP_STATE:
+    case TN_BACKUP_PAGES:
         backup->state_bytes += piece->count;
         break;
     case TN_BACKUP_PADDING:
@@ -79,8 +105,12 @@ void tn__backup_end(struct tn__backup *backup)
     if (backup->copy != NULL) {
         tn__kv_copy_end(backup->kv, backup->copy);
         EVP_MD_CTX_free(backup->digest);
+    } else if (backup->snapshot != NULL) {
+        tn__kv_snapshot_end(backup->snapshot);
+        EVP_MD_CTX_free(backup->digest);
     }
     backup->copy = NULL;
+    backup->snapshot = NULL;
 }
 
 /* ---- Saving ---------------------------------------------------------------------------------- */

@@ -2,8 +2,12 @@
  *
  *     head | the state, as in a checkpoint (kv/kv.h) | zeros | length of the state | SHA-256
  *
- * docs/disk_format.md has the bytes. A backup is made piece by piece, while commands go on. etcd's
- * call Snapshot sends these pieces, so `etcdctl snapshot save` writes such a file too.
+ * docs/disk_format.md has the bytes. A backup may also be a *snapshot*, which etcd can read and
+ * make:
+ *
+ *     etcd's database file (kv/kv_snapshot.h) | SHA-256
+ *
+ * Both are made piece by piece, while commands go on. The call Snapshot sends these pieces.
  *
  *   making:  begin --> next, next ... --> the last piece: the SHA-256 --> end
  *   saving:  open --> add, add ... --> finish: sync, rename --> close
@@ -22,6 +26,7 @@
 
 #include "base/text.h"
 #include "kv/kv.h"
+#include "kv/kv_snapshot.h"
 #include "store/file.h"
 
 #define TN_BACKUP_HEAD_BYTES 512U
@@ -44,12 +49,14 @@ enum tn__backup_piece {
     TN_BACKUP_HEAD = 0,
     TN_BACKUP_STATE,
     TN_BACKUP_PADDING,
+    TN_BACKUP_PAGES, /* of a snapshot, in the place of those three */
     TN_BACKUP_DIGEST,
 };
 
 struct tn__backup {
     struct tn__kv *kv;
     struct tn__kv_copy *copy;
+    struct tn__kv_snapshot *snapshot; /* in the place of `copy` */
     EVP_MD_CTX *digest;
     enum tn__backup_piece next;
     uint64_t state_bytes; /* made so far */
@@ -59,6 +66,9 @@ struct tn__backup {
 
 /* Begin at the present revision. False: no memory. */
 bool tn__backup_begin(struct tn__backup *backup, struct tn__kv *kv, uint64_t ceiling);
+
+/* The same for a snapshot. False: no memory, or no random bytes. */
+bool tn__backup_begin_snapshot(struct tn__backup *backup, struct tn__kv *kv, uint64_t ceiling);
 
 /* The next piece, valid until the next call. It is empty if a step has found nothing to save.
  * False: it was the last one, which is never empty. */
@@ -98,7 +108,7 @@ void tn__backup_file_close(struct tn__backup_file *file);
 
 /* ---- Checking: backup_read.c ----------------------------------------------------------------- */
 
-/* Checks the bytes of a backup as they pass, in pieces of any size. */
+/* Checks the bytes of a backup as they pass, in pieces of any size. It refuses a snapshot. */
 struct tn__backup_check {
     EVP_MD_CTX *digest;                 /* of all bytes before `end` */
     uint64_t bytes;                     /* added so far */
@@ -126,24 +136,34 @@ struct tn__backup_progress {
 
 struct tn__backup_reader {
     int file;
-    struct tn__backup_head head; /* valid after the load; of a regular file after the opening */
+    struct tn__backup_head head; /* valid after the load; of a regular file that is no snapshot
+                                    after the opening */
     struct tn__backup_check check;
     struct tn__text why;
     int error;      /* of a read, or of the check at the end */
     bool is_at_end; /* the file has no more bytes, and was checked */
-    size_t first;   /* `count` bytes from here on were read and not taken yet */
+    bool is_snapshot;
+    uint64_t begin;                     /* of a snapshot in `file` */
+    uint8_t secret[TN_KV_SECRET_BYTES]; /* derived from a snapshot, which has none for tokens */
+    uint64_t orphans;                   /* after the load: see struct tn__kv_snapshot_found */
+    size_t first;                       /* `count` bytes from here on were read and not taken yet */
     size_t count;
     uint8_t bytes[1U << 16];
 };
 
 /* Open a file, a pipe or a device; "-" is standard input. Every byte of a regular file is checked
- * at once. Errors: TN_ERROR_DAMAGED, TN_ERROR_VERSION, TN_ERROR_INVALID (a terminal), those of the
- * files. `why` gets what is wrong with the file, and what to do. It must stay until the close. */
+ * at once. So is a snapshot from a pipe, which is kept in memory until the close. Errors:
+ * TN_ERROR_DAMAGED, TN_ERROR_VERSION, TN_ERROR_INVALID (a terminal), those of the files. `why` gets
+ * what is wrong with the file, and what to do. It must stay until the close. */
 int tn__backup_open(struct tn__backup_reader *reader, const char *path,
                     const struct tn__backup_progress *progress, char *why, size_t why_size);
 
+/* The same for a file that is open, from where it stands. `name` is for messages. */
+int tn__backup_open_at(struct tn__backup_reader *reader, int file, const char *name,
+                       const struct tn__backup_progress *progress, char *why, size_t why_size);
+
 /* Give the state to the store of another cluster, if every byte is right. Errors: as at the
- * opening, with `why`. */
+ * opening, and TN_ERROR_TOO_LARGE, with `why`. */
 int tn__backup_load(struct tn__backup_reader *reader, struct tn__kv *kv);
 void tn__backup_close(struct tn__backup_reader *reader);
 

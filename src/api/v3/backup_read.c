@@ -1,7 +1,8 @@
 /* Checking and reading backups: see backup.h.
  *
  * Only the end of a file shows where its state ends, and a pipe can be read only once. So the
- * reader holds back as many bytes as may follow the state, until it has seen the end. */
+ * reader holds back as many bytes as may follow the state, until it has seen the end. The pages of
+ * a snapshot are read in the order of its trees, so a snapshot from a pipe is copied first. */
 #define _GNU_SOURCE
 #include "api/v3/backup.h"
 
@@ -9,6 +10,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -77,8 +79,9 @@ static int judge_head(const struct tn__backup_check *check, struct tn__text *why
         return TN_ERROR_DAMAGED;
     }
     if (memcmp(check->head, TN_BACKUP_MAGIC, strlen(TN_BACKUP_MAGIC)) != 0) {
-        tn__text_add(why, "this is no backup of tenure. Choose a file that tenure backup has made. "
-                          "To move the keys of an etcd here, use tenure migrate");
+        tn__text_add(why,
+                     "this is no backup of tenure, and no snapshot of etcd. Choose a file that "
+                     "tenure backup or etcdctl snapshot save has made");
         return TN_ERROR_DAMAGED;
     }
     if (check->bytes >= HEAD_USED_BYTES && tn__get_u64(check->head + 8) != TN_BACKUP_FORMAT) {
@@ -128,6 +131,46 @@ void tn__backup_check_end(struct tn__backup_check *check)
     check->digest = NULL;
 }
 
+/* ---- Checking a snapshot --------------------------------------------------------------------- */
+
+static bool is_snapshot(const struct tn__backup_check *check)
+{
+    return memcmp(check->head, TN_BACKUP_MAGIC, strlen(TN_BACKUP_MAGIC)) != 0 &&
+           tn__get_u32(check->head + TN_BOLT_META_MAGIC) == TN_BOLT_MAGIC;
+}
+
+/* Members that restore the same file need the same secret. It is the SHA-256 of the pages and one
+ * more word, so the file's own digest, which may be public, does not show it. */
+static int finish_snapshot(struct tn__backup_reader *reader)
+{
+    static const char word[] = "secret";
+    struct tn__backup_check *check = &reader->check;
+    uint8_t digest[EVP_MAX_MD_SIZE];
+    if (check->bytes % TN_BACKUP_ALIGNMENT != TN_BACKUP_DIGEST_BYTES) {
+        tn__text_add(&reader->why, "it is cut short, or is a copy of etcd's file member/snap/db. "
+                                   "Use a whole file of etcdctl snapshot save");
+        return TN_ERROR_DAMAGED;
+    }
+    EVP_MD_CTX *longer = EVP_MD_CTX_new();
+    bool is_made = longer != NULL &&
+                   EVP_DigestUpdate(check->digest, check->end, TN_BACKUP_LENGTH_BYTES) == 1 &&
+                   EVP_MD_CTX_copy_ex(longer, check->digest) == 1 &&
+                   EVP_DigestFinal_ex(check->digest, digest, NULL) == 1 &&
+                   EVP_DigestUpdate(longer, word, strlen(word)) == 1 &&
+                   EVP_DigestFinal_ex(longer, reader->secret, NULL) == 1;
+    EVP_MD_CTX_free(longer);
+    if (!is_made) {
+        tn__text_add(&reader->why, "out of memory");
+        return TN_ERROR_NO_MEMORY;
+    }
+    if (memcmp(digest, check->end + TN_BACKUP_LENGTH_BYTES, TN_BACKUP_DIGEST_BYTES) != 0) {
+        tn__text_add(&reader->why, "it is cut short or damaged: its SHA-256 is wrong. Copy it "
+                                   "again, or use another snapshot");
+        return TN_ERROR_DAMAGED;
+    }
+    return TN_OK;
+}
+
 /* ---- Reading --------------------------------------------------------------------------------- */
 
 static int fail_to_read(struct tn__backup_reader *reader)
@@ -149,7 +192,9 @@ static void read_more(struct tn__backup_reader *reader)
         reader->count += (size_t)got;
     } else if (got == 0) {
         reader->is_at_end = true;
-        reader->error = tn__backup_check_finish(&reader->check, &reader->head, &reader->why);
+        reader->error = is_snapshot(&reader->check)
+                            ? finish_snapshot(reader)
+                            : tn__backup_check_finish(&reader->check, &reader->head, &reader->why);
     } else if (errno == EAGAIN) { /* an error of poll() shows in the next read */
         (void)poll(&(struct pollfd){.fd = reader->file, .events = POLLIN}, 1, -1);
     } else if (errno != EINTR) {
@@ -175,7 +220,8 @@ static int read_head(struct tn__backup_reader *reader)
     while (has_more(reader) && reader->count < TN_BACKUP_HEAD_BYTES) {
         read_more(reader);
     }
-    if (reader->error != TN_OK) {
+    reader->is_snapshot = is_snapshot(&reader->check);
+    if (reader->error != TN_OK || reader->is_snapshot) {
         return reader->error;
     }
     reader->first = TN_BACKUP_HEAD_BYTES;
@@ -196,10 +242,36 @@ static int check_ahead(struct tn__backup_reader *reader, off_t begin, uint64_t b
         reader->count = 0;
         read_more(reader);
     }
-    if (reader->error != TN_OK) {
+    reader->begin = (uint64_t)begin;
+    if (reader->error != TN_OK || reader->is_snapshot) {
         return reader->error;
     }
     return lseek(reader->file, begin, SEEK_SET) < 0 ? fail_to_read(reader) : read_head(reader);
+}
+
+/* Check a snapshot from a pipe. A copy in memory takes the place of the pipe. */
+static int copy_ahead(struct tn__backup_reader *reader)
+{
+    const struct tn__files files = tn__file_posix();
+    int copy = memfd_create("snapshot", MFD_CLOEXEC);
+    int error = copy >= 0 ? TN_OK : tn__file_posix_error(errno);
+    while (error == TN_OK && has_more(reader)) {
+        error = tn__file_write_all(&files, copy, reader->check.bytes - reader->count, reader->bytes,
+                                   reader->count);
+        reader->count = 0;
+        if (error == TN_OK) {
+            read_more(reader);
+        }
+    }
+    if (copy >= 0) {
+        close(reader->file);
+        reader->file = copy;
+    }
+    if (error != TN_OK) {
+        tn__text_add(&reader->why, "it can't be kept in memory: %s. Save it as a file first",
+                     tn_strerror(error));
+    }
+    return error != TN_OK ? error : reader->error;
 }
 
 static int begin_reading(struct tn__backup_reader *reader,
@@ -215,23 +287,24 @@ static int begin_reading(struct tn__backup_reader *reader,
     }
     off_t begin = S_ISREG(found.st_mode) ? lseek(reader->file, 0, SEEK_CUR) : -1;
     int error = read_head(reader);
-    if (error != TN_OK || begin < 0) {
+    if (error != TN_OK) {
         return error;
+    }
+    if (begin < 0) {
+        return reader->is_snapshot ? copy_ahead(reader) : TN_OK;
     }
     return check_ahead(reader, begin, (uint64_t)(found.st_size - begin), progress);
 }
 
-int tn__backup_open(struct tn__backup_reader *reader, const char *path,
-                    const struct tn__backup_progress *progress, char *why, size_t why_size)
+/* Takes the file over. Below 0: it could not be opened, and errno has the reason. */
+static int take_file(struct tn__backup_reader *reader, int file, const char *name,
+                     const struct tn__backup_progress *progress, char *why, size_t why_size)
 {
-    bool is_input = strcmp(path, "-") == 0;
-    *reader = (struct tn__backup_reader){0};
+    int reason = errno;
+    *reader = (struct tn__backup_reader){.file = file};
     tn__text_init(&reader->why, why, why_size);
-    tn__text_add(&reader->why, "%s: ", is_input ? "standard input" : path);
-    reader->file = is_input ? fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 0)
-                            : open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
+    tn__text_add(&reader->why, "%s: ", name);
     if (reader->file < 0) {
-        int reason = errno;
         tn__text_add(&reader->why, "%s", strerror(reason));
         return tn__file_posix_error(reason);
     }
@@ -240,6 +313,22 @@ int tn__backup_open(struct tn__backup_reader *reader, const char *path,
         tn__backup_close(reader);
     }
     return error;
+}
+
+int tn__backup_open_at(struct tn__backup_reader *reader, int file, const char *name,
+                       const struct tn__backup_progress *progress, char *why, size_t why_size)
+{
+    return take_file(reader, fcntl(file, F_DUPFD_CLOEXEC, 0), name, progress, why, why_size);
+}
+
+int tn__backup_open(struct tn__backup_reader *reader, const char *path,
+                    const struct tn__backup_progress *progress, char *why, size_t why_size)
+{
+    if (strcmp(path, "-") == 0) {
+        return tn__backup_open_at(reader, STDIN_FILENO, "standard input", progress, why, why_size);
+    }
+    return take_file(reader, open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY), path, progress, why,
+                     why_size);
 }
 
 /* The store gets the end of the state only from a file that is whole. */
@@ -264,8 +353,47 @@ static int read_state(void *context, void *bytes, size_t capacity, size_t *count
     return TN_OK;
 }
 
+static int read_pages(void *context, uint64_t at, void *bytes, size_t count)
+{
+    struct tn__backup_reader *reader = context;
+    for (size_t done = 0; done < count;) {
+        ssize_t got = pread(reader->file, (uint8_t *)bytes + done, count - done,
+                            (off_t)(reader->begin + at + done));
+        if (got == 0) {
+            tn__text_add(&reader->why, "it has become shorter while it was read");
+            return TN_ERROR_DAMAGED;
+        }
+        if (got < 0 && errno != EINTR) {
+            return fail_to_read(reader);
+        }
+        done += got > 0 ? (size_t)got : 0;
+    }
+    return TN_OK;
+}
+
+static int load_snapshot(struct tn__backup_reader *reader, struct tn__kv *kv)
+{
+    const struct tn__bolt_source source = {.context = reader,
+                                           .bytes = reader->check.bytes - TN_BACKUP_DIGEST_BYTES,
+                                           .read = read_pages};
+    struct tn__kv_snapshot_found found;
+    struct tn__kv_status status;
+    int error = tn__kv_snapshot_load(kv, &source, reader->secret, &found, &reader->why);
+    if (error == TN_OK) {
+        tn__kv_status(kv, &status);
+        reader->head = (struct tn__backup_head){status.revision, found.ceiling};
+        reader->orphans = found.orphans;
+    } else if (error == TN_ERROR_DAMAGED) {
+        tn__text_add(&reader->why, ". Take a snapshot of another member, or use an older one");
+    }
+    return error;
+}
+
 int tn__backup_load(struct tn__backup_reader *reader, struct tn__kv *kv)
 {
+    if (reader->is_snapshot) {
+        return load_snapshot(reader, kv);
+    }
     const struct tn__kv_source source = {.context = reader, .read = read_state};
     int error = tn__kv_load(kv, &source);
     tn__kv_forget_members(kv);

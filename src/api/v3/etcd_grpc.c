@@ -392,6 +392,11 @@ static const struct tn__etcd_form form = {
     .free = free_call,
 };
 
+bool tn__grpc_serves(const struct tn__etcd_call *call)
+{
+    return call->form == &form;
+}
+
 /* Can the family begin? It gets a request whole, but a stream of messages at once. */
 static bool is_ready(const struct tn__grpc_call *own)
 {

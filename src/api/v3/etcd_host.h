@@ -5,7 +5,7 @@
  *   etcd_host_table.c  what the service asks of its host
  *   etcd_members.c   the family of members
  *   etcd_cluster.c   those of maintenance and health
- *   etcd_snapshot.c  that of backups
+ *   etcd_snapshot.c  those of backups and imports
  *
  * The group is opened when it is needed for the first time: a client asks for the store, another
  * member has it open, or this node has a log from before. So a node that only grants locks has no
@@ -126,6 +126,7 @@ void tn__etcd_member_promote(struct tn__etcd_call *call);
 void tn__etcd_status(struct tn__etcd_call *call);
 void tn__etcd_hash(struct tn__etcd_call *call); /* and HashKV */
 void tn__etcd_snapshot(struct tn__etcd_call *call);
+void tn__etcd_import(struct tn__etcd_call *call);
 void tn__etcd_defragment(struct tn__etcd_call *call);
 void tn__etcd_move_leader(struct tn__etcd_call *call);
 void tn__etcd_health_check(struct tn__etcd_call *call);

@@ -376,6 +376,7 @@ static void serve(void *context, struct tn__etcd_call *call)
         [TN_ETCD_HOSTED_STATUS] = tn__etcd_status,
         [TN_ETCD_HOSTED_HASH] = tn__etcd_hash,
         [TN_ETCD_HOSTED_SNAPSHOT] = tn__etcd_snapshot,
+        [TN_ETCD_HOSTED_IMPORT] = tn__etcd_import,
         [TN_ETCD_HOSTED_DEFRAGMENT] = tn__etcd_defragment,
         [TN_ETCD_HOSTED_MOVE_LEADER] = tn__etcd_move_leader,
         [TN_ETCD_HOSTED_HEALTH_CHECK] = tn__etcd_health_check,

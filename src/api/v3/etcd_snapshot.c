@@ -1,5 +1,8 @@
 /* etcd's call Snapshot: a backup (backup.h) as a stream, one piece in each message.
  *
+ * Over gRPC the backup is a snapshot in etcd's format, once no member's program can be too old to
+ * restore that. The JSON route keeps tenure's format, which each released `tenure backup` expects.
+ *
  * A piece is made when the client has taken the one before it. So a slow client costs no memory,
  * but what it has not read of the old state stays in the store until it has.
  *
@@ -8,12 +11,17 @@
 #define _GNU_SOURCE
 #include "api/port/api.h"
 #include "api/v3/backup.h"
+#include "api/v3/etcd_grpc.h"
 #include "api/v3/etcd_host.h"
+#include "base/feature_level.h"
+#include "kv/kv_import.h"
 #include "os/clock.h"
+#include "os/entropy.h"
 
 struct snapshot {
     struct tn__backup backup;
-    uint64_t bytes_left; /* about */
+    uint64_t bytes_about; /* of a backup in tenure's format */
+    uint64_t bytes_sent;
 };
 
 static void end(struct tn__etcd_call *call)
@@ -22,6 +30,15 @@ static void end(struct tn__etcd_call *call)
     if (snapshot != NULL) {
         tn__backup_end(&snapshot->backup);
     }
+}
+
+/* At least 1 until the digest is sent, as clients may stop at 0. */
+static uint64_t bytes_left(const struct snapshot *snapshot)
+{
+    const struct tn__kv_snapshot *pages = snapshot->backup.snapshot;
+    uint64_t bytes = pages != NULL ? tn__kv_snapshot_bytes(pages) + TN_BACKUP_DIGEST_BYTES
+                                   : snapshot->bytes_about;
+    return bytes > snapshot->bytes_sent ? bytes - snapshot->bytes_sent : 1;
 }
 
 static void send_piece(struct tn__etcd_call *call)
@@ -40,10 +57,8 @@ static void send_piece(struct tn__etcd_call *call)
     tn__etcd_lock(call->service);
     tn__etcd_header(call->service, &header);
     tn__etcd_unlock(call->service);
-    /* At least 1, as clients may stop at 0. */
-    snapshot->bytes_left =
-        snapshot->bytes_left > response.blob.count ? snapshot->bytes_left - response.blob.count : 1;
-    response.remaining_bytes = goes_on ? snapshot->bytes_left : 0;
+    snapshot->bytes_sent += response.blob.count;
+    response.remaining_bytes = goes_on ? bytes_left(snapshot) : 0;
     tn__etcd_result(call, &tn__etcd_snapshot_response_type, &response, !goes_on);
 }
 
@@ -59,12 +74,14 @@ static void begin(struct tn__etcd_call *call)
     tn__etcd_lock(call->service);
     tn__kv_status(call->service->kv, &status);
     tn__etcd_unlock(call->service);
-    if (snapshot == NULL ||
-        !tn__backup_begin(&snapshot->backup, call->service->kv, lease.ceiling)) {
+    bool is_for_etcd = tn__grpc_serves(call) &&
+                       tn_node_feature_level(tn__etcd_node_of(call)) >= TN_FEATURE_SNAPSHOTS;
+    if (snapshot == NULL || !(is_for_etcd ? tn__backup_begin_snapshot : tn__backup_begin)(
+                                &snapshot->backup, call->service->kv, lease.ceiling)) {
         tn__etcd_fail(call, TN_ETCD_ERROR_TOO_MANY_REQUESTS);
         return;
     }
-    snapshot->bytes_left = TN_BACKUP_HEAD_BYTES + status.bytes;
+    snapshot->bytes_about = TN_BACKUP_HEAD_BYTES + status.bytes;
     call->detail = snapshot;
     send_piece(call);
 }
@@ -86,4 +103,34 @@ void tn__etcd_snapshot(struct tn__etcd_call *call)
 {
     call->family = &family;
     tn__etcd_latest(call);
+}
+
+/* ---- The other direction, which etcd lacks: kv/kv_import.h ----------------------------------- */
+
+/* The usual check of the quota may take waiting parts for compacted history. */
+static bool has_room_for_part(struct tn__etcd_call *call, const struct tn__kv_import *request)
+{
+    struct tn__kv_status status;
+    tn__etcd_lock(call->service);
+    tn__kv_status(call->service->kv, &status);
+    tn__etcd_unlock(call->service);
+    return request->is_last || request->bytes.count == 0 ||
+           status.bytes + request->bytes.count <= tn__kv_quota_bytes(call->service->options.quota);
+}
+
+void tn__etcd_import(struct tn__etcd_call *call)
+{
+    struct tn__kv_import *request = call->request;
+    uint8_t *secret = tn__arena_take(&call->arena, TN_KV_SECRET_BYTES);
+    if (tn_node_feature_level(tn__etcd_node_of(call)) < TN_FEATURE_SNAPSHOTS) {
+        tn__etcd_refuse(call, TN_GRPC_UNIMPLEMENTED,
+                        "an import needs feature level 2: upgrade all members");
+    } else if (!has_room_for_part(call, request)) {
+        tn__etcd_fail(call, TN_ETCD_ERROR_NO_SPACE);
+    } else if (secret == NULL || tn__entropy_draw(secret, TN_KV_SECRET_BYTES) != TN_OK) {
+        tn__etcd_fail(call, TN_ETCD_ERROR_TOO_MANY_REQUESTS);
+    } else {
+        request->secret = (struct tn__span){secret, TN_KV_SECRET_BYTES};
+        tn__etcd_execute(call, TN_KV_IMPORT, &tn__etcd_header_response_type);
+    }
 }

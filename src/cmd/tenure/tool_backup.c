@@ -64,9 +64,9 @@ static const char *find_text(const char *line, const char *field)
     return found != NULL ? found + strlen(field) : NULL;
 }
 
-/* Add what one line of the answer has. Returns the command's status. */
-static int take_line(struct tn__tool *tool, struct tn__output *output, char *line,
-                     struct tn__progress *progress)
+/* Add what one line of the answer has to the `*done` bytes. Returns the command's status. */
+static int take_line(struct tn__tool *tool, const struct tn__backup_sink *sink, char *line,
+                     struct tn__progress *progress, uint64_t *done)
 {
     const char *blob = find_text(line, "\"blob\":\"");
     const char *left = find_text(line, "\"remaining_bytes\":\"");
@@ -81,16 +81,17 @@ static int take_line(struct tn__tool *tool, struct tn__output *output, char *lin
     uint64_t left_bytes = left != NULL ? strtoull(left, NULL, 10) : 0;
     /* What is wrong with it is found when the file is checked. */
     (void)tn__base64_decode(blob, strcspn(blob, "\""), (uint8_t *)line, &bytes.count);
-    tn__progress_show(progress, output->bytes, output->bytes + bytes.count + left_bytes);
-    return tn__output_add(output, bytes);
+    tn__progress_show(progress, *done, *done + bytes.count + left_bytes);
+    *done += bytes.count;
+    return sink->add(sink->context, bytes);
 }
 
-static int fetch(struct tn__tool *tool, struct tn__output *output)
+int tn__backup_fetch(struct tn__tool *tool, const struct tn__backup_sink *sink)
 {
     struct tn__http *from = NULL;
     struct tn__progress progress = {.what = "saving", .is_shown = tn__progress_wanted()};
-    int status = tn__tool_login(tool, "user");
-    status = status == TN_CMD_DONE ? begin(tool, &from) : status;
+    uint64_t done = 0;
+    int status = begin(tool, &from);
     while (status == TN_CMD_DONE) {
         char *line = NULL;
         int result = tn__http_long_line(from, &line, tn__clock_now() + tool->timeout);
@@ -98,17 +99,29 @@ static int fetch(struct tn__tool *tool, struct tn__output *output)
             break;
         }
         if (result == TN_OK) {
-            status = take_line(tool, output, line, &progress);
+            status = take_line(tool, sink, line, &progress, &done);
             free(line);
             continue;
         }
         tn__progress_end(&progress);
         status = tn__tool_fail(tool, TN_CMD_FAILED, "unreachable",
                                "the server has stopped sending: %s. %s: run this command again",
-                               from->why, tn__output_left(output));
+                               from->why, sink->left);
     }
     tn__progress_end(&progress);
     return status;
+}
+
+static int add_to_output(void *output, struct tn__span bytes)
+{
+    return tn__output_add(output, bytes);
+}
+
+static int fetch(struct tn__tool *tool, struct tn__output *output)
+{
+    const struct tn__backup_sink sink = {output, add_to_output, tn__output_left(output)};
+    int status = tn__tool_login(tool, "user");
+    return status == TN_CMD_DONE ? tn__backup_fetch(tool, &sink) : status;
 }
 
 /* ---- From a data directory ------------------------------------------------------------------- */

@@ -208,7 +208,8 @@ static int finish_file(struct tn__output *output, struct tn__backup_head *head)
     }
     *head = reader.head;
     tn__backup_close(&reader);
-    return status_of_file(output, tn__backup_file_finish(&output->file));
+    return reader.is_snapshot ? fail_check(output)
+                              : status_of_file(output, tn__backup_file_finish(&output->file));
 }
 
 int tn__output_finish(struct tn__output *output, struct tn__backup_head *head)

@@ -40,4 +40,15 @@ const char *tn__output_left(const struct tn__output *output);
 /* Also after a failure. Removes a file that was not finished. */
 void tn__output_close(struct tn__output *output);
 
+/* ---- tool_backup.c --------------------------------------------------------------------------- */
+
+struct tn__backup_sink {
+    void *context;
+    int (*add)(void *context, struct tn__span bytes);
+    const char *left; /* as tn__output_left() */
+};
+
+/* Have a server send a backup. An etcd sends a snapshot. The bytes are not checked. */
+int tn__backup_fetch(struct tn__tool *tool, const struct tn__backup_sink *sink);
+
 #endif

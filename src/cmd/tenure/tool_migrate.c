@@ -1,4 +1,7 @@
-/* migrate: copy the keys and leases of a running etcd, or of another tenured, into an empty store.
+/* migrate: copy a running etcd, or another tenured, into an empty store, and compare both.
+ *
+ * The copy is exact if both sides allow it: see tool_import.h. Else only keys and leases are
+ * copied, by the calls of etcd's API:
  *
  *   begin     the target is empty, or holds what an earlier run has begun; a marker says so
  *   copy      walk both sides in the order of keys, and change the target where they differ
@@ -15,11 +18,13 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cmd/tenure/tool_import.h"
 #include "cmd/tenure/tool_store.h"
+#include "kv/kv_import.h"
 #include "os/clock.h"
 
 /* The marker. Its value names the source. */
-#define MARKER "tenure-migration"
+#define MARKER TN_KV_IMPORT_MARKER
 
 /* Pairs of one answer. For each answer the server counts all keys that follow, so few long answers
  * are much faster than many short ones. Their length grows until they have so many bytes. */
@@ -57,6 +62,7 @@ struct migration {
     tn_time begun_at;
     tn_time drawn_at;
     bool draws;
+    struct tn__import import;
     int64_t keys; /* that were looked at */
     int64_t bytes;
     int64_t copied;
@@ -462,14 +468,17 @@ static int report(struct migration *migration, bool may_change, int64_t changes)
     const struct tn__tool *tool = migration->tool;
     bool is_whole = migration->differences == 0 && changes == 0;
     int status = is_whole ? TN_CMD_DONE : !may_change ? TN_CMD_FAILED : TN_TOOL_NOT_SO;
-    long long leases = (long long)json_object_size(migration->granted);
+    bool is_exact = migration->import.is_done;
+    long long leases =
+        (long long)(is_exact ? migration->import.leases : json_object_size(migration->granted));
     if (tool->json) {
         tn__tool_print(json_pack(
-            "{s:b, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "equal", migration->differences == 0,
-            "keys", (json_int_t)migration->keys, "bytes", (json_int_t)migration->bytes, "copied",
-            (json_int_t)migration->copied, "deleted", (json_int_t)migration->deleted, "leases",
-            (json_int_t)leases, "ended", (json_int_t)migration->ended, "differences",
-            (json_int_t)migration->differences, "changes", (json_int_t)changes));
+            "{s:b, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:b}", "equal",
+            migration->differences == 0, "keys", (json_int_t)migration->keys, "bytes",
+            (json_int_t)migration->bytes, "copied", (json_int_t)migration->copied, "deleted",
+            (json_int_t)migration->deleted, "leases", (json_int_t)leases, "ended",
+            (json_int_t)migration->ended, "differences", (json_int_t)migration->differences,
+            "changes", (json_int_t)changes, "exact", is_exact));
         return status;
     }
     if (may_change) {
@@ -488,7 +497,7 @@ static int report(struct migration *migration, bool may_change, int64_t changes)
         printf("The source has changed %lld times meanwhile. Stop the programs that write there, "
                "and repeat this command\n",
                (long long)changes);
-    } else if (is_whole && may_change) {
+    } else if (is_whole && may_change && !is_exact) {
         printf("Revisions begin anew: restart programs that remember them\n");
     }
     return status;
@@ -528,6 +537,16 @@ static int tell_apart(struct migration *migration, const char *cluster)
                                "--from and --to name the same store. Name the new one with --to");
 }
 
+/* The target has the snapshot of the source. */
+static int compare_import(struct migration *migration)
+{
+    migration->from.revision = migration->import.revision;
+    migration->copied = (int64_t)migration->import.keys;
+    int status = walk(migration, "comparing", count);
+    wipe(migration);
+    return status == TN_CMD_DONE ? report(migration, true, migration->import.changes) : status;
+}
+
 static int run(struct migration *migration)
 {
     char cluster[32];
@@ -538,6 +557,12 @@ static int run(struct migration *migration)
     int status = look_at(&migration->from, cluster, &revision);
     migration->from.revision = revision;
     status = status == TN_CMD_DONE ? tell_apart(migration, cluster) : status;
+    migration->import = (struct tn__import){
+        .from = migration->from.tool, .to = migration->to.tool, .cluster = cluster};
+    status = status == TN_CMD_DONE ? tn__import_run(&migration->import) : status;
+    if (migration->import.is_done) {
+        return compare_import(migration);
+    }
     status = status == TN_CMD_DONE ? begin(migration, cluster, &may_change) : status;
     if (status == TN_CMD_DONE && may_change) {
         status = copy(migration);
@@ -600,7 +625,8 @@ int tn__tool_migrate(struct tn__tool *tool)
                   own ? "from-key" : "key") &&
         open_side(tool, &migration.to, "to", "ca", "cert", "key")) {
         status = tn__tool_login(migration.from.tool, "from-user");
-        status = status == TN_CMD_DONE ? tn__tool_login(migration.to.tool, "to-user") : status;
+        status = status == TN_CMD_DONE ? tn__import_login(migration.from.tool, migration.to.tool)
+                                       : status;
         status = status == TN_CMD_DONE ? run(&migration) : status;
     }
     close_side(&migration.from);

@@ -202,9 +202,10 @@ static const struct tn__flags_command command_table[] = {
     [TN_TOOL_MIGRATE] =
         {.name = "migrate",
          .arguments = "--from HOST:PORT,...",
-         .help = "copy all keys and leases from a running etcd",
+         .help = "copy the key-value store of a running etcd",
          .epilogue = "The target must be empty. If the command was interrupted, repeat it: it goes "
-                     "on.\nRevisions begin anew.\nStatus: 0 both are equal, 1 failed, 2 wrong "
+                     "on.\nRevisions and users stay, or a warning comes first.\nStatus: 0 both are "
+                     "equal, 1 failed, 2 wrong "
                      "usage, 3 the source has changed\nmeanwhile, 124 time limit passed.\n"},
     [TN_TOOL_AUTH] = {.name = "auth",
                       .arguments = "enable|disable|status",

@@ -330,14 +330,15 @@ int tn__restore_directory(const struct tn__restore *restore, struct tn__kv *kv, 
 
 /* ---- The command ----------------------------------------------------------------------------- */
 
-int tn__restore_load(struct tn__tool *tool, const char *path, struct tn__kv *kv,
-                     struct tn__restore_file *file)
+int tn__restore_load_from(struct tn__tool *tool, int opened, const char *path, struct tn__kv *kv,
+                          struct tn__restore_file *file)
 {
     char why[1024];
     struct tn__progress progress = {.what = "checking", .is_shown = tn__progress_wanted()};
     const struct tn__backup_progress shown = {tn__progress_show, &progress};
     struct tn__backup_reader reader;
-    int error = tn__backup_open(&reader, path, &shown, why, sizeof(why));
+    int error = opened >= 0 ? tn__backup_open_at(&reader, opened, path, &shown, why, sizeof(why))
+                            : tn__backup_open(&reader, path, &shown, why, sizeof(why));
     tn__progress_end(&progress);
     if (error == TN_OK) {
         error = tn__backup_load(&reader, kv);
@@ -346,8 +347,20 @@ int tn__restore_load(struct tn__tool *tool, const char *path, struct tn__kv *kv,
         memcpy(file->digest, reader.check.end + TN_BACKUP_LENGTH_BYTES, sizeof(file->digest));
         tn__backup_close(&reader);
     }
+    if (error == TN_OK && reader.orphans > 0) {
+        fprintf(stderr,
+                "tenure: warning: %llu keys name a lease that the snapshot lacks. They have no "
+                "lease now, and stay until they are deleted\n",
+                (unsigned long long)reader.orphans);
+    }
     return error == TN_OK ? TN_CMD_DONE
                           : tn__tool_fail(tool, TN_CMD_FAILED, "unreadable", "%s", why);
+}
+
+int tn__restore_load(struct tn__tool *tool, const char *path, struct tn__kv *kv,
+                     struct tn__restore_file *file)
+{
+    return tn__restore_load_from(tool, -1, path, kv, file);
 }
 
 static int make(struct tn__tool *tool, struct tn__restore *restore, struct tn__kv *kv)

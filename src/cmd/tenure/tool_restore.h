@@ -27,6 +27,10 @@ struct tn__restore_file {
 int tn__restore_load(struct tn__tool *tool, const char *path, struct tn__kv *kv,
                      struct tn__restore_file *file);
 
+/* The same from a file that is open, unless `opened` is below 0. Then `path` is only its name. */
+int tn__restore_load_from(struct tn__tool *tool, int opened, const char *path, struct tn__kv *kv,
+                          struct tn__restore_file *file);
+
 /* The ceiling of a cluster that takes the place of one with the ceiling `known`. Warns if the date
  * does not fit. Returns the command's status. */
 int tn__restore_ceiling(const struct tn__tool *tool, uint64_t known, uint64_t *ceiling);

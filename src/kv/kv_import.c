@@ -1,0 +1,185 @@
+/* See kv_import.h. */
+#include "kv/kv_import.h"
+
+#include <tenure/error.h>
+
+#include "base/assert.h"
+#include "base/crc32c.h"
+#include "etcd/buckets.h"
+#include "kv/kv_range.h"
+#include "kv/kv_snapshot_internal.h"
+
+/* The key of a part: the marker, a zero byte, and the number. */
+#define PART_KEY_BYTES (sizeof(TN_KV_IMPORT_MARKER) + 8)
+
+/* The file of a last part. The pin keeps its parts, which never change. */
+struct imported {
+    const struct tn__kv_import *request;
+    struct tn__span *parts; /* request->part + 1 */
+    struct tn__kv_pin pin;
+};
+
+static struct tn__span key_of_part(uint32_t part, uint8_t bytes[PART_KEY_BYTES])
+{
+    memcpy(bytes, TN_KV_IMPORT_MARKER, sizeof(TN_KV_IMPORT_MARKER));
+    tn__bucket_put_number(bytes + sizeof(TN_KV_IMPORT_MARKER), part);
+    return (struct tn__span){bytes, PART_KEY_BYTES};
+}
+
+/* `version` 0: a deletion. */
+static void add_at_present(struct tn__kv_store *store, struct tn__span key, int64_t version,
+                           struct tn__span value)
+{
+    const struct tn__kv_change change = {
+        .mod_revision = store->revision,
+        .create_revision = version > 0 ? store->revision : 0,
+        .version = version,
+        .auth = store->auth.hash,
+    };
+    tn__kv_journal_append(&store->journal,
+                          tn__kv_add_version(store, tn__kv_need_key(store, key), change, value));
+}
+
+/* ---- The file -------------------------------------------------------------------------------- */
+
+/* None: it is missing. A compacted part counts as missing, as members sweep at different times. */
+static struct tn__span find_part(const struct tn__kv_store *store, uint32_t part)
+{
+    uint8_t bytes[PART_KEY_BYTES];
+    struct tn__span name = key_of_part(part, bytes);
+    struct tn__kv_walk walk;
+    tn__kv_tree_seek(&store->keys, tn__kv_key_place(name), &walk);
+    const struct tn__kv_key *key = tn__kv_tree_next(&walk);
+    if (key == NULL || tn__span_compare(tn__kv_key_span(key), name) != 0 ||
+        key->last->mod_revision < store->compacted) {
+        return (struct tn__span){0};
+    }
+    return (struct tn__span){key->last->value, key->last->value_count};
+}
+
+/* NULL: a part is missing, or has another length than the first one. */
+static struct tn__span *find_parts(const struct tn__kv_store *store,
+                                   const struct tn__kv_import *request, struct tn__arena *arena)
+{
+    size_t first = find_part(store, 0).count;
+    for (uint32_t i = 0; i < request->part; i++) {
+        if (first == 0 || find_part(store, i).count != first) {
+            return NULL;
+        }
+    }
+    struct tn__span *parts = tn__kv_take(arena, ((size_t)request->part + 1) * sizeof(parts[0]));
+    for (uint32_t i = 0; i < request->part; i++) {
+        parts[i] = find_part(store, i);
+    }
+    parts[request->part] = request->bytes;
+    return parts;
+}
+
+static int read_parts(void *context, uint64_t at, void *bytes, size_t count)
+{
+    const struct imported *imported = context;
+    uint64_t part_bytes = imported->parts[0].count;
+    for (uint8_t *to = bytes; count > 0;) {
+        uint64_t part = at / part_bytes;
+        part = part < imported->request->part ? part : imported->request->part;
+        size_t offset = (size_t)(at - part * part_bytes);
+        size_t left = imported->parts[part].count - offset;
+        size_t taken = left < count ? left : count;
+        memcpy(to, imported->parts[part].at + offset, taken);
+        to += taken;
+        at += taken;
+        count -= taken;
+    }
+    return TN_OK;
+}
+
+/* Without the lock. The sender has read the same file, and has reported what is wrong with it. */
+static bool read_imported(const struct tn__kv *kv, struct imported *imported,
+                          struct tn__kv_store *store)
+{
+    const struct tn__kv_import *request = imported->request;
+    struct tn__bolt_source source = {.context = imported, .read = read_parts};
+    struct tn__bolt_reader file;
+    struct tn__kv_snapshot_found found;
+    struct tn__text why;
+    char reason[1];
+    uint32_t checksum = 0;
+    for (uint64_t i = 0; i <= request->part; i++) {
+        checksum = tn__crc32c(checksum, imported->parts[i].at, imported->parts[i].count);
+        source.bytes += imported->parts[i].count;
+    }
+    tn__text_init(&why, reason, sizeof(reason));
+    return checksum == request->checksum &&
+           tn__bolt_open(&file, &source, kv->host.memory, &why) == TN_OK &&
+           (request->keeps_users ||
+            tn__kv_snapshot_users(&store->auth, &file, request->secret.at) == TN_OK) &&
+           tn__kv_snapshot_fill(&kv->host, store, &file, &found) == TN_OK;
+}
+
+/* ---- The new state --------------------------------------------------------------------------- */
+
+/* Only commands change what is read of the former state here, so this needs no lock. */
+static void take_from_former(struct tn__kv_store *store, const struct tn__kv_store *former,
+                             const struct tn__kv_import *request)
+{
+    if (request->keeps_users && former->auth.bytes.count > 0) {
+        int error = tn__kv_auth_load(&store->auth, former->auth.bytes);
+        tn_assert(error == TN_OK);
+    }
+    if (store->revision < former->revision) {
+        store->revision = store->compacted = former->revision;
+    }
+    store->alarms_count = former->alarms_count;
+    memcpy(store->alarms, former->alarms, sizeof(store->alarms));
+    store->seats_count = former->seats_count;
+    memcpy(store->seats, former->seats, sizeof(store->seats));
+    if (request->marker.count > 0) {
+        add_at_present(store, tn__span_of(TN_KV_IMPORT_MARKER), 1, request->marker);
+    }
+}
+
+static bool finish_import(struct tn__kv *kv, const struct tn__kv_import *request,
+                          struct tn__arena *arena)
+{
+    struct tn__kv_store *former = kv->store;
+    struct imported imported = {.request = request, .parts = find_parts(former, request, arena)};
+    if (imported.parts == NULL || request->secret.count != TN_KV_SECRET_BYTES) {
+        return false;
+    }
+    tn__kv_pin(former, &imported.pin, former->compacted);
+    kv->host.unlock(kv->host.context);
+    struct tn__kv_store *store = tn__kv_store_new(kv->host.memory);
+    store->renewals_count = former->renewals_count; /* an expiry on its way ends no new lease */
+    bool is_read = read_imported(kv, &imported, store);
+    kv->host.lock(kv->host.context);
+    (void)tn__kv_unpin(former, &imported.pin);
+    kv->host.unlock(kv->host.context);
+    if (is_read) {
+        take_from_former(store, former, request);
+        tn__kv_replace(kv, store);
+    } else {
+        tn__kv_store_free(store);
+    }
+    kv->host.lock(kv->host.context);
+    return is_read;
+}
+
+enum tn__etcd_error tn__kv_import(struct tn__kv *kv, const struct tn__kv_import *request,
+                                  struct tn__arena *arena,
+                                  struct tn__etcd_header_response *response)
+{
+    uint8_t bytes[PART_KEY_BYTES];
+    struct tn__span key = key_of_part(request->part, bytes);
+    bool is_marked = tn__kv_find(kv->store, tn__span_of(TN_KV_IMPORT_MARKER)) != NULL;
+    if ((kv->store->keys_count > 0 && !is_marked) || tn__kv_find(kv->store, key) != NULL) {
+        return TN_ETCD_ERROR_NOT_EMPTY;
+    }
+    if (request->is_last && !finish_import(kv, request, arena)) {
+        return TN_ETCD_ERROR_IMPORT_DAMAGED;
+    }
+    if (!request->is_last && request->bytes.count > 0) {
+        add_at_present(kv->store, key, 0, request->bytes);
+    }
+    response->header = tn__kv_new_header(arena, kv->store->revision);
+    return TN_ETCD_ERROR_NONE;
+}

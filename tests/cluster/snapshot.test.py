@@ -1,0 +1,216 @@
+#!/usr/bin/env python3
+"""A random store goes from etcd to tenure and back, by snapshots, and stays equal.
+
+Usage: snapshot.test.py [ROUNDS]      `make swap` runs many rounds
+
+In each round etcd changes and compacts the store, and then tenured does. So each reads what the
+other has written, and etcd works on the pages that tenured has made. Newer releases of etcd need
+etcdutl in the PATH.
+"""
+# timeout: 200
+import base64
+import json
+import pathlib
+import random
+import shutil
+import subprocess
+import sys
+import tempfile
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "house"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
+import cluster  # noqa: E402
+import etcd_pair  # noqa: E402
+import tap  # noqa: E402
+from cluster import TENURE, TENURED, run  # noqa: E402
+
+ROUNDS = int(sys.argv[1]) if sys.argv[1:] else 1
+CHANGES = 60 if ROUNDS == 1 else 600
+SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="snapshot-"))
+FILE = SCRATCH / "snapshot.db"
+ALL = {"key": "AA==", "range_end": "AA=="}
+ETCDUTL = "etcdutl" if shutil.which("etcdutl") else "etcdctl"
+suite = tap.Suite()
+
+
+def encode(data):
+    return base64.b64encode(data).decode()
+
+
+def must(*words):
+    status, out, err = run([str(word) for word in words], 120,
+                           env=cluster.environment(ETCDCTL_API="3"))
+    assert status == 0, f"{words}: {out}{err}"
+    return out
+
+
+class Server:
+    """An etcd or a tenured with the same flags, alone."""
+
+    def __init__(self, program, is_restored=True):
+        self.port, peer = cluster.free_ports(2)
+        self.folder = pathlib.Path(tempfile.mkdtemp(dir=SCRATCH))
+        client, url = f"http://127.0.0.1:{self.port}", f"http://127.0.0.1:{peer}"
+        place = ["--name", "a", "--data-dir", str(self.folder / "a")]
+        member = ["--initial-advertise-peer-urls", url, "--initial-cluster", f"a={url}"]
+        if is_restored and program == "etcd":
+            must(ETCDUTL, "snapshot", "restore", FILE, *place, *member)
+        elif is_restored:
+            must(TENURE, "restore", FILE, "--bump-revision", "0", *place)
+        with open(self.folder / "log", "w") as log:
+            self.process = cluster.start(
+                [program, *place, *member, "--listen-peer-urls", url, "--bcrypt-cost", "4",
+                 "--listen-client-urls", client, "--advertise-client-urls", client,
+                 *(["--heartbeat-interval", "20", "--election-timeout", "200"]
+                   if program == "etcd" else [])], stdout=log, stderr=log)
+        assert cluster.wait_for(lambda: etcd_pair.is_ready(self.port)), (
+            self.folder / "log").read_text()
+        self.connection = etcd_pair.Connection(self.port)
+        self.token = ""
+        self.token = self.log_in("root") or ""
+
+    def ask(self, path, **body):
+        self.connection.send([(path, json.dumps(body), self.token)])
+        return json.loads(self.connection.answer()[1])
+
+    def must(self, path, **body):
+        answer = self.ask(path, **body)
+        assert "header" in answer, f"{path}: {answer}"
+        return answer
+
+    def log_in(self, name):
+        return self.ask("auth/authenticate", name=name, password=f"word of {name}").get("token")
+
+    def revision(self):
+        return int(self.must("kv/range", key="AA==")["header"]["revision"])
+
+    def save_and_stop(self):
+        must("etcdctl", "snapshot", "save", FILE, "--endpoints", f"127.0.0.1:{self.port}",
+             "--user", "root:word of root")
+        self.connection.close()
+        self.process.kill()
+        self.process.wait()
+        shutil.rmtree(self.folder)
+
+    def events(self, first, last):
+        stream, seen = etcd_pair.Connection(self.port), []
+        stream.send([("watch", json.dumps({"create_request": {**ALL, "start_revision": first}}),
+                      self.token)])
+        stream.head()
+        while not seen or int(seen[-1]["kv"]["mod_revision"]) < last:
+            seen += json.loads(stream.line())["result"].get("events", [])
+        stream.close()
+        return seen
+
+    def contents(self, compacted):
+        """All that clients can see."""
+        def told(path, field, **body):
+            return self.must(path, **body).get(field, [])
+
+        leases = {one["ID"]: self.must("lease/timetolive", ID=one["ID"], keys=True)
+                  for one in told("lease/leases", "leases")}
+        users = told("auth/user/list", "users")
+        return {
+            "revision": self.revision(),
+            "keys": told("kv/range", "kvs", **ALL),
+            "oldest keys": told("kv/range", "kvs", revision=compacted, **ALL),
+            "compacted": "compacted" in str(self.ask("kv/range", revision=compacted - 1, **ALL)),
+            "events": self.events(compacted + 1, self.revision()),
+            "leases": {number: (lease["grantedTTL"], sorted(lease.get("keys", [])))
+                       for number, lease in leases.items()},
+            "users": {name: (told("auth/user/get", "roles", name=name), bool(self.log_in(name)))
+                      for name in users},
+            "roles": {name: sorted(map(str, told("auth/role/get", "perm", role=name)))
+                      for name in told("auth/role/list", "roles") if name != "root"},
+        }
+
+
+def change(server, dice, name):
+    """Keys, leases, a user and a role, with a compaction among them. Returns its revision."""
+    def key():
+        return encode(b"\xff\0%04d" % dice.randrange(20 * CHANGES))
+
+    def put(lease=0):
+        size = dice.choice([0, 9, 9, 9, 300, 2100, 9000]) if dice.random() < 0.999 else 700000
+        return {"key": key(), "value": encode(dice.randbytes(size)), "lease": lease}
+
+    compact_at = dice.randrange(CHANGES // 2, CHANGES)
+    for step in range(CHANGES):
+        lease, kind = dice.choice([1, 2, 3, 1 << 62]), dice.randrange(20)
+        if kind < 8:
+            server.ask("kv/put", **put(lease if kind < 4 else 0))
+        elif kind < 14:
+            server.ask("kv/txn", success=[{"request_delete_range": {"key": key()}},
+                                          *({"request_put": put()} for _ in range(12))])
+        elif kind < 16:
+            first = dice.randrange(20 * CHANGES)
+            server.must("kv/deleterange", key=encode(b"\xff\0%04d" % first),
+                        range_end=encode(b"\xff\0%04d" % (first + 3 * CHANGES // 2)))
+        elif kind < 19:
+            server.ask("lease/grant", ID=lease, TTL=dice.randrange(5000, 9000))
+        else:
+            server.ask("lease/revoke", ID=lease)
+        if step == compact_at:
+            server.must("kv/put", key=key())
+            compacted = server.revision()
+            server.must("kv/compaction", revision=compacted, physical=True)
+    server.must("auth/role/add", name=name)
+    for kind in ("READ", "WRITE", "READWRITE"):
+        server.must("auth/role/grant", name=name,
+                    perm={"permType": kind, "key": key(), "range_end": dice.choice(["", "AA=="])})
+    server.must("auth/user/add", name=name, password=f"word of {name}")
+    for user in (name, "root"):
+        server.must("auth/user/grant", user=user, role=name)
+    server.token = server.token and server.log_in("root")
+    server.must("kv/put", key=key())
+    return compacted
+
+
+def move(server, program, dice, name):
+    """Change the store, and go on with the other program."""
+    compacted = change(server, dice, name)
+    before = server.contents(compacted)
+    server.save_and_stop()
+    told = json.loads(must(ETCDUTL, "snapshot", "status", FILE, "-w", "json"))
+    server = Server(program)
+    after = server.contents(compacted)
+    suite.check(f"{name}: the_store_is_equal", told["revision"] == before["revision"]
+                and after == before and before["compacted"] and server.token,
+                [part for part in before if before[part] != after[part]])
+    return server
+
+
+def check_wrong_files():
+    whole = FILE.read_bytes()
+    for name, content, words in (("whole", whole, "is a whole backup"),
+                                 ("changed", whole[:9000] + b"\1" + whole[9001:], "SHA-256"),
+                                 ("without_its_hash", whole[:-32], "member/snap/db")):
+        done = subprocess.run([TENURE, "backup", "--verify", "-"], input=content, check=False,
+                              capture_output=True, timeout=120)
+        suite.check(f"a_pipe_is_judged: {name}", (done.returncode == 0) == (name == "whole")
+                    and words.encode() in done.stdout + done.stderr, done)
+
+
+def main():
+    if not shutil.which("etcd") or not shutil.which("etcdctl"):
+        suite.skip("the_store_is_equal", "no etcd and etcdctl here")
+        return
+    server = Server("etcd", is_restored=False)
+    server.must("auth/user/add", name="root", password="word of root")
+    server.must("auth/user/add", name="certified", options={"no_password": True})
+    server.must("auth/role/add", name="root")
+    server.must("auth/user/grant", user="root", role="root")
+    server.must("auth/enable")
+    server.token = server.log_in("root")
+    for seed in range(ROUNDS):
+        dice = random.Random(seed)
+        server = move(server, TENURED, dice, f"seed-{seed}-to-tenure")
+        server = move(server, "etcd", dice, f"seed-{seed}-to-etcd")
+    check_wrong_files()
+    server.must("kv/deleterange", **ALL)
+    server.must("kv/put", key="AQ==")
+    server.must("kv/compaction", revision=server.revision(), physical=True)
+    suite.check("etcd_compacts_all_of_our_pages", server.must("kv/range", **ALL)["count"] == "1")
+
+
+cluster.play(main, suite, SCRATCH)
