@@ -113,6 +113,7 @@ void tn__etcd_keeper_timer(struct tn__service *service);
 /* ---- etcd_renewals.c ------------------------------------------------------------------------- */
 
 void tn__etcd_renewals_init(struct tn__service *service);
+void tn__etcd_renewals_end(struct tn__service *service);
 /* The outermost event is about to end. */
 void tn__etcd_take_own_notes(struct tn__service *service);
 /* The store has opened, or the group has another leader: ask again at once. */

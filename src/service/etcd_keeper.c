@@ -65,7 +65,7 @@ static bool expire_leases(struct tn__service *service)
     tn__etcd_look_at_standing(service);
     uint64_t version = tn__etcd_surveyed_version(service); /* Y3 */
     bool may_end = tn__etcd_holds_renewals(service) ? version != 0 : TN__HOST(service, leads);
-    if (!may_end ||
+    if (!may_end || service->now < service->renewals.no_end_before ||
         tn__kv_expired(service->kv, version, EXPIRED_MAX, &keeper->ask.command, &due) == 0) {
         return false;
     }

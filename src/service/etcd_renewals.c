@@ -14,15 +14,9 @@ void tn__etcd_renewals_init(struct tn__service *service)
     tn__etcd_survey_init(service);
 }
 
-void tn__service_end(struct tn__service *service)
+void tn__etcd_renewals_end(struct tn__service *service)
 {
     struct tn__etcd_renewals *renewals = &service->renewals;
-    tn_assert(service->events_count == 0);
-    while (service->left_watches != NULL) {
-        tn__etcd_lock(service);
-        tn__etcd_drop_watchers(service);
-        tn__etcd_unlock(service);
-    }
     tn__etcd_drop_rounds(service);
     tn__note_drop(&renewals->line.request, service->options.memory);
     tn__note_drop(&renewals->survey.page, service->options.memory);

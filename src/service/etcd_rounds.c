@@ -3,13 +3,19 @@
  *
  *   FREE --RENEW--> WAITS --what was committed is executed--> HOLDS --a majority--> RENEWED, FREE
  *
- * All rounds are dropped when the leader's version or the voters change. */
+ * All rounds are dropped when the leader's version or the voters change.
+ *
+ * Behind a long command, renewals wait in their round, and further ones in the lines. That wait
+ * must end no lease. So the keeper holds still until they have had time to come. */
 #include "service/etcd_renewals.h"
 
 #include "base/assert.h"
 
 /* Between two looks at how far the store has executed. */
 #define EXECUTION_LOOK_NS (TN_MILLISECOND / 4)
+
+/* A longer wait for that holds the keeper back. */
+#define LONG_WAIT_NS (TN_KV_GRACE_NS / 2)
 
 static void drop_round(struct tn__service *service, struct tn__etcd_round *round)
 {
@@ -79,6 +85,9 @@ void tn__etcd_begin_rounds(struct tn__service *service)
     renewals->rounds_at = TN_TIME_NEVER;
     for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
         struct tn__etcd_round *round = &renewals->rounds[i];
+        if (round->state == TN_ETCD_ROUND_WAITS && service->now - round->came_at > LONG_WAIT_NS) {
+            renewals->no_end_before = service->now + TN_KV_GRACE_NS;
+        }
         if (round->state == TN_ETCD_ROUND_WAITS && round->slot <= renewals->standing.executed) {
             begin_holding(service, round);
         } else if (round->state == TN_ETCD_ROUND_WAITS) {
@@ -116,6 +125,7 @@ void tn__etcd_take_renew(struct tn__service *service, tn_node_id from, const str
     drop_round(service, round);
     round->state = TN_ETCD_ROUND_WAITS;
     round->from = from;
+    round->came_at = service->now;
     round->slot = standing->committed;
     tn__note_begin(&round->answer, service->options.memory, TN_NOTE_RENEWED, note->id, 0);
     for (uint32_t i = 0; i < note->count; i++) {

@@ -23,6 +23,17 @@ void tn__service_init(struct tn__service *service, const struct tn__service_opti
     tn__etcd_keeper_init(service);
 }
 
+void tn__service_end(struct tn__service *service)
+{
+    tn_assert(service->events_count == 0);
+    while (service->left_watches != NULL) {
+        tn__etcd_lock(service);
+        tn__etcd_drop_watchers(service);
+        tn__etcd_unlock(service);
+    }
+    tn__etcd_renewals_end(service);
+}
+
 void tn__etcd_arena_init(const struct tn__service *service, struct tn__arena *arena)
 {
     tn__arena_init(arena, service->options.memory, TN_ETCD_ARENA_BYTES_MAX);
