@@ -169,8 +169,7 @@ const struct tn__kv_version *tn__kv_find(const struct tn__kv_store *store, struc
 
 struct tn__kv_key *tn__kv_need_key(struct tn__kv_store *store, struct tn__span bytes)
 {
-    struct tn__kv_key *key =
-        tn__kv_tree_follows(&store->keys, tn__kv_key_place(bytes)) ? NULL : find_key(store, bytes);
+    struct tn__kv_key *key = tn__kv_tree_find(&store->keys, tn__kv_key_place(bytes));
     if (key != NULL) {
         return key;
     }

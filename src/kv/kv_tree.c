@@ -129,19 +129,37 @@ static struct tn__kv_node *add_item(const struct tn__kv_tree *tree, struct tn__k
     return right;
 }
 
+/* NULL: there is none. */
+static void *item_behind_gap(const struct tn__kv_walk *gap)
+{
+    for (uint32_t level = 0; level < gap->levels; level++) {
+        uint32_t next = gap->at[level] + (level > 0 ? 1 : 0);
+        if (next < gap->nodes[level]->count) {
+            return gap->nodes[level]->items[next];
+        }
+    }
+    return NULL;
+}
+
 bool tn__kv_tree_follows(const struct tn__kv_tree *tree, struct tn__kv_place place)
 {
     const struct tn__kv_walk *gap = &tree->gap;
     if (gap->levels == 0 || compare_item(tree, gap->nodes[0]->items[gap->at[0] - 1], place) >= 0) {
         return false;
     }
-    for (uint32_t level = 0; level < gap->levels; level++) {
-        uint32_t next = gap->at[level] + (level > 0 ? 1 : 0);
-        if (next < gap->nodes[level]->count) {
-            return compare_item(tree, gap->nodes[level]->items[next], place) > 0;
-        }
+    const void *next = item_behind_gap(gap);
+    return next == NULL || compare_item(tree, next, place) > 0;
+}
+
+void *tn__kv_tree_find(struct tn__kv_tree *tree, struct tn__kv_place place)
+{
+    if (tree->root == NULL || tn__kv_tree_follows(tree, place)) {
+        return NULL;
     }
-    return true;
+    tn__kv_tree_seek(tree, place, &tree->gap);
+    void *item = item_behind_gap(&tree->gap);
+    tree->gap.levels = tree->gap.at[0] > 0 ? tree->gap.levels : 0;
+    return item != NULL && compare_item(tree, item, place) == 0 ? item : NULL;
 }
 
 static struct tn__kv_node *insert_below(struct tn__kv_tree *tree, struct tn__kv_node *node,

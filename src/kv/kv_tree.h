@@ -9,7 +9,8 @@
  *     leaves:  a b d f       k m p                items
  *
  * Keys are often written in ascending order. So the tree remembers the gap behind the item that was
- * inserted or marked last. An item that belongs there needs no search.
+ * inserted or marked last, or at the place that was searched last. An item that belongs there needs
+ * no search.
  *
  * Marks. An item is *live* or not, since some revision. For each child an inner node has the number
  * of live items below it, and the latest of their revisions. If that one is not above the revision
@@ -55,6 +56,9 @@ struct tn__kv_tree {
 
 /* Is the place in the gap? Then no item has it. */
 bool tn__kv_tree_follows(const struct tn__kv_tree *tree, struct tn__kv_place place);
+
+/* The item at a place. NULL: there is none, and to insert one needs no second search. */
+void *tn__kv_tree_find(struct tn__kv_tree *tree, struct tn__kv_place place);
 
 /* Items with equal places are kept in the order in which they were inserted. The item is not live,
  * since revision 0. */

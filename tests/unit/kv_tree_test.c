@@ -12,8 +12,11 @@ struct item {
     int64_t marked_at;
 };
 
+static uint64_t looks;
+
 static struct tn__kv_place place_of(const void *item)
 {
+    looks += 1;
     return (struct tn__kv_place){.number = ((const struct item *)item)->number};
 }
 
@@ -67,6 +70,9 @@ static void mark(struct tn__kv_tree *tree, struct item *item, bool is_live, int6
 static void change(struct tn__kv_tree *tree, struct item *item, bool in)
 {
     assert_false(item->in && tn__kv_tree_follows(tree, place_of(item)));
+    if (item->number % 3 == 0) {
+        assert_ptr_equal(tn__kv_tree_find(tree, place_of(item)), item->in ? item : NULL);
+    }
     if (in && !item->in) {
         tn__kv_tree_insert(tree, item);
     } else if (!in && item->in) {
@@ -134,6 +140,25 @@ static void test_ascending_items_fill_the_nodes(void **state)
     free(items);
 }
 
+static void test_a_new_item_takes_one_search(void **state)
+{
+    (void)state;
+    struct item *items = calloc(NUMBERS, sizeof(*items));
+    struct tn__kv_tree tree = {.memory = &memory, .place_of = place_of};
+    uint64_t looks_after = 0;
+    for (uint32_t i = 0; i < NUMBERS; i++) {
+        items[i].number = i * 7919 % NUMBERS;
+        assert_null(tn__kv_tree_find(&tree, place_of(&items[i])));
+        looks = 0;
+        tn__kv_tree_insert(&tree, &items[i]);
+        tn__kv_tree_mark(&tree, &items[i], true, i);
+        looks_after += looks;
+    }
+    assert_in_range(looks_after, NUMBERS, 4 * NUMBERS); /* the item, its neighbours, and splits */
+    tn__kv_tree_clear(&tree);
+    free(items);
+}
+
 static void test_equal_places_keep_the_order_of_insertion(void **state)
 {
     (void)state;
@@ -157,6 +182,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_tree_has_what_was_inserted_and_not_removed),
         cmocka_unit_test(test_ascending_items_fill_the_nodes),
+        cmocka_unit_test(test_a_new_item_takes_one_search),
         cmocka_unit_test(test_equal_places_keep_the_order_of_insertion),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
