@@ -443,6 +443,21 @@ static int load_all(struct loader *loader)
     return more == 0 && hash == head[HEAD_HASH] && leases_exist(store) ? TN_OK : TN_ERROR_DAMAGED;
 }
 
+void tn__kv_replace(struct tn__kv *kv, struct tn__kv_store *store)
+{
+    kv->host.lock(kv->host.context);
+    tn__kv_cursor_move(kv, store);
+    struct tn__kv_store *over = kv->store;
+    over->retired = true;
+    store->counters = over->counters;
+    bool is_free = over->pins == NULL;
+    kv->store = store;
+    kv->host.unlock(kv->host.context);
+    if (is_free) {
+        tn__kv_store_free(over);
+    }
+}
+
 int tn__kv_load(struct tn__kv *kv, const struct tn__kv_source *from)
 {
     const struct tn__kv_host *host = &kv->host;
@@ -456,25 +471,13 @@ int tn__kv_load(struct tn__kv *kv, const struct tn__kv_source *from)
     if (loader.bytes.bytes != NULL) {
         (void)host->memory->allocate(host->memory->context, loader.bytes.bytes, 0);
     }
-    struct tn__kv_store *over = loader.store;
-    bool is_free = true;
-    if (error == TN_OK) {
-        host->lock(host->context);
-        tn__kv_cursor_move(kv, loader.store);
-        over = kv->store;
-        over->retired = true;
-        loader.store->counters = over->counters;
-        is_free = over->pins == NULL;
-        kv->store = loader.store;
-        host->unlock(host->context);
+    if (error != TN_OK) {
+        tn__kv_store_free(loader.store);
+        return error;
     }
-    if (is_free) {
-        tn__kv_store_free(over);
-    }
-    if (error == TN_OK) {
-        host->changed(host->context);
-    }
-    return error;
+    tn__kv_replace(kv, loader.store);
+    host->changed(host->context);
+    return TN_OK;
 }
 
 void tn__kv_raise(struct tn__kv *kv, int64_t revisions)

@@ -24,6 +24,9 @@ struct tn__kv {
     struct tn__kv_cursor cursor;
 };
 
+/* Let a state take the place of the present one. Without the lock. */
+void tn__kv_replace(struct tn__kv *kv, struct tn__kv_store *store);
+
 /* This state is about to replace the present one: the cursor goes over to it [with the lock]. */
 void tn__kv_cursor_move(struct tn__kv *kv, struct tn__kv_store *store);
 

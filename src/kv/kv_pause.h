@@ -21,9 +21,9 @@
  * that ends several leases makes a revision for each, and each is seen when it is whole.
  *
  * Invariants:
- *  inv.K6  During a pause no thread changes keys, versions or the journal, or removes a lease. So
+ *  inv.K7  During a pause no thread changes keys, versions or the journal, or removes a lease. So
  *          the command's walks and pointers stay valid, and it may read keys without the lock.
- *  inv.K7  A command does not pause between the removal of a lease and the end of its revision. */
+ *  inv.K8  A command does not pause between the removal of a lease and the end of its revision. */
 #ifndef TN_KV_KV_PAUSE_H
 #define TN_KV_KV_PAUSE_H
 

@@ -363,7 +363,7 @@ bool tn__kv_scan_next(struct tn__kv_scan *scan, uint32_t keys_max, size_t bytes_
 
 /* ---- Whole reads and steps ------------------------------------------------------------------- */
 
-/* Bring a scan to GIVE. Returns true if the command has paused for that (inv.K6). */
+/* Bring a scan to GIVE. Returns true if the command has paused for that (inv.K7). */
 static bool begin_whole_scan(struct tn__kv_scan *scan, struct tn__kv_store *store,
                              const struct tn__etcd_range_request *request)
 {

@@ -23,9 +23,6 @@ int tn__kv_snapshot_message(const struct tn__bolt_reader *file, const char *buck
 int tn__kv_snapshot_fill(const struct tn__kv_host *host, struct tn__kv_store *store,
                          const struct tn__bolt_reader *file, struct tn__kv_snapshot_found *found);
 
-/* Let a state take the place of the present one. Without the lock. */
-void tn__kv_replace(struct tn__kv *kv, struct tn__kv_store *store);
-
 /* ---- kv_snapshot_users.c --------------------------------------------------------------------- */
 
 /* Errors: as tn__kv_snapshot_load(). */

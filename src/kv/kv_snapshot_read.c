@@ -231,20 +231,6 @@ int tn__kv_snapshot_fill(const struct tn__kv_host *host, struct tn__kv_store *st
     return error;
 }
 
-void tn__kv_replace(struct tn__kv *kv, struct tn__kv_store *store)
-{
-    kv->host.lock(kv->host.context);
-    struct tn__kv_store *over = kv->store;
-    over->retired = true;
-    store->counters = over->counters;
-    bool is_free = over->pins == NULL;
-    kv->store = store;
-    kv->host.unlock(kv->host.context);
-    if (is_free) {
-        tn__kv_store_free(over);
-    }
-}
-
 int tn__kv_snapshot_load(struct tn__kv *kv, const struct tn__bolt_source *source,
                          const uint8_t secret[TN_KV_SECRET_BYTES],
                          struct tn__kv_snapshot_found *found, struct tn__text *why)

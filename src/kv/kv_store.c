@@ -211,7 +211,7 @@ static void replace(struct tn__kv_store *store, struct tn__kv_key *key, struct t
     }
     bool is_live = last->version > 0;
     if (is_live != (before != NULL && before->version > 0)) {
-        tn__kv_tree_mark(&store->keys, key, is_live, last->mod_revision); /* inv.K5 */
+        tn__kv_tree_mark(&store->keys, key, is_live, last->mod_revision); /* inv.K9 */
         store->keys_count = is_live ? store->keys_count + 1 : store->keys_count - 1;
     }
     store->bytes_alive += alive_bytes(last) - alive_bytes(before);
@@ -324,7 +324,7 @@ bool tn__kv_store_can_sweep(const struct tn__kv_store *store)
 bool tn__kv_store_sweep(struct tn__kv_store *store, uint32_t changes_max)
 {
     if (store->command.state == TN_KV_PAUSES) {
-        return tn__kv_store_can_sweep(store); /* inv.K6 */
+        return tn__kv_store_can_sweep(store); /* inv.K7 */
     }
     int64_t revision = lowest_read(store);
     for (uint32_t i = 0; i < changes_max; i++) {

@@ -19,7 +19,7 @@
  *  inv.K2  `before` of a version is the one that it has replaced, or NULL if that is swept.
  *  inv.K3  `attached` has exactly the keys whose last version has a lease, and the lease exists.
  *  inv.K4  What is visible at a pinned or not compacted revision is there.
- *  inv.K5  A key is marked in `keys` when it is created or deleted. It is live if it exists. */
+ *  inv.K9  A key is marked in `keys` when it is created or deleted. It is live if it exists. */
 #ifndef TN_KV_KV_STORE_H
 #define TN_KV_KV_STORE_H
 

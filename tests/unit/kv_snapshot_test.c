@@ -455,9 +455,39 @@ static void test_an_import_replaces_only_an_empty_or_marked_store_and_only_whole
     stage_close(&to);
 }
 
+static void test_watchers_follow_the_imported_state(void **state)
+{
+    (void)state;
+    struct stage from;
+    struct stage to;
+    struct tn__kv_news news;
+    uint64_t random = 1;
+    stage_open(&from);
+    stage_open(&to);
+    for (int i = 0; i < 50; i++) {
+        change(&from, &random);
+    }
+    struct tn__buffer file = save(&from, NULL);
+    tn__kv_cursor_begin(to.kv);
+    const struct tn__kv_import request = {
+        .bytes = {file.bytes, file.length},
+        .is_last = true,
+        .checksum = tn__crc32c(0, file.bytes, file.length),
+        .secret = {secret, sizeof(secret)},
+    };
+    struct tn__etcd_header_response response;
+    assert_int_equal(stage_run(&to, TN_KV_IMPORT, &request, &response), NONE);
+    assert_int_equal(tn__kv_cursor_look(to.kv, &news), TN_KV_CURSOR_JUMPED);
+    tn__kv_cursor_end(to.kv);
+    buffer_free(&file);
+    stage_close(&from);
+    stage_close(&to);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_watchers_follow_the_imported_state),
         cmocka_unit_test(test_a_file_has_the_state_of_its_beginning_while_commands_go_on),
         cmocka_unit_test(test_each_branch_has_two_children),
         cmocka_unit_test(test_hostile_pages_are_refused_with_a_reason),
