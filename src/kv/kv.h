@@ -250,7 +250,8 @@ struct tn__kv_watcher {
     int64_t compacted; /* when it began: no pin gives it what is below */
     uint64_t first;    /* places in the journal: tn__kv_watch_note() has found its events between */
     uint64_t end;      /* these two, and it reads no others. Equal: it reads all from `next` on */
-    uint32_t looks_count; /* changes that its last tn__kv_watch_next() has looked at */
+    uint32_t whole_bytes_max; /* its owner takes more than this as LONG; 0: never */
+    uint32_t looks_count;     /* changes that its last tn__kv_watch_next() has looked at */
     bool no_put;
     bool no_delete;
     bool prev_kv;
@@ -265,6 +266,7 @@ enum tn__kv_watch_outcome {
     TN_KV_WATCH_BEHIND,    /* nothing was found yet in `looks_max` changes: go on */
     TN_KV_WATCH_SYNCED,    /* there is nothing more */
     TN_KV_WATCH_COMPACTED, /* what comes next was compacted: the watcher is over */
+    TN_KV_WATCH_LONG,      /* as EVENTS, but too much for one step: see tn__kv_events_begin() */
 };
 
 /* The next events of a watcher, in the order of revisions. Looks at up to `looks_max` changes and
@@ -275,6 +277,28 @@ enum tn__kv_watch_outcome tn__kv_watch_next(const struct tn__kv *kv, struct tn__
                                             uint32_t looks_max, size_t bytes_max,
                                             struct tn__arena *arena,
                                             struct tn__etcd_watch_response *response);
+
+/* The events of a LONG outcome, read in steps. There may be none. Between two steps the lock is
+ * released. They stay when the store is compacted or replaced. */
+struct tn__kv_events; /* Opaque. */
+
+/* `before` and `after`: the watcher around that outcome, under the same lock. Its spans must
+ * stay. */
+struct tn__kv_events *tn__kv_events_begin(struct tn__kv *kv, const struct tn__kv_watcher *before,
+                                          const struct tn__kv_watcher *after);
+
+/* `part` gets the next events, of up to `bytes_max` bytes or a single one. Returns how many changes
+ * were looked at: from 1 to `looks_max`. */
+uint32_t tn__kv_events_look(const struct tn__kv_events *events, uint32_t looks_max,
+                            size_t bytes_max, struct tn__arena *arena,
+                            struct tn__etcd_watch_response *part);
+
+/* Go behind so many changes. False: these were the last, and the reading begins anew. */
+bool tn__kv_events_pass(struct tn__kv_events *events, uint32_t count);
+
+/* Do they keep memory that would be freed without them? */
+bool tn__kv_events_are_compacted(const struct tn__kv *kv, const struct tn__kv_events *events);
+void tn__kv_events_free(struct tn__kv_events *events);
 
 /* The store has one cursor, which passes each change once. It is pinned: all watchers can read what
  * it has not released, also behind a compaction. It begins behind the present revision. */

@@ -2,6 +2,7 @@
  * cursor has found for it. A compaction leaves what is at the compacted revision in the journal, so
  * a watcher may begin exactly there. */
 #include "base/assert.h"
+#include "base/numbers.h"
 #include "kv/kv_internal.h"
 #include "kv/kv_range.h"
 
@@ -183,8 +184,9 @@ static void take_next_change(struct batch *batch)
     }
 }
 
-/* Take whole revisions before the place `limit`, and up to the revision `last`. */
-static void fill_batch(struct batch *batch, uint64_t limit, int64_t last, uint32_t looks_max,
+/* Take whole revisions before the place `limit`, and up to the revision `last`. Returns false if
+ * the end of the last one was only searched for, as it is too long to be looked at. */
+static bool fill_batch(struct batch *batch, uint64_t limit, int64_t last, uint32_t looks_max,
                        size_t bytes_max)
 {
     int64_t revision = 0;
@@ -193,9 +195,14 @@ static void fill_batch(struct batch *batch, uint64_t limit, int64_t last, uint32
         if (next > last || (is_full_batch(batch, looks_max, bytes_max) && next != revision)) {
             break;
         }
+        if (batch->watcher->whole_bytes_max > 0 && (batch->end - batch->first) / 2 > looks_max) {
+            batch->end = tn__smaller(limit, tn__kv_journal_find(batch->journal, next + 1));
+            return false;
+        }
         revision = next;
         take_next_change(batch);
     }
+    return true;
 }
 
 static void list_events(const struct batch *batch, struct tn__arena *arena,
@@ -238,16 +245,96 @@ enum tn__kv_watch_outcome tn__kv_watch_next(const struct tn__kv *kv, struct tn__
     int64_t last = has_places ? kv->cursor.seen : store->revision;
     batch.first = has_places ? watcher->first : tn__kv_journal_find(journal, watcher->next);
     batch.end = batch.first;
-    fill_batch(&batch, limit, last, looks_max, bytes_max);
+    bool is_whole = fill_batch(&batch, limit, last, looks_max, bytes_max);
     int64_t next = batch.end < limit ? revision_at(store, batch.end) : last + 1;
     watcher->next = later_revision(watcher->next, next);
     watcher->first = has_places ? batch.end : watcher->first;
-    watcher->looks_count = (uint32_t)(batch.end - batch.first);
-    if (batch.events_count == 0) {
+    watcher->looks_count = is_whole ? (uint32_t)(batch.end - batch.first) : 2 * looks_max;
+    if (is_whole && batch.events_count == 0) {
         bool is_last = has_places ? batch.end == limit : next > last;
         return is_last ? TN_KV_WATCH_SYNCED : TN_KV_WATCH_BEHIND;
     }
     response->header = tn__kv_new_header(arena, watcher->next - 1);
+    if (!is_whole || (watcher->whole_bytes_max > 0 && batch.bytes > watcher->whole_bytes_max &&
+                      batch.events_count > 1)) {
+        return TN_KV_WATCH_LONG;
+    }
     list_events(&batch, arena, response);
     return TN_KV_WATCH_EVENTS;
+}
+
+/* ---- Reading in steps ------------------------------------------------------------------------ */
+
+struct tn__kv_events {
+    struct tn__kv_store *store;
+    struct tn__kv_pin pin;
+    struct tn__kv_watcher watcher;
+    struct batch all;
+    uint64_t next; /* a place in `all` */
+};
+
+struct tn__kv_events *tn__kv_events_begin(struct tn__kv *kv, const struct tn__kv_watcher *before,
+                                          const struct tn__kv_watcher *after)
+{
+    struct tn__kv_store *store = kv->store;
+    const struct tn__kv_journal *journal = &store->journal;
+    bool has_places = before->first < before->end;
+    struct tn__kv_events *events =
+        store->memory->allocate(store->memory->context, NULL, sizeof(*events));
+    *events = (struct tn__kv_events){.store = store, .watcher = *before};
+    events->all = (struct batch){
+        .journal = journal,
+        .watcher = &events->watcher,
+        .kept = later_revision(before->compacted, kept_revision(kv)),
+        .first = has_places ? before->first : tn__kv_journal_find(journal, before->next),
+        .end = has_places ? after->first : tn__kv_journal_find(journal, after->next),
+    };
+    events->next = events->all.first;
+    tn_assert(events->all.first < events->all.end && before->next >= events->all.kept);
+    tn__kv_pin(store, &events->pin, later_revision(events->all.kept, before->next - 1));
+    return events;
+}
+
+uint32_t tn__kv_events_look(const struct tn__kv_events *events, uint32_t looks_max,
+                            size_t bytes_max, struct tn__arena *arena,
+                            struct tn__etcd_watch_response *part)
+{
+    struct batch batch = events->all;
+    batch.first = batch.end = events->next;
+    while (batch.end < events->all.end && !is_full_batch(&batch, looks_max, bytes_max)) {
+        struct batch longer = batch;
+        take_next_change(&longer);
+        if (longer.bytes > bytes_max && batch.events_count > 0) {
+            break;
+        }
+        batch = longer;
+    }
+    *part = (struct tn__etcd_watch_response){0};
+    if (batch.events_count > 0) {
+        list_events(&batch, arena, part);
+    }
+    return (uint32_t)(batch.end - batch.first);
+}
+
+bool tn__kv_events_pass(struct tn__kv_events *events, uint32_t count)
+{
+    tn_assert(count > 0 && count <= events->all.end - events->next);
+    bool has_more = events->next + count < events->all.end;
+    events->next = has_more ? events->next + count : events->all.first;
+    return has_more;
+}
+
+bool tn__kv_events_are_compacted(const struct tn__kv *kv, const struct tn__kv_events *events)
+{
+    return events->store != kv->store || events->pin.revision < kv->store->compacted;
+}
+
+void tn__kv_events_free(struct tn__kv_events *events)
+{
+    struct tn__kv_store *store = events->store;
+    const struct tn__memory *memory = store->memory;
+    if (tn__kv_unpin(store, &events->pin)) {
+        tn__kv_store_free(store);
+    }
+    (void)memory->allocate(memory->context, events, 0);
 }

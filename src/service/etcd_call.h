@@ -7,7 +7,7 @@
  *   etcd_kv.c       range, put, delete, transactions, compaction
  *   etcd_lease.c    leases; etcd_renewals.h has what the members do for them
  *   etcd_feed.c     who is woken by a change of the store; etcd_index.c finds them
- *   etcd_watch.c    streams of changes
+ *   etcd_watch.c    streams of changes; etcd_events.c writes their events
  *   etcd_election.c locks and elections
  *   etcd_auth.c     the user of a call; users, roles and logins
  *
@@ -93,6 +93,11 @@ struct tn__etcd_form {
     /* See tn__etcd_range_part(). */
     void (*write_part)(struct tn__etcd_call *call, const struct tn__etcd_range_response *part,
                        size_t bytes, bool is_last);
+    /* A message of a watch that has events, or a part of one. The first part has all other fields,
+     * and the further ones have only events. `bytes`: of the whole message in protobuf; 0 if it has
+     * one part. */
+    void (*write_events)(struct tn__etcd_call *call, const struct tn__etcd_watch_response *part,
+                         uint64_t bytes, bool is_end);
     /* See tn__etcd_finish(). */
     void (*finish)(struct tn__etcd_call *call);
     /* The answer is, or ends with, an error. */

@@ -614,8 +614,10 @@ static bool follow_leader(struct tn__etcd_call *call, struct tn__arena *arena)
     if (!tn__etcd_has_news(&observation->follower)) {
         return false;
     }
-    enum tn__kv_watch_outcome outcome =
-        tn__etcd_take_news(call->service, &observation->follower, OBSERVER_BYTES, arena, &response);
+    struct tn__kv_watcher moved;
+    enum tn__kv_watch_outcome outcome = tn__etcd_find_news(
+        call->service, &observation->follower, OBSERVER_BYTES, arena, &moved, &response);
+    tn__etcd_take_news(call->service, &observation->follower, &moved);
     bool is_gone = outcome == TN_KV_WATCH_COMPACTED;
     for (size_t i = 0; i < response.events.count && !is_gone; i++) {
         is_gone = response.events.at[i].type == TN_ETCD_DELETE;
@@ -635,6 +637,9 @@ static void go_on_observing(struct tn__etcd_call *call)
     struct observation *observation = call->detail;
     const struct place *place = &observation->place;
     struct tn__arena arena;
+    if (!tn__etcd_await_room(call, OBSERVER_BYTES)) {
+        return;
+    }
     tn__etcd_arena_init(call->service, &arena);
     tn__etcd_lock(call->service);
     enum tn__etcd_error error =

@@ -109,29 +109,38 @@ void tn__etcd_unfollow(struct tn__service *service, struct tn__etcd_follower *fo
     TN__HOST_WITH(service, follow, false);
 }
 
-enum tn__kv_watch_outcome tn__etcd_take_news(struct tn__service *service,
-                                             struct tn__etcd_follower *follower, size_t bytes_max,
-                                             struct tn__arena *arena,
+enum tn__kv_watch_outcome tn__etcd_find_news(struct tn__service *service,
+                                             const struct tn__etcd_follower *follower,
+                                             size_t bytes_max, struct tn__arena *arena,
+                                             struct tn__kv_watcher *moved,
                                              struct tn__etcd_watch_response *response)
 {
-    struct tn__kv_watcher *watcher = &follower->watcher;
     bool is_behind = follower->state == TN_ETCD_FOLLOWER_BEHIND;
-    enum tn__kv_watch_outcome outcome = TN_KV_WATCH_SYNCED;
+    *moved = follower->watcher;
+    *response = (struct tn__etcd_watch_response){0};
     tn_assert(service->is_held && tn__etcd_has_news(follower));
     tn_assert(service->feed.telling != TN_ETCD_TELLS_JUMP);
-    tn_assert(!is_behind || watcher->first == watcher->end); /* F3 */
-    *response = (struct tn__etcd_watch_response){0};
-    if (is_behind || watcher->first < watcher->end) {
-        outcome =
-            tn__kv_watch_next(service->kv, watcher, FOLLOWER_LOOKS_MAX, bytes_max, arena, response);
-        service->feed.looks_count += watcher->looks_count;
+    tn_assert(!is_behind || moved->first == moved->end); /* F3 */
+    if (!is_behind && moved->first == moved->end) {
+        return TN_KV_WATCH_SYNCED;
     }
-    if (is_behind ? watcher->next > present_revision(service) : watcher->first == watcher->end) {
-        tn_assert(outcome != TN_KV_WATCH_COMPACTED && outcome != TN_KV_WATCH_BEHIND);
+    enum tn__kv_watch_outcome outcome =
+        tn__kv_watch_next(service->kv, moved, FOLLOWER_LOOKS_MAX, bytes_max, arena, response);
+    service->feed.looks_count += moved->looks_count;
+    return outcome;
+}
+
+void tn__etcd_take_news(struct tn__service *service, struct tn__etcd_follower *follower,
+                        const struct tn__kv_watcher *moved)
+{
+    bool is_behind = follower->state == TN_ETCD_FOLLOWER_BEHIND;
+    tn_assert(service->is_held && tn__etcd_has_news(follower));
+    tn_assert(moved->next >= follower->watcher.next && moved->end == follower->watcher.end);
+    follower->watcher = *moved;
+    if (is_behind ? moved->next > present_revision(service) : moved->first == moved->end) {
         move_follower(&service->feed, follower, TN_ETCD_FOLLOWER_SYNCED);
         move_pin(service);
     }
-    return outcome;
 }
 
 /* ---- Steps ----------------------------------------------------------------------------------- */

@@ -72,10 +72,16 @@ void tn__etcd_unfollow(struct tn__service *service, struct tn__etcd_follower *fo
 /* Take a step. Returns false while a jump is being told: then no follower may read. */
 bool tn__etcd_feed_step(struct tn__service *service);
 
-/* tn__kv_watch_next() for a follower that has news, behind a step that has returned true. */
-enum tn__kv_watch_outcome tn__etcd_take_news(struct tn__service *service,
-                                             struct tn__etcd_follower *follower, size_t bytes_max,
-                                             struct tn__arena *arena,
+/* tn__kv_watch_next() for a follower that has news, behind a step that has returned true. The
+ * follower stays where it is: `moved` gets its watcher behind these news. */
+enum tn__kv_watch_outcome tn__etcd_find_news(struct tn__service *service,
+                                             const struct tn__etcd_follower *follower,
+                                             size_t bytes_max, struct tn__arena *arena,
+                                             struct tn__kv_watcher *moved,
                                              struct tn__etcd_watch_response *response);
+
+/* The follower goes behind what was just found. */
+void tn__etcd_take_news(struct tn__service *service, struct tn__etcd_follower *follower,
+                        const struct tn__kv_watcher *moved);
 
 #endif

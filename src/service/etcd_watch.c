@@ -10,28 +10,25 @@
  * revision were sent. So it has the revision that the feed has seen, and speaks only of watchers
  * that are SYNCED (F4). It waits until that revision is not below one that the client knows.
  *
+ * Room. Before each message the stream asks whether its client has room. If not, the turn ends, and
+ * the watcher keeps its place in the history and in the line.
+ *
  * No event of the service looks at all watchers of a stream. They are even freed in steps. */
+#include "service/etcd_events.h"
 #include "service/etcd_feed.h"
 
 #include <string.h>
 
 #include "base/assert.h"
-#include "etcd/protobuf.h"
 
-/* In one turn of a stream: requests that it takes, watchers that look, changes that they look at
- * together, and bytes of events. */
+/* In one turn of a stream: requests that it takes, watchers that look, and changes that they look
+ * at together. */
 #define REQUESTS_AT_ONCE 256U
 #define WATCHERS_AT_ONCE 64U
 #define STREAM_LOOKS_MAX 4000U
-#define EVENTS_BYTES (48U << 10)
 
-/* Bytes of events for a watcher that is behind and takes fragments. */
+/* Bytes of events in one answer to a watcher that takes fragments. */
 #define FRAGMENTED_BYTES (12U << 20)
-
-/* In protobuf, at most: the header and the other fields of a response; the tag and the length of an
- * event. */
-#define AROUND_EVENTS_BYTES 64U
-#define AROUND_EVENT_BYTES 6U
 
 /* Watchers of streams that are over, freed in one step. */
 #define DROPPED_AT_ONCE 500U
@@ -68,6 +65,8 @@ struct tn__etcd_watch {
     int64_t known; /* the highest revision that the client has got, or may know by other ways */
     bool wants_progress;
     bool has_requests; /* that the last turn has left */
+    bool lacks_room;   /* in this turn */
+    struct tn__etcd_long_answer answer;
 };
 
 /* ---- Rings ----------------------------------------------------------------------------------- */
@@ -104,39 +103,28 @@ static struct watcher *first_of_ring(const struct ring *head)
 
 /* ---- Messages -------------------------------------------------------------------------------- */
 
+static void note_revision(struct tn__etcd_watch *watch, int64_t revision)
+{
+    watch->known = revision > watch->known ? revision : watch->known;
+}
+
+/* For one message without events. */
+static bool has_room_for_notice(struct tn__etcd_watch *watch)
+{
+    watch->lacks_room =
+        watch->lacks_room || !tn__etcd_await_room(watch->call, TN_ETCD_NOTICE_BYTES);
+    return !watch->lacks_room;
+}
+
+/* One without events. */
 static void send_message(struct tn__etcd_call *call, struct tn__etcd_watch_response *response,
                          struct tn__etcd_header *header)
 {
     struct tn__etcd_watch *watch = call->detail;
-    watch->known = header->revision > watch->known ? header->revision : watch->known;
+    tn_assert(watch->answer.events == NULL && response->events.count == 0);
+    note_revision(watch, header->revision);
     response->header = header;
     tn__etcd_result(call, &tn__etcd_watch_response_type, response, false);
-}
-
-/* Send the first events of a long response as fragments, until the rest is short enough or a single
- * event. The rest stays in `response`, and must follow at once: a client joins a fragment with the
- * next message of the stream, whichever watcher that is for. */
-static void send_fragments(struct tn__etcd_call *call, struct tn__etcd_watch_response *response,
-                           struct tn__etcd_header *header)
-{
-    struct tn__etcd_watch_response part = {.watch_id = response->watch_id, .fragment = true};
-    size_t bytes_max = call->service->options.request_bytes_max;
-    size_t bytes = AROUND_EVENTS_BYTES;
-    size_t count = response->events.count;
-    struct tn__etcd_event *events = response->events.at;
-    tn_assert(count > 0 && !response->canceled);
-    for (size_t i = 0; i < count; i++) {
-        size_t own = AROUND_EVENT_BYTES + tn__protobuf_size(&tn__etcd_event_type, &events[i]);
-        if (bytes + own > bytes_max && &events[i] > response->events.at) {
-            part.events.at = response->events.at;
-            part.events.count = (size_t)(&events[i] - part.events.at);
-            send_message(call, &part, header);
-            response->events.at = &events[i];
-            response->events.count = count - i;
-            bytes = AROUND_EVENTS_BYTES;
-        }
-        bytes += own;
-    }
 }
 
 static struct tn__span span_of(const char *text)
@@ -274,6 +262,7 @@ static struct watcher *add_watcher(struct tn__etcd_call *call,
     }
     tn__etcd_index_add(&watch->ids, &made->by_id);
     tn__etcd_follow(call->service, &made->follower, &own);
+    made->follower.watcher.whole_bytes_max = 2 * tn__etcd_events_bytes(call->service);
     if (!tn__etcd_has_news(&made->follower)) {
         rest_watcher(watch, made, revision);
     }
@@ -362,17 +351,17 @@ static void take_watch_request(struct tn__etcd_call *call,
         cancel_watcher(call, request->cancel_request->watch_id, &header);
     } else if (request->progress_request != NULL) {
         watch->wants_progress = true;
-        watch->known = header.revision;
+        note_revision(watch, header.revision);
     }
     tn__etcd_unlock(call->service);
 }
 
-/* A watch goes on behind the last request of its client. */
-static void take_requests(struct tn__etcd_call *call)
+static void take_some_requests(struct tn__etcd_call *call)
 {
     struct tn__etcd_watch *watch = call->detail;
-    watch->has_requests = true;
-    for (uint32_t i = 0; i < REQUESTS_AT_ONCE && watch->has_requests; i++) {
+    for (uint32_t i = 0; i < REQUESTS_AT_ONCE && watch->has_requests &&
+                         watch->answer.events == NULL && has_room_for_notice(watch);
+         i++) {
         struct tn__etcd_watch_request request = {0};
         struct tn__arena arena;
         tn__etcd_arena_init(call->service, &arena);
@@ -383,6 +372,15 @@ static void take_requests(struct tn__etcd_call *call)
         }
         tn__arena_clear(&arena);
     }
+}
+
+/* A watch goes on behind the last request of its client. */
+static void take_requests(struct tn__etcd_call *call)
+{
+    struct tn__etcd_watch *watch = call->detail;
+    watch->has_requests = true;
+    watch->lacks_room = false;
+    take_some_requests(call);
     tn__etcd_queue(call);
 }
 
@@ -401,39 +399,53 @@ static enum tn__etcd_error check_rights(const struct tn__etcd_call *call, struct
     return error;
 }
 
-/* A client that joins fragments expects what it lacks in one answer, as from etcd. It gets that
- * while its share of memory has room. */
-static uint32_t answer_bytes(struct tn__etcd_call *call, const struct watcher *watcher,
-                             int64_t revision)
+/* The watcher goes behind the news that it has found, and to the end of the line if it has more. */
+static void move_watcher(struct tn__etcd_watch *watch, struct watcher *watcher,
+                         const struct tn__kv_watcher *moved, int64_t revision)
 {
-    const struct tn__etcd_watch *watch = call->detail;
-    if (!watcher->takes_fragments || watcher->follower.watcher.next >= revision) {
-        return EVENTS_BYTES;
+    struct tn__service *service = watch->service;
+    tn__etcd_take_news(service, &watcher->follower, moved);
+    if (tn__etcd_has_news(&watcher->follower)) {
+        join_ring(&watch->line, &watcher->turn);
+    } else {
+        tn_assert(service->watch_count.behind > 0);
+        service->watch_count.behind -= 1;
+        rest_watcher(watch, watcher, revision);
     }
-    bool has_room = tn__etcd_keep(call, watch->bytes + 2 * (size_t)FRAGMENTED_BYTES);
-    (void)tn__etcd_keep(call, watch->bytes);
-    return has_room ? FRAGMENTED_BYTES : EVENTS_BYTES;
 }
 
-static void send_events(struct tn__etcd_call *call, struct watcher *watcher,
-                        struct tn__etcd_watch_response *response, struct tn__etcd_header *header)
+/* Send the events, or begin to. False: the client has no room for them. */
+static bool begin_answer(struct tn__etcd_watch *watch, struct watcher *watcher,
+                         const struct tn__kv_watcher *moved,
+                         struct tn__etcd_watch_response *response, struct tn__etcd_header header)
 {
-    tn_assert(response->events.count > 0 && response->header->revision <= header->revision);
-    header->revision = response->header->revision; /* a client may go on behind it */
-    note_message(call->detail, watcher);
-    call->service->counters.events += response->events.count;
-    if (watcher->takes_fragments) {
-        send_fragments(call, response, header);
+    tn_assert(watch->answer.events == NULL && response->header->revision <= header.revision);
+    header.revision = response->header->revision; /* a client may go on behind it */
+    response->header = &header;
+    if (response->events.count == 0) {
+        watch->answer = (struct tn__etcd_long_answer){
+            .events = tn__kv_events_begin(watch->service->kv, &watcher->follower.watcher, moved),
+            .header = header,
+            .watch_id = watcher->id,
+            .takes_fragments = watcher->takes_fragments,
+            .stepped_at = watch->service->now,
+        };
+    } else if (!tn__etcd_send_events(watch->call, response, watcher->takes_fragments)) {
+        return false;
     }
-    send_message(call, response, header);
+    note_revision(watch, header.revision);
+    note_message(watch, watcher);
+    return true;
 }
 
-/* Let the first watcher of the line look. `header` has the present revision. */
+/* Let the first watcher of the line look. `header` has the present revision. A client that joins
+ * fragments expects what it lacks in one answer, as from etcd. */
 static void let_watcher_look(struct tn__etcd_call *call, struct watcher *watcher,
                              struct tn__etcd_header header)
 {
     struct tn__etcd_watch *watch = call->detail;
     struct tn__etcd_watch_response response = {.watch_id = watcher->id, .canceled = true};
+    struct tn__kv_watcher moved;
     struct tn__arena arena;
     enum tn__etcd_error error = check_rights(call, watcher);
     if (error != TN_ETCD_ERROR_NONE) {
@@ -442,24 +454,21 @@ static void let_watcher_look(struct tn__etcd_call *call, struct watcher *watcher
         send_message(call, &response, &header);
         return;
     }
+    size_t bytes_max =
+        watcher->takes_fragments ? FRAGMENTED_BYTES : tn__etcd_events_bytes(call->service);
     tn__etcd_arena_init(call->service, &arena);
     enum tn__kv_watch_outcome outcome =
-        tn__etcd_take_news(call->service, &watcher->follower,
-                           answer_bytes(call, watcher, header.revision), &arena, &response);
+        tn__etcd_find_news(call->service, &watcher->follower, bytes_max, &arena, &moved, &response);
     response.watch_id = watcher->id;
-    if (tn__etcd_has_news(&watcher->follower)) {
-        join_ring(&watch->line, &watcher->turn);
-    } else {
-        tn_assert(call->service->watch_count.behind > 0);
-        call->service->watch_count.behind -= 1;
-        rest_watcher(watch, watcher, header.revision);
-    }
-    if (outcome == TN_KV_WATCH_EVENTS) {
-        send_events(call, watcher, &response, &header);
-    } else if (outcome == TN_KV_WATCH_COMPACTED) {
+    if (outcome == TN_KV_WATCH_COMPACTED) {
         header.revision = 0;
         remove_watcher(watch, watcher);
         send_message(call, &response, &header);
+    } else if (outcome == TN_KV_WATCH_SYNCED || outcome == TN_KV_WATCH_BEHIND ||
+               begin_answer(watch, watcher, &moved, &response, header)) {
+        move_watcher(watch, watcher, &moved, header.revision);
+    } else {
+        watch->lacks_room = true;
     }
     tn__arena_clear(&arena);
 }
@@ -489,7 +498,9 @@ static bool tell_progress(struct tn__etcd_call *call, struct tn__etcd_header hea
     if (header.revision < watch->known) {
         return watch->wants_progress || find_quiet(watch) != NULL;
     }
-    for (; count < WATCHERS_AT_ONCE && (watcher = find_quiet(watch)) != NULL; count++) {
+    for (; count < WATCHERS_AT_ONCE && (watcher = find_quiet(watch)) != NULL &&
+           has_room_for_notice(watch);
+         count++) {
         note_message(watch, watcher);
         if (!tn__etcd_has_news(&watcher->follower) && !is_early(watcher, header.revision)) {
             send_message(call, &(struct tn__etcd_watch_response){.watch_id = watcher->id}, &header);
@@ -501,11 +512,11 @@ static bool tell_progress(struct tn__etcd_call *call, struct tn__etcd_header hea
         leave_ring(&watcher->turn);
     }
     if (watch->wants_progress && first_of_ring(&watch->line) == NULL &&
-        first_of_ring(&watch->early) == NULL) {
+        first_of_ring(&watch->early) == NULL && has_room_for_notice(watch)) {
         watch->wants_progress = false;
         send_message(call, &(struct tn__etcd_watch_response){.watch_id = -1}, &header);
     }
-    return count == WATCHERS_AT_ONCE;
+    return count == WATCHERS_AT_ONCE || watch->lacks_room;
 }
 
 /* ---- Turns ----------------------------------------------------------------------------------- */
@@ -522,33 +533,45 @@ static bool serve_line(struct tn__etcd_call *call)
     }
     tn__etcd_header(call->service, &header);
     uint64_t looks_end = feed->looks_count + STREAM_LOOKS_MAX;
-    for (uint32_t i = 0;
-         i < WATCHERS_AT_ONCE && feed->looks_count < looks_end && call->out.length < EVENTS_BYTES &&
-         (watcher = first_of_ring(&watch->line)) != NULL;
-         i++) {
+    size_t out_end = tn__etcd_events_bytes(call->service);
+    for (uint32_t i = 0; i < WATCHERS_AT_ONCE && watch->answer.events == NULL; i++) {
+        watcher = first_of_ring(&watch->line);
+        if (watcher == NULL || feed->looks_count >= looks_end || call->out.length >= out_end ||
+            !has_room_for_notice(watch)) {
+            break;
+        }
         let_watcher_look(call, watcher, header);
     }
-    return tell_progress(call, header) || first_of_ring(&watch->line) != NULL;
+    return watch->answer.events != NULL || tell_progress(call, header) ||
+           first_of_ring(&watch->line) != NULL;
 }
 
+/* Without room the form gives the next turn, unless `out` has something that the client reads
+ * first. */
 static void go_on_watch(struct tn__etcd_call *call)
 {
-    const struct tn__etcd_watch *watch = call->detail;
+    struct tn__etcd_watch *watch = call->detail;
+    bool has_more = true;
     tn_assert(watch->call == call);
-    if (watch->has_requests) {
-        take_requests(call);
-    }
+    watch->lacks_room = false;
+    take_some_requests(call);
     call->has_more = true; /* so its own step does not queue it */
     tn__etcd_lock(call->service);
-    call->has_more = serve_line(call) || watch->has_requests;
+    if (watch->answer.events != NULL) {
+        watch->lacks_room = !tn__etcd_go_on_long(call, &watch->answer);
+    } else {
+        has_more = serve_line(call) || watch->has_requests;
+    }
     tn__etcd_unlock(call->service);
+    call->has_more = has_more && (!watch->lacks_room || call->out.length > 0);
 }
 
 /* A request for progress may wait for a revision that wakes no watcher. */
 static void tick_watch(struct tn__etcd_call *call)
 {
-    const struct tn__etcd_watch *watch = call->detail;
-    tn_assert(first_of_ring(&watch->line) == NULL || call->has_more);
+    struct tn__etcd_watch *watch = call->detail;
+    tn_assert(first_of_ring(&watch->line) == NULL || call->has_more || watch->lacks_room);
+    tn__etcd_tick_long(call, &watch->answer);
     if (watch->wants_progress || find_quiet(watch) != NULL) {
         tn__etcd_queue(call);
     }
@@ -584,6 +607,7 @@ static void end_watch(struct tn__etcd_call *call)
     watch->next = service->left_watches;
     service->left_watches = watch;
     tn__etcd_lock(service);
+    tn__etcd_end_long(&watch->answer);
     tn__etcd_drop_watchers(service);
     tn__etcd_unlock(service);
 }

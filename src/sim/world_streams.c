@@ -277,6 +277,27 @@ static void write_part(struct tn__etcd_call *call, const struct tn__etcd_range_r
     }
 }
 
+static void write_events(struct tn__etcd_call *call, const struct tn__etcd_watch_response *part,
+                         uint64_t bytes, bool is_end)
+{
+    const struct tn__etcd_type *type = &tn__etcd_watch_response_type;
+    struct tn__world_stream *stream = stream_of(call);
+    struct tn__buffer *parts = &stream->parts;
+    size_t count = tn__protobuf_size(type, part);
+    tn_assert((part->header != NULL) == (parts->length == 0));
+    tn_assert(tn__buffer_make_room(parts, &tn__sim_memory, count));
+    (void)tn__protobuf_write(type, part, parts->bytes + parts->length);
+    parts->length += count;
+    count_out(call, count);
+    if (is_end) {
+        tn_assert(bytes == parts->length || (bytes == 0 && part->header != NULL));
+        uint8_t *whole = tn__arena_take(&stream->world->parcels, parts->length);
+        set_message(write_parcel(call, TN_PARCEL_MESSAGE, 0), type,
+                    (struct tn__span){memcpy(whole, parts->bytes, parts->length), parts->length});
+        parts->length = 0;
+    }
+}
+
 /* tn__sim_streams_run() follows each event. */
 static void queue(struct tn__etcd_call *call)
 {
@@ -303,10 +324,10 @@ static void free_call(struct tn__etcd_call *call)
 
 /* By options.measures. */
 static const struct tn__etcd_form forms[2] = {
-    {next_message, write_message, NULL, write_part, finish, refuse, queue, keep, leave, free_call,
-     NULL},
-    {next_message, write_message, part_bytes, write_part, finish, refuse, queue, keep, leave,
-     free_call, NULL},
+    {next_message, write_message, NULL, write_part, write_events, finish, refuse, queue, keep,
+     leave, free_call, NULL},
+    {next_message, write_message, part_bytes, write_part, write_events, finish, refuse, queue, keep,
+     leave, free_call, NULL},
 };
 
 /* ---- At the member --------------------------------------------------------------------------- */

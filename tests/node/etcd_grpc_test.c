@@ -455,6 +455,38 @@ static void a_watcher_with_fragments_gets_the_revisions_that_it_lacks_in_one_ans
     grpc_close(&client);
 }
 
+/* So few watchers of a stream look in one turn. */
+static void an_event_is_encoded_once_for_all_watchers(void **state)
+{
+    (void)state;
+    struct grpc_client client;
+    struct tn__arena arena = arena_new();
+    struct tn__etcd_watch_response response;
+    struct tn__etcd_watch_create_request create = {.key = all_keys.key,
+                                                   .range_end = all_keys.range_end};
+    grpc_connect(&client, client_port_of(0), 0);
+    put(&client, 1, span_of("before"));
+    struct grpc_stream *stream = grpc_begin(&client, WATCH, NULL, NULL);
+    for (uint32_t i = 0; i < 20; i++) {
+        create.prev_kv = i % 2 == 1;
+        grpc_send(&client, stream, &tn__etcd_watch_request_type,
+                  &(struct tn__etcd_watch_request){.which = 1, .create_request = &create}, false);
+        assert_true(
+            grpc_receive(&client, stream, &tn__etcd_watch_response_type, &arena, &response));
+    }
+    put(&client, 1, span_of("after"));
+    for (uint32_t i = 0; i < 20; i++) {
+        assert_true(
+            grpc_receive(&client, stream, &tn__etcd_watch_response_type, &arena, &response));
+        assert_true(response.events.count == 1 && response.events.at[0].kv->value.count == 5);
+        assert_int_equal(response.events.at[0].prev_kv != NULL, response.watch_id % 2 == 1);
+    }
+    const struct tn__api *api = client_port_cluster.nodes[0].node->front.context;
+    assert_int_equal(api->store->as_protobuf.encodings_count, 2);
+    tn__arena_clear(&arena);
+    grpc_close(&client);
+}
+
 static void calls_are_counted_by_the_version_of_their_client(void **state)
 {
     (void)state;
@@ -562,6 +594,7 @@ int main(void)
         WITH_STORE(the_limits_of_requests_can_be_raised),
         WITH_STORE(a_long_revision_comes_in_fragments_if_the_watcher_allows_it),
         WITH_STORE(a_watcher_with_fragments_gets_the_revisions_that_it_lacks_in_one_answer),
+        WITH_STORE(an_event_is_encoded_once_for_all_watchers),
         WITH_STORE(calls_are_counted_by_the_version_of_their_client),
         WITH_STORE(health_is_told_for_the_whole_server),
         WITH_STORE(the_server_may_have_any_name),

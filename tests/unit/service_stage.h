@@ -5,6 +5,7 @@
 
 #include "kv_stage.h"
 
+#include "etcd/protobuf.h"
 #include "service/etcd_call.h"
 
 #define ELECTION TN_SECOND
@@ -280,8 +281,12 @@ struct client {
     struct tn__etcd_header header; /* of the last answer */
     uint32_t puts_count;           /* events of a watch */
     uint32_t deletes_count;
-    uint32_t prevs_count; /* events with the pair before */
+    uint32_t prevs_count;     /* events with the pair before */
+    uint32_t fragments_count; /* these are no answers */
+    size_t part_bytes;        /* of a message that is not whole yet */
+    size_t part_bytes_max;
     uint32_t cancels_count;
+    bool lacks_room;
     uint32_t progress_count;
     const char *refusal;
     bool is_freed;
@@ -324,12 +329,37 @@ static void form_write(struct tn__etcd_call *call, const struct tn__etcd_type *t
                        const void *message, bool is_last)
 {
     struct client *client = client_of(call);
+    assert_int_equal(client->part_bytes, 0);
     client->answers_count += 1;
     client->header = **(struct tn__etcd_header *const *)message; /* each response begins so */
     if (type == &tn__etcd_watch_response_type) {
         count_watched(client, message);
     }
     call->answer = is_last ? TN_ETCD_ANSWER_WRITTEN : TN_ETCD_ANSWER_OPEN;
+}
+
+static void form_write_events(struct tn__etcd_call *call,
+                              const struct tn__etcd_watch_response *part, uint64_t bytes,
+                              bool is_end)
+{
+    struct client *client = client_of(call);
+    size_t length = tn__protobuf_size(&tn__etcd_watch_response_type, part);
+    assert_int_equal(part->header != NULL, client->part_bytes == 0);
+    client->header = part->header != NULL ? *part->header : client->header;
+    client->part_bytes += length;
+    client->part_bytes_max = length > client->part_bytes_max ? length : client->part_bytes_max;
+    count_watched(client, part);
+    if (is_end) {
+        assert_true(bytes == client->part_bytes || (bytes == 0 && part->header != NULL));
+        client->part_bytes = 0;
+        client->answers_count += part->fragment ? 0 : 1;
+        client->fragments_count += part->fragment ? 1 : 0;
+    }
+}
+
+static bool form_await_room(struct tn__etcd_call *call, size_t bytes)
+{
+    return !client_of(call)->lacks_room || bytes <= 2048;
 }
 
 static void form_refuse(struct tn__etcd_call *call, uint32_t code, const char *message)
@@ -360,6 +390,8 @@ static void form_free(struct tn__etcd_call *call)
 static const struct tn__etcd_form form = {
     .next = form_next,
     .write = form_write,
+    .write_events = form_write_events,
+    .await_room = form_await_room,
     .refuse = form_refuse,
     .queue = form_ignore,
     .keep = form_keep,

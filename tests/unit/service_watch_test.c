@@ -346,6 +346,127 @@ static void a_client_that_does_not_read_costs_nothing(void **state)
     leave(&client);
 }
 
+/* ---- Long answers ---------------------------------------------------------------------------- */
+
+#define LONG_KEYS 10000U
+#define ALL_KEYS .key = text("k0"), .range_end = text("l"), .prev_kv = true
+
+static void put_long_keys(void)
+{
+    for (uint32_t i = 0; i < LONG_KEYS; i++) {
+        (void)put(&world.stage, key_of(i),
+                  "a value that is long enough to make the deletion of all "
+                  "keys an answer of more than a megabyte");
+    }
+}
+
+static void delete_long_keys(void)
+{
+    assert_int_equal(delete_range(&world.stage, "k", "l"), LONG_KEYS);
+    tell_change();
+    pass(TN_MILLISECOND);
+}
+
+static const void *make_progress_request(struct client *client)
+{
+    static struct tn__etcd_watch_progress_request progress;
+    static const struct tn__etcd_watch_request request = {.which = 3,
+                                                          .progress_request = &progress};
+    return client->made_count++ == 0 ? &request : NULL;
+}
+
+static void a_long_revision_is_one_answer_that_is_made_in_steps(void **state)
+{
+    (void)state;
+    struct client whole;
+    struct client cut;
+    struct client one;
+    struct client none;
+    put_long_keys();
+    WATCH(&whole, ALL_KEYS);
+    WATCH(&cut, ALL_KEYS, .fragment = true);
+    WATCH(&one, .key = text(key_of(77)));
+    delete_long_keys();
+    WATCH(&none, .key = text("other"), .start_revision = LONG_KEYS + 2);
+    assert_int_equal(none.answers_count, 1);
+    assert_in_range(run_in_steps(&one), 1, 10);
+    assert_int_equal(one.deletes_count, 1);
+    for (uint32_t i = 0; i < 2; i++) {
+        struct client *client = i == 0 ? &whole : &cut;
+        while (client->call.has_more) {
+            uint64_t before = work();
+            tn__service_room(&client->call, world.stage.now);
+            assert_in_range(work() - before, 0, 2100);
+            if (client->deletes_count > 0 && client->make_message == NULL) {
+                client->make_message = make_progress_request; /* it waits behind the answer */
+                tn__service_messages(&client->call, world.stage.now);
+            }
+        }
+        assert_true(client->prevs_count == LONG_KEYS && client->part_bytes_max < 64U << 10);
+        assert_true(client->answers_count == 3 && client->progress_count == 1);
+        assert_int_equal(client->fragments_count > 0, client == &cut);
+        leave(client);
+    }
+    leave(&one);
+    leave(&none);
+}
+
+static void a_long_answer_outlasts_a_compaction_unless_its_client_stops(void **state)
+{
+    (void)state;
+    struct client clients[2];
+    put_long_keys();
+    WATCH(&clients[0], ALL_KEYS);
+    WATCH(&clients[1], ALL_KEYS);
+    delete_long_keys();
+    for (size_t i = 0; i < 2; i++) {
+        while (clients[i].deletes_count == 0) {
+            tn__service_room(&clients[i].call, world.stage.now);
+        }
+    }
+    pass(60 * TN_SECOND);
+    tn__service_room(&clients[0].call, world.stage.now);
+    assert_null(clients[1].refusal);
+    put_often("other", 1);
+    compact_all();
+    tell_change();
+    pass(5 * TN_SECOND);
+    expect_refusal(&clients[1], TN_ETCD_ERROR_TIMEOUT);
+    load_other(LONG_KEYS + 5, LONG_KEYS + 3);
+    take_turns(&clients[0]);
+    assert_true(clients[0].prevs_count == LONG_KEYS && clients[0].cancels_count == 0);
+    leave(&clients[0]);
+}
+
+static void a_client_without_room_waits_at_its_place(void **state)
+{
+    (void)state;
+    static char value[500000];
+    struct client client;
+    memset(value, 'v', sizeof(value) - 1);
+    WATCH(&client, .key = text("k"));
+    client.lacks_room = true;
+    put_often("k", 1);
+    tell_change();
+    take_turns(&client);
+    for (uint32_t i = 0; i < 3; i++) {
+        (void)put(&world.stage, "k", value);
+    }
+    tell_change();
+    ask_progress(&client);
+    take_turns(&client);
+    pass(3 * TN_SECOND);
+    take_turns(&client);
+    assert_true(client.puts_count == 1 && client.progress_count == 0 && client.refusal == NULL);
+    client.lacks_room = false;
+    client.call.has_more = true;
+    take_turns(&client);
+    assert_true(client.puts_count == 4 && client.progress_count == 1);
+    leave(&client);
+}
+
+/* ---- Waiters --------------------------------------------------------------------------------- */
+
 static void an_unlock_wakes_only_the_next_waiter(void **state)
 {
     (void)state;
@@ -395,6 +516,9 @@ int main(void)
         OPEN(a_watcher_without_events_ends_with_its_permission),
         OPEN(a_change_costs_only_the_watchers_that_it_concerns),
         OPEN(a_client_that_does_not_read_costs_nothing),
+        OPEN(a_long_revision_is_one_answer_that_is_made_in_steps),
+        OPEN(a_long_answer_outlasts_a_compaction_unless_its_client_stops),
+        OPEN(a_client_without_room_waits_at_its_place),
         OPEN(an_unlock_wakes_only_the_next_waiter),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

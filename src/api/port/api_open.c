@@ -44,6 +44,9 @@ static void front_timer(void *context, tn_time now)
     }
     if (api->sweep_at <= now) {
         tn__api_sweep(api, now);
+        if (api->store != NULL) {
+            tn__etcd_store_sweep(api->store);
+        }
     }
     if (api->store != NULL && tn__service_deadline(&api->store->service) <= now) {
         tn__service_timer(&api->store->service, now);

@@ -340,6 +340,54 @@ static void write_part(struct tn__etcd_call *call, const struct tn__etcd_range_r
     }
 }
 
+/* As an item of the last field of its response. */
+static bool encode_event(const struct tn__etcd_event *event, struct tn__buffer *buffer)
+{
+    struct tn__etcd_event copy = *event;
+    const struct tn__etcd_watch_response field = {.events = {&copy, 1}};
+    size_t length = tn__protobuf_size(&tn__etcd_watch_response_type, &field);
+    if (!tn__buffer_reserve(buffer, length)) {
+        return false;
+    }
+    buffer->length += length;
+    (void)tn__protobuf_write_before(&tn__etcd_watch_response_type, &field,
+                                    buffer->bytes + buffer->length);
+    return true;
+}
+
+static void write_events(struct tn__etcd_call *call, const struct tn__etcd_watch_response *part,
+                         uint64_t bytes, bool is_end)
+{
+    (void)is_end; /* the prefix has the length */
+    struct tn__buffer *out = &call->out;
+    struct tn__etcd_watch_response head = *part;
+    size_t from = out->length;
+    size_t prefix_bytes = part->header != NULL ? TN__GRPC_PREFIX_BYTES : 0;
+    head.events.count = 0;
+    size_t length = prefix_bytes + tn__protobuf_size(&tn__etcd_watch_response_type, &head);
+    if (!fits_message(call, bytes) || !make_room(call, out, length + 1)) {
+        return;
+    }
+    (void)tn__protobuf_write(&tn__etcd_watch_response_type, &head,
+                             out->bytes + from + prefix_bytes);
+    out->length += length;
+    for (size_t i = 0; i < part->events.count; i++) {
+        struct tn__span event;
+        bool is_encoded = tn__etcd_encoded_event(&tn__etcd_store_of(call)->as_protobuf,
+                                                 &part->events.at[i], encode_event, &event);
+        if (!make_room(call, out, is_encoded ? event.count : SIZE_MAX / 2) || !is_encoded) {
+            return;
+        }
+        memcpy(out->bytes + out->length, event.at, event.count);
+        out->length += event.count;
+    }
+    if (prefix_bytes > 0) {
+        tn__grpc_prefix_write((uint32_t)(bytes > 0 ? bytes : out->length - from - prefix_bytes),
+                              out->bytes + from);
+    }
+    end_message(call, from, false);
+}
+
 static void finish(struct tn__etcd_call *call)
 {
     call->answer = TN_ETCD_ANSWER_WRITTEN;
@@ -383,6 +431,7 @@ static const struct tn__etcd_form form = {
     .write = write_message,
     .part_bytes = part_bytes,
     .write_part = write_part,
+    .write_events = write_events,
     .finish = finish,
     .refuse = refuse,
     .queue = queue,

@@ -288,6 +288,12 @@ int tn__etcd_store_start(struct tn__etcd_store *store)
     return tn__worker_start(&store->opener, open_when_wanted, store);
 }
 
+void tn__etcd_store_sweep(struct tn__etcd_store *store)
+{
+    tn__etcd_encoded_clear(&store->as_protobuf);
+    tn__etcd_encoded_clear(&store->as_json);
+}
+
 void tn__etcd_store_free(struct tn__etcd_store *store)
 {
     if (store == NULL) {
@@ -297,6 +303,7 @@ void tn__etcd_store_free(struct tn__etcd_store *store)
     tn__backup_schedule_stop(&store->backups);
     tn__passwords_stop(&store->passwords);
     tn__service_end(&store->service);
+    tn__etcd_store_sweep(store);
     tn__kv_free(store->kv);
     pthread_mutex_destroy(&store->mutex);
     pthread_mutex_destroy(&store->gate);

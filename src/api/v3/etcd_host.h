@@ -24,6 +24,7 @@
 #endif
 
 #include "api/v3/backup_schedule.h"
+#include "api/v3/etcd_encoded.h"
 #include "api/v3/etcd_passwords.h"
 #include "api/v3/etcd_quota.h"
 #include "api/v3/etcd_token.h"
@@ -66,6 +67,8 @@ struct tn__etcd_store {
     struct tn__etcd_call *orders; /* calls that wait for a change of the members or the leader */
     tn_time orders_at;            /* then they are looked at again */
     struct tn__passwords passwords;
+    struct tn__etcd_encoded as_protobuf;
+    struct tn__etcd_encoded as_json;
     struct tn__etcd_token_uses token_uses;
 };
 
@@ -98,6 +101,9 @@ int tn__etcd_store_recover(tn__file directory);
 
 /* Open the group, if it is not open yet [any]. */
 void tn__etcd_store_want(struct tn__etcd_store *store);
+
+/* Once a second: give back the memory of encoded events [loop]. */
+void tn__etcd_store_sweep(struct tn__etcd_store *store);
 
 /* The service has opened the store [loop]. */
 void tn__etcd_store_report_open(struct tn__etcd_store *store);

@@ -231,6 +231,38 @@ static void write_part(struct tn__etcd_call *call, const struct tn__etcd_range_r
     }
 }
 
+static bool encode_event(const struct tn__etcd_event *event, struct tn__buffer *buffer)
+{
+    return tn__etcd_json_write(&tn__etcd_event_type, event, &tn__node_memory, buffer);
+}
+
+static void write_events(struct tn__etcd_call *call, const struct tn__etcd_watch_response *part,
+                         uint64_t bytes, bool is_end)
+{
+    (void)bytes; /* a chunk has only its own length */
+    struct tn__etcd_watch_response head = *part;
+    head.events.count = 0;
+    begin_message(call);
+    if (part->header != NULL) {
+        add_text(call, "{\"result\":");
+        add_json(call, &tn__etcd_watch_response_type, &head);
+    }
+    for (size_t i = 0; i < part->events.count && tn__etcd_is_open(call); i++) {
+        struct tn__span event;
+        bool is_first = i == 0 && part->header != NULL;
+        call->out.length -= is_first ? 1 : 0; /* the brace that ends `head` */
+        add_text(call, is_first ? ",\"events\":[" : ",");
+        if (tn__etcd_encoded_event(&tn__etcd_store_of(call)->as_json, &part->events.at[i],
+                                   encode_event, &event)) {
+            add(call, (const char *)event.at, event.count);
+        } else {
+            (void)make_room(call, SIZE_MAX / 2);
+        }
+    }
+    add_text(call, is_end ? "]}}\n" : "");
+    end_message(call, false);
+}
+
 static void finish(struct tn__etcd_call *call)
 {
     begin_message(call);
@@ -348,6 +380,7 @@ static const struct tn__etcd_form form = {
     .next = next,
     .write = write_message,
     .write_part = write_part,
+    .write_events = write_events,
     .finish = finish,
     .refuse = refuse,
     .queue = queue,

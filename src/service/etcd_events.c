@@ -1,0 +1,176 @@
+/* See etcd_events.h. */
+#include "service/etcd_events.h"
+
+#include "base/assert.h"
+#include "base/numbers.h"
+#include "etcd/protobuf.h"
+
+/* Bytes of events in one part, and changes that are looked at for it. */
+#define PART_EVENTS_BYTES (48U << 10)
+#define PART_CHANGES_MAX 1000U
+
+/* In protobuf, at most: the header and the other fields of a response; the tag and the length of an
+ * event. */
+#define AROUND_EVENTS_BYTES 64U
+#define AROUND_EVENT_BYTES 6U
+
+/* So long a client may take no part of an answer that is compacted. */
+#define LONG_ANSWER_PAUSE_NS (20 * TN_SECOND)
+
+uint32_t tn__etcd_events_bytes(const struct tn__service *service)
+{
+    return (uint32_t)tn__smaller(PART_EVENTS_BYTES, service->options.request_bytes_max);
+}
+
+static size_t response_bytes(const struct tn__etcd_watch_response *response)
+{
+    return tn__protobuf_size(&tn__etcd_watch_response_type, response);
+}
+
+/* See `write_events` of a form. */
+static void write_events(struct tn__etcd_call *call, const struct tn__etcd_watch_response *part,
+                         uint64_t bytes, bool is_end)
+{
+    tn_assert(part->events.count > 0 && !part->created && !part->canceled);
+    if (tn__etcd_is_open(call)) {
+        call->service->counters.events += part->events.count;
+        call->form->write_events(call, part, bytes, is_end);
+    }
+}
+
+/* Send the first events of a response as fragments, until the rest is short enough or a single
+ * event. The rest stays in `response`. */
+static void send_fragments(struct tn__etcd_call *call, struct tn__etcd_watch_response *response)
+{
+    struct tn__etcd_watch_response part = *response;
+    size_t bytes_max = call->service->options.request_bytes_max;
+    size_t bytes = AROUND_EVENTS_BYTES;
+    size_t count = response->events.count;
+    struct tn__etcd_event *events = response->events.at;
+    part.fragment = true;
+    for (size_t i = 0; i < count; i++) {
+        size_t own = AROUND_EVENT_BYTES + tn__protobuf_size(&tn__etcd_event_type, &events[i]);
+        if (bytes + own > bytes_max && &events[i] > response->events.at) {
+            part.events.at = response->events.at;
+            part.events.count = (size_t)(&events[i] - part.events.at);
+            write_events(call, &part, 0, true);
+            response->events.at = &events[i];
+            response->events.count = count - i;
+            bytes = AROUND_EVENTS_BYTES;
+        }
+        bytes += own;
+    }
+}
+
+static size_t event_pair_bytes(const struct tn__etcd_pair *pair)
+{
+    return pair != NULL ? sizeof(*pair) + pair->key.count + pair->value.count : 0;
+}
+
+static bool has_room_for(struct tn__etcd_call *call, const struct tn__etcd_watch_response *part)
+{
+    size_t bytes = AROUND_EVENTS_BYTES;
+    for (size_t i = 0; i < part->events.count; i++) {
+        bytes += event_pair_bytes(part->events.at[i].kv) + event_pair_bytes(part->events.at[i].prev_kv);
+    }
+    return tn__etcd_await_room(call, bytes);
+}
+
+bool tn__etcd_send_events(struct tn__etcd_call *call, struct tn__etcd_watch_response *response,
+                          bool takes_fragments)
+{
+    tn_assert(response->header != NULL && (takes_fragments || !response->fragment));
+    if (!has_room_for(call, response)) {
+        return false;
+    }
+    if (takes_fragments) {
+        send_fragments(call, response);
+    }
+    write_events(call, response, 0, true);
+    return true;
+}
+
+/* ---- Long answers ---------------------------------------------------------------------------- */
+
+/* False: the client has no room for it. */
+static bool send_part(struct tn__etcd_call *call, struct tn__etcd_long_answer *answer,
+                      struct tn__etcd_watch_response *part)
+{
+    size_t count = part->events.count;
+    bool is_end = count == answer->events_count;
+    bool is_fragment =
+        answer->takes_fragments && answer->bytes > call->service->options.request_bytes_max;
+    tn_assert(count <= answer->events_count);
+    if (is_fragment || !answer->has_begun) {
+        part->header = &answer->header;
+        part->watch_id = answer->watch_id;
+        part->fragment = is_fragment && !is_end;
+    }
+    if (is_fragment ? !tn__etcd_send_events(call, part, true) : !has_room_for(call, part)) {
+        return false;
+    }
+    if (!is_fragment) {
+        write_events(call, part, answer->bytes, is_end);
+    }
+    answer->has_begun = true;
+    answer->events_count -= count;
+    return true;
+}
+
+bool tn__etcd_go_on_long(struct tn__etcd_call *call, struct tn__etcd_long_answer *answer)
+{
+    struct tn__service *service = call->service;
+    struct tn__etcd_watch_response part = {0};
+    struct tn__arena arena;
+    bool has_room = true;
+    tn_assert(service->is_held && answer->events != NULL);
+    tn__etcd_arena_init(service, &arena);
+    uint32_t looks_count = tn__kv_events_look(answer->events, PART_CHANGES_MAX,
+                                              tn__etcd_events_bytes(service), &arena, &part);
+    service->feed.looks_count += looks_count;
+    if (!answer->is_measured) {
+        answer->events_count += part.events.count;
+        answer->bytes += response_bytes(&part);
+    } else if (part.events.count > 0) {
+        has_room = send_part(call, answer, &part);
+    }
+    tn__arena_clear(&arena);
+    if (!has_room) {
+        return false;
+    }
+    answer->stepped_at = service->now;
+    if (!tn__kv_events_pass(answer->events, looks_count)) {
+        tn_assert(!answer->is_measured || answer->events_count == 0);
+        answer->is_measured = true;
+        answer->bytes += response_bytes(&(struct tn__etcd_watch_response){
+            .header = &answer->header, .watch_id = answer->watch_id});
+    }
+    if (answer->is_measured && answer->events_count == 0) {
+        tn__etcd_end_long(answer);
+    }
+    return true;
+}
+
+/* The watcher can't be cancelled within a message. Its client learns of the compaction when it
+ * watches again. */
+void tn__etcd_tick_long(struct tn__etcd_call *call, struct tn__etcd_long_answer *answer)
+{
+    struct tn__service *service = call->service;
+    if (answer->events == NULL || service->now < answer->stepped_at + LONG_ANSWER_PAUSE_NS) {
+        return;
+    }
+    tn__etcd_lock(service);
+    if (tn__kv_events_are_compacted(service->kv, answer->events)) {
+        tn__etcd_end_long(answer);
+        tn__etcd_fail(call, TN_ETCD_ERROR_TIMEOUT);
+    }
+    tn__etcd_unlock(service);
+}
+
+void tn__etcd_end_long(struct tn__etcd_long_answer *answer)
+{
+    if (answer->events != NULL) {
+        tn__kv_events_free(answer->events);
+    }
+    *answer = (struct tn__etcd_long_answer){0};
+}
