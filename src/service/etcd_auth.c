@@ -19,6 +19,7 @@ static bool take_user(struct tn__etcd_call *call, const struct tn__etcd_token *t
 {
     struct tn__kv_login login;
     const struct tn__span user = {token->user, token->user_bytes};
+    tn_assert(token->user_bytes <= sizeof(token->user) && call->client.user.count == 0);
     tn__etcd_lock(call->service);
     *is_on = tn__kv_login(call->service->kv, user, &login);
     tn__etcd_unlock(call->service);
@@ -155,6 +156,7 @@ void tn__etcd_authenticate(struct tn__etcd_call *call)
 
 static void change_auth(struct tn__etcd_call *call, enum tn__kv_command command)
 {
+    tn_assert((call->route->traits & TN_ETCD_WRITES) != 0);
     tn__etcd_execute(call, command, &tn__etcd_header_response_type);
 }
 
@@ -226,6 +228,7 @@ static void end_look(struct tn__etcd_call *call, enum tn__etcd_error error,
                      const struct tn__etcd_type *type, struct tn__etcd_header **response)
 {
     struct tn__etcd_header header;
+    tn_assert(call->service->is_held && (call->route->traits & TN_ETCD_LATEST) != 0);
     tn__etcd_header(call->service, &header);
     *response = &header;
     if (error == TN_ETCD_ERROR_NONE) {

@@ -126,6 +126,7 @@ static void answer_bid(struct tn__etcd_call *call)
     struct tn__etcd_header header;
     tn__etcd_header(call->service, &header);
     tn_assert(!bid->is_over && bid->own.rev > 0);
+    tn_assert(bid->followers[0].state == TN_ETCD_FOLLOWER_OFF); /* it waits for no key */
     bid->is_over = true;
     if (bid->is_lock) {
         tn__etcd_answer(call, &tn__etcd_lock_response_type,
@@ -218,6 +219,7 @@ static void find_key_before(struct tn__etcd_call *call)
     struct bid *bid = call->detail;
     struct tn__arena arena;
     struct tn__etcd_txn_response response = {0};
+    tn_assert(bid->own.rev > 0 && !bid->is_over);
     struct tn__etcd_compare is_there = created_at(bid->own.key, bid->own.rev);
     struct tn__etcd_range_request before = {
         .key = bid->place.from,
@@ -607,6 +609,7 @@ static void begin_leader(struct tn__etcd_call *call, struct tn__arena *arena)
 static bool follow_leader(struct tn__etcd_call *call, struct tn__arena *arena)
 {
     struct observation *observation = call->detail;
+    tn_assert(observation->follower.entry.key.at == observation->key.bytes);
     struct tn__etcd_watch_response response = {0};
     if (!tn__etcd_feed_step(call->service)) {
         return true;

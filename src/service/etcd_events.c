@@ -47,6 +47,7 @@ static void send_fragments(struct tn__etcd_call *call, struct tn__etcd_watch_res
     size_t bytes = AROUND_EVENTS_BYTES;
     size_t count = response->events.count;
     struct tn__etcd_event *events = response->events.at;
+    tn_assert(part.header != NULL && count > 0);
     part.fragment = true;
     for (size_t i = 0; i < count; i++) {
         size_t own = AROUND_EVENT_BYTES + tn__protobuf_size(&tn__etcd_event_type, &events[i]);
@@ -71,7 +72,8 @@ static bool has_room_for(struct tn__etcd_call *call, const struct tn__etcd_watch
 {
     size_t bytes = AROUND_EVENTS_BYTES;
     for (size_t i = 0; i < part->events.count; i++) {
-        bytes += event_pair_bytes(part->events.at[i].kv) + event_pair_bytes(part->events.at[i].prev_kv);
+        bytes +=
+            event_pair_bytes(part->events.at[i].kv) + event_pair_bytes(part->events.at[i].prev_kv);
     }
     return tn__etcd_await_room(call, bytes);
 }
@@ -101,6 +103,7 @@ static bool send_part(struct tn__etcd_call *call, struct tn__etcd_long_answer *a
     bool is_fragment =
         answer->takes_fragments && answer->bytes > call->service->options.request_bytes_max;
     tn_assert(count <= answer->events_count);
+    tn_assert(answer->is_measured && answer->header.revision > 0);
     if (is_fragment || !answer->has_begun) {
         part->header = &answer->header;
         part->watch_id = answer->watch_id;

@@ -241,6 +241,7 @@ static void propose_command(struct tn__etcd_call *call, bool is_latest)
 static void enter_family(struct tn__etcd_call *call)
 {
     const struct tn__etcd_route *route = call->route;
+    tn_assert(call->service->is_open || (route->traits & TN_ETCD_NEEDS_STORE) == 0);
     tn_assert((route->serve == NULL) == (route->hosted != TN_ETCD_HOSTED_NONE));
     if (route->serve != NULL) {
         route->serve(call);
@@ -449,6 +450,9 @@ void tn__etcd_call_free(struct tn__etcd_call *call)
     tn__etcd_call_check(call);
     if (call->family->end != NULL) {
         call->family->end(call);
+    }
+    if (call->service->unticked == call) {
+        call->service->unticked = call->older;
     }
     *call->listed_at = call->older;
     if (call->older != NULL) {

@@ -10,6 +10,9 @@
 #include "base/assert.h"
 #include "base/numbers.h"
 
+/* Calls that one step of a tick looks at. */
+#define TICKED_CALLS_MAX 1000U
+
 void tn__service_init(struct tn__service *service, const struct tn__service_options *options)
 {
     tn_assert(options->host != NULL && options->kv != NULL && options->election_ns > 0);
@@ -176,17 +179,25 @@ tn_time tn__service_deadline(const struct tn__service *service)
                        tn__smaller(keeper_at, tn__etcd_renewals_deadline(service)));
 }
 
+/* A tick looks at all calls, in steps. Other events come between them. */
 static void take_tick(struct tn__service *service)
 {
-    bool goes_on = service->calls != NULL || service->is_open;
-    service->tick_at = goes_on ? service->now + TN_ETCD_TICK_NS : TN_TIME_NEVER;
-    if (service->is_open) {
-        tn__etcd_find_fitness(service);
-        tn__etcd_feed_tick(service);
+    if (service->unticked == NULL) {
+        service->unticked = service->calls;
+        service->ticked_at = service->now;
+        if (service->is_open) {
+            tn__etcd_find_fitness(service);
+            tn__etcd_feed_tick(service);
+        }
     }
-    for (struct tn__etcd_call *call = service->calls; call != NULL; call = call->older) {
+    for (uint32_t i = 0; i < TICKED_CALLS_MAX && service->unticked != NULL; i++) {
+        struct tn__etcd_call *call = service->unticked;
+        service->unticked = call->older;
         tn__etcd_tick(call);
     }
+    bool goes_on = service->calls != NULL || service->is_open;
+    tn_time next_at = service->unticked != NULL ? 0 : service->ticked_at + TN_ETCD_TICK_NS;
+    service->tick_at = goes_on ? tn__larger(next_at, service->now + 1) : TN_TIME_NEVER;
 }
 
 void tn__service_timer(struct tn__service *service, tn_time now)
@@ -221,6 +232,7 @@ void tn__service_check(const struct tn__service *service)
     tn_assert(service->once_count <= TN_ETCD_ONCE_MAX);
     tn__etcd_member_check(service);
     tn__etcd_feed_check(service);
+    tn_assert(service->unticked == NULL || *service->unticked->listed_at == service->unticked);
     for (const struct tn__etcd_call *call = service->calls; call != NULL; call = call->older) {
         tn_assert(call->service == service && call->state != TN_ETCD_OVER);
         tn_assert(call->state != TN_ETCD_PARKED || !service->is_open);

@@ -144,6 +144,7 @@ static void refuse_watcher(struct tn__etcd_call *call, struct tn__etcd_header *h
 
 static void note_message(struct tn__etcd_watch *watch, struct watcher *watcher)
 {
+    tn_assert(watcher->told_at <= watch->service->now); /* so `quiet` stays in order */
     watcher->told_at = watch->service->now;
     if (watcher->quiet.next != &watcher->quiet) {
         join_ring(&watch->quiet, &watcher->quiet);
@@ -204,6 +205,7 @@ static void remove_watcher(struct tn__etcd_watch *watch, struct watcher *watcher
     size_t bytes = watcher_bytes(watcher->follower.entry.key, watcher->follower.entry.end);
     tn_assert(watcher->follower.owner == watch && watch->bytes >= bytes);
     tn_assert(service->watch_count.watchers > 0);
+    tn_assert(watch->answer.events == NULL); /* it may point to the watcher's keys */
     service->watch_count.watchers -= 1;
     service->watch_count.behind -= tn__etcd_has_news(&watcher->follower) ? 1 : 0;
     tn__etcd_unfollow(service, &watcher->follower);
@@ -260,6 +262,7 @@ static struct watcher *add_watcher(struct tn__etcd_call *call,
     if (create->progress_notify) {
         join_ring(&watch->quiet, &made->quiet);
     }
+    tn_assert(call->service->is_held && watch->answer.events == NULL);
     tn__etcd_index_add(&watch->ids, &made->by_id);
     tn__etcd_follow(call->service, &made->follower, &own);
     made->follower.watcher.whole_bytes_max = 2 * tn__etcd_events_bytes(call->service);
@@ -447,6 +450,7 @@ static void let_watcher_look(struct tn__etcd_call *call, struct watcher *watcher
     struct tn__etcd_watch_response response = {.watch_id = watcher->id, .canceled = true};
     struct tn__kv_watcher moved;
     struct tn__arena arena;
+    tn_assert(tn__etcd_has_news(&watcher->follower) && !watch->lacks_room);
     enum tn__etcd_error error = check_rights(call, watcher);
     if (error != TN_ETCD_ERROR_NONE) {
         response.cancel_reason = span_of(refusal_of(error));
@@ -460,7 +464,9 @@ static void let_watcher_look(struct tn__etcd_call *call, struct watcher *watcher
     enum tn__kv_watch_outcome outcome =
         tn__etcd_find_news(call->service, &watcher->follower, bytes_max, &arena, &moved, &response);
     response.watch_id = watcher->id;
+    tn_assert((outcome == TN_KV_WATCH_EVENTS) == (response.events.count > 0));
     if (outcome == TN_KV_WATCH_COMPACTED) {
+        tn_assert(response.compact_revision > watcher->follower.watcher.next);
         header.revision = 0;
         remove_watcher(watch, watcher);
         send_message(call, &response, &header);
@@ -494,6 +500,7 @@ static bool tell_progress(struct tn__etcd_call *call, struct tn__etcd_header hea
     struct watcher *watcher;
     uint32_t count = 0;
     tn_assert(feed->telling != TN_ETCD_TELLS_JUMP); /* F4 */
+    tn_assert(feed->followers_count == 0 || feed->seen <= header.revision);
     header.revision = feed->followers_count > 0 ? feed->seen : header.revision;
     if (header.revision < watch->known) {
         return watch->wants_progress || find_quiet(watch) != NULL;
@@ -509,6 +516,7 @@ static bool tell_progress(struct tn__etcd_call *call, struct tn__etcd_header hea
     for (; count < WATCHERS_AT_ONCE && (watcher = first_of_ring(&watch->early)) != NULL &&
            !is_early(watcher, header.revision);
          count++) {
+        tn_assert(watcher->follower.state == TN_ETCD_FOLLOWER_SYNCED);
         leave_ring(&watcher->turn);
     }
     if (watch->wants_progress && first_of_ring(&watch->line) == NULL &&
@@ -588,6 +596,7 @@ void tn__etcd_drop_watchers(struct tn__service *service)
         if (watcher != NULL) {
             remove_watcher(watch, watcher);
         } else {
+            tn_assert(first_of_ring(&watch->line) == NULL && first_of_ring(&watch->quiet) == NULL);
             service->left_watches = watch->next;
             tn__etcd_free(service->options.memory, watch);
         }

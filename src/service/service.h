@@ -457,11 +457,13 @@ struct tn__service {
 
     struct tn__etcd_call *calls; /* all, the newest first */
     struct tn__etcd_call *over;  /* those to be freed when the event ends */
-    tn_time tick_at; /* of the next look at all calls; TN_TIME_NEVER: no call, and not open */
-    struct tn__etcd_call *resting; /* long answers, the first to go on first (etcd_kv.c) */
-    tn_time rests_until;           /* then the first of them goes on */
-    tn_time written_at;            /* when a long answer last found another revision */
-    int64_t read_revision;         /* that it found */
+    tn_time tick_at;   /* of the next look at all calls; TN_TIME_NEVER: no call, and not open */
+    tn_time ticked_at; /* when the last such look has begun */
+    struct tn__etcd_call *unticked; /* the call that it goes on with; NULL: it is over */
+    struct tn__etcd_call *resting;  /* long answers, the first to go on first (etcd_kv.c) */
+    tn_time rests_until;            /* then the first of them goes on */
+    tn_time written_at;             /* when a long answer last found another revision */
+    int64_t read_revision;          /* that it found */
 
     struct tn__etcd_counters counters;
     struct tn__etcd_method_count methods[TN_ETCD_METHODS_MAX]; /* by tn__etcd_route_place() */

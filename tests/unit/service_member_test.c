@@ -184,6 +184,25 @@ static void a_store_that_halts_ends_all_calls(void **state)
     expect_refusal(&client, TN_ETCD_ERROR_STOPPED);
 }
 
+static void a_tick_goes_through_many_calls_in_steps(void **state)
+{
+    (void)state;
+    static struct client clients[1100];
+    for (size_t i = 0; i < 1100; i++) {
+        call(&clients[i], "watch", NULL);
+    }
+    world.has_halted = true;
+    pass(TN_SECOND);
+    assert_true(clients[100].refusal != NULL && clients[99].refusal == NULL);
+    leave(&clients[99]); /* the next one of the tick */
+    pass(1);
+    for (size_t i = 0; i < 1100; i++) {
+        if (i != 99) {
+            expect_refusal(&clients[i], TN_ETCD_ERROR_STOPPED);
+        }
+    }
+}
+
 static void a_watch_goes_on_behind_the_last_request(void **state)
 {
     (void)state;
@@ -209,6 +228,7 @@ int main(void)
         OPEN(without_a_leader_only_the_calls_end_that_need_one),
         OPEN(a_new_call_that_needs_a_leader_waits_only_for_the_first_one),
         OPEN(a_store_that_halts_ends_all_calls),
+        OPEN(a_tick_goes_through_many_calls_in_steps),
         OPEN(a_watch_goes_on_behind_the_last_request),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
