@@ -8,8 +8,9 @@ A fault is a patch, tests/faults/NAME.patch. Its first lines say what it breaks 
     # seeds: --workload log --seed 1 --seeds 200     or: a run of tenure-sim must find a violation
 
 `--draw N` draws N faults instead: a statement that is left out, a condition that is turned round, a
-comparison that is off by one, in the folders of DRAWN_TESTS. They follow from --seed. For each, the
-tests named like the source run, then those of DRAWN_TESTS, until one fails.
+comparison that is off by one, in the folders of DRAWN_TESTS. They follow from --seed, and
+--only chooses their sources. For each, the simulator runs, then the tests named like the source,
+then the others of DRAWN_TESTS, until one fails.
 
 The sources are copied to build/faults, and only what the tests need is built there. The status is 1
 if nothing notices a fault, or if a patch no longer applies.
@@ -29,12 +30,14 @@ PATCHES = ROOT / "tests" / "faults"
 SECONDS_MAX = 900
 PATIENCE = 60  # a fault may make a test hang; without one none takes so long
 
-# What looks at drawn faults, after the tests that are named like the source.
+# What looks at drawn faults, beside the tests that are named like the source.
 DRAWN_TESTS = {
     "src/replica": ["--workload log --seed 1 --seeds 60", "unit/*_test", "sim/*_test",
                     "node/*_test"],
     "src/locks": ["unit/*_test", "sim/*_test", "node/*_test"],
     "src/node": ["node/*_test"],
+    "src/service": ["--workload store --seed 1 --seeds 300", "unit/service*_test",
+                    "unit/renewals*_test", "node/etcd*_test"],
 }
 OPERATORS = [
     (r" < ", " <= "), (r" <= ", " < "), (r" > ", " >= "), (r" >= ", " > "),
@@ -146,7 +149,7 @@ class Drawn:
         parts = [words, words[1:], words[:2], words[:1]]
         named = ["*/" + "_".join(part) + "*_test" for part in parts if part]
         named = [test for test in named if any((ROOT / "tests").glob(test + ".c"))]
-        self.tests = named[:1] + DRAWN_TESTS[folder]
+        self.tests = sorted(named[:1] + DRAWN_TESTS[folder], key=lambda test: test[:2] != "--")
         self.name = f"{name}:{number + 1}"
         self.files, self.number, self.before, self.after = [name], number, before, after
 
@@ -174,14 +177,14 @@ def changes_of(line):
     return made
 
 
-def draw(count, seed):
+def draw(count, seed, only):
     """`count` faults, at most one a line; those that do not compile are left out later."""
     places = []
     for folder in DRAWN_TESTS:
         for path in sorted((ROOT / folder).glob("*.c")):
             name = path.relative_to(ROOT).as_posix()
             for number, line in enumerate(path.read_text().split("\n")):
-                if changes_of(line):
+                if changes_of(line) and re.search(only, f"{name}:{number + 1}"):
                     places.append((name, number, line))
     chance = random.Random(seed)
     return [Drawn(name, number, line, chance.choice(changes_of(line)))
@@ -223,7 +226,7 @@ def main():
     parser.add_argument("--draw", type=int, default=0, metavar="N", help="draw N faults")
     parser.add_argument("--seed", type=int, default=1, help="of the draw")
     arguments = parser.parse_args()
-    faults = draw(2 * arguments.draw, arguments.seed) if arguments.draw else \
+    faults = draw(2 * arguments.draw, arguments.seed, arguments.only) if arguments.draw else \
         [Fault(p) for p in sorted(PATCHES.glob("*.patch"))]
     faults = [f for f in faults if re.search(arguments.only, f.name)]
     workshop = Workshop(pathlib.Path(arguments.build).resolve() / "faults")

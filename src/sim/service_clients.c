@@ -264,8 +264,9 @@ tn__service_clients_new(struct tn__world *world, const struct tn__service_client
 
 void tn__service_clients_rest(struct tn__service_clients *clients, bool rest)
 {
+    bool wakes = clients->rests && !rest;
     clients->rests = rest;
-    for (uint32_t i = 0; i < clients->count && !rest; i++) {
+    for (uint32_t i = 0; i < clients->count && wakes; i++) {
         struct tn__service_client *client = &clients->clients[i];
         if (client->call != NULL) {
             wake_in(client, 1); /* it may wait for a lock that a long lease holds */

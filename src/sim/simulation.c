@@ -360,21 +360,27 @@ static void change_leader(struct tn__simulation *simulation, uint32_t process)
     }
 }
 
-/* The judge sees to it that the member's clients do not wait in silence. */
+/* The judge sees to it that the member's clients do not wait in silence, and get no old answers. */
 static void hinder(struct tn__simulation *simulation, uint32_t process)
 {
     struct tn__world *world = simulation->world;
+    enum tn__trial trial = simulation->swarm.trial;
+    tn_time span = stretched(simulation, 4 * table_of(simulation)->proposer_ns + 7 * TN_SECOND);
     tn__service_judge_calm(simulation->service, false);
-    tn__world_service(world, process)->is_stalled = simulation->swarm.trial == TN_TRIAL_STALL;
     for (uint32_t i = 0; i < world->nodes_count; i++) {
-        if (i != process && simulation->swarm.trial == TN_TRIAL_ALONE) {
+        if (i != process && trial != TN_TRIAL_STALL) {
             tn__world_pause(world, i);
         }
     }
+    if (trial == TN_TRIAL_COLD) {
+        tn__world_crash(world, process, TN_SIM_DISK_PROCESS_ONLY, 0);
+        tn_assert(tn__world_start(world, process) == TN_OK);
+    }
+    tn__world_service(world, process)->is_stalled = trial != TN_TRIAL_ALONE;
     run_for(simulation, TN_SECOND);
+    tn__service_clients_rest(simulation->callers, trial == TN_TRIAL_STALL);
+    run_for(simulation, span - TN_SECOND);
     tn__service_clients_rest(simulation->callers, true);
-    run_for(simulation,
-            stretched(simulation, 4 * table_of(simulation)->proposer_ns + 6 * TN_SECOND));
     tn__world_service(world, process)->is_stalled = false;
     for (uint32_t i = 0; i < world->nodes_count; i++) {
         tn__world_resume(world, i, false);

@@ -278,10 +278,10 @@ static void draw_store(uint64_t *random, struct tn__swarm *swarm)
     swarm->spares_last_crash = tn__random_below(random, 4) != 0;
     swarm->trial = (enum tn__trial)PICK(random, TN_TRIAL_RESTART, TN_TRIAL_RESTART,
                                         TN_TRIAL_RESTART, TN_TRIAL_RESTART, TN_TRIAL_HAND_OVER,
-                                        TN_TRIAL_HAND_OVER, TN_TRIAL_ALONE, TN_TRIAL_STALL);
+                                        TN_TRIAL_COLD, TN_TRIAL_ALONE, TN_TRIAL_STALL);
 }
 
-/* Ranges come in parts if the values are long. Half of the puts fill a small quota. */
+/* Ranges come in parts if the values are long. A few dozen puts fill a small quota. */
 static void draw_callers(uint64_t *random, struct tn__swarm *swarm)
 {
     struct tn__service_clients_options *callers = &swarm->callers;
@@ -291,8 +291,8 @@ static void draw_callers(uint64_t *random, struct tn__swarm *swarm)
     callers->sessions_count = (uint32_t)PICK(random, 1, 2, 3, 4);
     callers->watchers_count = (uint32_t)PICK(random, 1, 1, 2);
     callers->has_auth = tn__random_below(random, 3) == 0;
-    callers->value_bytes_max = (uint32_t)PICK(random, 100, 100, 100, 100, 100, 100, 100, 6000);
-    callers->cut_percent = swarm->clients.deaf_percent;
+    callers->value_bytes_max = (uint32_t)PICK(random, 100, 100, 100, 100, 100, 100, 100, 16000);
+    callers->cut_percent = 3 * swarm->clients.deaf_percent;
     callers->think_ns = PICK(random, 100, 250, 400) * TN_MILLISECOND;
     callers->delay_ns = PICK(random, 100, 1000, 10000) * TN_MICROSECOND;
     service->history_ns = PICK(random, 0, 0, 2000, 5000) * TN_MILLISECOND;

@@ -25,6 +25,7 @@ enum tn__trial {
     TN_TRIAL_HAND_OVER,
     TN_TRIAL_ALONE, /* all members but one stand still */
     TN_TRIAL_STALL, /* a member executes nothing */
+    TN_TRIAL_COLD,  /* both, and that member has just restarted */
 };
 
 struct tn__swarm {
