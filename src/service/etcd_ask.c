@@ -62,6 +62,7 @@ static enum tn__etcd_error verdict_of(const struct tn__etcd_ask *ask, int error)
     case TN_OK:
         return TN_ETCD_ERROR_NONE;
     case TN_ERROR_BUSY:
+    case TN_ERROR_EVICTED: /* more commands are under way than the group has ids for */
         return TN_ETCD_ERROR_TOO_MANY_REQUESTS;
     case TN_ERROR_TOO_LARGE:
         return TN_ETCD_ERROR_TOO_LARGE;
@@ -90,7 +91,7 @@ static bool may_try_again(const struct tn__etcd_ask *ask, int error)
 {
     switch (error) {
     case TN_ERROR_EVICTED:
-        return !ask->may_happen;
+        return !ask->may_happen && tn__etcd_has_patience(ask->service, ask->begun_at);
     case TN_ERROR_CANCELLED: /* tn__service_led() */
         return true;
     case TN_ERROR_UNKNOWN:

@@ -88,6 +88,23 @@ static void no_leader_is_answered_only_if_the_command_cannot_happen(void **state
     assert_int_equal(world.service.counters.failed_commands, 2);
 }
 
+static void a_command_whose_ids_are_evicted_again_and_again_is_refused(void **state)
+{
+    (void)state;
+    struct client client;
+    call_put(&client);
+    for (uint32_t seconds = 0; seconds < 60 && client.refusal == NULL; seconds++) {
+        if (world.ask->state == TN_ETCD_ASK_REGISTERS) {
+            end_attempt(TN_OK);
+        }
+        pass(TN_SECOND);
+        end_attempt(TN_ERROR_EVICTED);
+        assert_true(seconds > 2 || client.refusal == NULL);
+    }
+    assert_non_null(client.refusal);
+    expect_refusal(&client, TN_ETCD_ERROR_TOO_MANY_REQUESTS);
+}
+
 static void a_call_outlives_its_client_until_the_outcome(void **state)
 {
     (void)state;
@@ -181,6 +198,7 @@ int main(void)
         CLOSED(a_store_that_does_not_open_has_no_leader),
         OPEN(a_new_leader_gets_the_command_with_the_same_id),
         OPEN(no_leader_is_answered_only_if_the_command_cannot_happen),
+        OPEN(a_command_whose_ids_are_evicted_again_and_again_is_refused),
         OPEN(a_call_outlives_its_client_until_the_outcome),
         OPEN(only_the_leader_ends_a_lease_and_never_early),
         OPEN(the_timer_does_not_wait_for_a_busy_store),
