@@ -144,7 +144,11 @@ static void judge_error(struct tn__service_judge *judge, const struct tn__judged
     }
     tn_time timeout = call->stream->options.timeout_ns;
     tn_time step = judge->world->processes[0].clock.granularity;
-    if (parcel->code == CODE_DEADLINE_EXCEEDED &&
+    bool must_wait = error == TN_ETCD_ERROR_NO_LEADER && !call->stream->options.needs_leader &&
+                     strncmp(call->method->name, "Lease/", 6) != 0; /* these share their asks */
+    timeout =
+        must_wait ? tn__etcd_hold(judge->world->options.lease.tables[0].proposer_ns) : timeout;
+    if ((must_wait || parcel->code == CODE_DEADLINE_EXCEEDED) &&
         (timeout == 0 || parcel->sent_at + step < call->sent_at + timeout / 2)) {
         CALL_BREAKS("silent", "\"%s\" before its time", parcel->text);
     }
@@ -332,6 +336,13 @@ static void patrol_members(struct tn__service_judge *judge)
         bool is_stuck = executed == member->executed && executed < tn__executor_committed(executor);
         member->stuck = is_stuck ? member->stuck + PATROL_NS : 0;
         member->executed = executed;
+        if (world->now >= tn__time_after(judge->steady_at, 2 * TICK_NS) &&
+            tn__world_is_member(world, i) &&
+            tn__service_sends_away(&tn__world_service(world, i)->service, 0,
+                                   tn__world_local(world, i))) {
+            tn__world_object(judge->world, i, "silent",
+                             "it sends clients away in a steady cluster");
+        }
         if (tn__world_leads(world, i, 0) != 0) {
             version = tn__world_leads(world, i, 0);
             judge->leader = i;

@@ -118,6 +118,7 @@ struct tn__judged_member {
     tn_time stuck;       /* for so long it has executed nothing of what it has committed */
     tn_time led_at;      /* it has known a leader, or has stood still */
     tn_time replaced_at; /* its store was last begun anew, or loaded from a checkpoint */
+    tn_time replayed_at; /* it has executed a command that was committed before that */
 };
 
 struct tn__service_judge {

@@ -114,7 +114,8 @@ static tn_time anew_at(const struct tn__service_judge *judge)
     tn_member_set voters = tn__world_log_status(world, judge->leader, 0).voters;
     tn_time at = 0;
     if (judge->states[judge->last].level < TN_FEATURE_HELD_RENEWALS) {
-        return judge->members[judge->leader].replaced_at + judge->command_ns;
+        const struct tn__judged_member *leader = &judge->members[judge->leader];
+        return tn__larger(leader->replaced_at + judge->command_ns, leader->replayed_at);
     }
     for (uint32_t i = 0; i < world->nodes_count && __builtin_popcount(voters) < 3; i++) {
         at = tn__larger(at, judge->members[i].replaced_at);

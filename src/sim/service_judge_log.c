@@ -242,6 +242,10 @@ void tn__judge_stored(struct tn__service_judge *judge, const struct tn__sight *s
         execute_first(judge, sight);
     }
     const struct tn__judged_state *state = &judge->states[tn__judged_state_at(judge, sight->word)];
+    struct tn__judged_member *member = &judge->members[sight->process];
+    if (judge->committed_at[sight->word] <= member->replaced_at) {
+        member->replayed_at = sight->real;
+    }
     if (state->slot != sight->word || tn__span_compare(state->result, sight->stored->result) != 0) {
         STORE_BREAKS("store", "another result than that of slot %" PRIu64 " elsewhere",
                      state->slot);

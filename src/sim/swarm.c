@@ -267,7 +267,7 @@ static void draw_store(uint64_t *random, struct tn__swarm *swarm)
     world->modes[0] = TN_LOG_MODE_LEASED;
     world->awaits = 0;
     world->segment_bytes = world->block_bytes == 512 ? 65536 : 262144;
-    world->once_max = (uint32_t)PICK(random, 8, 30, 1000);
+    world->once_max = 1000; /* else the calls behind a long pause evict each other */
     world->once_bytes_max = (uint32_t)PICK(random, 0, 0, 0, 400);
     world->log.heartbeat_ns = PICK(random, 50, 100, 200) * TN_MILLISECOND;
     world->log.idle_heartbeat_ns = TN_SECOND;

@@ -609,6 +609,8 @@ void tn__sim_service_stop(struct tn__world_service *host, bool is_orderly)
 void tn__sim_service_free(struct tn__world_service *host)
 {
     tn__service_end(&host->service);
+    const struct tn__etcd_watch_count *left = &host->service.watch_count;
+    tn_assert(left->streams == 0 && left->watchers == 0 && left->behind == 0);
     tn__kv_free(host->kv);
     tn_assert(host->blocks == 0); /* what is left had no owner */
     free(host);
