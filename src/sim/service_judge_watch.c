@@ -13,7 +13,7 @@ struct tn__judged_watcher {
     int64_t id;
     int64_t next; /* `wanted` has its changes below this revision */
     bool is_over;
-    bool began_late; /* the store was compacted behind its first revision when it was created */
+    bool reads_history; /* it began in the past, and no message has shown that it has caught up */
     tn_time created_at;
     tn_time told_at;
     struct tn__etcd_event *wanted;
@@ -140,15 +140,15 @@ static void judge_created(struct tn__service_judge *judge, struct tn__judged_cal
                (struct tn__judged_watcher){.request = request,
                                            .id = response->watch_id,
                                            .next = first,
-                                           .began_late = first < judge->states[call->to].compacted,
+                                           .reads_history = first <= response->header->revision,
                                            .created_at = parcel->sent_at,
                                            .told_at = parcel->sent_at,
                                            .judge.is_resumed = is_resumed});
     }
 }
 
-/* A checkpoint has no history before its compaction. So a member that has loaded one can't know
- * what its watchers have missed. */
+/* A member can't know what a watcher has missed in history that is compacted before the watcher has
+ * read it. A checkpoint that it loads has no such history either. */
 static void judge_cancelled(struct tn__service_judge *judge, struct tn__judged_call *call,
                             struct tn__judged_watcher *watcher,
                             const struct tn__etcd_watch_response *response)
@@ -157,7 +157,8 @@ static void judge_cancelled(struct tn__service_judge *judge, struct tn__judged_c
     enum tn__etcd_error error = error_of(response->cancel_reason);
     int64_t compacted = response->compact_revision;
     bool may_have_missed =
-        (due != NULL && due->kv->mod_revision < compacted) || watcher->began_late ||
+        (due != NULL && due->kv->mod_revision < compacted) ||
+        (watcher->reads_history && watcher->request->start_revision < compacted) ||
         judge->members[call->stream->options.process].replaced_at >= watcher->created_at;
     watcher->is_over = true;
     judge->world->counts.served[TN_SERVED_COMPACTED] += compacted > 0;
@@ -187,6 +188,7 @@ static void judge_events(struct tn__service_judge *judge, struct tn__judged_call
     const char *broken = response->header->revision > judge->states[call->to].revision
                              ? "bookmarkable"
                              : tn__watch_judge_take(&watcher->judge, response);
+    watcher->reads_history &= response->header->revision < judge->states[call->to].revision;
     if (broken != NULL) {
         CALL_BREAKS("watch", "watcher %" PRId64 " at revision %" PRId64 ": not %s", watcher->id,
                     response->header->revision, broken);
