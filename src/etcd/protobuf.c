@@ -160,6 +160,16 @@ uint8_t *tn__protobuf_write(const struct tn__etcd_type *type, const void *messag
     return end;
 }
 
+size_t tn__protobuf_write_lead(uint32_t number, size_t length, uint8_t *bytes)
+{
+    uint64_t key = (uint64_t)number << 3 | WIRE_LENGTH;
+    size_t count = varint_bytes(key) + varint_bytes(length);
+    if (bytes != NULL) {
+        (void)put_varint_before(put_varint_before(bytes + count, length), key);
+    }
+    return count;
+}
+
 /* ---- Reading --------------------------------------------------------------------------------- */
 
 struct message_reader {

@@ -16,6 +16,10 @@ uint8_t *tn__protobuf_write(const struct tn__etcd_type *type, const void *messag
 uint8_t *tn__protobuf_write_before(const struct tn__etcd_type *type, const void *message,
                                    uint8_t *end);
 
+/* What stands before a nested message of this length, as the field with this number. Returns how
+ * many bytes that are, and writes them unless `bytes` is NULL. */
+size_t tn__protobuf_write_lead(uint32_t number, size_t length, uint8_t *bytes);
+
 /* Read a message into the zeroed struct `message`. Spans point into `bytes`, all else is in the
  * arena. Unknown fields are skipped. Returns false if the bytes are no such message, if it is
  * nested too deep, or if the arena is full. */

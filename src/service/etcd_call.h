@@ -5,6 +5,7 @@
  *   etcd_member.c   the opening of the store, and whether this member can serve
  *   etcd_keeper.c   what is done without a call: ends of leases, compaction
  *   etcd_kv.c       range, put, delete, transactions, compaction
+ *   etcd_long_txn.c the long answer of a transaction that only reads
  *   etcd_lease.c    leases; etcd_renewals.h has what the members do for them
  *   etcd_feed.c     who is woken by a change of the store; etcd_index.c finds them
  *   etcd_watch.c    streams of changes; etcd_events.c writes their events
@@ -80,6 +81,18 @@ enum tn__etcd_input {
     TN_ETCD_INPUT_GONE, /* the message was wrong, which is answered, or the client has gone */
 };
 
+/* A part of the answer to a transaction whose operations are all ranges. */
+struct tn__etcd_txn_part {
+    const struct tn__etcd_txn_response
+        *head; /* without responses; NULL: it is not the first part */
+    const struct tn__etcd_range_response
+        *range;                 /* a part of one range: see tn__etcd_range_part() */
+    const size_t *ranges_bytes; /* of each range, if the form has `part_bytes` */
+    size_t ranges_count;
+    size_t place; /* of `range` among them */
+    bool ends_range;
+};
+
 /* How messages reach the client. Nothing is written after the end of an answer. */
 struct tn__etcd_form {
     /* See tn__etcd_next_message(). */
@@ -112,6 +125,8 @@ struct tn__etcd_form {
     void (*free)(struct tn__etcd_call *call);
     /* See tn__etcd_await_room(). NULL: there is always room. */
     bool (*await_room)(struct tn__etcd_call *call, size_t bytes);
+    /* The last part ends the answer. NULL: such an answer is refused. */
+    void (*write_txn_part)(struct tn__etcd_call *call, const struct tn__etcd_txn_part *part);
 };
 
 /* How a family goes on with a call that it has begun to serve. Each function is needed only by a

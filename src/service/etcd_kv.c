@@ -153,7 +153,7 @@ static void measure_part(struct tn__etcd_call *call, struct tn__etcd_range_respo
     }
 }
 
-static size_t pairs_bytes(const struct tn__etcd_range_response *part)
+size_t tn__etcd_pairs_bytes(const struct tn__etcd_range_response *part)
 {
     size_t bytes = 0;
     for (size_t i = 0; i < part->kvs.count; i++) {
@@ -162,14 +162,20 @@ static size_t pairs_bytes(const struct tn__etcd_range_response *part)
     return bytes;
 }
 
+bool tn__etcd_scan_step(struct tn__etcd_call *call, struct tn__kv_scan *scan,
+                        struct tn__arena *arena, struct tn__etcd_range_response *part)
+{
+    bool has_more = tn__kv_scan_next(scan, STEP_LOOKS_MAX, STEP_BYTES, arena, part);
+    TN__HOST_WITH(call->service, charge, (uint32_t)part->kvs.count);
+    return has_more;
+}
+
 static void read_part(struct tn__etcd_call *call)
 {
     struct range_answer *range = call->detail;
     struct tn__kv_scan *scan = range->measured != NULL ? range->measured : range->scan;
     tn_assert(call->service->is_held && scan != NULL);
-    range->is_last =
-        !tn__kv_scan_next(scan, STEP_LOOKS_MAX, STEP_BYTES, &range->arena, &range->part);
-    TN__HOST_WITH(call->service, charge, (uint32_t)range->part.kvs.count);
+    range->is_last = !tn__etcd_scan_step(call, scan, &range->arena, &range->part);
     range->header.revision = range->part.header->revision; /* clients watch from the next one on */
     if (!range->is_last && !range->has_begun && range->bytes == 0) {
         choose_way(call, &range->part);
@@ -184,7 +190,8 @@ static void take_step(struct tn__etcd_call *call)
     if (!range->waits) {
         read_part(call);
     }
-    range->waits = range->measured == NULL && !tn__etcd_await_room(call, pairs_bytes(&range->part));
+    range->waits =
+        range->measured == NULL && !tn__etcd_await_room(call, tn__etcd_pairs_bytes(&range->part));
     if (range->waits) {
         return;
     }
@@ -281,10 +288,14 @@ static void read_txn(struct tn__etcd_call *call)
         error = tn__kv_read(kv, call->request, &arena, &response);
     }
     response.header = &header;
+    bool is_long = error == TN_ETCD_ERROR_TOO_LARGE; /* the compares are decided then */
+    if (is_long) {
+        error = tn__etcd_begin_long_txn(call, response.succeeded);
+    }
     if (error != TN_ETCD_ERROR_NONE) {
         tn__etcd_fail_executed(call, error);
-    } else if (tn__etcd_await_room(call,
-                                   tn__protobuf_size(&tn__etcd_txn_response_type, &response))) {
+    } else if (!is_long && tn__etcd_await_room(
+                               call, tn__protobuf_size(&tn__etcd_txn_response_type, &response))) {
         tn__etcd_answer(call, &tn__etcd_txn_response_type, &response);
     }
     tn__etcd_unlock(call->service);

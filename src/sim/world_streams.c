@@ -325,9 +325,9 @@ static void free_call(struct tn__etcd_call *call)
 /* By options.measures. */
 static const struct tn__etcd_form forms[2] = {
     {next_message, write_message, NULL, write_part, write_events, finish, refuse, queue, keep,
-     leave, free_call, NULL},
+     leave, free_call, NULL, NULL},
     {next_message, write_message, part_bytes, write_part, write_events, finish, refuse, queue, keep,
-     leave, free_call, NULL},
+     leave, free_call, NULL, NULL},
 };
 
 /* ---- At the member --------------------------------------------------------------------------- */

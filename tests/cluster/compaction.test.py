@@ -63,6 +63,11 @@ def shrinks():
     idle = resident()
     for i in range(48):
         store.fill(f"big/{i}", 10, "v" * 100_000)
+    ranges = [{"key": text(first), "range_end": text("c")}
+              for first in ("big/9", "bz", "b", "big/3")]
+    answer = store.must("kv/txn", success=[{"request_range": one} for one in ranges])
+    counts = [len(one["response_range"].get("kvs", [])) for one in answer["responses"]]
+    suite.check("a_transaction_reads_more_than_64_mib", counts == [10, 0, 480, 250], counts)
     time.sleep(0.3)  # the member looks at the size four times a second
     store.must("kv/compaction", revision=store.delete("big"))
     suite.check("an_emptied_store_makes_a_small_checkpoint",

@@ -316,6 +316,50 @@ static void without_a_leader_clients_are_sent_elsewhere(void **state)
     grpc_close(&client);
 }
 
+/* A range without keys, one with a limit, and 66 of a MiB each. */
+static void a_transaction_that_only_reads_has_an_answer_of_any_length(void **state)
+{
+    (void)state;
+    enum { COUNT = 68, KEYS = 16, BYTES = 65536 };
+    struct grpc_client client;
+    struct tn__arena arena = arena_new();
+    struct tn__etcd_txn_response response;
+    struct tn__etcd_range_request ranges[3] = {{.key = span_of("none")}, all_keys, all_keys};
+    struct tn__etcd_request_op ops[COUNT];
+    ranges[1].limit = 1;
+    for (size_t i = 0; i < COUNT; i++) {
+        ops[i] = (struct tn__etcd_request_op){.which = TN_ETCD_OP_RANGE,
+                                              .request_range = &ranges[i < 2 ? i : 2]};
+    }
+    grpc_connect(&client, client_port_of(0), 0);
+    put_many(&client, KEYS, BYTES);
+    struct grpc_stream *stream = grpc_begin(&client, KV "Txn", NULL, NULL);
+    grpc_send(&client, stream, &tn__etcd_txn_request_type,
+              &(struct tn__etcd_txn_request){.success = {ops, COUNT}}, true);
+    assert_true(grpc_receive(&client, stream, &tn__etcd_txn_response_type, &arena, &response));
+    assert_true(response.succeeded && response.header->revision == 1 + KEYS);
+    assert_int_equal(response.responses.count, COUNT);
+    for (size_t i = 0; i < COUNT; i++) {
+        const struct tn__etcd_range_response *range = response.responses.at[i].response_range;
+        assert_int_equal(range->kvs.count, i < 2 ? i : KEYS);
+        assert_true(range->count == (i > 0 ? KEYS : 0) && range->more == (i == 1));
+        for (size_t k = 0; k < range->kvs.count; k++) {
+            assert_true(range->kvs.at[k].value.count == BYTES && range->kvs.at[k].value.at[0] == k);
+        }
+    }
+    assert_int_equal(grpc_await_status(&client, stream), 0);
+    grpc_end(&client, stream);
+    struct tn__etcd_put_request change = {.key = span_of("a")};
+    ops[0] = (struct tn__etcd_request_op){.which = TN_ETCD_OP_PUT, .request_put = &change};
+    stream = grpc_begin(&client, KV "Txn", NULL, NULL);
+    grpc_send(&client, stream, &tn__etcd_txn_request_type,
+              &(struct tn__etcd_txn_request){.success = {ops, COUNT}}, true);
+    assert_int_equal(grpc_await_status(&client, stream), 3);
+    assert_non_null(strstr(stream->message, "an answer of more than 64 MiB"));
+    tn__arena_clear(&arena);
+    grpc_close(&client);
+}
+
 /* ---- Limits ---------------------------------------------------------------------------------- */
 
 /* Start the member again with these limits. */
@@ -584,6 +628,7 @@ int main(void)
         WITH_STORE(faults_have_the_codes_and_texts_of_etcd),
         WITH_STORE(a_long_message_is_refused_before_it_has_come),
         WITH_STORE(a_long_range_is_one_message_or_a_stream_of_parts),
+        WITH_STORE(a_transaction_that_only_reads_has_an_answer_of_any_length),
         WITH_STORE(an_answer_that_is_not_read_delays_no_other),
         WITH_STORE(a_cancelled_watch_leaves_nothing_behind),
         WITH_STORE(a_deadline_ends_a_call),

@@ -198,12 +198,10 @@ static void write_message(struct tn__etcd_call *call, const struct tn__etcd_type
     end_message(call, is_last);
 }
 
-static void write_part(struct tn__etcd_call *call, const struct tn__etcd_range_response *part,
-                       size_t bytes, bool is_last)
+static void add_part(struct tn__etcd_call *call, const struct tn__etcd_range_response *part,
+                     bool is_last)
 {
-    (void)bytes; /* a chunk has only its own length */
     struct http_call *http = http_of(call);
-    begin_message(call);
     if (part->header != NULL) {
         add_text(call, "{\"header\":");
         add_json(call, &tn__etcd_header_type, part->header);
@@ -222,7 +220,13 @@ static void write_part(struct tn__etcd_call *call, const struct tn__etcd_range_r
         add_text(call, part->more ? ",\"more\":true" : "");
         add_text(call, count);
         add_text(call, "}");
+        http->pairs_count = 0;
     }
+}
+
+static void end_part(struct tn__etcd_call *call, bool is_last)
+{
+    const struct http_call *http = http_of(call);
     if (is_last || call->out.length > http->message_at + CHUNK_BEGIN_BYTES) {
         end_message(call, is_last);
     } else { /* an empty chunk would end the answer */
@@ -261,6 +265,31 @@ static void write_events(struct tn__etcd_call *call, const struct tn__etcd_watch
     }
     add_text(call, is_end ? "]}}\n" : "");
     end_message(call, false);
+}
+
+static void write_part(struct tn__etcd_call *call, const struct tn__etcd_range_response *part,
+                       size_t bytes, bool is_last)
+{
+    (void)bytes; /* a chunk has only its own length */
+    begin_message(call);
+    add_part(call, part, is_last);
+    end_part(call, is_last);
+}
+
+static void write_txn_part(struct tn__etcd_call *call, const struct tn__etcd_txn_part *part)
+{
+    bool is_last = part->ends_range && part->place + 1 == part->ranges_count;
+    begin_message(call);
+    if (part->head != NULL) {
+        add_text(call, "{\"header\":");
+        add_json(call, &tn__etcd_header_type, part->head->header);
+        add_text(call, part->head->succeeded ? ",\"succeeded\":true" : "");
+        add_text(call, ",\"responses\":[");
+    }
+    add_text(call, part->range->header != NULL ? "{\"response_range\":" : "");
+    add_part(call, part->range, part->ends_range);
+    add_text(call, is_last ? "}]}" : part->ends_range ? "}," : "");
+    end_part(call, is_last);
 }
 
 static void finish(struct tn__etcd_call *call)
@@ -380,6 +409,7 @@ static const struct tn__etcd_form form = {
     .next = next,
     .write = write_message,
     .write_part = write_part,
+    .write_txn_part = write_txn_part,
     .write_events = write_events,
     .finish = finish,
     .refuse = refuse,
