@@ -474,7 +474,10 @@ static void a_node_refuses_more_groups_than_fit_until_one_is_closed(void **state
     }
     assert_in_range(count, TN_GROUPS_MAX - 2, TN_GROUPS_MAX - 1); /* others are the node's own */
     for (uint32_t i = 0; i < 2; i++) {
-        assert_int_equal(tn_group_open(node->node, &options, &more[count], NULL, 0), TN_ERROR_FULL);
+        char why[TN_WHY_BYTES_MAX + 1];
+        assert_int_equal(tn_group_open(node->node, &options, &more[count], why, sizeof(why)),
+                         TN_ERROR_FULL);
+        assert_non_null(strstr(why, "1024 groups open, which is the limit (TN_GROUPS_MAX)"));
     }
     assert_int_equal(tn_group_close(more[0]), 0);
     assert_int_equal(tn_group_open(node->node, &options, &more[0], NULL, 0), 0);
