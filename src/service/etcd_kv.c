@@ -7,8 +7,8 @@
  *     first step --finds all--> answer
  *         '--> MEASURE: only if the form must know the length first --> WRITE: part after part
  *
- * To measure a range is to read it once more. But no answer is ever held whole. While the client has
- * no room, the pairs of a step wait. They only point into the store.
+ * To measure a range is to read it once more. But no answer is ever held whole. While the client
+ * has no room, the pairs of a step wait. They only point into the store.
  *
  * While other clients write, the long answers of a member rest after each step. So together they
  * take only a part of a processor, and the writes hardly wait for them. */

@@ -17,9 +17,10 @@
  *
  * Bounds. nghttp2 takes bytes out of `out` only as far as the client allows it to send, and a
  * family writes no more before `out` is empty. What a client sends ahead is bounded for each
- * stream, and counts as the client's share of memory (tn__api_hold()). From two thirds of that share
- * on, a connection is not read while it has commands under way, as their end frees memory. A client
- * that sends frames without a use is disconnected (docs/etcd_compatibility.md, Hostile clients). */
+ * stream, and counts as the client's share of memory (tn__api_hold()). From two thirds of that
+ * share on, a connection is not read while it has commands under way, as their end frees memory. A
+ * client that sends frames without a use is disconnected (docs/etcd_compatibility.md, Hostile
+ * clients). */
 #ifndef TN_API_ETCD_GRPC_H
 #define TN_API_ETCD_GRPC_H
 
