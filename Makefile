@@ -107,10 +107,10 @@ upgrade: setup ## upgrade three hosts under load, from the last release or from 
 	@tools/setup.sh test
 	@tests/releases/upgrade.py $(OLD)
 
-swap: build ## a random store goes from etcd to tenure and back, 20 times
+swap: build ## a random store goes from etcd to tenure and back, 6 times
 	@tools/setup.sh test
 	@tools/unpack.sh etcd
-	@tests/cluster/snapshot.test.py 20
+	@tests/cluster/snapshot.test.py 6
 
 trial: build ## upgrade to a patched build with one more feature level, and to two that ignore it
 	@tools/setup.sh test

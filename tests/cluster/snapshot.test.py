@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A random store goes from etcd to tenure and back, by snapshots, and stays equal.
 
-Usage: snapshot.test.py [ROUNDS]      `make swap` runs many rounds
+Usage: snapshot.test.py [ROUNDS]      `make swap` runs many, and restores three members
 
 In each round etcd changes and compacts the store, and then tenured does. So each reads what the
 other has written, and etcd works on the pages that tenured has made. Newer releases of etcd need
@@ -191,6 +191,28 @@ def check_wrong_files():
                     and words.encode() in done.stdout + done.stderr, done)
 
 
+def check_three_members(etcd):
+    """Each restores etcd's snapshot by itself. They become one cluster, with one secret."""
+    must("etcdctl", "snapshot", "save", FILE, "--endpoints", f"127.0.0.1:{etcd.port}",
+         "--user", "root:word of root")
+    three = cluster.Cluster(3, scratch=SCRATCH)
+    for name in three.names:
+        must(TENURE, "restore", FILE, "--name", name, "--data-dir", SCRATCH / name)
+    three.start_all().wait_ready()
+    root = ["--user", "root:word of root", "--endpoints"]
+    must(TENURE, "put", "restored", "1", *root, three.endpoint(0))
+    token, answers = "", []
+    for port in three.client_ports:
+        member = etcd_pair.Connection(port)
+        if not token:
+            member.send([("auth/authenticate", '{"name":"root","password":"word of root"}', "")])
+            token = json.loads(member.answer()[1])["token"]
+        member.send([("maintenance/hashkv", "{}", token)])
+        told = json.loads(member.answer()[1])
+        answers.append((told["header"]["cluster_id"], told["header"]["revision"], told["hash"]))
+    suite.check("three_restores_give_one_cluster", len(set(answers)) == 1, answers)
+
+
 def main():
     if not shutil.which("etcd") or not shutil.which("etcdctl"):
         suite.skip("the_store_is_equal", "no etcd and etcdctl here")
@@ -207,6 +229,8 @@ def main():
         server = move(server, TENURED, dice, f"seed-{seed}-to-tenure")
         server = move(server, "etcd", dice, f"seed-{seed}-to-etcd")
     check_wrong_files()
+    if sys.argv[1:]:
+        check_three_members(server)
     server.must("kv/deleterange", **ALL)
     server.must("kv/put", key="AQ==")
     server.must("kv/compaction", revision=server.revision(), physical=True)
