@@ -25,7 +25,7 @@ INSTALLED := program_tenured program_tenure program_tenure_sim tenure_shared ten
 .DEFAULT_GOAL := build
 .PHONY: help setup build run test bench sim explore mutants patroni kubernetes clients fuzz asan \
 	asan-runtime recipes calls tsan clang format lint tidy amalgamation deb static fresh \
-	asan-build subproject upgrade swap trial arm64 install clean
+	asan-build sim-coverage subproject upgrade swap trial arm64 install clean
 
 help: ## this list
 	@sed -n 's/^\([a-z0-9-]*\):.*## /\1|/p' Makefile | \
@@ -56,6 +56,13 @@ bench: build ## measure; the figures go to build/bench/results.json
 
 sim: build ## simulate a cluster under faults: SEED=n, SECONDS=n simulated seconds
 	@build/bin/tenure-sim run --seed $(SEED) --seconds $(SECONDS)
+
+sim-coverage: setup ## the simulator alone must run 85 % of the lines of etcd's server
+	@cmake -S . -B build-coverage -G Ninja -DCMAKE_BUILD_TYPE=Debug -DTN_COVERAGE=ON --log-level=WARNING
+	@cmake --build build-coverage -j $(JOBS) --target program_tenure_sim
+	@python3 tools/coverage.py --build build-coverage --reset
+	@build-coverage/bin/tenure-sim run --workload store --seeds 100 --quiet
+	@python3 tools/coverage.py --build build-coverage --service
 
 explore: build ## search every configuration of the lease protocol exhaustively
 	@build/bin/tenure-sim explore
@@ -179,4 +186,4 @@ install: setup ## install below PREFIX (/usr/local), staged below DESTDIR
 	@DESTDIR='$(DESTDIR)' cmake --install build --prefix '$(PREFIX)'
 
 clean: ## remove every build directory
-	@rm -rf build build-debug build-asan build-tsan build-fuzz build-clang
+	@rm -rf build build-debug build-asan build-tsan build-fuzz build-clang build-coverage

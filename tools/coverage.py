@@ -3,6 +3,7 @@
 
     tools/coverage.py --build DIR --reset     before the tests: forget earlier runs
     tools/coverage.py --build DIR [--runtime] after them
+    tools/coverage.py --build DIR --service   after the simulator: 85 % of src/service as a whole
 
 DIR is a build with TN_COVERAGE. A process that is killed counts nothing, so the figures are too
 low, if anything. --runtime leaves out tenure-sim, which the runtime's tests do not run.
@@ -14,6 +15,7 @@ import subprocess
 import sys
 
 SHARE_MIN = 0.5
+SERVICE_SHARE_MIN = 0.85
 SIMULATOR = ("src/check/", "src/sim/", "src/cmd/sim/")
 # Sources whose tests can't be counted, each with the reason.
 UNCOUNTED = {
@@ -47,6 +49,15 @@ def has_code(name: str, build: pathlib.Path) -> bool:
     return not notes or any(name.encode() in one.read_bytes() for one in notes)
 
 
+def check_service(root: pathlib.Path, build: pathlib.Path) -> int:
+    lines = [was_run for source in sorted(root.glob("src/service/*.c"))
+             for was_run in lines_of(source, source.relative_to(root).as_posix(), build).values()]
+    share = sum(lines) / max(len(lines), 1)
+    print(f"src/service: {sum(lines)} of {len(lines)} lines have run ({share:.1%}); "
+          f"{SERVICE_SHARE_MIN:.0%} must")
+    return 1 if share < SERVICE_SHARE_MIN else 0
+
+
 def main() -> int:
     here = pathlib.Path(__file__).resolve().parent.parent
     parser = argparse.ArgumentParser(description="Check that the tests run each source file.")
@@ -54,6 +65,7 @@ def main() -> int:
     parser.add_argument("--build", type=pathlib.Path, required=True, metavar="DIR")
     parser.add_argument("--reset", action="store_true", help="forget earlier runs")
     parser.add_argument("--runtime", action="store_true", help="leave out tenure-sim")
+    parser.add_argument("--service", action="store_true", help="only src/service, as a whole")
     parser.add_argument("--all", action="store_true", help="print the share of each file")
     arguments = parser.parse_args()
     root, build = arguments.root.resolve(), arguments.build.resolve()
@@ -61,6 +73,8 @@ def main() -> int:
         for counts in build.rglob("*.gcda"):
             counts.unlink()
         return 0
+    if arguments.service:
+        return check_service(root, build)
     run = total = failed = 0
     for source in sorted(root.glob("src/**/*.c")):
         name = source.relative_to(root).as_posix()
