@@ -53,7 +53,8 @@ enum tn__judged_need {
 /* A message of a client. */
 struct tn__judged_request {
     const struct tn__world_parcel *parcel;
-    uint32_t from; /* the last state when it was sent */
+    uint32_t from;           /* the last state when it was sent */
+    uint32_t cancels_before; /* of a watch: how many the stream had then */
 };
 
 struct tn__judged_call {

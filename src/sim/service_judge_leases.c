@@ -185,7 +185,8 @@ static void touch(struct tn__service_judge *judge, int64_t id, tn_time at)
 void tn__judge_renewal_sent(struct tn__service_judge *judge, struct tn__judged_call *call,
                             const struct tn__world_parcel *parcel)
 {
-    APPEND(call->requests, call->requests_count, (struct tn__judged_request){parcel, judge->last});
+    APPEND(call->requests, call->requests_count,
+           (struct tn__judged_request){.parcel = parcel, .from = judge->last});
     touch(judge, lease_of(parcel), parcel->arrives_at);
 }
 

@@ -11,7 +11,8 @@
 struct tn__judged_watcher {
     const struct tn__etcd_watch_create_request *request;
     int64_t id;
-    int64_t next; /* `wanted` has its changes below this revision */
+    uint32_t cancels_before; /* requests to cancel that came before it: they mean another one */
+    int64_t next;            /* `wanted` has its changes below this revision */
     bool is_over;
     bool reads_history; /* it began in the past, and no message has shown that it has caught up */
     tn_time created_at;
@@ -58,7 +59,7 @@ void tn__judge_watch_request(struct tn__service_judge *judge, struct tn__judged_
     const struct tn__etcd_watch_request *request = parcel->message;
     if (request->create_request != NULL) {
         APPEND(call->requests, call->requests_count,
-               (struct tn__judged_request){parcel, judge->last});
+               (struct tn__judged_request){parcel, judge->last, call->cancelled_count});
     } else if (request->cancel_request != NULL) {
         APPEND(call->cancelled, call->cancelled_count, request->cancel_request->watch_id);
     }
@@ -66,10 +67,11 @@ void tn__judge_watch_request(struct tn__service_judge *judge, struct tn__judged_
     call->has_wanted_progress |= call->wants_progress;
 }
 
-static bool is_cancelled(const struct tn__judged_call *call, int64_t id)
+static bool is_cancelled(const struct tn__judged_call *call,
+                         const struct tn__judged_watcher *watcher)
 {
-    uint32_t i = 0;
-    while (i < call->cancelled_count && call->cancelled[i] != id) {
+    uint32_t i = watcher->cancels_before;
+    while (i < call->cancelled_count && call->cancelled[i] != watcher->id) {
         i++;
     }
     return i < call->cancelled_count;
@@ -88,7 +90,7 @@ bool tn__judge_owes_watch(struct tn__service_judge *judge, struct tn__judged_cal
         }
         bool has_begun = watcher->request->start_revision <= judge->model.revision + 1;
         is_ahead = is_ahead || !has_begun;
-        owes = catch_up(judge, watcher) != NULL || is_cancelled(call, watcher->id) ||
+        owes = catch_up(judge, watcher) != NULL || is_cancelled(call, watcher) ||
                (watcher->request->progress_notify && has_begun &&
                 judge->world->now > watcher->told_at + quiet_ns);
     }
@@ -114,8 +116,8 @@ static void judge_created(struct tn__service_judge *judge, struct tn__judged_cal
                           const struct tn__world_parcel *parcel)
 {
     const struct tn__etcd_watch_response *response = parcel->message;
-    const struct tn__etcd_watch_request *sent =
-        call->requests[call->answers_count++].parcel->message;
+    const struct tn__judged_request *asked = &call->requests[call->answers_count++];
+    const struct tn__etcd_watch_request *sent = asked->parcel->message;
     const struct tn__etcd_watch_create_request *request = sent->create_request;
     enum tn__etcd_error error = error_of(response->cancel_reason);
     bool is_wrong =
@@ -139,6 +141,7 @@ static void judge_created(struct tn__service_judge *judge, struct tn__judged_cal
         APPEND(call->watchers, call->watchers_count,
                (struct tn__judged_watcher){.request = request,
                                            .id = response->watch_id,
+                                           .cancels_before = asked->cancels_before,
                                            .next = first,
                                            .reads_history = first <= response->header->revision,
                                            .created_at = parcel->sent_at,
@@ -165,7 +168,7 @@ static void judge_cancelled(struct tn__service_judge *judge, struct tn__judged_c
     if (tn__judged_is_denial(error)) {
         tn__judge_denied(judge, call, error);
     } else if (compacted > 0 ? !may_have_missed || compacted != judge->states[call->to].compacted
-                             : !is_cancelled(call, watcher->id)) {
+                             : !is_cancelled(call, watcher)) {
         CALL_BREAKS("watch", "watcher %" PRId64 " has missed nothing, and is cancelled",
                     watcher->id);
     }
