@@ -211,8 +211,13 @@ static void take_message(struct tn__service_judge *judge, struct tn__judged_call
         (whole.events.count == 0 && !request->progress_notify)) {
         CALL_BREAKS("watch", "watcher %" PRId64 " has not asked for such a message", watcher->id);
     }
-    if (whole.events.count > 0) {
-        tn__judge_allowed(judge, call, tn__judged_need_of(request->key), call->to, call->to);
+    if (whole.events.count > 0) { /* a long answer may have begun before the member's state */
+        int64_t revision = whole.events.at[whole.events.count - 1].kv->mod_revision;
+        uint32_t from = call->to;
+        while (from > 0 && judge->states[from - 1].revision >= revision) {
+            from--;
+        }
+        tn__judge_allowed(judge, call, tn__judged_need_of(request->key), from, call->to);
     }
     watcher->told_at = parcel->sent_at;
     for (size_t i = 0; i < whole.events.count; i++) {
