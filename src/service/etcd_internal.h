@@ -61,6 +61,8 @@ void tn__etcd_ask_clear(struct tn__etcd_ask *ask);
 
 /* Make the attempt of the opening that is due by `try_at`. */
 void tn__etcd_try_opening(struct tn__service *service);
+/* A survey has finished. */
+void tn__etcd_member_surveyed(struct tn__service *service);
 
 /* Once a second, while the store is open. */
 void tn__etcd_find_fitness(struct tn__service *service);

@@ -1,12 +1,15 @@
 /* What this member can do for clients: has it the store, and does it keep up with the others?
  *
- *   CLOSED --tn__service_opened()--> READS --has the store--> RAISES --> OPEN
+ *   CLOSED --tn__service_opened()--> READS --has the store--> RAISES --> SURVEYS --> OVER
  *                                     '--' it has not         (only after a recovery)
  *
  * Opening. At a start the store has the state of an earlier time, or none. It opens after a read of
  * the latest state. Without a majority there is no later state than the member's own. So after a
  * read that has failed, the store opens if it has all of that. A part of a first copy is no state
  * of its own: the log must have reached the slot at which this member has joined.
+ *
+ * Many operators stop the next member as soon as this one answers. So calls wait a moment longer,
+ * until the member knows how old its leases are (Y8).
  *
  * Fitness. Once a second the service finds out whether the member is
  *
@@ -26,10 +29,14 @@
 #include "service/etcd_internal.h"
 
 #include "base/assert.h"
+#include "base/numbers.h"
 
 /* An opening waits so long for a majority, and pauses so long behind an attempt that has failed. */
 #define OPENING_NS (5 * TN_SECOND)
 #define OPENING_PAUSE_NS (50 * TN_MILLISECOND)
+
+/* The first survey is awaited for so long while there is a leader, and for OPENING_NS at most. */
+#define FIRST_SURVEY_NS (500 * TN_MILLISECOND)
 
 /* Election timeouts without a leader, or without progress. */
 #define ELECTIONS_MAX 3U
@@ -47,10 +54,36 @@ static struct tn__service_facts facts_of(const struct tn__service *service)
 
 /* ---- Opening --------------------------------------------------------------------------------- */
 
-static void open_for_clients(struct tn__service *service)
+static void await_survey(struct tn__service *service)
+{
+    struct tn__etcd_own_state *member = &service->member;
+    tn_assert(service->is_open && member->try_at == TN_TIME_NEVER);
+    if (service->now < member->surveys_until && !tn__service_is_sure(service)) {
+        if (!tn__etcd_is_led(service)) {
+            member->surveys_until =
+                tn__smaller(service->now + FIRST_SURVEY_NS, service->opened_at + OPENING_NS);
+        }
+        member->try_at = service->now + OPENING_PAUSE_NS;
+        return;
+    }
+    member->opening = TN_ETCD_OPENING_OVER;
+    for (struct tn__etcd_call *call = service->calls; call != NULL; call = call->older) {
+        tn__etcd_unpark(call);
+    }
+}
+
+void tn__etcd_member_surveyed(struct tn__service *service)
+{
+    if (service->member.opening == TN_ETCD_OPENING_SURVEYS) {
+        service->member.try_at = service->now;
+    }
+}
+
+/* `has_majority` false: no survey can succeed. */
+static void open_for_clients(struct tn__service *service, bool has_majority)
 {
     tn_assert(!service->is_open && service->member.try_at == TN_TIME_NEVER);
-    service->member.opening = TN_ETCD_OPENING_OVER;
+    service->member.opening = TN_ETCD_OPENING_SURVEYS;
     service->member.led_at = service->now;
     service->member.kept_up_at = service->now;
     service->is_open = true;
@@ -59,9 +92,11 @@ static void open_for_clients(struct tn__service *service)
     service->tick_at = service->now + TN_ETCD_TICK_NS;
     tn__etcd_renewals_hasten(service);
     TN__HOST(service, report_open);
-    for (struct tn__etcd_call *call = service->calls; call != NULL; call = call->older) {
-        tn__etcd_unpark(call);
-    }
+    tn__etcd_lock(service);
+    bool has_leases = tn__kv_lease_after(service->kv, 0) != 0;
+    tn__etcd_unlock(service);
+    service->member.surveys_until = has_majority && has_leases ? service->now + FIRST_SURVEY_NS : 0;
+    await_survey(service);
 }
 
 static bool has_own_state(const struct tn__service_facts *facts)
@@ -82,7 +117,7 @@ static void take_catching_up(struct tn__service *service, bool is_latest)
         member->opening = TN_ETCD_OPENING_RAISES;
         tn__etcd_try_opening(service);
     } else {
-        open_for_clients(service);
+        open_for_clients(service, is_latest);
     }
 }
 
@@ -96,7 +131,7 @@ static void on_opening_asked(struct tn__etcd_ask *ask, enum tn__etcd_error error
     } else if (service->member.opening == TN_ETCD_OPENING_READS) {
         take_catching_up(service, error == TN_ETCD_ERROR_NONE);
     } else if (error == TN_ETCD_ERROR_NONE) {
-        open_for_clients(service);
+        open_for_clients(service, true);
     } else {
         service->member.try_at = service->now + OPENING_PAUSE_NS;
     }
@@ -106,7 +141,9 @@ void tn__etcd_try_opening(struct tn__service *service)
 {
     struct tn__etcd_own_state *member = &service->member;
     member->try_at = TN_TIME_NEVER;
-    if (member->opening == TN_ETCD_OPENING_RAISES) {
+    if (member->opening == TN_ETCD_OPENING_SURVEYS) {
+        await_survey(service);
+    } else if (member->opening == TN_ETCD_OPENING_RAISES) {
         tn__kv_command(TN_KV_RAISE, &(uint8_t){0}, service->options.memory, &member->ask.command);
         tn__etcd_propose_once(&member->ask, OPENING_NS);
     } else {
@@ -199,8 +236,8 @@ void tn__etcd_member_check(const struct tn__service *service)
 {
     const struct tn__etcd_own_state *member = &service->member;
     bool opens =
-        member->opening == TN_ETCD_OPENING_READS || member->opening == TN_ETCD_OPENING_RAISES;
-    tn_assert(service->is_open == (member->opening == TN_ETCD_OPENING_OVER));
+        member->opening != TN_ETCD_OPENING_CLOSED && member->opening != TN_ETCD_OPENING_OVER;
+    tn_assert(service->is_open == (member->opening >= TN_ETCD_OPENING_SURVEYS));
     tn_assert(opens || (member->ask.state == TN_ETCD_ASK_IDLE && member->try_at == TN_TIME_NEVER));
     tn_assert(member->ask.state == TN_ETCD_ASK_IDLE || member->try_at == TN_TIME_NEVER);
     tn_assert(service->is_open || (member->fitness == TN_ETCD_FIT && !member->has_had_leader));

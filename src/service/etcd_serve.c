@@ -409,7 +409,8 @@ static void serve_call(struct tn__etcd_call *call)
         tn__etcd_fail(call, obstacle);
     } else if (!take_request(call)) {
         /* It is answered. */
-    } else if ((call->route->traits & TN_ETCD_NEEDS_STORE) != 0 && !service->is_open) {
+    } else if ((call->route->traits & TN_ETCD_NEEDS_STORE) != 0 &&
+               service->member.opening != TN_ETCD_OPENING_OVER) {
         call->state = TN_ETCD_PARKED;
     } else {
         tn__etcd_serve_user(call);
@@ -435,6 +436,10 @@ void tn__etcd_tick(struct tn__etcd_call *call)
         tn__etcd_refuse(call, CODE_DEADLINE_EXCEEDED, "context deadline exceeded");
     } else if (obstacle != TN_ETCD_ERROR_NONE) {
         tn__etcd_fail(call, obstacle);
+    } else if (call->state == TN_ETCD_PARKED && service->is_open) { /* no survey is worth more */
+        if (service->now >= call->begun_at + service->options.election_ns) {
+            tn__etcd_unpark(call);
+        }
     } else if (call->state == TN_ETCD_PARKED &&
                service->now >= call->begun_at + tn__etcd_hold(service->options.election_ns) &&
                !TN__HOST_WITH(service, awaits_first_leader, call->begun_at)) {

@@ -235,7 +235,7 @@ void tn__service_check(const struct tn__service *service)
     tn_assert(service->unticked == NULL || *service->unticked->listed_at == service->unticked);
     for (const struct tn__etcd_call *call = service->calls; call != NULL; call = call->older) {
         tn_assert(call->service == service && call->state != TN_ETCD_OVER);
-        tn_assert(call->state != TN_ETCD_PARKED || !service->is_open);
+        tn_assert(call->state != TN_ETCD_PARKED || service->member.opening != TN_ETCD_OPENING_OVER);
         tn__etcd_call_check(call);
     }
     for (const struct tn__etcd_ask *ask = service->proposed; ask != NULL; ask = ask->after) {

@@ -123,6 +123,7 @@ static void finish_survey(struct tn__service *service)
     enter_survey_state(service, TN_ETCD_SURVEY_IDLE);
     survey->has_finished = true;
     survey->voters = service->renewals.standing.voters;
+    tn__etcd_member_surveyed(service);
 }
 
 /* Y7. Before the level all renewals were in the log, so the leader of that time knows them. */

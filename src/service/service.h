@@ -319,6 +319,7 @@ enum tn__etcd_opening {
     TN_ETCD_OPENING_CLOSED = 0,
     TN_ETCD_OPENING_READS,
     TN_ETCD_OPENING_RAISES,
+    TN_ETCD_OPENING_SURVEYS, /* the store is open, but calls are still parked */
     TN_ETCD_OPENING_OVER,
 };
 
@@ -333,6 +334,7 @@ struct tn__etcd_own_state {
     enum tn__etcd_opening opening;
     struct tn__etcd_ask ask; /* of the opening */
     tn_time try_at;          /* its next attempt; TN_TIME_NEVER: none is planned */
+    tn_time surveys_until;   /* the end of SURVEYS, as far as it is known */
 
     /* While the store is open. */
     enum tn__etcd_fitness fitness; /* at the last look */

@@ -372,7 +372,7 @@ static int64_t slot(void)
     return found;
 }
 
-static void renewals_that_come_together_are_one_command(void **state)
+static void renewals_that_come_together_need_no_command(void **state)
 {
     (void)state;
     char text[100 * 10 + 1];
@@ -389,11 +389,11 @@ static void renewals_that_come_together_are_one_command(void **state)
         lines++;
     }
     assert_int_equal(lines, 100);
-    assert_int_equal(slot(), before + 1);
+    assert_int_equal(slot(), before);
     free(answer);
 }
 
-static void renewals_in_quick_succession_need_few_commands(void **state)
+static void renewals_in_quick_succession_need_no_command(void **state)
 {
     (void)state;
     client_port_expect(0, "/v3/lease/grant", "{\"ID\": 8, \"TTL\": 60}", 200, "");
@@ -404,8 +404,7 @@ static void renewals_in_quick_succession_need_few_commands(void **state)
         assert_non_null(strstr(answer, "\"TTL\":\"60\"}}\n"));
         free(answer);
     }
-    int64_t commands = slot() - before;
-    assert_true(commands >= 1 && commands < 100);
+    assert_int_equal(slot(), before);
 }
 
 /* ---- Long messages --------------------------------------------------------------------------- */
@@ -583,9 +582,9 @@ int main(void)
                                         client_port_start_store, client_port_end),
         cmocka_unit_test_setup_teardown(members_have_stable_numbers_and_urls,
                                         client_port_start_store, client_port_end),
-        cmocka_unit_test_setup_teardown(renewals_that_come_together_are_one_command,
+        cmocka_unit_test_setup_teardown(renewals_that_come_together_need_no_command,
                                         client_port_start_store, client_port_end),
-        cmocka_unit_test_setup_teardown(renewals_in_quick_succession_need_few_commands,
+        cmocka_unit_test_setup_teardown(renewals_in_quick_succession_need_no_command,
                                         client_port_start_store, client_port_end),
         cmocka_unit_test_setup_teardown(bodies_are_bounded_by_the_path, client_port_start_store,
                                         client_port_end),

@@ -401,7 +401,7 @@ static void change_voters(tn_member_set voters)
 }
 
 /* It begins with an empty store, and executes the log up to `upto` with the next settle(). */
-static void start(uint32_t at, uint64_t upto)
+static void start_closed(uint32_t at, uint64_t upto)
 {
     struct member *member = &world.members[at];
     *member = (struct member){
@@ -422,6 +422,12 @@ static void start(uint32_t at, uint64_t upto)
         .request_bytes_max = 1U << 20,
     };
     tn__service_init(&member->service, &options);
+}
+
+static void start(uint32_t at, uint64_t upto)
+{
+    struct member *member = &world.members[at];
+    start_closed(at, upto);
     tn__service_opened(&member->service, member->stage.now);
     end_reads(member, TN_OK);
 }

@@ -253,6 +253,18 @@ static void an_end_of_the_former_level_is_void(void **state)
     expect_end_in_time();
 }
 
+static void below_the_level_renewals_share_a_command(void **state)
+{
+    (void)state;
+    struct client client;
+    uint64_t before = world.committed;
+    ask_for(&client, B, "lease/keepalive", LEASE, 100);
+    assert_int_equal(client.answers_count, 100);
+    leave(&client);
+    renew(B); /* so soon again, it needs none */
+    assert_int_equal(world.committed, before + 2); /* one registers the member's once-only id */
+}
+
 static void a_renewal_in_the_log_takes_the_mark_away(void **state)
 {
     (void)state;
@@ -487,6 +499,41 @@ static void Y8_members_survey_after_a_start_and_each_change(void **state)
     expect_end_in_time();
 }
 
+static void restart_b_and_open_it_late(void)
+{
+    stop(B);
+    start_closed(B, UINT64_MAX);
+    settle();
+    tn__service_opened(&b->service, b->stage.now);
+    end_reads(b, TN_OK);
+}
+
+static void a_member_answers_when_it_is_sure_or_soon(void **state)
+{
+    (void)state;
+    struct client client;
+    world.links[A][B] = SLOW;
+    restart_b_and_open_it_late();
+    pass_ms(100);
+    send_renewal(&client, B);
+    assert_int_equal(b->service.calls->state, TN_ETCD_PARKED);
+    world.links[A][B] = OPEN;
+    pass_ms(10);
+    assert_true(tn__service_is_sure(&b->service) && client.answers_count == 1);
+    leave(&client);
+    link_both(A, B, CUT);
+    restart_b_and_open_it_late();
+    pass_ms(560);
+    assert_int_equal(b->service.member.opening, TN_ETCD_OPENING_OVER);
+    assert_false(tn__service_is_sure(&b->service));
+    stop(A);
+    restart_b_and_open_it_late();
+    pass(4);
+    assert_int_equal(b->service.member.opening, TN_ETCD_OPENING_SURVEYS); /* for want of a leader */
+    pass_ms(1100);
+    assert_int_equal(b->service.member.opening, TN_ETCD_OPENING_OVER);
+}
+
 static void Y8_a_member_catches_up_first(void **state)
 {
     (void)state;
@@ -593,8 +640,10 @@ int main(void)
         STORY(a_lease_that_is_about_to_end_holds_no_other_back),
         STORY(a_wait_for_a_long_command_ends_no_lease),
         STORY(a_renewal_waits_for_the_next_leader_but_not_for_ever),
+        STORY(a_member_answers_when_it_is_sure_or_soon),
         STORY(bytes_that_are_no_note_are_refused),
         UPGRADE(the_level_rises_and_prolongs_nothing),
+        UPGRADE(below_the_level_renewals_share_a_command),
         UPGRADE(an_end_of_the_former_level_is_void),
         STORY(a_renewal_in_the_log_takes_the_mark_away),
         STORY(Y1_an_owner_does_not_lead_before_its_record),
