@@ -105,6 +105,29 @@ static void a_command_whose_ids_are_evicted_again_and_again_is_refused(void **st
     expect_refusal(&client, TN_ETCD_ERROR_TOO_MANY_REQUESTS);
 }
 
+/* The stage has one attempt at a time. So the test counts the others that are under way. */
+static void a_command_waits_until_fewer_are_under_way_but_not_for_ever(void **state)
+{
+    (void)state;
+    struct client first;
+    struct client second;
+    world.service.backlog.proposed_count += TN_ETCD_ONCE_MAX - 1;
+    call_put(&first);
+    call_put(&second);
+    assert_int_equal(second.call.ask.state, TN_ETCD_ASK_WAITS);
+    commit();
+    assert_ptr_equal(world.ask, &second.call.ask);
+    leave(&first);
+
+    call_put(&first);
+    pass(60 * TN_SECOND);
+    end_attempt(TN_ERROR_UNKNOWN);
+    assert_null(world.ask);
+    expect_refusal(&first, TN_ETCD_ERROR_TIMEOUT);
+    expect_refusal(&second, TN_ETCD_ERROR_TIMEOUT);
+    world.service.backlog.proposed_count -= TN_ETCD_ONCE_MAX - 1;
+}
+
 static void a_call_outlives_its_client_until_the_outcome(void **state)
 {
     (void)state;
@@ -199,6 +222,7 @@ int main(void)
         OPEN(a_new_leader_gets_the_command_with_the_same_id),
         OPEN(no_leader_is_answered_only_if_the_command_cannot_happen),
         OPEN(a_command_whose_ids_are_evicted_again_and_again_is_refused),
+        OPEN(a_command_waits_until_fewer_are_under_way_but_not_for_ever),
         OPEN(a_call_outlives_its_client_until_the_outcome),
         OPEN(only_the_leader_ends_a_lease_and_never_early),
         OPEN(the_timer_does_not_wait_for_a_busy_store),
