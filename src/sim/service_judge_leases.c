@@ -112,16 +112,17 @@ static tn_time anew_at(const struct tn__service_judge *judge)
 {
     const struct tn__world *world = judge->world;
     tn_member_set voters = tn__world_log_status(world, judge->leader, 0).voters;
-    tn_time at = 0;
+    tn_member_set sure = voters; /* for all of the calm time */
     if (judge->states[judge->last].level < TN_FEATURE_HELD_RENEWALS) {
         const struct tn__judged_member *leader = &judge->members[judge->leader];
         return tn__larger(leader->replaced_at + judge->command_ns, leader->replayed_at);
     }
-    for (uint32_t i = 0; i < world->nodes_count && __builtin_popcount(voters) < 3; i++) {
-        at = tn__larger(at, judge->members[i].replaced_at);
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        sure &= judge->members[i].replaced_at >= judge->calm_at ? ~(1U << i) : UINT32_MAX;
     }
-    return at >= judge->calm_at ? judge->steady_at + SURVEY_ELECTIONS * tn__judged_election(judge)
-                                : 0;
+    return 2 * __builtin_popcount(sure) > __builtin_popcount(voters)
+               ? 0
+               : judge->steady_at + SURVEY_ELECTIONS * tn__judged_election(judge);
 }
 
 void tn__judge_late_leases(struct tn__service_judge *judge)

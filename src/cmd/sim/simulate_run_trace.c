@@ -52,9 +52,9 @@ static const char *const message_names[TN_LOG_MESSAGE_KINDS_END] = {
     "ASSIGNED",    "REFUSED",   "READ",        "READ_ANSWER", "RESOLVE", "LEASE_ASK",
     "LEASE_GRANT", "LEASE_END", "LEASE_ENDED", "COPY",        "PIECE"};
 static const char *const event_names[] = {
-    "",       "MESSAGE",    "TIMER",  "WRITTEN",   "WRITE_FAILED", "PROPOSE",    "CANCEL",
-    "READ",   "TENURE",     "LEADER", "CONNECTED", "APPLIED",      "STORE_FULL", "RETAIN",
-    "LET_GO", "CHECKPOINT", "MEMBER", "FOUND",     "CRASHED"};
+    "",           "MESSAGE", "TIMER",     "WRITTEN", "WRITE_FAILED", "PROPOSE", "CANCEL", "READ",
+    "TENURE",     "LEADER",  "CONNECTED", "APPLIED", "STORE_FULL",   "AWAITED", "RETAIN", "LET_GO",
+    "CHECKPOINT", "MEMBER",  "FOUND",     "CRASHED", "LEFT",         "RESOLVE"};
 static const char *const record_names[] = {"", "PROMISE", "ACCEPT", "LEARN", "STATE"};
 static const char *const notice_names[] = {
     "",     "STATE",       "ASSIGNED", "REFUSED",           "LOST",
