@@ -71,6 +71,7 @@ static uint8_t field_of(const struct tn__http_request *request)
     static const char *const names[TN__HTTP_FIELDS_END] = {
         [TN__HTTP_FIELD_EXPECT] = "expect",
         [TN__HTTP_FIELD_ACCEPT] = "accept",
+        [TN__HTTP_FIELD_HAS_LEADER] = "grpc-metadata-hasleader",
         [TN__HTTP_FIELD_HOST] = "host",
         [TN__HTTP_FIELD_ORIGIN] = "origin",
         [TN__HTTP_FIELD_AUTHORIZATION] = "authorization",
@@ -142,6 +143,9 @@ static int on_header_value(http_parser *parser, const char *bytes, size_t length
     case TN__HTTP_FIELD_TOKEN:
         keep_beginning(request->token, sizeof(request->token), bytes, length);
         break;
+    case TN__HTTP_FIELD_HAS_LEADER:
+        keep_beginning(request->has_leader, sizeof(request->has_leader), bytes, length);
+        break;
     case TN__HTTP_FIELD_TIMEOUT:
         keep_beginning(request->timeout, sizeof(request->timeout), bytes, length);
         break;
@@ -205,6 +209,7 @@ static bool begin_body(struct tn__http_request *request, uint64_t announced)
     trim_end(request->authorization);
     trim_end(request->token);
     trim_end(request->timeout);
+    trim_end(request->has_leader);
     request->body_bytes_max = (uint32_t)announced;
     request->expects_continue = request->expects_continue && request->minor > 0 && announced > 0;
     request->state = TN__HTTP_STATE_BODY;

@@ -53,6 +53,7 @@ enum tn__http_field {
     TN__HTTP_FIELD_ANOTHER = 0,
     TN__HTTP_FIELD_EXPECT,
     TN__HTTP_FIELD_ACCEPT,
+    TN__HTTP_FIELD_HAS_LEADER, /* "Grpc-Metadata-Hasleader", for clients of etcd's API */
     TN__HTTP_FIELD_HOST,
     TN__HTTP_FIELD_ORIGIN,
     TN__HTTP_FIELD_AUTHORIZATION,
@@ -93,7 +94,7 @@ struct tn__http_request {
     uint32_t field_length; /* of the name of the header being read */
     uint8_t field_kind;    /* enum tn__http_field, of the value being read */
     bool in_value;
-    char field[20];
+    char field[24];
     bool given[TN__HTTP_FIELDS_END]; /* which of the kept headers have come */
     /* Terminated, without white space around them; "" if the header is missing. */
     char host[TN__HTTP_ORIGIN_BYTES_MAX + 1];
@@ -101,6 +102,7 @@ struct tn__http_request {
     char accept[32]; /* the beginning: a browser that opens a page names HTML first */
     char authorization[TN__HTTP_AUTHORIZATION_BYTES_MAX + 1];
     char token[TN__HTTP_AUTHORIZATION_BYTES_MAX + 1];
+    char has_leader[6];                         /* "true", or the beginning of something else */
     char timeout[12];                           /* a valid one has 9 characters at most */
     char target[TN__HTTP_TARGET_BYTES_MAX + 1]; /* terminated; "/v1/who?name=a" */
 };

@@ -179,7 +179,8 @@ def check_login(name, source):
         run([TENURE, *words, "--endpoints", f"127.0.0.1:{source}"])
     target = start_target()
     status, _, said = migrate(source, target)
-    suite.check(f"{name}: without_a_login_nothing_is_read", status == 1 and not pairs(target), said)
+    suite.check(f"{name}: without_a_login_nothing_is_read",
+                status == 1 and not pairs(target) and "give --from-user" in said, said)
     status, _, said = migrate(source, target, "--from-user", "root:secret")
     suite.check(f"{name}: a_user_may_copy", status == 0, said)
     get = [TENURE, "get", "/leased", "--endpoints", f"127.0.0.1:{target}"]

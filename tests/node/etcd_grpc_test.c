@@ -314,6 +314,15 @@ static void without_a_leader_clients_are_sent_elsewhere(void **state)
               &(struct tn__etcd_range_request){.key = span_of("k"), .serializable = true}, true);
     assert_int_equal(grpc_await_status(&client, stream), 0);
     grpc_close(&client);
+    static const char text[] = "POST /v3/watch HTTP/1.1\r\nHost: a\r\nGrpc-Timeout: 2S\r\n"
+                               "Grpc-Metadata-hasleader: true\r\nContent-Length: 0\r\n\r\n";
+    struct http_client json;
+    http_connect(&json, client_port_of(0));
+    http_send(&json, text, strlen(text));
+    struct http_answer answer = http_receive(&json);
+    assert_non_null(strstr(answer.text, "etcdserver: no leader"));
+    http_answer_free(&answer);
+    http_close(&json);
 }
 
 /* A range without keys, one with a limit, and 66 of a MiB each. */

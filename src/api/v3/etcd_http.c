@@ -433,6 +433,7 @@ struct tn__etcd_call *tn__etcd_http_call(struct tn__api_call *request,
     http->port.call.route = route;
     const struct tn__http_request *head = &connection->request;
     http->port.call.token = head->token[0] != '\0' ? head->token : head->authorization;
+    http->port.call.needs_leader = strcmp(head->has_leader, "true") == 0;
     tn__etcd_call_limit(&http->port.call,
                         (struct tn__span){(const uint8_t *)head->timeout, strlen(head->timeout)});
     http->rest = connection->request.body;

@@ -62,6 +62,7 @@ struct tn__tool {
     struct tn__http nodes[TN_TOOL_ENDPOINTS_MAX];
     uint32_t nodes_count;
     uint32_t current; /* the endpoint that answered last */
+    const char *side; /* of migrate: "from" or "to"; NULL: the command has only one */
     json_t *user;     /* of --user: name and password; NULL: not known yet */
     json_t *login;    /* of --user: the answer that has the token; NULL: none */
 };

@@ -491,8 +491,8 @@ static int report(struct migration *migration, bool may_change, int64_t changes)
         printf("%lld more keys have ended with their leases\n", (long long)migration->ended);
     }
     if (!may_change && migration->differences > 0) {
-        printf("The store had keys before, so nothing was changed. To copy anew, delete them: "
-               "tenure del --prefix \"\"\n");
+        printf("The store had keys before, so nothing was changed. To copy anew, delete them, "
+               "with the address of --to: tenure del --prefix \"\" --endpoints TARGET\n");
     } else if (changes > 0) {
         printf("The source has changed %lld times meanwhile. Stop the programs that write there, "
                "and repeat this command\n",
@@ -593,6 +593,7 @@ static bool open_side(const struct tn__tool *tool, struct side *side, const char
     side->limit = PAGE_PAIRS_MIN;
     side->tool->options = tool->options;
     side->tool->json = tool->json;
+    side->tool->side = option;
     return tn__tool_open_at(side->tool, option, ca, certificate, key);
 }
 

@@ -51,6 +51,10 @@ int tn__tool_store_refused(const struct tn__tool *tool, json_t *error)
             break;
         }
     }
+    if (tool->side != NULL && strstr(text, "user name is empty") != NULL) {
+        snprintf(message, sizeof(message), "%.500s. Authentication is on: give --%s-user NAME",
+                 text, tool->side);
+    }
     tn__cmd_print(stderr, "tenure: %s\n", message);
     return tn__tool_end(tool, status, "refused", message, error);
 }
