@@ -261,7 +261,7 @@ static void below_the_level_renewals_share_a_command(void **state)
     ask_for(&client, B, "lease/keepalive", LEASE, 100);
     assert_int_equal(client.answers_count, 100);
     leave(&client);
-    renew(B); /* so soon again, it needs none */
+    renew(B);                                      /* so soon again, it needs none */
     assert_int_equal(world.committed, before + 2); /* one registers the member's once-only id */
 }
 
