@@ -292,7 +292,7 @@ static inline void sweep(struct stage *stage)
 static inline int64_t grant(struct stage *stage, int64_t id, int64_t ttl)
 {
     struct tn__etcd_lease_grant_request request = {.ttl = ttl, .id = id};
-    struct tn__etcd_lease_grant_response response = {0};
+    struct tn__etcd_lease_grant_response response;
     assert_int_equal(stage_run(stage, TN_KV_LEASE_GRANT, &request, &response), NONE);
     return response.ttl;
 }

@@ -3,6 +3,8 @@
 #ifndef TN_UNIT_RENEWALS_STAGE_H
 #define TN_UNIT_RENEWALS_STAGE_H
 
+#include "support/ending_asserts.h"
+
 #include "kv_stage.h"
 
 #include "service/etcd_call.h"
