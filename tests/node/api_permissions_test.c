@@ -270,8 +270,10 @@ static void a_certificate_has_one_share_from_whatever_address(void **state)
     struct rlimit few = {.rlim_cur = FILES, .rlim_max = limit.rlim_max};
     write_file("permissions.json", "{}");
     cluster_stop(&cluster, 0);
+    cluster.nodes[0].options.client_connections_max = PLACES / 2;
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &few), 0);
     cluster_start(&cluster, 0);
+    cluster.nodes[0].options.client_connections_max = 0;
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &limit), 0);
     char path[2][192];
     snprintf(path[0], sizeof(path[0]), "%s/ops.pem", folder);
