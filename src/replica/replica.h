@@ -613,6 +613,10 @@ bool tn__replica_is_mute(const struct tn__replica *replica);
 bool tn__replica_is_alone(const struct tn__replica *replica);
 /* Look at `when` or earlier what is to be done about the members. */
 void tn__replica_look_at_members(struct tn__replica *replica, tn_time when);
+
+/* The group may have another configuration. One that was proposed for a former roster can be
+ * committed when the group seems to follow the present roster already. */
+void tn__replica_compare_members(struct tn__replica_group *group);
 void tn__replica_do_members(struct tn__replica *replica);
 /* Have the world open the cluster log, if it is not open. */
 void tn__replica_want_cluster_log(struct tn__replica *replica);

@@ -371,6 +371,7 @@ static void notify(struct tn__replica *replica, struct tn__replica_group *group,
     if (notice->kind == TN_LOG_NOTICE_STATE) {
         measure_failover(replica, group);
         tn__replica_look(replica, group, 0);
+        tn__replica_compare_members(group); /* also a checkpoint brings a configuration */
     }
     bool is_shown = notice->kind == TN_LOG_NOTICE_STATE || notice->kind > TN_LOG_NOTICE_READ_FAILED;
     if (is_shown && world->notify_log != NULL) {
@@ -400,6 +401,11 @@ static void carry_out(struct tn__replica *replica, struct tn__replica_group *gro
                                   effects->commit_count);
         }
         tn__replica_calls_commit(group, entries, effects->commit_count);
+        for (uint32_t i = 0; i < effects->commit_count; i++) {
+            if (entries[i].value.kind == TN_LOG_VALUE_CONFIGURATION) {
+                tn__replica_compare_members(group);
+            }
+        }
     }
     for (uint32_t i = 0; i < effects->notices_count; i++) {
         notify(replica, group, &effects->notices[i]);

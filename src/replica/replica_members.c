@@ -386,6 +386,20 @@ static bool is_silent(const struct tn__replica *replica, const struct tn_log_sta
     return status->mode == TN_LOG_MODE_FREE && status->leader == 0 && !is_settled(replica);
 }
 
+static bool is_of_roster(const struct tn__roster *roster, const struct tn_log_configuration *newest)
+{
+    return newest->version >= roster->version || tn__members_govern(roster, newest);
+}
+
+void tn__replica_compare_members(struct tn__replica_group *group)
+{
+    const struct tn_log_configuration newest = newest_of(group);
+    struct tn__replica_members *members = &group->replica->members;
+    if (members->look_at == TN_TIME_NEVER && !is_of_roster(&members->roster, &newest)) {
+        tn__replica_look_at_members(group->replica, group->replica->now);
+    }
+}
+
 /* Have the group follow the roster. True: it does so. */
 static bool follow_roster(struct tn__replica_group *group, bool is_coordinator_now)
 {
@@ -402,7 +416,7 @@ static bool follow_roster(struct tn__replica_group *group, bool is_coordinator_n
         return false; /* G5: it has no members yet */
     }
     bool in_force = newest.first_slot <= status.committed + 1;
-    bool follows = newest.version >= roster->version || tn__members_govern(roster, &newest);
+    bool follows = is_of_roster(roster, &newest);
     if (follows && !is_silent(replica, &status)) {
         return in_force;
     }

@@ -239,7 +239,10 @@ static void promote(struct tn__faults *faults, uint32_t process)
                         : draw < 4 ? roster->held
                                    : 0;
     if (call->order.member == 0 && due != 0) {
-        *call = call_for(TN_ORDER_PROMOTE, roster->ids[__builtin_ctz(due)]);
+        /* G1 may allow one learner its vote only after another. */
+        bool takes_last = faults->is_calm && faults->world->now / TN_SECOND % 2 == 1;
+        int place = takes_last ? 31 - __builtin_clz(due) : __builtin_ctz(due);
+        *call = call_for(TN_ORDER_PROMOTE, roster->ids[place]);
     }
     if (call->order.member != 0 && ask(faults, call, process) != TN_ERROR_BUSY) {
         call->order.member = 0;
