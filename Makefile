@@ -58,7 +58,8 @@ sim: build ## simulate a cluster under faults: SEED=n, SECONDS=n simulated secon
 	@build/bin/tenure-sim run --seed $(SEED) --seconds $(SECONDS)
 
 sim-coverage: setup ## the simulator alone must run 85 % of the lines of etcd's server
-	@cmake -S . -B build-coverage -G Ninja -DCMAKE_BUILD_TYPE=Debug -DTN_COVERAGE=ON --log-level=WARNING
+	@cmake -S . -B build-coverage -G Ninja -DCMAKE_BUILD_TYPE=Debug -DTN_COVERAGE=ON \
+		--log-level=WARNING
 	@cmake --build build-coverage -j $(JOBS) --target program_tenure_sim
 	@python3 tools/coverage.py --build build-coverage --reset
 	@build-coverage/bin/tenure-sim run --workload store --seeds 100 --quiet
