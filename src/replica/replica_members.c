@@ -393,9 +393,12 @@ static bool is_of_roster(const struct tn__roster *roster, const struct tn_log_co
 
 void tn__replica_compare_members(struct tn__replica_group *group)
 {
+    const struct tn__replica_members *members = &group->replica->members;
+    if (members->roster.version == 0 || members->look_at != TN_TIME_NEVER) {
+        return; /* the members are fixed, or a look comes anyway */
+    }
     const struct tn_log_configuration newest = newest_of(group);
-    struct tn__replica_members *members = &group->replica->members;
-    if (members->look_at == TN_TIME_NEVER && !is_of_roster(&members->roster, &newest)) {
+    if (!is_of_roster(&members->roster, &newest)) {
         tn__replica_look_at_members(group->replica, group->replica->now);
     }
 }
