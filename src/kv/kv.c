@@ -246,6 +246,7 @@ static void run_committed(struct tn__kv *kv, const struct committed_command *com
     if (committed->request != NULL) {
         error = run_request(kv, committed->has_client ? &committed->client : NULL, committed->code,
                             committed->request, arena, response);
+        store = kv->store; /* an import has replaced it */
         (void)tn__kv_end_change(store);
         sweep_for(store, bytes_before);
     }

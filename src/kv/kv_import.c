@@ -153,6 +153,10 @@ static bool finish_import(struct tn__kv *kv, const struct tn__kv_import *request
     bool is_read = read_imported(kv, &imported, store);
     kv->host.lock(kv->host.context);
     (void)tn__kv_unpin(former, &imported.pin);
+    if (is_read) { /* the command ends in the new state */
+        store->command = former->command;
+        former->command.state = TN_KV_IDLE;
+    }
     kv->host.unlock(kv->host.context);
     if (is_read) {
         take_from_former(store, former, request);
