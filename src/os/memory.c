@@ -126,7 +126,10 @@ void tn__memory_give_back(void)
 {
     if (mi_collect != NULL) {
         mi_collect(true);
-    } else {
-        (void)malloc_trim(0); /* the result only tells whether there was any */
+        return;
     }
+    /* A sanitizer replaces malloc(), so two threads could set up glibc's own at the same time. */
+#if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__)
+    (void)malloc_trim(0); /* the result only tells whether there was any */
+#endif
 }
