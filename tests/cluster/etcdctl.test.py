@@ -229,6 +229,15 @@ def endpoints(server, members):
     server.check("all_members_are_listed", len(listed["members"]) == members, listed)
 
 
+def backup_of_each(suite, members):
+    """A follower that nobody reads has to ask for the latest state first."""
+    time.sleep(2)
+    said = [Server(suite, "tenured", members.endpoint(i)).run("snapshot", "save",
+                                                              str(SCRATCH / f"of-{i}"))
+            for i in range(3)]
+    suite.check("each_idle_member_sends_a_snapshot", all(one[0] == 0 for one in said), said)
+
+
 def backup(server):
     """One member sends its store, and `tenure` can use it."""
     saved = SCRATCH / "backup"
@@ -318,6 +327,7 @@ def main():
         tenured = Server(suite, "tenured", members.endpoints)
         all_of(tenured, 3)
         backup(Server(suite, "tenured", members.endpoint(1)))
+        backup_of_each(suite, members)
         leader_moves(tenured)
         secure(suite)
         if shutil.which("etcd"):

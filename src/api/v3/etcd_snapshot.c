@@ -50,10 +50,11 @@ static void send_piece(struct tn__etcd_call *call)
         .version = {(const uint8_t *)TN_ETCD_VERSION, strlen(TN_ETCD_VERSION)},
     };
     bool goes_on = tn__backup_next(&snapshot->backup, &response.blob);
-    call->has_more = goes_on;
     if (response.blob.count == 0) {
-        return; /* clients expect bytes in each message, so the next turn takes another step */
+        tn__etcd_queue(call); /* clients expect bytes in each message, so another step comes */
+        return;
     }
+    call->has_more = goes_on;
     tn__etcd_lock(call->service);
     tn__etcd_header(call->service, &header);
     tn__etcd_unlock(call->service);
