@@ -14,6 +14,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "house"))
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
