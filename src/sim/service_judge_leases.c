@@ -135,6 +135,7 @@ void tn__judge_late_leases(struct tn__service_judge *judge)
         tn_time begins = lease->touched_at >= judge->calm_at
                              ? lease->touched_at
                              : judge->calm_at + SURVEY_ELECTIONS * tn__judged_election(judge);
+        begins = lease->unanswered > 0 ? tn__larger(begins, judge->steady_at) : begins;
         tn_time ttl = (tn_time)lease->ttl * (TN_SECOND / MILLION) * (MILLION + drift);
         tn_time due = tn__larger(begins, anew) + tn__judged_stretched(judge, ttl);
         if (lease->ended == 0 && judge->world->now > tn__larger(due, judge->steady_at) + slack) {
@@ -175,11 +176,13 @@ static int64_t lease_of(const struct tn__world_parcel *renewal)
     return ((const struct tn__etcd_lease_keep_alive_request *)renewal->message)->id;
 }
 
-static void touch(struct tn__service_judge *judge, int64_t id, tn_time at)
+/* `unanswered`: by so many the renewals without an answer have changed. */
+static void touch(struct tn__service_judge *judge, int64_t id, tn_time at, int32_t unanswered)
 {
     struct tn__judged_lease *lease = find_lease(judge, id, judge->last, judge->last);
     if (lease != NULL) {
         lease->touched_at = tn__larger(lease->touched_at, at);
+        lease->unanswered += unanswered;
     }
 }
 
@@ -188,14 +191,14 @@ void tn__judge_renewal_sent(struct tn__service_judge *judge, struct tn__judged_c
 {
     APPEND(call->requests, call->requests_count,
            (struct tn__judged_request){.parcel = parcel, .from = judge->last});
-    touch(judge, lease_of(parcel), parcel->arrives_at);
+    touch(judge, lease_of(parcel), parcel->arrives_at, 1);
 }
 
 void tn__judge_touches(struct tn__service_judge *judge, const struct tn__judged_call *call)
 {
     for (uint32_t i = call->answers_count; i < call->requests_count; i++) {
         if (call->stream->call->state != TN_ETCD_SERVED) {
-            touch(judge, lease_of(call->requests[i].parcel), judge->world->now);
+            touch(judge, lease_of(call->requests[i].parcel), judge->world->now, 0);
         }
     }
 }
@@ -263,7 +266,7 @@ void tn__judge_renewal(struct tn__service_judge *judge, struct tn__judged_call *
         return;
     }
     COUNT_SERVED(RENEWAL);
-    touch(judge, id, parcel->sent_at);
+    touch(judge, id, parcel->sent_at, -1);
     struct tn__judged_lease *lease = renewed(judge, call, id, request->parcel->sent_at);
     if (lease != NULL && lease->ttl != response->ttl) {
         CALL_BREAKS("linear", "lease %" PRId64 " has another TTL", id);
