@@ -92,7 +92,7 @@ struct tn__bolt_visitor {
     bool needs_bucket; /* false: a missing bucket counts as empty */
 };
 
-/* Visit the records of a bucket. Whatever the file has, their keys rise, and together they are not
+/* Visit the records of a bucket. Even in a bad file, their keys rise, and together they are not
  * longer than the file. Errors: TN_ERROR_DAMAGED, those of the source and the visitor. */
 int tn__bolt_walk(const struct tn__bolt_reader *reader, const char *bucket,
                   const struct tn__bolt_visitor *visitor);

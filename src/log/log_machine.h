@@ -122,7 +122,7 @@ struct tn__log_peer {
     uint32_t silent;      /* leader: how many resends it left unanswered */
     uint32_t votes;       /* leader: it says so in its last answer */
     uint32_t has_ended;   /* the process of restart_word */
-    uint32_t awaited;     /* leader: somebody waits for each commit there */
+    uint32_t awaited;     /* leader: a client waits for each commit there */
 };
 
 enum tn__log_round {

@@ -7,7 +7,7 @@
  *   etcd_kv.c       range, put, delete, transactions, compaction
  *   etcd_long_txn.c the long answer of a transaction that only reads
  *   etcd_lease.c    leases; etcd_renewals.h has what the members do for them
- *   etcd_feed.c     who is woken by a change of the store; etcd_index.c finds them
+ *   etcd_feed.c     wakes watchers when the store changes; etcd_index.c finds them
  *   etcd_watch.c    streams of changes; etcd_events.c writes their events
  *   etcd_election.c locks and elections
  *   etcd_auth.c     the user of a call; users, roles and logins

@@ -44,7 +44,7 @@ struct tn__note_id tn__etcd_new_question(struct tn__service *service);
 /* A member that has just started knows the leader only by its log. 0: there was none. */
 tn_node_id tn__etcd_likely_leader(const struct tn__service *service);
 
-/* `to` may be this member; 0: nobody gets it. */
+/* `to` may be this member; 0: the note is dropped. */
 void tn__etcd_send_note(struct tn__service *service, tn_node_id to, const struct tn__buffer *note);
 /* To the voters whose places are not in `but`. */
 void tn__etcd_send_to_voters(struct tn__service *service, tn_member_set but,

@@ -92,7 +92,7 @@ static bool answer_ask(struct tn__service *service, tn_node_id from, const struc
     return true;
 }
 
-/* A member learns of commits late if nobody waits for them there (C1). So it keeps a question that
+/* A member learns of commits late if none of its calls waits (C1). So it keeps a question that
  * has come early, and reads the latest state for it. */
 void tn__etcd_take_ask(struct tn__service *service, tn_node_id from, const struct tn__note *note)
 {

@@ -121,7 +121,7 @@ static void judge_once(struct tn__service_judge *judge, uint64_t digest)
 
 /* ---- Executions ------------------------------------------------------------------------------ */
 
-/* Whatever its form, a command of the leader may end leases. Their order shows in the deletions. */
+/* A command of the leader, of any kind, may end leases. Their order shows in the deletions. */
 static void end_leases(struct tn__service_judge *judge, struct tn__kv *kv)
 {
     struct tn__kv_watcher watcher = {

@@ -231,7 +231,7 @@ def endpoints(server, members):
 
 
 def backup_of_each(suite, members):
-    """A follower that nobody reads has to ask for the latest state first."""
+    """A follower without recent reads has to ask for the latest state first."""
     time.sleep(2)
     said = [Server(suite, "tenured", members.endpoint(i)).run("snapshot", "save",
                                                               str(SCRATCH / f"of-{i}"))
