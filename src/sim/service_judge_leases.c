@@ -49,6 +49,37 @@ static bool lives_throughout(const struct tn__service_judge *judge, int64_t id, 
     return lease != NULL && lives_in(lease, to);
 }
 
+static int64_t lease_of(const struct tn__world_parcel *renewal)
+{
+    return ((const struct tn__etcd_lease_keep_alive_request *)renewal->message)->id;
+}
+
+/* `unanswered`: by so many the renewals without an answer have changed. */
+static void touch(struct tn__service_judge *judge, int64_t id, tn_time at, int32_t unanswered)
+{
+    struct tn__judged_lease *lease = find_lease(judge, id, judge->last, judge->last);
+    if (lease != NULL) {
+        lease->touched_at = tn__larger(lease->touched_at, at);
+        lease->unanswered += unanswered;
+    }
+}
+
+/* A renewal that was sent for a former grant of this id renews the new one, if it comes late. */
+static void touch_by_earlier_renewals(struct tn__service_judge *judge, int64_t id)
+{
+    for (uint64_t c = 0; c < judge->calls_count; c++) {
+        const struct tn__judged_call *call = &judge->calls[c];
+        bool renews = call->method->answered == tn__judge_renewal;
+        for (uint32_t i = call->answers_count; renews && i < call->requests_count; i++) {
+            const struct tn__world_parcel *parcel = call->requests[i].parcel;
+            bool is_under_way = !call->stream->is_over || parcel->arrives_at >= judge->world->now;
+            if (lease_of(parcel) == id && is_under_way) {
+                touch(judge, id, parcel->arrives_at, 1);
+            }
+        }
+    }
+}
+
 /* ---- Not early ------------------------------------------------------------------------------- */
 
 /* The least real time that the lease lasts. */
@@ -81,6 +112,7 @@ void tn__judge_lease_granted(struct tn__service_judge *judge, int64_t id, int64_
                                      .granted = judge->last,
                                      .promised_at = time_of(judge, judge->last),
                                      .touched_at = judge->world->now});
+    touch_by_earlier_renewals(judge, id);
 }
 
 void tn__judge_lease_ended(struct tn__service_judge *judge, int64_t id, bool has_expired)
@@ -168,21 +200,6 @@ void tn__judge_grant(struct tn__service_judge *judge, struct tn__judged_call *ca
     const struct tn__judged_lease *lease = find_lease(judge, response->id, call->from, call->to);
     if (lease == NULL || lease->granted <= call->from || response->ttl < request->ttl) {
         CALL_BREAKS("linear", "lease %" PRId64 " was not granted so", response->id);
-    }
-}
-
-static int64_t lease_of(const struct tn__world_parcel *renewal)
-{
-    return ((const struct tn__etcd_lease_keep_alive_request *)renewal->message)->id;
-}
-
-/* `unanswered`: by so many the renewals without an answer have changed. */
-static void touch(struct tn__service_judge *judge, int64_t id, tn_time at, int32_t unanswered)
-{
-    struct tn__judged_lease *lease = find_lease(judge, id, judge->last, judge->last);
-    if (lease != NULL) {
-        lease->touched_at = tn__larger(lease->touched_at, at);
-        lease->unanswered += unanswered;
     }
 }
 
