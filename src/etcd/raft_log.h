@@ -1,0 +1,79 @@
+/* What etcd's write-ahead log (member/wal) and its .snap files (member/snap) hold beside the
+ * database (bolt.h): the ids, the members, and the entries that the database may lack.
+ *
+ *     segment  frames, then zeros
+ *     frame    u64: 56 bits of length, 3 bits of padding; a record; the padding
+ *     record   {1 type, 2 CRC-32C of the data of all records so far, 3 data}
+ *     .snap    {1 CRC-32C of 2, 2 {1 the v2 store as JSON, 2 {1 members, 2 index, 3 term}}}
+ *
+ * An entry whose index comes again is dropped, with all entries behind it. The log's commit index
+ * is not read, as it can be below a write that etcd has acknowledged.
+ *
+ * The last record of the last segment is *torn* if it is cut off or has a sector of zeros, and
+ * only zeros follow it. etcd has never synced that record, so it is left out. All other faults are
+ * damage.
+ *
+ * Memory. The reader holds the longest record, one .snap file, the entries about members, and the
+ * result. `memory` never returns NULL. */
+#ifndef TN_ETCD_RAFT_LOG_H
+#define TN_ETCD_RAFT_LOG_H
+
+#include "etcd/bolt.h"
+
+#define TN_RAFT_MEMBERS_MAX 32U
+
+struct tn__raft_file {
+    const char *name; /* without its folder */
+    struct tn__bolt_source source;
+};
+
+struct tn__raft_files {
+    const struct tn__raft_file *segments; /* all that end in ".wal", in the order of their names */
+    size_t segments_count;
+    const struct tn__raft_file *snaps; /* all that end in ".snap"; one of them is read */
+    size_t snaps_count;
+};
+
+/* A text is empty if the files lack it, or if it is too long. */
+struct tn__raft_member {
+    uint64_t id;
+    bool is_learner;      /* it may be one that etcd has refused, as it had enough learners */
+    char name[256];       /* a member that was added has none until its first start */
+    char peer_urls[1024]; /* with commas between them */
+};
+
+struct tn__raft_members {
+    uint32_t count;
+    struct tn__raft_member at[TN_RAFT_MEMBERS_MAX]; /* by rising id */
+};
+
+/* Consecutive entries that are alike. */
+struct tn__raft_run {
+    uint64_t first; /* index */
+    uint64_t last;
+    uint64_t term;
+    bool is_harmless; /* they change no key, lease, user, alarm or voter */
+};
+
+struct tn__raft_log {
+    uint64_t member;
+    uint64_t cluster;
+    uint64_t term;       /* the highest */
+    uint64_t snapshot;   /* index of the highest snapshot record */
+    uint64_t last_index; /* of the last entry; 0: there is none */
+    bool is_torn;
+    bool has_v2_keys;                /* or had some since its last snapshot */
+    struct tn__raft_members members; /* after the last entry, which may not be committed */
+    struct tn__raft_run *runs;       /* by rising index; a gap ends at or below `snapshot` */
+    size_t runs_count;
+};
+
+/* Read the files. `log->runs` gets the entries whose index is higher than `above`. After an error
+ * `log` needs no freeing. Errors: TN_ERROR_DAMAGED with the reason in `why`, those of a source. */
+int tn__raft_log_read(const struct tn__raft_files *files, uint64_t above,
+                      const struct tn__memory *memory, struct tn__raft_log *log,
+                      struct tn__text *why);
+
+void tn__raft_log_free(struct tn__raft_log *log, const struct tn__memory *memory);
+
+#endif
