@@ -4,6 +4,9 @@
     C        clang-format (.clang-format) and clang-tidy (.clang-tidy)
     Python   flake8; outside tests/ also mypy
     shell    shellcheck
+    .js      eslint (.eslintrc.json), and tsc for names and JSDoc types
+
+The scripts of one folder are the parts of one page: they share their top-level names.
 
 A file that the release had is exempt, also after it was moved or changed. Git's history shows
 which files these are. Files that git does not know yet are checked too, unless it ignores them.
@@ -22,7 +25,10 @@ HERE = pathlib.Path(__file__).resolve().parent.parent
 RELEASE = "afc5a8d9"
 C_FLAGS = ["-xc", "-std=c17", "-Iinclude", "-Isrc", "-Itests", '-DTN_SOURCE_DIR="."',
            '-DTN_BINARY_DIR="build"']
-SUFFIXES = {".c": "c", ".h": "c", ".py": "python", ".sh": "shell"}
+SUFFIXES = {".c": "c", ".h": "c", ".py": "python", ".sh": "shell", ".js": "js"}
+TSC_FLAGS = ["--allowJs", "--checkJs", "--noEmit", "--strict", "--skipLibCheck", "--target",
+             "es2022", "--lib", "es2022,dom,dom.iterable"]
+DEBIAN_MODULES = "/usr/share/nodejs"  # only Debian's own build of node looks there by itself
 
 
 class Unchecked(Exception):
@@ -64,9 +70,16 @@ def language_of(path: pathlib.Path) -> str:
     return "shell" if re.match(rb"#!.*\b(ba|da)?sh\b", first) else ""
 
 
+def commands_for_scripts(root: pathlib.Path, scripts: list[str]) -> list[list[str]]:
+    folders = sorted({(root / name).parent for name in scripts})
+    return [["eslint", "--format=unix", "--no-eslintrc", f"--config={HERE / '.eslintrc.json'}",
+             *scripts],
+            *(["tsc", *TSC_FLAGS, *map(str, sorted(folder.glob("*.js")))] for folder in folders)]
+
+
 def commands_for(root: pathlib.Path, names: list[str]) -> list[list[str]]:
-    c, python, shell = ([name for name in names if language_of(root / name) == language]
-                        for language in ("c", "python", "shell"))
+    c, python, shell, scripts = ([name for name in names if language_of(root / name) == language]
+                                 for language in ("c", "python", "shell", "js"))
     typed = [name for name in python if not name.startswith("tests/")]
     commands = [["clang-tidy", "--quiet", f"--config-file={HERE / '.clang-tidy'}", name, "--",
                  *C_FLAGS] for name in c]
@@ -80,6 +93,8 @@ def commands_for(root: pathlib.Path, names: list[str]) -> list[list[str]]:
                   "--cache-dir=build/mypy", name] for name in typed]
     if shell:
         commands.append(["shellcheck", *shell])
+    if scripts:
+        commands += commands_for_scripts(root, scripts)
     return commands
 
 
@@ -88,7 +103,8 @@ def complaint_of(root: pathlib.Path, command: list[str]) -> str:
     if shutil.which(command[0]) is None:
         raise Unchecked(f"{command[0]} is not installed. Run: tools/setup.sh lint")
     done = subprocess.run(command, cwd=root, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                          text=True, errors="replace", check=False)
+                          text=True, errors="replace", check=False,
+                          env={**os.environ, "NODE_PATH": DEBIAN_MODULES})
     return f"---- {command[0]}\n{done.stdout}" if done.returncode != 0 else ""
 
 

@@ -10,7 +10,7 @@ import tempfile
 import tap
 
 LINT = pathlib.Path(__file__).resolve().parents[2] / "tools" / "lint.py"
-TOOLS = ("git", "clang-format", "clang-tidy", "flake8", "mypy", "shellcheck")
+TOOLS = ("git", "clang-format", "clang-tidy", "flake8", "mypy", "shellcheck", "eslint", "tsc")
 UNTYPED = "def twice(number):\n    return 2 * number\n"
 OLD = "import os\n" + "".join(f"a{i}={i}\n" for i in range(20))
 GOOD = {
@@ -18,6 +18,8 @@ GOOD = {
     "tools/a.py": "def twice(number: int) -> int:\n    return 2 * number\n",
     "tests/a.py": UNTYPED,
     "tools/a.sh": '#!/bin/sh\necho "$1"\n',
+    "page/a.js": "/** @param {number} [n] */\nconst twice = n => 2 * (n ?? 0);\n",
+    "page/b.js": "twice(1);\n",
 }
 # the linter that must complain, the new file, its text
 BAD = [
@@ -28,6 +30,8 @@ BAD = [
     ("mypy", "tools/b.py", UNTYPED),
     ("shellcheck", "tests/b.sh", "#!/bin/sh\nrm $1\n"),
     ("shellcheck", "tools/script", "#!/bin/bash\nrm $1\n"),
+    ("eslint", "page/c.js", "document.body.innerHTML = 'a';\n"),
+    ("tsc", "page/c.js", "/** @type {number} */\nconst one = 'a';\n"),
 ]
 
 
@@ -74,7 +78,7 @@ def main():
     for name, text in GOOD.items():
         write(name, text)
     commit()
-    check("passes_good_files", 0, "4 files, 0 complaints")
+    check("passes_good_files", 0, "6 files, 0 complaints")
     check("does_not_pass_without_the_history", 2, "whole history", since="missing")
 
 
