@@ -1,4 +1,5 @@
 """A headless Chromium, driven through chromedriver by the WebDriver protocol."""
+import base64
 import json
 import os
 import shutil
@@ -10,6 +11,8 @@ from etcd_servers import ask
 
 FLAGS = ["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-sync",
          "--disable-background-networking", "--disable-component-update"]
+TAB, ENTER, BACKSPACE = "\ue004", "\ue007", "\ue003"  # the codes of WebDriver
+TABS_MAX = 200
 
 
 def find():
@@ -57,9 +60,35 @@ class Browser:
         """The errors in the console since the last call."""
         return self.call("/se/log", {"type": "browser"})
 
-    def pretend(self, width, scheme):
+    def pretend(self, width, scheme, height=800):
         """A screen of so many pixels, whose user prefers light or dark colours."""
         self.call("/goog/cdp/execute", {"cmd": "Emulation.setDeviceMetricsOverride", "params": {
-            "width": width, "height": 800, "deviceScaleFactor": 1, "mobile": False}})
+            "width": width, "height": height, "deviceScaleFactor": 1, "mobile": False}})
         self.call("/goog/cdp/execute", {"cmd": "Emulation.setEmulatedMedia", "params": {
             "features": [{"name": "prefers-color-scheme", "value": scheme}]}})
+
+    def click(self, selector):
+        """With the mouse. Fails if the element is hidden or covered."""
+        found = self.call("/element", {"using": "css selector", "value": selector})
+        self.call(f"/element/{next(iter(found.values()))}/click", {})
+
+    def press(self, *keys):
+        """Each character of the texts is one key."""
+        strokes = [{"type": kind, "value": key}
+                   for key in "".join(keys) for kind in ("keyDown", "keyUp")]
+        self.call("/actions", {"actions": [{"type": "key", "id": "keys", "actions": strokes}]})
+
+    def focus_by_tab(self, selector, text=""):
+        """Presses Tab until such an element with this text has the focus. False: none gets it."""
+        for _ in range(TABS_MAX):
+            if self.value(f"document.activeElement.matches({json.dumps(selector)}) && "
+                          f"document.activeElement.textContent.includes({json.dumps(text)})"):
+                return True
+            self.press(TAB)
+        return False
+
+    def picture(self, path):
+        """Saves what the window shows, as PNG."""
+        shot = self.call("/goog/cdp/execute", {"cmd": "Page.captureScreenshot", "params": {}})
+        with open(path, "wb") as file:
+            file.write(base64.b64decode(shot["data"]))
