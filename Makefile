@@ -50,9 +50,11 @@ test: $(if $(ONLY),setup,build) ## the quick set of tests; ONLY=pattern builds a
 	@tools/unpack.sh etcd || true
 	@$(TEST) --build build
 
-bench: build ## measure; the figures go to build/bench/results.json
+bench: build ## measure locks, logs and the store; the figures go to build/bench/
 	@cmake --build build -j $(JOBS) --target log_bench log_core_bench
+	@tools/unpack.sh etcd
 	@python3 bench/run.py
+	@python3 bench/scale.py
 
 sim: build ## simulate a cluster under faults: SEED=n, SECONDS=n simulated seconds
 	@build/bin/tenure-sim run --seed $(SEED) --seconds $(SECONDS)

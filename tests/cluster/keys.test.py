@@ -225,7 +225,7 @@ def users(store):
 
 
 def measures(store):
-    for operation in ("put", "range", "keep-alive", "watch", "lock"):
+    for operation in ("put", "txn", "range", "keep-alive", "watch", "lock"):
         status, out, err = store.run("bench", operation, "--clients", "3", "--count", "50",
                                      "--json")
         result = last_object(out)

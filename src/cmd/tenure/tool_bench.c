@@ -1,11 +1,12 @@
-/* bench put|range|keep-alive|watch|lock: how many requests a store answers, and how fast.
+/* bench put|txn|range|keep-alive|watch|lock: how many requests a store answers, and how fast.
  *
  * The load is a closed loop: each client sends its next request when the last one is done. With a
  * bound on the rate it rests before. Each has a connection of its own over gRPC, or some share one.
  * One thread serves them all, so that little of the machine goes to the load.
  *
  *     put         sets one of KEYS_COUNT keys after the other
- *     range       reads them, linearizable
+ *     txn         sets a key of the client's own if it has its last revision, as Kubernetes does
+ *     range       reads the keys of put, linearizable
  *     keep-alive  renews a lease for each client
  *     watch       as put, each client with a key of its own. A request is done when it is answered
  *                 and all watchers have seen the change
@@ -33,7 +34,7 @@
 #define DURATION_NS (10 * TN_SECOND) /* without --duration and --count */
 #define MESSAGE_BYTES_MAX (64U << 20)
 
-enum operation { PUT, RANGE, KEEP_ALIVE, WATCH, LOCK, UNLOCK, OPERATIONS_END };
+enum operation { PUT, TXN, RANGE, KEEP_ALIVE, WATCH, LOCK, UNLOCK, OPERATIONS_END };
 
 static const struct {
     const char *name; /* as the user gives it; NULL: it is a part of another one */
@@ -41,6 +42,7 @@ static const struct {
     const struct tn__etcd_type *response;
 } operations[OPERATIONS_END] = {
     [PUT] = {"put", "etcdserverpb.KV/Put", &tn__etcd_put_response_type},
+    [TXN] = {"txn", "etcdserverpb.KV/Txn", &tn__etcd_txn_response_type},
     [RANGE] = {"range", "etcdserverpb.KV/Range", &tn__etcd_range_response_type},
     [KEEP_ALIVE] = {"keep-alive", "etcdserverpb.Lease/LeaseKeepAlive",
                     &tn__etcd_lease_keep_alive_response_type},
@@ -60,7 +62,8 @@ struct connection {
 struct client {
     struct tn__tool_call call;
     struct connection *connection;
-    int64_t lease; /* 0: it has none */
+    int64_t lease;    /* 0: it has none */
+    int64_t revision; /* TXN: of its key; 0: there is no key */
     enum operation operation;
     char locked[KEY_BYTES_MAX]; /* UNLOCK: the key of the lock */
     size_t locked_bytes;
@@ -107,6 +110,18 @@ struct bench {
 
 /* ---- Requests -------------------------------------------------------------------------------- */
 
+static void add_txn(const struct bench *bench, struct client *client, struct tn__span key)
+{
+    struct tn__etcd_compare guard = {
+        .target = TN_ETCD_COMPARE_MOD, .key = key, .which = 6, .mod_revision = client->revision};
+    struct tn__etcd_put_request put = {.key = key, .value = bench->value};
+    struct tn__etcd_range_request range = {.key = key};
+    struct tn__etcd_request_op success = {.which = TN_ETCD_OP_PUT, .request_put = &put};
+    struct tn__etcd_request_op failure = {.which = TN_ETCD_OP_RANGE, .request_range = &range};
+    const struct tn__etcd_txn_request txn = {{&guard, 1}, {&success, 1}, {&failure, 1}};
+    tn__tool_call_add(&client->call, &tn__etcd_txn_request_type, &txn, true);
+}
+
 /* Write the request of the client's operation. */
 static void add_request(struct bench *bench, struct client *client, uint64_t number)
 {
@@ -117,6 +132,9 @@ static void add_request(struct bench *bench, struct client *client, uint64_t num
     const struct tn__span key = {(const uint8_t *)text, bench->key_bytes};
     const struct tn__span locked = {(const uint8_t *)client->locked, client->locked_bytes};
     switch (client->operation) {
+    case TXN:
+        add_txn(bench, client, key);
+        return;
     case RANGE:
         tn__tool_call_add(call, &tn__etcd_range_request_type,
                           &(struct tn__etcd_range_request){.key = key}, true);
@@ -154,7 +172,8 @@ static void ask(struct bench *bench, struct client *client)
 {
     struct connection *connection = client->connection;
     uint64_t own = (uint64_t)(client - bench->clients);
-    bool has_own_key = bench->operation == WATCH || bench->operation == LOCK;
+    bool has_own_key =
+        bench->operation == TXN || bench->operation == WATCH || bench->operation == LOCK;
     client->answered = false;
     if (client->operation != KEEP_ALIVE || client->call.stream == 0) {
         tn__tool_call_begin(&client->call, &connection->grpc, operations[client->operation].method);
@@ -245,6 +264,20 @@ static void take_lock(struct client *client)
     tn__arena_clear(&arena);
 }
 
+/* Take the key's revision from the answer of a transaction. False: the guard has failed. */
+static bool take_txn(struct client *client)
+{
+    struct tn__arena arena;
+    struct tn__etcd_txn_response response;
+    tn__arena_init(&arena, &tn__tool_memory, MESSAGE_BYTES_MAX);
+    bool has_put =
+        tn__tool_call_next(&client->call, &tn__etcd_txn_response_type, &arena, &response) &&
+        response.succeeded && response.header != NULL;
+    client->revision = has_put ? response.header->revision : client->revision;
+    tn__arena_clear(&arena);
+    return has_put;
+}
+
 static bool is_answered(struct client *client)
 {
     struct tn__arena arena;
@@ -271,6 +304,9 @@ static void take_answer(struct bench *bench, struct client *client)
         snprintf(why, sizeof(why), "status %d, %s", client->call.status,
                  client->connection->grpc.http.why);
         count_failure(bench, client, why);
+    } else if (client->operation == TXN && !take_txn(client)) {
+        count_failure(bench, client,
+                      "the key was changed by another client; run one bench at a time");
     } else if (client->operation == LOCK) {
         take_lock(client);
         client->operation = UNLOCK;
@@ -543,10 +579,14 @@ static void report(const struct bench *bench, tn_time duration)
     tn__cmd_print(stdout, "median %s, 99%% within %s, longest %s\n", texts[0], texts[1], texts[2]);
 }
 
-/* Give the store some keys for reads, then measure. */
+/* Delete the keys of transactions or put those of reads, then measure. */
 static int measure(struct bench *bench, enum operation operation)
 {
     const struct tn__flags *options = &bench->tool->options;
+    int status = operation == TXN ? tn__tool_bench_clear(bench->tool) : TN_CMD_DONE;
+    if (status != TN_CMD_DONE) {
+        return status;
+    }
     if (operation == RANGE) {
         bench->most = KEYS_COUNT;
         if (!run(bench, PUT, TN_TIME_NEVER) || bench->failed > 0) {

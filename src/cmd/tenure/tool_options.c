@@ -189,11 +189,12 @@ static const struct tn__flags_command command_table[] = {
                                    "compact before you end it.\n"},
     [TN_TOOL_BENCH] =
         {.name = "bench",
-         .arguments = "put|range|keep-alive|watch|lock|kubernetes",
+         .arguments = "put|txn|range|keep-alive|watch|lock|kubernetes",
          .help = "measure how fast the store answers",
          .arguments_min = 1,
          .arguments_max = 1,
-         .epilogue = "The requests go over gRPC. range reads one key, linearizable. watch "
+         .epilogue = "The requests go over gRPC. txn is a put that is guarded by the key's "
+                     "revision.\nrange reads one key, linearizable. watch "
                      "measures from\na put until all watchers have seen it. They are spread over "
                      "the endpoints, and share a\nconnection there. lock locks a name of the "
                      "client's own and unlocks it. Keys that\nbegin with \"tenure-bench/\" are "
