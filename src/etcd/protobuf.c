@@ -232,6 +232,18 @@ static bool take_raw(struct tn__span *rest, struct raw *raw)
     return false;
 }
 
+bool tn__protobuf_take(struct tn__span *rest, struct tn__protobuf_field *field)
+{
+    struct tn__span behind = *rest;
+    struct raw raw;
+    if (!take_raw(&behind, &raw)) {
+        return false;
+    }
+    *rest = behind;
+    *field = (struct tn__protobuf_field){raw.number, raw.value, raw.bytes};
+    return true;
+}
+
 /* Repeated numbers may be packed: many of them behind one key. */
 static bool is_packed(const struct tn__etcd_field *field, const struct raw *raw)
 {

@@ -4,6 +4,7 @@
 
 #include "base/arena.h"
 #include "base/buffer.h"
+#include "base/span.h"
 #include "etcd/types.h"
 
 /* How many bytes the message takes. */
@@ -29,6 +30,16 @@ bool tn__protobuf_read(const struct tn__etcd_type *type, const uint8_t *bytes, s
 /* The same of a response. Its innermost header or key is one level deeper than its request. */
 bool tn__protobuf_read_response(const struct tn__etcd_type *type, const uint8_t *bytes,
                                 size_t count, struct tn__arena *arena, void *message);
+
+/* One field of a message that has no table. */
+struct tn__protobuf_field {
+    uint64_t number;
+    uint64_t value;        /* of a number; the length of bytes */
+    struct tn__span bytes; /* none of a number */
+};
+
+/* Take the next field from the front of `rest`. False: no whole field is there. */
+bool tn__protobuf_take(struct tn__span *rest, struct tn__protobuf_field *field);
 
 /* ---- Messages that all members must understand alike ----------------------------------------- */
 

@@ -63,7 +63,7 @@ struct tn__raft_log {
     uint64_t last_index; /* of the last entry; 0: there is none */
     bool is_torn;
     bool has_v2_keys;                /* or had some since its last snapshot */
-    struct tn__raft_members members; /* after the last entry, which may not be committed */
+    struct tn__raft_members members; /* after the last entry; none if it has just joined */
     struct tn__raft_run *runs;       /* by rising index; a gap ends at or below `snapshot` */
     size_t runs_count;
 };
