@@ -12,6 +12,7 @@
 #define _GNU_SOURCE
 #include "node/node_found.h"
 #include "node/node_internal.h"
+#include "node/node_lobby.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -365,19 +366,10 @@ static int open_client_port(struct tn_node *node, char *why, size_t why_size)
     return 0;
 }
 
-static int open_all(struct tn_node *node, const struct tn_node_options *options,
-                    struct tn__ports *ports, char *why, size_t why_size)
+/* All that follows tn__node_begin(). */
+static int open_rest(struct tn_node *node, char *why, size_t why_size)
 {
-    int error = tn__node_config_take(&node->config, options, why, why_size);
-    if (error == 0) {
-        error = tn__node_certificates_open(node, why, why_size);
-    }
-    if (error == 0) {
-        error = open_loop(node, ports, why, why_size);
-    }
-    if (error == 0) {
-        error = tn__node_file_writer_open(node, why, why_size);
-    }
+    int error = tn__node_file_writer_open(node, why, why_size);
     if (error == TN_ERROR_NOT_EMPTY && tn__node_found_rename(&node->config)) {
         tn__node_why(why, why_size, "");
         error = tn__node_file_writer_open(node, why, why_size);
@@ -409,7 +401,7 @@ static int open_all(struct tn_node *node, const struct tn_node_options *options,
 }
 
 /* Free everything; the thread is not running, or has ended. */
-static void tear_down(struct tn_node *node)
+void tn__node_discard(struct tn_node *node)
 {
     tn__node_calls_close(node); /* the keeper may wait for a loop that never ran */
     tn__worker_stop(&node->members.keeper);
@@ -446,9 +438,9 @@ static void tear_down(struct tn_node *node)
     free(node);
 }
 
-static int open_node(struct tn_node **node, const struct tn_node_options *options,
-                     tn__node_front_open *open_front, struct tn__ports *ports, char *why,
-                     size_t why_size)
+int tn__node_begin(struct tn_node **node, const struct tn_node_options *options,
+                   tn__node_front_open *open_front, struct tn__ports *ports, char *why,
+                   size_t why_size)
 {
     *node = NULL;
     tn__node_why(why, why_size, "");
@@ -469,13 +461,38 @@ static int open_node(struct tn_node **node, const struct tn_node_options *option
         free(made);
         return TN_ERROR_NO_MEMORY;
     }
-    int error = open_all(made, options, ports, why, why_size);
+    int error = tn__node_config_take(&made->config, options, why, why_size);
+    if (error == 0) {
+        error = tn__node_certificates_open(made, why, why_size);
+    }
+    if (error == 0) {
+        error = open_loop(made, ports, why, why_size);
+    }
+    if (error != 0) {
+        tn__node_discard(made);
+        return error;
+    }
+    *node = made;
+    return 0;
+}
+
+static int open_node(struct tn_node **node, const struct tn_node_options *options,
+                     tn__node_front_open *open_front, struct tn__ports *ports, char *why,
+                     size_t why_size)
+{
+    struct tn_node *made;
+    *node = NULL;
+    int error = tn__node_begin(&made, options, open_front, ports, why, why_size);
+    if (error != 0) {
+        return error;
+    }
+    error = open_rest(made, why, why_size);
     if (error == 0) {
         made->net->ports = NULL; /* they are the calling thread's */
         error = start_thread(made);
     }
     if (error != 0) {
-        tear_down(made);
+        tn__node_discard(made);
         return error;
     }
     *node = made;
@@ -507,6 +524,6 @@ int tn_node_close(struct tn_node *node)
     tn_node_stop(node);
     tn__node_members_stop(node);
     pthread_join(node->thread, NULL);
-    tear_down(node);
+    tn__node_discard(node);
     return 0;
 }

@@ -19,20 +19,17 @@
  * node believes only the answers on connections that it has dialled, because any program can
  * connect to it.
  *
- * All of it happens before the node opens, on the caller's thread, with a loop of its own. The
- * peers (net/peers.h) carry the frames and dial again. The opening has to wait, because a node
- * without an id can answer no call. A node whose directory has an id, or that has no directory,
- * opens at once. If no member has admitted the node in JOIN_MS, the opening fails, and the program
- * may try again. Meanwhile the client port tells what the node waits for (api_waiting.c). */
+ * All of it happens before the node opens, in the lobby (node_lobby.h). The opening has to wait,
+ * because a node without an id can answer no call. A node whose directory has an id, or that has no
+ * directory, opens at once. If no member has admitted the node in JOIN_MS, the opening fails, and
+ * the program may try again. */
 #define _GNU_SOURCE
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/crc32c.h"
-#include "node/node_internal.h"
-#include "os/clock.h"
+#include "node/node_lobby.h"
 #include "os/entropy.h"
 #include "replica/census.h"
 
@@ -41,21 +38,10 @@
 /* A node without the address of a member waits for `tenure init`. */
 #define ALONE_MS 1000U
 
-/* How often the limits of time are looked at: of this round, and of the client port. */
-#define LOOK_MS 250U
-
-/* So many different refusals of other nodes are logged in one opening. */
-#define REFUSALS_MAX 8U
-
 struct joining {
-    struct tn_node *owner;
-    uv_loop_t loop;
-    uv_timer_t timer;
-    uv_prepare_t turn;
+    struct tn__lobby lobby;
     struct tn__hello hello;
     struct tn__peers_member members[TN_MEMBERS_MAX];
-    struct tn__peers *peers;
-    struct tn_node_counters counters;
     bool by_list;                           /* the members that are asked are those of a list */
     struct tn__census census;               /* of that list, or of this node alone */
     uint32_t round;                         /* of the census, when the asking began */
@@ -64,38 +50,9 @@ struct joining {
     struct tn__roster *admitted;            /* count 0: not yet */
     tn_node_id node;
     uint32_t level; /* the feature level of the cluster that has admitted it */
-    uint64_t random;
-    uint32_t waited_ms;
-    uint32_t refusals[REFUSALS_MAX]; /* that were logged: CRC-32C of address and reason */
-    uint32_t refusals_count;
-    char waits_for[TN_WHY_BYTES_MAX + 256]; /* for clients */
 };
 
 /* ---- Events of the peers --------------------------------------------------------------------- */
-
-static enum tn__frame_fault on_frame(void *owner, uint32_t member, const uint8_t *bytes,
-                                     const struct tn__frame_header *header)
-{
-    (void)owner;
-    (void)member;
-    (void)bytes;
-    (void)header;
-    return TN_FRAME_FAULT_KIND; /* no connection stands for long enough */
-}
-
-static void on_connected(void *owner, uint32_t member, uint64_t restart_word, uint64_t counter)
-{
-    (void)owner;
-    (void)member;
-    (void)restart_word;
-    (void)counter;
-}
-
-static void on_disconnected(void *owner, uint32_t member)
-{
-    (void)owner;
-    (void)member;
-}
 
 /* Does the other node have a list with other names than this one's? */
 static bool has_other_list(const struct joining *joining, const struct tn__hello *theirs)
@@ -154,7 +111,7 @@ static void hear_newcomer(struct joining *joining, const struct tn__hello_arriva
     int32_t place = tn__roster_find_name(&census->roster, theirs->name);
     /* A node without a list answers only a restored one, and agrees with its list. */
     const struct tn__roster *list =
-        theirs->listed.count > 0 ? &theirs->members : &joining->owner->config.roster;
+        theirs->listed.count > 0 ? &theirs->members : &joining->lobby.node->config.roster;
     bool is_expected = strcmp(theirs->name, joining->members[arrival->dialled].name) == 0;
     if (place < 0 || (uint32_t)place == census->self || !(is_expected || arrival->is_proved)) {
         answer->error = TN_ERROR_WRONG_MEMBER;
@@ -196,7 +153,7 @@ static void on_hello(void *owner, const struct tn__hello_arrival *arrival,
             *joining->admitted = *members;
             joining->node = members->ids[i];
             joining->level = level;
-            uv_stop(&joining->loop);
+            uv_stop(&joining->lobby.loop);
         }
     }
     bool is_newcomer = arrival->hello->node == TN_HELLO_NEWCOMER &&
@@ -207,68 +164,9 @@ static void on_hello(void *owner, const struct tn__hello_arrival *arrival,
         hear_newcomer(joining, arrival, answer);
     }
     if (joining->census.round != joining->round) {
-        uv_stop(&joining->loop);
+        uv_stop(&joining->lobby.loop);
     }
 }
-
-static bool on_agreed(void *owner, uint32_t member, const struct tn__hello_accepted *accepted)
-{
-    (void)owner;
-    (void)member;
-    (void)accepted;
-    return false;
-}
-
-static void on_refused(void *owner, uint32_t member, const struct tn__frame_header *header,
-                       int error)
-{
-    (void)owner;
-    (void)member;
-    (void)header;
-    (void)error; /* the peers keep the reason */
-}
-
-static uint64_t counter(void *owner)
-{
-    (void)owner;
-    return 0;
-}
-
-/* Only what is true at the end is reported. */
-static void on_log(void *owner, enum tn_level level, const char *text)
-{
-    (void)owner;
-    (void)level;
-    (void)text;
-}
-
-/* A refused node tries again and again, so each reason is logged once. */
-static void on_stranger(void *owner, const char *client, const char *why)
-{
-    struct joining *joining = owner;
-    uint32_t digest = tn__crc32c(tn__crc32c(0, client, strlen(client)), why, strlen(why));
-    uint32_t i = 0;
-    while (i < joining->refusals_count && joining->refusals[i] != digest) {
-        i++;
-    }
-    if (i == joining->refusals_count && i < REFUSALS_MAX) {
-        joining->refusals[joining->refusals_count++] = digest;
-        tn__node_log(joining->owner, TN_LEVEL_WARNING, "connection from %s closed: %s", client,
-                     why);
-    }
-}
-
-static const struct tn__peers_events events = {
-    .on_items = on_frame,
-    .on_connected = on_connected,
-    .on_disconnected = on_disconnected,
-    .on_hello = on_hello,
-    .on_agreed = on_agreed,
-    .on_refused = on_refused,
-    .counter = counter,
-    .on_log = on_log,
-    .on_stranger = on_stranger,
-};
 
 /* ---- Asking ---------------------------------------------------------------------------------- */
 
@@ -339,7 +237,7 @@ static void add_reasons(const struct joining *joining, tn_member_set skipped, st
     struct tn_node_member_status chosen = {.state = 0};
     for (uint32_t i = 0; i + 1 < joining->hello.members.count; i++) {
         struct tn_node_member_status status;
-        tn__peers_status(joining->peers, i, &status);
+        tn__peers_status(joining->lobby.peers, i, &status);
         int32_t place = tn__roster_find_name(&joining->census.roster, status.name);
         bool counts = place < 0 || (skipped >> place & 1U) == 0;
         if (counts && weight_of(&status) > weight_of(&chosen)) {
@@ -355,7 +253,7 @@ static void say_restored(const struct joining *joining, struct tn__text *why)
 {
     const struct tn__census *census = &joining->census;
     tn__text_add(why, "data directory %.60s is restored from a backup",
-                 joining->owner->config.data_dir);
+                 joining->lobby.node->config.data_dir);
     if (census->shown != 0) {
         tn__text_add(why, ". It serves when these members have joined its cluster: ");
         tn__census_add_missing(census, why);
@@ -368,9 +266,10 @@ static void say_restored(const struct joining *joining, struct tn__text *why)
 }
 
 /* What an operator has to do. */
-static void say_missing(const struct joining *joining, struct tn__text *why)
+static void say_missing(void *owner, struct tn__text *why)
 {
-    const struct tn__node_config *config = &joining->owner->config;
+    const struct joining *joining = owner;
+    const struct tn__node_config *config = &joining->lobby.node->config;
     const struct tn__census *census = &joining->census;
     if (joining->restored != NULL) {
         say_restored(joining, why);
@@ -395,71 +294,12 @@ static void say_missing(const struct joining *joining, struct tn__text *why)
     add_reasons(joining, 0, why);
 }
 
-static void on_look(uv_timer_t *timer)
-{
-    struct joining *joining = timer->data;
-    const struct tn__node_front *front = &joining->owner->front;
-    if (front->context != NULL) {
-        front->on_timer(front->context, tn__clock_now());
-    }
-    joining->waited_ms += LOOK_MS;
-    if (joining->waited_ms >= (joining->hello.members.count == 1 ? ALONE_MS : JOIN_MS)) {
-        uv_stop(timer->loop);
-    }
-}
-
-/* ---- Clients --------------------------------------------------------------------------------- */
-
-/* The reason is made anew after each event, so clients get it as soon as a member has answered. */
-static void on_turn(uv_prepare_t *turn)
-{
-    struct joining *joining = turn->data;
-    const struct tn__node_front *front = &joining->owner->front;
-    struct tn__text why;
-    tn__text_init(&why, joining->waits_for, sizeof(joining->waits_for));
-    say_missing(joining, &why);
-    if (front->context != NULL) {
-        front->on_turn_end(front->context);
-    }
-}
-
-/* The client port is there as long as this round of asking. Errors: those of the listener. */
-static int open_clients(struct joining *joining, char *why, size_t why_size)
-{
-    struct tn_node *node = joining->owner;
-    node->waits_for = joining->waits_for;
-    node->turn_begun = true; /* the node has no turns yet, and the API would begin one */
-    uv_prepare_init(&joining->loop, &joining->turn);
-    joining->turn.data = joining;
-    uv_prepare_start(&joining->turn, on_turn);
-    return node->config.listen_client[0] != '\0' ? node->open_front(node, why, why_size) : 0;
-}
-
-static void stop_clients(struct joining *joining)
-{
-    const struct tn__node_front *front = &joining->owner->front;
-    if (front->context != NULL) {
-        front->on_stop(front->context);
-    }
-    uv_close((uv_handle_t *)&joining->turn, NULL);
-}
-
-static void free_clients(struct joining *joining)
-{
-    struct tn_node *node = joining->owner;
-    if (node->front.context != NULL) {
-        node->front.free(node->front.context);
-    }
-    node->waits_for = NULL;
-    node->turn_begun = false;
-}
-
 /* ---- Rounds ---------------------------------------------------------------------------------- */
 
 /* Where this node listens while it asks; NULL: no other node will dial it. */
 static const char *listen_address(const struct joining *joining)
 {
-    const struct tn_node *node = joining->owner;
+    const struct tn_node *node = joining->lobby.node;
     const struct tn__peers_member *own = &joining->members[joining->hello.members.count - 1];
     if (joining->hello.members.count == 1) {
         return NULL;
@@ -469,56 +309,20 @@ static const char *listen_address(const struct joining *joining)
 
 static int ask(struct joining *joining, struct tn__text *why)
 {
-    const struct tn_node *node = joining->owner;
-    struct tn__cluster_key key = {.length = 0};
-    char trouble[TN_WHY_BYTES_MAX + 1];
-    if (node->config.cluster_key_file[0] != '\0') {
-        int error =
-            tn__cluster_key_read(&key, node->config.cluster_key_file, trouble, sizeof(trouble));
-        if (error != 0) {
-            tn__text_add(why, "%s", trouble);
-            return error;
-        }
+    const struct tn__lobby_wait wait = {
+        .events = {.on_hello = on_hello},
+        .hello = &joining->hello,
+        .members = joining->members,
+        .self = joining->hello.members.count - 1U,
+        .listens = listen_address(joining),
+        .on_turn = say_missing,
+        .ms_max = joining->hello.members.count == 1 ? ALONE_MS : JOIN_MS,
+    };
+    int error = tn__lobby_wait(&joining->lobby, &wait, why);
+    if (error == 0 && joining->admitted->count == 0 && joining->census.round == joining->round) {
+        tn__text_add(why, "%s", joining->lobby.waits_for);
+        error = TN_ERROR_NOT_MEMBER;
     }
-    const struct tn__peers_options options = {.events = &events,
-                                              .owner = joining,
-                                              .hello = &joining->hello,
-                                              .members = joining->members,
-                                              .self = joining->hello.members.count - 1U,
-                                              .tls = node->peer_tls,
-                                              .key = &key,
-                                              .random = joining->random,
-                                              .counters = &joining->counters};
-    int error = tn__peers_open(&joining->peers, node->net, &options);
-    tn__cluster_key_forget(&key);
-    if (error != 0) {
-        return error;
-    }
-    uv_timer_init(&joining->loop, &joining->timer);
-    joining->timer.data = joining;
-    error = open_clients(joining, trouble, sizeof(trouble));
-    const char *listens = listen_address(joining);
-    if (error == 0 && listens != NULL) {
-        error = tn__peers_listen(joining->peers, listens, trouble, sizeof(trouble));
-    }
-    if (error != 0) {
-        tn__text_add(why, "%s", trouble);
-    } else {
-        uv_timer_start(&joining->timer, on_look, 0, LOOK_MS);
-        tn__peers_start(joining->peers);
-        uv_run(&joining->loop, UV_RUN_DEFAULT);
-        error = joining->admitted->count > 0 || joining->census.round != joining->round
-                    ? 0
-                    : TN_ERROR_NOT_MEMBER;
-        if (error != 0) {
-            say_missing(joining, why);
-        }
-    }
-    uv_close((uv_handle_t *)&joining->timer, NULL);
-    stop_clients(joining);
-    tn__peers_close(joining->peers, 0);
-    uv_run(&joining->loop, UV_RUN_DEFAULT); /* until all handles are closed */
-    free_clients(joining);
     return error;
 }
 
@@ -528,7 +332,7 @@ static int found(struct joining *joining)
     struct tn__census *census = &joining->census;
     struct tn__roster *roster = &census->roster;
     int error = tn__entropy_draw(roster->cluster_id, sizeof(roster->cluster_id));
-    tn__node_log(joining->owner, TN_LEVEL_INFO,
+    tn__node_log(joining->lobby.node, TN_LEVEL_INFO,
                  "founds the cluster, as all members of --peers have empty data directories");
     *joining->admitted = *roster;
     joining->node = roster->ids[census->self];
@@ -549,7 +353,7 @@ static int offer(struct joining *joining, struct tn__text *why)
                                  &hello->members);
     }
     if (error == 0) {
-        tn__node_log(joining->owner, TN_LEVEL_INFO,
+        tn__node_log(joining->lobby.node, TN_LEVEL_INFO,
                      "founds the cluster of the backup, as all members of the list have the same "
                      "one or empty data directories");
     }
@@ -576,17 +380,9 @@ int tn__node_join(struct tn_node *node, const uint8_t disk_id[TN_DISK_ID_BYTES],
     struct joining *joining = calloc(1, sizeof(*joining));
     struct tn__text text;
     tn__text_init(&text, why, why_size);
-    int error = joining == NULL ? TN_ERROR_NO_MEMORY : 0;
+    int error = joining == NULL ? TN_ERROR_NO_MEMORY : tn__lobby_open(&joining->lobby, node);
     *admitted = (struct tn__roster){0};
     if (error == 0) {
-        error = tn__entropy_draw(&joining->random, sizeof(joining->random));
-    }
-    if (error == 0 && uv_loop_init(&joining->loop) != 0) {
-        error = TN_ERROR_IO;
-    }
-    if (error == 0) {
-        node->net->loop = &joining->loop; /* the node's own loop does not run yet */
-        joining->owner = node;
         joining->admitted = admitted;
         fill_hello(joining, node);
         memcpy(joining->hello.disk_id, disk_id, sizeof(joining->hello.disk_id));
@@ -600,9 +396,7 @@ int tn__node_join(struct tn_node *node, const uint8_t disk_id[TN_DISK_ID_BYTES],
             tn__census_restore(&joining->census, &restored->restored);
         }
         error = ask_all(joining, &text);
-        node->net->loop = &node->loop;
-        int status = uv_loop_close(&joining->loop);
-        tn_assert(status == 0);
+        tn__lobby_close(&joining->lobby);
         *id = joining->node;
         *level = joining->level;
     }

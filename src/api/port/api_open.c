@@ -12,6 +12,7 @@
 #include "api/v3/etcd_host.h"
 #include "base/assert.h"
 #include "base/sizes.h"
+#include "node/node_lobby.h"
 #include "os/clock.h"
 #include "os/entropy.h"
 #include "os/memory.h"
@@ -386,6 +387,12 @@ static int open_api(struct tn_node *node, char *why, size_t why_size)
         .free = front_free,
     };
     return 0;
+}
+
+int tn__api_begin(struct tn_node **node, const struct tn_node_options *options,
+                  struct tn__ports *ports, char *why, size_t why_size)
+{
+    return tn__node_begin(node, options, open_api, ports, why, why_size);
 }
 
 int tn__api_open(struct tn_node **node, const struct tn_node_options *options,

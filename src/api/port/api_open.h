@@ -11,4 +11,8 @@
 int tn__api_open(struct tn_node **node, const struct tn_node_options *options,
                  struct tn__ports *ports, char *why, size_t why_size);
 
+/* tn__node_begin() (node/node_lobby.h), with this client port. */
+int tn__api_begin(struct tn_node **node, const struct tn_node_options *options,
+                  struct tn__ports *ports, char *why, size_t why_size);
+
 #endif

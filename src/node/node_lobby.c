@@ -1,0 +1,239 @@
+/* See node_lobby.h. */
+#define _GNU_SOURCE
+#include "node/node_lobby.h"
+
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/crc32c.h"
+#include "os/clock.h"
+#include "os/entropy.h"
+
+/* How often the limits of time are looked at: of the wait, and of the client port. */
+#define LOOK_MS 250U
+
+/* ---- Events of the peers that the owner may leave out ---------------------------------------- */
+
+static enum tn__frame_fault on_items(void *owner, uint32_t member, const uint8_t *bytes,
+                                     const struct tn__frame_header *header)
+{
+    (void)owner;
+    (void)member;
+    (void)bytes;
+    (void)header;
+    return TN_FRAME_FAULT_KIND; /* there are no leases yet */
+}
+
+static void on_connected(void *owner, uint32_t member, uint64_t restart_word, uint64_t counter)
+{
+    (void)owner;
+    (void)member;
+    (void)restart_word;
+    (void)counter;
+}
+
+static void on_disconnected(void *owner, uint32_t member)
+{
+    (void)owner;
+    (void)member;
+}
+
+static bool on_agreed(void *owner, uint32_t member, const struct tn__hello_accepted *accepted)
+{
+    (void)owner;
+    (void)member;
+    (void)accepted;
+    return false;
+}
+
+static void on_refused(void *owner, uint32_t member, const struct tn__frame_header *header,
+                       int error)
+{
+    (void)owner;
+    (void)member;
+    (void)header;
+    (void)error; /* the peers keep the reason */
+}
+
+static uint64_t counter(void *owner)
+{
+    (void)owner;
+    return 0;
+}
+
+/* The owner reports what the node waits for. */
+static void on_log(void *owner, enum tn_level level, const char *text)
+{
+    (void)owner;
+    (void)level;
+    (void)text;
+}
+
+/* A refused node tries again and again, so each reason is logged once. */
+static void on_stranger(void *owner, const char *client, const char *why)
+{
+    struct tn__lobby *lobby = owner;
+    uint32_t digest = tn__crc32c(tn__crc32c(0, client, strlen(client)), why, strlen(why));
+    uint32_t i = 0;
+    while (i < lobby->refusals_count && lobby->refusals[i] != digest) {
+        i++;
+    }
+    if (i == lobby->refusals_count && i < TN_LOBBY_REFUSALS_MAX) {
+        lobby->refusals[lobby->refusals_count++] = digest;
+        tn__node_log(lobby->node, TN_LEVEL_WARNING, "connection from %s closed: %s", client, why);
+    }
+}
+
+static struct tn__peers_events all_events(struct tn__peers_events events)
+{
+    events.on_items = on_items;
+    events.on_refused = on_refused;
+    events.counter = counter;
+    events.on_log = on_log;
+    events.on_stranger = on_stranger;
+    events.on_agreed = events.on_agreed != NULL ? events.on_agreed : on_agreed;
+    events.on_connected = events.on_connected != NULL ? events.on_connected : on_connected;
+    events.on_disconnected =
+        events.on_disconnected != NULL ? events.on_disconnected : on_disconnected;
+    return events;
+}
+
+/* ---- Clients --------------------------------------------------------------------------------- */
+
+static void on_look(uv_timer_t *timer)
+{
+    struct tn__lobby *lobby = timer->data;
+    const struct tn__node_front *front = &lobby->node->front;
+    if (front->context != NULL) {
+        front->on_timer(front->context, tn__clock_now());
+    }
+    lobby->waited_ms += LOOK_MS;
+    if (lobby->waited_ms >= lobby->wait->ms_max) {
+        uv_stop(timer->loop);
+    }
+}
+
+/* The reason is made anew after each event, so clients get it as soon as a member has answered. */
+static void on_turn(uv_prepare_t *turn)
+{
+    struct tn__lobby *lobby = turn->data;
+    const struct tn__node_front *front = &lobby->node->front;
+    struct tn__text why;
+    tn__text_init(&why, lobby->waits_for, sizeof(lobby->waits_for));
+    lobby->wait->on_turn(lobby, &why);
+    if (front->context != NULL) {
+        front->on_turn_end(front->context);
+    }
+}
+
+/* The client port is there as long as this wait. Errors: those of the listener. */
+static int open_clients(struct tn__lobby *lobby, char *why, size_t why_size)
+{
+    struct tn_node *node = lobby->node;
+    node->waits_for = lobby->waits_for;
+    node->turn_begun = true; /* the node has no turns yet, and the API would begin one */
+    uv_prepare_init(&lobby->loop, &lobby->turn);
+    lobby->turn.data = lobby;
+    uv_prepare_start(&lobby->turn, on_turn);
+    return node->config.listen_client[0] != '\0' ? node->open_front(node, why, why_size) : 0;
+}
+
+static void stop_clients(struct tn__lobby *lobby)
+{
+    const struct tn__node_front *front = &lobby->node->front;
+    if (front->context != NULL) {
+        front->on_stop(front->context);
+    }
+    uv_close((uv_handle_t *)&lobby->turn, NULL);
+}
+
+static void free_clients(struct tn_node *node)
+{
+    if (node->front.context != NULL) {
+        node->front.free(node->front.context);
+    }
+    node->waits_for = NULL;
+    node->turn_begun = false;
+}
+
+/* ---- Waiting --------------------------------------------------------------------------------- */
+
+static int open_peers(struct tn__lobby *lobby, const struct tn__peers_events *events,
+                      struct tn__text *why)
+{
+    const struct tn_node *node = lobby->node;
+    struct tn__cluster_key key = {.length = 0};
+    char trouble[TN_WHY_BYTES_MAX + 1];
+    if (node->config.cluster_key_file[0] != '\0') {
+        int error =
+            tn__cluster_key_read(&key, node->config.cluster_key_file, trouble, sizeof(trouble));
+        if (error != 0) {
+            tn__text_add(why, "%s", trouble);
+            return error;
+        }
+    }
+    const struct tn__peers_options options = {.events = events,
+                                              .owner = lobby,
+                                              .hello = lobby->wait->hello,
+                                              .members = lobby->wait->members,
+                                              .self = lobby->wait->self,
+                                              .tls = node->peer_tls,
+                                              .key = &key,
+                                              .random = lobby->random,
+                                              .counters = &lobby->counters};
+    int error = tn__peers_open(&lobby->peers, node->net, &options);
+    tn__cluster_key_forget(&key);
+    return error;
+}
+
+int tn__lobby_wait(struct tn__lobby *lobby, const struct tn__lobby_wait *wait, struct tn__text *why)
+{
+    const struct tn__peers_events events = all_events(wait->events);
+    char trouble[TN_WHY_BYTES_MAX + 1] = "";
+    lobby->wait = wait;
+    int error = open_peers(lobby, &events, why);
+    if (error != 0) {
+        return error;
+    }
+    uv_timer_init(&lobby->loop, &lobby->timer);
+    lobby->timer.data = lobby;
+    error = open_clients(lobby, trouble, sizeof(trouble));
+    if (error == 0 && wait->listens != NULL) {
+        error = tn__peers_listen(lobby->peers, wait->listens, trouble, sizeof(trouble));
+    }
+    if (error != 0) {
+        tn__text_add(why, "%s", trouble);
+    } else {
+        uv_timer_start(&lobby->timer, on_look, 0, LOOK_MS);
+        tn__peers_start(lobby->peers);
+        uv_run(&lobby->loop, UV_RUN_DEFAULT);
+        on_turn(&lobby->turn);
+    }
+    uv_close((uv_handle_t *)&lobby->timer, NULL);
+    stop_clients(lobby);
+    tn__peers_close(lobby->peers, wait->linger_ms);
+    uv_run(&lobby->loop, UV_RUN_DEFAULT); /* until these handles are closed */
+    free_clients(lobby->node);
+    lobby->peers = NULL;
+    lobby->wait = NULL;
+    return error;
+}
+
+int tn__lobby_open(struct tn__lobby *lobby, struct tn_node *node)
+{
+    int error = tn__entropy_draw(&lobby->random, sizeof(lobby->random));
+    if (error != 0 || uv_loop_init(&lobby->loop) != 0) {
+        return TN_ERROR_IO;
+    }
+    lobby->node = node;
+    node->net->loop = &lobby->loop; /* the node's own loop does not run yet */
+    return 0;
+}
+
+void tn__lobby_close(struct tn__lobby *lobby)
+{
+    uv_run(&lobby->loop, UV_RUN_DEFAULT);
+    lobby->node->net->loop = &lobby->node->loop;
+    int status = uv_loop_close(&lobby->loop);
+    tn_assert(status == 0);
+}

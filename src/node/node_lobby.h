@@ -1,0 +1,65 @@
+/* The lobby: where a node meets other nodes before it opens (node_join.c, a takeover from etcd).
+ *
+ * The node has its options and certificates, but no id and no data. A loop of the lobby's own runs
+ * on the caller's thread. The peers (net/peers.h) carry frames, with the node's TLS and cluster key.
+ * The client port tells what the node waits for (api_waiting.c).
+ *
+ *   open --> wait, wait ... --> close */
+#ifndef TN_NODE_NODE_LOBBY_H
+#define TN_NODE_NODE_LOBBY_H
+
+#include "node/node_internal.h"
+
+/* So many different refusals of other nodes are logged. */
+#define TN_LOBBY_REFUSALS_MAX 8U
+
+/* It is the first field of its owner, whose address all callbacks get. */
+struct tn__lobby {
+    struct tn_node *node;
+    uv_loop_t loop; /* uv_stop() ends a wait */
+    uv_timer_t timer;
+    uv_prepare_t turn;
+    const struct tn__lobby_wait *wait;
+    struct tn__peers *peers; /* during a wait */
+    struct tn_node_counters counters;
+    uint64_t random;
+    uint64_t waited_ms;                       /* in all waits */
+    uint32_t refusals[TN_LOBBY_REFUSALS_MAX]; /* that were logged: CRC-32C of address and reason */
+    uint32_t refusals_count;
+    char waits_for[700];
+};
+
+struct tn__lobby_wait {
+    /* Only on_hello is needed. Without on_agreed, each connection ends after its greeting. */
+    struct tn__peers_events events;
+    const struct tn__hello *hello;
+    const struct tn__peers_member *members;
+    uint32_t self;
+    const char *listens; /* NULL: no other node dials this one */
+    /* Called after all events of a turn, and at the end. It adds what the node waits for. */
+    void (*on_turn)(void *owner, struct tn__text *waits_for);
+    uint64_t ms_max;    /* the wait ends when all waits together have taken so long */
+    uint64_t linger_ms; /* for frames that have not left at the end */
+};
+
+/* `lobby` is zeroed. Errors: TN_ERROR_IO. */
+int tn__lobby_open(struct tn__lobby *lobby, struct tn_node *node);
+
+/* Run the loop, with new connections. Errors, with `why`: those of the cluster key, the peers and
+ * the listeners. */
+int tn__lobby_wait(struct tn__lobby *lobby, const struct tn__lobby_wait *wait,
+                   struct tn__text *why);
+
+/* Precondition: the owner has called uv_close() for its own handles. */
+void tn__lobby_close(struct tn__lobby *lobby);
+
+/* Make a node that serves only for a lobby, and has not looked at its data directory. Its `ports`
+ * are as in tn__node_open(). Errors: as there. In node.c. */
+int tn__node_begin(struct tn_node **node, const struct tn_node_options *options,
+                   tn__node_front_open *open_front, struct tn__ports *ports, char *why,
+                   size_t why_size);
+
+/* Free such a node. */
+void tn__node_discard(struct tn_node *node);
+
+#endif
