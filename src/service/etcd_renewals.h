@@ -2,15 +2,15 @@
  * no disk. A majority holds it in memory, and each new leader asks a majority what it holds.
  * docs/renewals.md has the rules Y1 to Y9.
  *
- *   client --> line (etcd_lease.c) --RENEW--> round (etcd_rounds.c) --HOLD--> all voters
+ *   client --> line (etcd_lease.c) --RENEW--> round (etcd_rounds.c) --HOLD--> voters
  *          <--                    <-RENEWED-- at the leader         <-HELD--
  *
  *   survey (etcd_survey.c) --ASK_VOTERS--> sure voters          at a new leader
  *                          --ASK_LEADER--> the leader           after a start, a checkpoint, or a
  *                          <-----AGES-----                      change of the voters
  *
- * Notes may be lost, late or doubled. The line and the survey send theirs again. A round has no
- * timer for that: it sends HOLD again when its RENEW comes again. A note to this member itself is
+ * Notes may be lost, late or doubled. The line and the survey send theirs again. A round sends
+ * HOLD again when its RENEW comes again. A note to this member itself is
  * taken at the end of the same event.
  *
  * Each step runs with the lock, and begins with tn__etcd_look_at_standing(). So it sees the leases

@@ -3,6 +3,9 @@
  *
  *   FREE --RENEW--> WAITS --what was committed is executed--> HOLDS --a majority--> RENEWED, FREE
  *
+ * HOLD goes first to the voters that have held the last round, and to the others only if these are
+ * late. That saves the leader a message for each further voter, and a fifth of a renewal's time.
+ *
  * All rounds are dropped when the leader's version or the voters change.
  *
  * Behind a long command, renewals wait in their round, and further ones in the lines. That wait
@@ -10,11 +13,15 @@
 #include "service/etcd_renewals.h"
 
 #include "base/assert.h"
+#include "base/numbers.h"
 
 /* Between two looks at how far the store has executed. */
 #define EXECUTION_LOOK_NS (TN_MILLISECOND / 4)
 
-/* A longer wait for that holds the keeper back. */
+/* After so long without a majority, HOLD goes to all voters. */
+#define SPREAD_NS (2 * TN_MILLISECOND)
+
+/* A longer wait for the execution holds the keeper back. */
 #define LONG_WAIT_NS (TN_KV_GRACE_NS / 2)
 
 static void drop_round(struct tn__service *service, struct tn__etcd_round *round)
@@ -29,6 +36,7 @@ void tn__etcd_drop_rounds(struct tn__service *service)
     for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
         drop_round(service, &service->renewals.rounds[i]);
     }
+    service->renewals.spared = 0;
 }
 
 /* Y2. Returns true if the round is over. */
@@ -38,6 +46,9 @@ static bool end_if_held(struct tn__service *service, struct tn__etcd_round *roun
     if (tn__note_of(&round->hold).count > 0 &&
         !tn__etcd_is_majority(service, (uint32_t)__builtin_popcount(round->held))) {
         return false;
+    }
+    if (tn__note_of(&round->hold).count > 0) {
+        service->renewals.spared = ~round->held;
     }
     tn__etcd_send_note(service, round->from, &round->answer);
     drop_round(service, round);
@@ -75,8 +86,20 @@ static void begin_holding(struct tn__service *service, struct tn__etcd_round *ro
         tn__note_set_value(&round->answer, i, value);
     }
     if (!end_if_held(service, round)) {
-        tn__etcd_send_to_voters(service, round->held, &round->hold);
+        round->spared = service->renewals.spared;
+        tn__etcd_send_to_voters(service, round->held | round->spared, &round->hold);
     }
+}
+
+/* Send HOLD to the voters that were spared, if it is time. Returns when to look again. */
+static tn_time spread(struct tn__service *service, struct tn__etcd_round *round)
+{
+    tn_time spreads_at = round->came_at + SPREAD_NS;
+    if (round->spared != 0 && spreads_at <= service->now) {
+        tn__etcd_send_to_voters(service, round->held | ~round->spared, &round->hold);
+        round->spared = 0;
+    }
+    return round->spared != 0 ? spreads_at : TN_TIME_NEVER;
 }
 
 void tn__etcd_begin_rounds(struct tn__service *service)
@@ -90,9 +113,10 @@ void tn__etcd_begin_rounds(struct tn__service *service)
         }
         if (round->state == TN_ETCD_ROUND_WAITS && round->slot <= renewals->standing.executed) {
             begin_holding(service, round);
-        } else if (round->state == TN_ETCD_ROUND_WAITS) {
-            renewals->rounds_at = service->now + EXECUTION_LOOK_NS;
         }
+        bool waits = round->state == TN_ETCD_ROUND_WAITS;
+        renewals->rounds_at = tn__smaller(
+            renewals->rounds_at, waits ? service->now + EXECUTION_LOOK_NS : spread(service, round));
     }
 }
 

@@ -248,6 +248,7 @@ struct tn__etcd_round {
     enum tn__etcd_round_state state;
     tn_node_id from;
     tn_member_set held;
+    tn_member_set spared; /* places that get HOLD only if the others are late */
     tn_time came_at;
     uint64_t slot;
     struct tn__buffer answer; /* RENEWED; while it WAITS, with the values of the RENEW */
@@ -291,6 +292,7 @@ struct tn__etcd_renewals {
     struct tn__etcd_survey survey;
     struct tn__etcd_round rounds[TN_MEMBERS_MAX]; /* by the place of the member that has asked */
     tn_time rounds_at;                            /* then those that wait are looked at */
+    tn_member_set spared;                         /* the last round has not needed these places */
     tn_time no_end_before;                        /* one has waited long */
 };
 

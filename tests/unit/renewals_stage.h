@@ -587,6 +587,9 @@ static void renew(uint32_t at)
 {
     struct client client;
     send_renewal(&client, at);
+    if (client.answers_count == 0) {
+        pass_ms(10); /* HOLD goes to the other voters */
+    }
     assert_true(client.answers_count == 1 && client.ttl == TTL);
     leave(&client);
 }

@@ -57,6 +57,26 @@ static void a_renewal_needs_no_command(void **state)
     expect_end_in_time();
 }
 
+static bool holds(uint32_t member)
+{
+    return tn__kv_age(world.members[member].stage.kv, LEASE) < TN_SECOND;
+}
+
+static void a_round_asks_the_other_voters_only_if_the_last_holders_are_late(void **state)
+{
+    (void)state;
+    renew_without(C, A);
+    pass(HALF);
+    renew(A);
+    assert_true(holds(B) && !holds(C));
+    pass(HALF);
+    renew_without(B, A);
+    assert_true(holds(C));
+    pass(HALF);
+    renew(A);
+    assert_true(holds(C) && !holds(B));
+}
+
 static void all_members_tell_the_same_time(void **state)
 {
     (void)state;
@@ -631,6 +651,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         STORY(a_renewal_needs_no_command),
+        STORY(a_round_asks_the_other_voters_only_if_the_last_holders_are_late),
         STORY(all_members_tell_the_same_time),
         STORY(a_rolling_restart_prolongs_nothing),
         STORY(after_a_restart_of_all_the_time_begins_anew_at_once),
