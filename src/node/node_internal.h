@@ -494,6 +494,8 @@ int tn__node_group_hand_over(struct tn_node *node, uint32_t id, tn_node_id succe
 /* The member whose lease to lead this group has not run out, as far as this node knows [loop]. 0:
  * none. */
 tn_node_id tn__node_group_leader(const struct tn_node *node, uint32_t id);
+/* The version that tn_group_leader() gives, without its search for the name [any]. */
+uint64_t tn__node_group_version(const struct tn_group *group);
 /* Somebody waits for each commit of this group here, or nobody does any more: tn__replica_await()
  * [loop, in an errand]. */
 void tn__node_group_await(struct tn_node *node, uint32_t id, bool is_awaited);

@@ -31,7 +31,6 @@
  * have answered sooner, the request is made once more.
  *
  * Invariant: replica->look_at is not after the look_at of any group. */
-#include <stdio.h>
 #include <string.h>
 
 #include <tenure/group.h>
@@ -46,16 +45,27 @@
 /* ---- Names ----------------------------------------------------------------------------------- */
 
 /* A group that was deleted and opened again is another one, and so is its lease. */
+/* Returns the length of the name with it. Each renewal needs the name, and snprintf() is slow. */
+static uint32_t append_number(char *name, uint32_t length, uint32_t number)
+{
+    length = number < 10 ? length : append_number(name, length, number / 10);
+    name[length] = (char)('0' + number % 10);
+    return length + 1;
+}
+
 uint32_t tn__group_lease_name(uint32_t group, char name[TN_NAME_BYTES_MAX])
 {
-    uint32_t id = group % TN_GROUP_KEY_STEP;
     uint32_t deletions = group / TN_GROUP_KEY_STEP;
-    int length = snprintf(name, TN_NAME_BYTES_MAX, TN_GROUP_LEASE_PREFIX "%u", id);
+    uint32_t length = sizeof(TN_GROUP_LEASE_PREFIX) - 1;
+    memcpy(name, TN_GROUP_LEASE_PREFIX, length);
+    length = append_number(name, length, group % TN_GROUP_KEY_STEP);
     if (deletions > 0) {
-        length += snprintf(name + length, TN_NAME_BYTES_MAX - (size_t)length, "/%u", deletions);
+        name[length] = '/';
+        length = append_number(name, length + 1, deletions);
     }
-    tn_assert(length > 0 && length < TN_NAME_BYTES_MAX);
-    return (uint32_t)length;
+    tn_assert(length < TN_NAME_BYTES_MAX);
+    name[length] = '\0';
+    return length;
 }
 
 /* The number at *at, which moves behind it. */

@@ -202,20 +202,23 @@ static enum tn__etcd_input next(struct tn__etcd_call *call, const struct tn__etc
 
 /* ---- Messages out ---------------------------------------------------------------------------- */
 
-#define HEADER(name, value)                                                                        \
+#define HEADER_WITH(name, value, flags)                                                            \
     {                                                                                              \
         (uint8_t *)(name), (uint8_t *)(value), strlen(name), strlen(value),                        \
-            NGHTTP2_NV_FLAG_NO_COPY_NAME                                                           \
+            NGHTTP2_NV_FLAG_NO_COPY_NAME | (flags)                                                 \
     }
+#define HEADER(name, value) HEADER_WITH(name, value, 0)
+#define FIXED_HEADER(name, literal) HEADER_WITH(name, literal, NGHTTP2_NV_FLAG_NO_COPY_VALUE)
 
 /* The status of the call, as headers. Returns how many. */
 static size_t write_status(const struct tn__grpc_call *own, char number[12], nghttp2_nv headers[2])
 {
-    snprintf(number, 12, "%u", own->status);
-    headers[0] = (nghttp2_nv)HEADER("grpc-status", number);
     if (own->status == 0) {
+        headers[0] = (nghttp2_nv)FIXED_HEADER("grpc-status", "0");
         return 1;
     }
+    snprintf(number, 12, "%u", own->status);
+    headers[0] = (nghttp2_nv)HEADER("grpc-status", number);
     headers[1] = (nghttp2_nv)HEADER("grpc-message", own->message);
     return 2;
 }
@@ -256,7 +259,8 @@ static ssize_t on_room(nghttp2_session *session, int32_t id, uint8_t *bytes, siz
 static void send_out(struct tn__grpc_call *own)
 {
     nghttp2_session *session = own->grpc->session;
-    nghttp2_nv headers[4] = {HEADER(":status", "200"), HEADER("content-type", "application/grpc")};
+    nghttp2_nv headers[4] = {FIXED_HEADER(":status", "200"),
+                             FIXED_HEADER("content-type", "application/grpc")};
     struct tn__connection *connection = own->port.connection;
     int error = 0;
     end_command(own);
@@ -311,8 +315,8 @@ static void write_message(struct tn__etcd_call *call, const struct tn__etcd_type
     if (fits_message(call, length) && make_room(call, &call->out, TN__GRPC_PREFIX_BYTES + length)) {
         uint8_t *bytes = call->out.bytes + from;
         tn__grpc_prefix_write((uint32_t)length, bytes);
-        (void)tn__protobuf_write(type, message, bytes + TN__GRPC_PREFIX_BYTES);
         call->out.length += TN__GRPC_PREFIX_BYTES + length;
+        (void)tn__protobuf_write_before(type, message, call->out.bytes + call->out.length);
         end_message(call, from, is_last);
     }
 }
@@ -333,9 +337,9 @@ static void write_part(struct tn__etcd_call *call, const struct tn__etcd_range_r
         if (prefix_bytes > 0) {
             tn__grpc_prefix_write((uint32_t)bytes, call->out.bytes + from);
         }
-        (void)tn__protobuf_write(&tn__etcd_range_response_type, part,
-                                 call->out.bytes + from + prefix_bytes);
         call->out.length += length;
+        (void)tn__protobuf_write_before(&tn__etcd_range_response_type, part,
+                                        call->out.bytes + call->out.length);
         end_message(call, from, is_last);
     }
 }

@@ -235,9 +235,7 @@ static bool leads(void *context)
 static uint64_t term(void *context)
 {
     const struct tn__etcd_store *store = context;
-    struct tn_leader last;
-    tn_group_leader(store->group, &last);
-    return last.version;
+    return tn__node_group_version(store->group);
 }
 
 struct tn__service_roster tn__etcd_roster(const struct tn_node *node)
