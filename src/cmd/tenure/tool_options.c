@@ -189,7 +189,7 @@ static const struct tn__flags_command command_table[] = {
                                    "compact before you end it.\n"},
     [TN_TOOL_BENCH] =
         {.name = "bench",
-         .arguments = "put|txn|range|keep-alive|watch|lock|kubernetes",
+         .arguments = "put|range|keep-alive|watch|lock|txn|kubernetes",
          .help = "measure how fast the store answers",
          .arguments_min = 1,
          .arguments_max = 1,
