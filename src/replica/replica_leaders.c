@@ -44,7 +44,6 @@
 
 /* ---- Names ----------------------------------------------------------------------------------- */
 
-/* A group that was deleted and opened again is another one, and so is its lease. */
 /* Returns the length of the name with it. Each renewal needs the name, and snprintf() is slow. */
 static uint32_t append_number(char *name, uint32_t length, uint32_t number)
 {
@@ -53,6 +52,7 @@ static uint32_t append_number(char *name, uint32_t length, uint32_t number)
     return length + 1;
 }
 
+/* A group that was deleted and opened again is another one, and so is its lease. */
 uint32_t tn__group_lease_name(uint32_t group, char name[TN_NAME_BYTES_MAX])
 {
     uint32_t deletions = group / TN_GROUP_KEY_STEP;

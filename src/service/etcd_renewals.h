@@ -10,8 +10,8 @@
  *                          <-----AGES-----                      change of the voters
  *
  * Notes may be lost, late or doubled. The line and the survey send theirs again. A round sends
- * HOLD again when its RENEW comes again. A note to this member itself is
- * taken at the end of the same event.
+ * HOLD again when its RENEW comes again. A note to this member itself is taken at the end of the
+ * same event.
  *
  * Each step runs with the lock, and begins with tn__etcd_look_at_standing(). So it sees the leases
  * and the standing of one moment. The store keeps the ages, the touches and the marks (kv/kv.h).

@@ -4,7 +4,7 @@
  *   FREE --RENEW--> WAITS --what was committed is executed--> HOLDS --a majority--> RENEWED, FREE
  *
  * HOLD goes first to the voters that have held the last round, and to the others only if these are
- * late. That saves the leader a message for each further voter, and a fifth of a renewal's time.
+ * late. With three voters, that saves a sixth of a renewal's processor time.
  *
  * All rounds are dropped when the leader's version or the voters change.
  *
