@@ -55,7 +55,7 @@ OUTSIDE = {
     "replica": VALUE_HEADERS | {"stdatomic.h", "xxhash.h"},
     "wire": VALUE_HEADERS,
     "store": VALUE_HEADERS,
-    "convert": VALUE_HEADERS,
+    "convert": VALUE_HEADERS | {"xxhash.h"},
     "http": VALUE_HEADERS | {"http_parser.h"},
     "etcd": VALUE_HEADERS,
     "kv": VALUE_HEADERS | {"xxhash.h"},

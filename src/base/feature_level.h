@@ -56,4 +56,7 @@
 /* The call Snapshot sends etcd's format over gRPC, and the store can import such a file. */
 #define TN_FEATURE_SNAPSHOTS 2U
 
+/* Members that start on etcd's data directories compare them (convert/takeover.h). */
+#define TN_FEATURE_TAKEOVER 2U
+
 #endif

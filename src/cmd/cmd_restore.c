@@ -38,7 +38,7 @@ static void *allocate(void *context, void *block, size_t bytes)
     return made;
 }
 
-static const struct tn__memory memory = {.allocate = allocate};
+const struct tn__memory tn__restore_memory = {.allocate = allocate};
 
 static tn_time now(void *context)
 {
@@ -55,7 +55,7 @@ static void do_nothing(void *context)
 struct tn__kv *tn__restore_store(void)
 {
     static const struct tn__kv_host host = {
-        .memory = &memory,
+        .memory = &tn__restore_memory,
         .now = now,
         .lock = do_nothing,
         .unlock = do_nothing,

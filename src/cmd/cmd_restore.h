@@ -30,6 +30,9 @@ struct tn__restore {
     struct tn__restored from; /* with the ceiling of tn__restore_raise() */
 };
 
+/* It never returns NULL, but ends the program with a message. */
+extern const struct tn__memory tn__restore_memory;
+
 /* An empty store, for this thread alone. */
 struct tn__kv *tn__restore_store(void);
 

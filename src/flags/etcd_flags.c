@@ -279,21 +279,15 @@ static bool check_authority(struct tn__flags *flags, const char *option, const c
                             authority);
 }
 
-static bool check_directory(struct tn__flags *flags, const char *directory)
+/* etcd's default directory is used if it is there, and tenured's own is not. */
+static void choose_directory(struct tn__node_flags *read, const struct tn_node_options *options)
 {
-    char log[4200];
-    char snapshots[4200];
-    if (directory == NULL) {
-        return true;
+    char of_etcd[sizeof(read->data_dir)];
+    snprintf(of_etcd, sizeof(of_etcd), "%s.etcd", options->name);
+    if (options->data_dir == read->data_dir && access(read->data_dir, F_OK) != 0 &&
+        access(of_etcd, F_OK) == 0) {
+        memcpy(read->data_dir, of_etcd, sizeof(of_etcd));
     }
-    snprintf(log, sizeof(log), "%s/member/wal", directory);
-    snprintf(snapshots, sizeof(snapshots), "%s/member/snap", directory);
-    return access(log, F_OK) != 0 || access(snapshots, F_OK) != 0 ||
-           tn__flags_refuse(flags,
-                            "--data-dir: %s has the files of an etcd server, which tenured cannot "
-                            "read. To keep its keys, start tenured with an empty directory beside "
-                            "the running etcd, and copy them with tenure migrate: see tenured(8)",
-                            directory);
 }
 
 static void report_unused(const struct tn__flags *flags)
@@ -310,6 +304,7 @@ bool tn__etcd_flags_take(struct tn__node_flags *read, struct tn_node_options *op
 {
     struct tn__flags *flags = &read->flags;
     report_unused(flags);
+    choose_directory(read, options);
     options->tls_version_min = take_version(flags, "tls-min-version");
     options->tls_version_max = take_version(flags, "tls-max-version");
     if (tn__flag_given(flags, "initial-cluster")) {
@@ -319,6 +314,5 @@ bool tn__etcd_flags_take(struct tn__node_flags *read, struct tn_node_options *op
            take_store(read, options) && take_quota(flags, options) && take_metrics(read, options) &&
            take_cipher_suites(read, options) &&
            check_authority(flags, "client-cert-auth", "client-ca") &&
-           check_authority(flags, "peer-client-cert-auth", "peer-ca") &&
-           check_directory(flags, options->data_dir);
+           check_authority(flags, "peer-client-cert-auth", "peer-ca");
 }

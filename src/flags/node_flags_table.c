@@ -44,7 +44,9 @@ static const struct tn__flag option_table[] = {
             "with --peers: found a new cluster at once, without\nasking the others. For scripts "
             "that begin "
             "with new\ndata directories"),
-    TN_FLAG(TEXT, "data-dir", "data directory; made if it is missing\n[./NAME.tenure]",
+    TN_FLAG(TEXT, "data-dir",
+            "data directory; made if it is missing\n[./NAME.tenure; tenured: ./NAME.etcd if only "
+            "that\nexists]",
             .argument = "DIR"),
     TN_FLAG(SWITCH, "diskless", "no data directory, and no fencing tokens"),
     TN_FLAG(LISTEN, "listen-client",
@@ -186,8 +188,11 @@ static const struct tn__flag option_table[] = {
               "TLS for members with self-signed certificates, which\nare not checked"),
     ETCD_FLAG(NUMBER, "self-signed-cert-validity", "how long these two certificates last",
               .argument = "YEARS", .fallback = "1", .least = 1, .most = 1000),
+    ETCD_FLAG(TEXT, "wal-dir",
+              "where etcd has left its log, for taking over its\ndata directory. tenured writes "
+              "nothing there",
+              .argument = "DIR", .optional = true),
     ETCD_UNUSED(NUMBER, "heartbeat-interval", "the lease time sets how often members talk"),
-    ETCD_UNUSED(TEXT, "wal-dir", "the log is in the data directory"),
     ETCD_UNUSED(SWITCH, "pre-vote", "a member that returns never disturbs the leader"),
     ETCD_UNUSED(SWITCH, "enable-v2", "the v2 API is not offered"),
     ETCD_UNUSED(TEXT, "logger", "set the format of messages with --log-format"),

@@ -60,4 +60,18 @@ int tn__kv_snapshot_load(struct tn__kv *kv, const struct tn__bolt_source *source
                          const uint8_t secret[TN_KV_SECRET_BYTES],
                          struct tn__kv_snapshot_found *found, struct tn__text *why);
 
+/* ---- Comparing: kv_snapshot_compare.c -------------------------------------------------------- */
+
+/* These are for a store that has only loaded a file, and that one thread uses. */
+
+struct tn__kv_snapshot_hashes {
+    uint64_t keys;  /* of those that exist; compactions do not change it */
+    uint64_t state; /* equal: the stores can be members of one cluster */
+};
+
+struct tn__kv_snapshot_hashes tn__kv_snapshot_hashes(const struct tn__kv *kv);
+
+/* The state becomes the one that the load would have given with this secret. */
+void tn__kv_snapshot_set_secret(struct tn__kv *kv, const uint8_t secret[TN_KV_SECRET_BYTES]);
+
 #endif

@@ -315,6 +315,7 @@ static bool take_frame(struct link *link, const uint8_t *bytes, uint32_t frame_b
         case TN_FRAME_LOG:
         case TN_FRAME_LEVEL:
         case TN_FRAME_NOTE:
+        case TN_FRAME_TAKEOVER:
             fault = TN_FRAME_FAULT_KIND;
             if (peers->events->on_messages != NULL) {
                 fault = peers->events->on_messages(peers->owner, link->member, bytes, &header);

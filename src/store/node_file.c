@@ -316,28 +316,47 @@ static const char advice_when_lost[] =
     "it must not vote again, as it may have forgotten promises: start it with "
     "its latest data directory, or leave this member down";
 
-/* A name that may be in a directory that counts as empty. */
+/* What the names in a directory without a node file show. */
+struct names_seen {
+    bool has_fence;
+    bool has_own;   /* a segment of the log, or a checkpoint */
+    bool has_other; /* than those that may be in a directory that counts as empty */
+};
+
+static bool is_own_name(const char *name)
+{
+    size_t digits = 0;
+    while ((name[digits] >= '0' && name[digits] <= '9') ||
+           (name[digits] >= 'a' && name[digits] <= 'f')) {
+        digits++;
+    }
+    const char *ending = name + digits;
+    return digits >= 8 && (strcmp(ending, ".wal") == 0 || strcmp(ending, ".checkpoint") == 0);
+}
+
 static bool visit_used_name(void *visitor, const char *name)
 {
-    bool *used = visitor;
-    *used = strcmp(name, lock_name) != 0 && strcmp(name, "lost+found") != 0 &&
-            strcmp(name, "fixtures") != 0 && /* self-signed certificates come first */
-            strcmp(name, fresh_names[0]) != 0 && strcmp(name, fresh_names[1]) != 0;
-    return !*used;
+    struct names_seen *seen = visitor;
+    seen->has_fence |= strcmp(name, TN_NODE_FILE_FENCE) == 0;
+    seen->has_own |= is_own_name(name);
+    seen->has_other |= strcmp(name, lock_name) != 0 && strcmp(name, "lost+found") != 0 &&
+                       strcmp(name, "fixtures") != 0 && /* self-signed certificates come first */
+                       strcmp(name, fresh_names[0]) != 0 && strcmp(name, fresh_names[1]) != 0;
+    return true;
 }
 
 /* Neither file is there: a new directory, or one that has lost its node file? */
 static int begin_new(struct tn__node_file *node_file, const struct tn__node_file_options *options,
                      struct tn__node_record *record, struct tn__text *why)
 {
-    bool used = false;
+    struct names_seen seen = {0};
     int error = node_file->files.operations->list(node_file->files.context, node_file->directory,
-                                                  visit_used_name, &used);
+                                                  visit_used_name, &seen);
     if (error != TN_OK) {
         tn__text_add(why, "data directory %s: %s", options->path, advice(error));
         return error;
     }
-    if (used) {
+    if (seen.has_fence ? seen.has_own : seen.has_other) {
         tn__text_add(why,
                      "data directory %s: the node file (words.0 and words.1) is missing, but other "
                      "files are there. %s",

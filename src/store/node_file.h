@@ -49,6 +49,10 @@
 #include "store/file.h"
 #include "store/node_record.h"
 
+/* The fence of a takeover (convert/takeover.h). Beside it, a directory may have the files of etcd
+ * and its operators, and still count as empty. */
+#define TN_NODE_FILE_FENCE "proxy"
+
 #define TN_DISK_ID_BYTES 16
 
 struct tn__node_file_options {

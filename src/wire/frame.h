@@ -81,6 +81,7 @@ enum tn__frame_kind {
     TN_FRAME_REPORT,    /* a member's process has ended (report.h) */
     TN_FRAME_LEVEL,     /* from version 5 on: the feature level rises (level_codec.h) */
     TN_FRAME_NOTE,      /* from version 5 on: bytes for the store's service (service/etcd_note.h) */
+    TN_FRAME_TAKEOVER,  /* from version 5 on, before a node opens (convert/takeover.h) */
     TN_FRAME_KINDS_END,
 };
 

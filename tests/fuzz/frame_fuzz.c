@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "base/crc32c.h"
 #include "wire/frame.h"
+#include "convert/takeover.h"
 #include "service/etcd_note.h"
 #include "wire/codec.h"
 #include "wire/handshake.h"
@@ -69,6 +70,19 @@ static void read_note(const uint8_t *bytes, const struct tn__frame_header *heade
     }
 }
 
+static void read_statement(const uint8_t *bytes, const struct tn__frame_header *header)
+{
+    static const struct tn__takeover_options options = {.count = 2};
+    static const struct tn__takeover_statement own = {.name = "a"};
+    static struct tn__takeover takeover;
+    const struct tn__span body = {bytes + TN_FRAME_HEADER_BYTES,
+                                  header->length - TN_FRAME_HEADER_BYTES};
+    tn__takeover_init(&takeover, &options);
+    tn__takeover_read(&takeover, &own);
+    bool is_heard = tn__takeover_hear(&takeover, 1, body);
+    tn_assert(is_heard == (takeover.state != TN_TAKEOVER_STATED));
+}
+
 static void read_frame(const uint8_t *bytes, uint32_t length)
 {
     struct tn__frame_expected anything = {0};
@@ -109,6 +123,9 @@ static void read_frame(const uint8_t *bytes, uint32_t length)
         break;
     case TN_FRAME_NOTE:
         read_note(bytes, &header);
+        break;
+    case TN_FRAME_TAKEOVER:
+        read_statement(bytes, &header);
         break;
     case TN_FRAME_REPORT:
         tn_assert(length == TN_FRAME_REPORT_BYTES);

@@ -635,25 +635,27 @@ static void what_is_not_offered_is_refused_with_what_to_do_instead(void **state)
     refuses("--peer-cert-allowed-cn n", "Issue the certificates of members by");
 }
 
-static void a_directory_of_etcd_is_left_alone(void **state)
+static void the_default_directory_of_etcd_is_used_unless_the_own_one_exists(void **state)
 {
     (void)state;
     char folder[128];
-    char part[192];
-    char words[192];
+    char before[4096];
     assert_true(test_temporary_folder(folder, sizeof(folder), "etcd-flags"));
-    snprintf(words, sizeof(words), "--data-dir %s", folder);
-    static const char *const parts[] = {"member", "member/snap", "member/wal"};
+    assert_non_null(getcwd(before, sizeof(before)));
+    assert_int_equal(chdir(folder), 0);
+    static const char *const made[] = {"b.etcd", "a.etcd", "a.tenure"};
+    static const char *const used[] = {"a.tenure", "a.etcd", "a.tenure"};
     for (size_t i = 0; i < 3; i++) {
-        assert_int_equal(take(words), TN_FLAGS_GO_ON);
-        snprintf(part, sizeof(part), "%s/%s", folder, parts[i]);
-        assert_int_equal(mkdir(part, 0700), 0);
+        assert_int_equal(mkdir(made[i], 0700), 0);
+        assert_int_equal(take("--name a"), TN_FLAGS_GO_ON);
+        assert_string_equal(options.data_dir, used[i]);
+        assert_int_equal(take("--name a --data-dir d"), TN_FLAGS_GO_ON);
+        assert_string_equal(options.data_dir, "d");
     }
-    refuses(words, "copy them with tenure migrate");
-    for (size_t i = 3; i > 0; i--) {
-        snprintf(part, sizeof(part), "%s/%s", folder, parts[i - 1]);
-        assert_int_equal(rmdir(part), 0);
+    for (size_t i = 0; i < 3; i++) {
+        assert_int_equal(rmdir(made[i]), 0);
     }
+    assert_int_equal(chdir(before), 0);
     assert_int_equal(rmdir(folder), 0);
 }
 
@@ -693,7 +695,7 @@ int main(void)
         cmocka_unit_test(blanks_may_follow_the_commas_of_a_list),
         cmocka_unit_test(a_configuration_file_of_etcd_is_read),
         cmocka_unit_test(what_is_not_offered_is_refused_with_what_to_do_instead),
-        cmocka_unit_test(a_directory_of_etcd_is_left_alone),
+        cmocka_unit_test(the_default_directory_of_etcd_is_used_unless_the_own_one_exists),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,7 +1,7 @@
 /* tenured: a member of a cluster, as a program.
  *
- * It reads its options and opens a node (node.h), which does everything on a thread of its own.
- * Then this thread only takes signals:
+ * It reads its options, takes over etcd's files if there are any (daemon_takeover.h), and opens a
+ * node (node.h), which does everything on a thread of its own. Then this thread only takes signals:
  *
  *   SIGTERM, SIGINT   until the node is open: end at once, as nothing is held yet.
  *                     Then: release what is held, and leave. A second one ends the program at once.
@@ -30,6 +30,7 @@
 #include "api/v3/backup_schedule.h"
 #include "cmd/tenured/daemon_init.h"
 #include "cmd/tenured/daemon_shortage.h"
+#include "cmd/tenured/daemon_takeover.h"
 #include "flags/messages.h"
 #include "flags/node_flags.h"
 #include "node/node_failure.h"
@@ -54,6 +55,7 @@
 struct daemon {
     struct tn__node_flags read;
     struct tn_node_options options;
+    struct tn__daemon_takeover takeover;
     struct tn_node *node;
 };
 
@@ -256,7 +258,7 @@ static void notify_started(const char *waits_for)
     socklen_t length = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + strlen(path));
     int file = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (file >= 0) {
-        char text[600];
+        char text[1100];
         int bytes = snprintf(text, sizeof(text), "READY=1\nSTATUS=%s", waits_for);
         (void)sendto(file, text, (size_t)bytes, MSG_NOSIGNAL, (const struct sockaddr *)&address,
                      length);
@@ -273,16 +275,25 @@ static bool may_pass(int error, uint32_t tries)
            error == TN_ERROR_NOT_MEMBER || (error == TN_ERROR_TLS && tries < TLS_TRIES_MAX);
 }
 
+static int try_to_open(struct daemon *daemon, struct tn__ports *ports, char *why, size_t why_size)
+{
+    struct tn_node_options options = daemon->options;
+    daemon->takeover.wal_dir = tn__flag_text(&daemon->read.flags, "wal-dir");
+    daemon->takeover.on_wait = notify_started;
+    int error = tn__daemon_take_over(&daemon->takeover, &options, ports, why, why_size);
+    return error == TN_OK ? tn__api_open(&daemon->node, &options, ports, why, why_size) : error;
+}
+
 static int open_node(struct daemon *daemon, struct tn__ports *ports)
 {
     /* libuv looks up names on half of its threads: enough for a lookup of each member at once, so
      * that names which a dead name service does not answer delay no other. */
     setenv("UV_THREADPOOL_SIZE", "32", 0);
-    char why[512] = "";
-    char logged[512] = "";
+    char why[1024] = "";
+    char logged[1024] = "";
     uint32_t wait_s = 1;
     for (uint32_t tries = 1;; tries++) {
-        int error = tn__api_open(&daemon->node, &daemon->options, ports, why, sizeof(why));
+        int error = try_to_open(daemon, ports, why, sizeof(why));
         if (error == TN_OK) {
             return TN_OK;
         }

@@ -1,0 +1,448 @@
+/* See daemon_takeover_run.h. */
+#define _GNU_SOURCE
+#include "cmd/tenured/daemon_takeover_run.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/port/api_open.h"
+#include "api/v3/backup.h"
+#include "cmd/cmd_restore.h"
+#include "cmd/tenured/daemon_etcd_files.h"
+#include "cmd/tenured/daemon_fence.h"
+#include "flags/messages.h"
+#include "node/node_lobby.h"
+
+/* The reasons why a member is not connected may take turns. So only one is logged in this time. */
+#define REASON_MS 5000U
+
+/* A member that refuses ends. The others need its statement, to refuse for the same reason. */
+#define LINGER_MS 1000U
+
+/* The loop fills it in and sets `state`. Then the worker owns it, until it clears `state`. */
+struct job {
+    enum tn__takeover_state state;           /* under the worker's mutex; 0: none */
+    struct tn__takeover_statement statement; /* READING: the result; PREPARING: the source's */
+    struct tn__fence fence;                  /* PREPARING, as is `keeps` */
+    bool keeps;
+    int error;
+};
+
+struct run {
+    struct tn__lobby lobby;
+    const struct tn__takeover_start *start;
+    struct tn__takeover takeover;
+    struct tn__hello hello;
+    struct tn__peers_member voters[TN_MEMBERS_MAX];
+    char logged[700];
+    size_t logged_own;  /* bytes of it without the reason of a connection */
+    uint64_t logged_ms; /* lobby.waited_ms then */
+
+    struct tn__worker worker;
+    uv_async_t finished;
+    bool is_busy; /* the loop has given a job, and not taken its result */
+    struct job job;
+    struct tn__text *why; /* the worker writes it during a job */
+    struct tn__etcd_files files;
+    struct tn__kv *kv; /* the worker's */
+    uint64_t ceiling;  /* the worker's */
+};
+
+/* ---- The worker ------------------------------------------------------------------------------ */
+
+static int restore_own(struct run *run)
+{
+    const struct tn__node_config *config = &run->lobby.node->config;
+    const struct job *job = &run->job;
+    const struct tn__recovery_ceiling raised = tn__restore_raise(run->ceiling);
+    if (raised.ceiling == 0) {
+        tn__text_add(run->why, "its data came from tenure, and too few fencing tokens are left");
+        return TN_ERROR_CONFLICT;
+    }
+    if (!raised.is_by_clock) {
+        tn__message(TN_LEVEL_WARNING, "this machine's date is wrong, or behind the fencing tokens "
+                                      "of an earlier cluster. Check the date");
+    }
+    struct tn__restore restore = {
+        .name = config->name,
+        .cluster = config->cluster,
+        .data_dir = config->data_dir,
+        .from = {.revision = job->statement.revision, .ceiling = raised.ceiling},
+    };
+    char why[512] = "";
+    memcpy(restore.from.backup, job->fence.record.plan, sizeof(restore.from.backup));
+    tn__kv_snapshot_set_secret(run->kv, job->statement.secret);
+    int error = tn__restore_prepare(&restore, run->start->directory, run->kv, why, sizeof(why));
+    tn__text_add(run->why, "%s", error != TN_OK ? why : "");
+    return error;
+}
+
+static int prepare(struct run *run)
+{
+    tn__file directory = run->start->directory;
+    int error = tn__fence_drop(directory);
+    if (error != TN_OK) {
+        return error;
+    }
+    tn__restore_clean_up(directory);
+    error = run->job.keeps ? restore_own(run) : TN_OK;
+    if (error != TN_OK) {
+        tn__restore_clean_up(directory); /* etcd may need the space */
+        return error;
+    }
+    return tn__fence_store(directory, &run->job.fence);
+}
+
+static int do_job(struct run *run, enum tn__takeover_state state)
+{
+    if (state == TN_TAKEOVER_READING) {
+        return tn__etcd_files_load(&run->files, run->kv, &run->job.statement, &run->ceiling,
+                                   run->why);
+    }
+    size_t said = run->why->length;
+    int error = state == TN_TAKEOVER_PREPARING ? prepare(run)
+                : state == TN_TAKEOVER_FENCING ? tn__fence_raise(run->start->directory)
+                                               : tn__restore_move(run->start->directory);
+    if (error != TN_OK && run->why->length == said) {
+        tn__text_add(run->why, "writing in it has failed: %s", tn__backup_file_error(error));
+    }
+    return error;
+}
+
+/* The thread that has filled the store frees it, so the node can use that memory at once. */
+static void *work(void *argument)
+{
+    struct run *run = argument;
+    run->kv = tn__restore_store();
+    pthread_mutex_lock(&run->worker.mutex);
+    while (!run->worker.stop) {
+        enum tn__takeover_state state = run->job.state;
+        if (state == 0) {
+            tn__worker_sleep(&run->worker, TN_TIME_NEVER);
+            continue;
+        }
+        pthread_mutex_unlock(&run->worker.mutex);
+        int error = do_job(run, state);
+        pthread_mutex_lock(&run->worker.mutex);
+        run->job.error = error;
+        run->job.state = 0;
+        uv_async_send(&run->finished);
+    }
+    pthread_mutex_unlock(&run->worker.mutex);
+    tn__kv_free(run->kv);
+    return NULL;
+}
+
+/* ---- The loop -------------------------------------------------------------------------------- */
+
+static void give_job(struct run *run)
+{
+    const struct tn__takeover *takeover = &run->takeover;
+    struct job *job = &run->job;
+    if (takeover->state == TN_TAKEOVER_PREPARING) {
+        job->statement = takeover->statements[takeover->plan.source];
+        job->keeps = takeover->plan.keeps;
+        job->fence.record = takeover->plan.record;
+        job->fence.count = takeover->options.count > 1 ? takeover->options.count : 0;
+        for (uint32_t i = 0; i < job->fence.count; i++) {
+            memcpy(job->fence.names[i], takeover->statements[i].name, sizeof(job->fence.names[i]));
+            memcpy(job->fence.addresses[i], run->voters[i].address_text,
+                   sizeof(job->fence.addresses[i]));
+        }
+    }
+    run->is_busy = true;
+    pthread_mutex_lock(&run->worker.mutex);
+    job->state = takeover->state;
+    pthread_cond_signal(&run->worker.wanted);
+    pthread_mutex_unlock(&run->worker.mutex);
+}
+
+static void on_finished(uv_async_t *finished)
+{
+    struct run *run = finished->data;
+    pthread_mutex_lock(&run->worker.mutex);
+    int error = run->job.error;
+    pthread_mutex_unlock(&run->worker.mutex);
+    if (error != TN_OK) {
+        uv_stop(&run->lobby.loop);
+        return;
+    }
+    run->is_busy = false;
+    if (run->takeover.state == TN_TAKEOVER_READING) {
+        memcpy(run->job.statement.name, run->hello.name, sizeof(run->hello.name));
+        tn__takeover_read(&run->takeover, &run->job.statement);
+    } else {
+        tn__takeover_done(&run->takeover);
+    }
+}
+
+static void on_hello(void *owner, const struct tn__hello_arrival *arrival,
+                     struct tn__hello_answer *answer)
+{
+    struct run *run = owner;
+    tn__takeover_greet(&run->takeover, &run->hello, arrival, answer);
+}
+
+static bool on_agreed(void *owner, uint32_t member, const struct tn__hello_accepted *accepted)
+{
+    (void)owner;
+    (void)member;
+    (void)accepted;
+    return true;
+}
+
+static void on_connected(void *owner, uint32_t member, uint64_t restart_word, uint64_t counter)
+{
+    (void)restart_word;
+    (void)counter;
+    tn__takeover_connected(&((struct run *)owner)->takeover, member);
+}
+
+static void on_disconnected(void *owner, uint32_t member)
+{
+    tn__takeover_disconnected(&((struct run *)owner)->takeover, member);
+}
+
+static enum tn__frame_fault on_messages(void *owner, uint32_t member, const uint8_t *bytes,
+                                        const struct tn__frame_header *header)
+{
+    const struct tn__span body = {bytes + TN_FRAME_HEADER_BYTES,
+                                  header->length - TN_FRAME_HEADER_BYTES};
+    return header->kind != TN_FRAME_TAKEOVER ? TN_FRAME_FAULT_KIND
+           : tn__takeover_hear(&((struct run *)owner)->takeover, member, body)
+               ? TN_FRAME_FAULT_NONE
+               : TN_FRAME_FAULT_ITEM;
+}
+
+static void send_message(struct run *run)
+{
+    uint8_t frame[TN_FRAME_HEADER_BYTES + TN_TAKEOVER_MESSAGE_BYTES_MAX];
+    size_t count;
+    tn_member_set to = tn__takeover_next(&run->takeover, frame + TN_FRAME_HEADER_BYTES, &count);
+    for (; to != 0; to &= to - 1) {
+        uint32_t voter = (uint32_t)__builtin_ctz(to);
+        if (!tn__peers_connected(run->lobby.peers, voter)) {
+            continue;
+        }
+        struct tn__frame_header header;
+        tn__peers_header(run->lobby.peers, voter, &header);
+        header.kind = TN_FRAME_TAKEOVER;
+        header.length = (uint32_t)(TN_FRAME_HEADER_BYTES + count);
+        tn__frame_seal(frame, &header);
+        (void)tn__peers_send(run->lobby.peers, voter, frame, header.length);
+    }
+    tn__peers_flush(run->lobby.peers, 0);
+}
+
+/* The same words go to the probes and, when they are news, to the log. */
+static void report(struct run *run, struct tn__text *text)
+{
+    tn__text_add(text, "takeover from etcd: ");
+    tn_member_set missing = tn__takeover_say(&run->takeover, text);
+    size_t own = text->length;
+    for (tn_member_set left = missing; left != 0 && text->length == own; left &= left - 1) {
+        struct tn_node_member_status status;
+        tn__peers_status(run->lobby.peers, (uint32_t)__builtin_ctz(left), &status);
+        if (status.why[0] != '\0') {
+            tn__text_add(text, ". %s: %s", status.address, status.why);
+        }
+    }
+    bool is_news = own != run->logged_own || strncmp(text->bytes, run->logged, own) != 0 ||
+                   (run->lobby.waited_ms >= run->logged_ms + REASON_MS &&
+                    strcmp(text->bytes, run->logged) != 0);
+    if (is_news && run->takeover.state != TN_TAKEOVER_REFUSED) {
+        snprintf(run->logged, sizeof(run->logged), "%s", text->bytes);
+        run->logged_own = own;
+        run->logged_ms = run->lobby.waited_ms;
+        tn__node_log(run->lobby.node,
+                     run->takeover.other[0] != '\0' ? TN_LEVEL_ERROR
+                     : text->length > own           ? TN_LEVEL_WARNING
+                                                    : TN_LEVEL_INFO,
+                     "%s", text->bytes);
+        if (missing != 0) {
+            run->start->on_wait(text->bytes);
+        }
+    }
+    if (run->takeover.state == TN_TAKEOVER_READING) {
+        tn__text_add(text, ": %llu of at most %llu MiB",
+                     (unsigned long long)atomic_load(&run->files.database.read) >> 20,
+                     (unsigned long long)run->files.database.bytes >> 20);
+    }
+}
+
+static void on_turn(void *owner, struct tn__text *waits_for)
+{
+    struct run *run = owner;
+    enum tn__takeover_state state = run->takeover.state;
+    send_message(run);
+    report(run, waits_for);
+    if (state == TN_TAKEOVER_DONE || state == TN_TAKEOVER_REFUSED) {
+        uv_stop(&run->lobby.loop);
+    } else if (state != TN_TAKEOVER_STATED && state != TN_TAKEOVER_PREPARED && !run->is_busy) {
+        give_job(run);
+    }
+}
+
+/* ---- The beginning --------------------------------------------------------------------------- */
+
+/* Errors: TN_ERROR_CONFLICT. */
+static int add_voter(struct run *run, const struct tn__raft_member *member,
+                     struct tn__takeover_options *options)
+{
+    if (options->count == TN_MEMBERS_MAX) {
+        tn__text_add(run->why, "it has more than %d voters: remove some", TN_MEMBERS_MAX);
+        return TN_ERROR_CONFLICT;
+    }
+    struct tn__peers_member *voter = &run->voters[options->count];
+    const char *address = tn__address_cut_scheme(member->peer_urls);
+    snprintf(voter->address_text, sizeof(voter->address_text), "%.*s", (int)strcspn(address, ","),
+             address);
+    snprintf(voter->name, sizeof(voter->name), "%.63s",
+             member->name[0] != '\0' ? member->name : voter->address_text);
+    memcpy(options->names[options->count], voter->name, sizeof(voter->name));
+    options->self = member->id == run->files.log.member ? options->count : options->self;
+    options->ids[options->count++] = member->id;
+    return TN_OK;
+}
+
+/* The voters are those of etcd's log. Errors: TN_ERROR_CONFLICT. */
+static int find_voters(struct run *run, struct tn__takeover_options *options)
+{
+    const struct tn__raft_log *log = &run->files.log;
+    int error = TN_OK;
+    *options = (struct tn__takeover_options){.cluster = log->cluster, .self = TN_MEMBERS_MAX};
+    for (uint32_t i = 0; i < log->members.count && error == TN_OK; i++) {
+        const struct tn__raft_member *member = &log->members.at[i];
+        if (!member->is_learner) {
+            error = add_voter(run, member, options);
+        } else if (member->id != log->member) {
+            tn__message(TN_LEVEL_WARNING,
+                        "etcd's learner at %s takes no part in the takeover: add it again later",
+                        member->peer_urls);
+        }
+    }
+    if (error == TN_OK && options->self == TN_MEMBERS_MAX) {
+        tn__text_add(run->why,
+                     "by etcd's log, this member is a learner, is new, or was removed. Take over "
+                     "the voters first. Then add this member (etcdctl member add), and start it "
+                     "with an empty data directory. If it is a voter, its log is "
+                     "behind. " TN_TAKEOVER_ADVICE);
+        return TN_ERROR_CONFLICT;
+    }
+    for (uint32_t i = 0; i < options->count && options->count > 1 && error == TN_OK; i++) {
+        struct tn__peers_member *voter = &run->voters[i];
+        if (tn__address_parse(&voter->address, voter->address_text, NULL, 0) != TN_OK) {
+            tn__text_add(run->why,
+                         "the peer URL of member %s is not http(s)://HOST:PORT. Start etcd, and "
+                         "change it with etcdctl member update",
+                         voter->name);
+            error = TN_ERROR_CONFLICT;
+        }
+    }
+    return error;
+}
+
+static int wait_in_lobby(struct run *run)
+{
+    const struct tn__takeover_options *options = &run->takeover.options;
+    const struct tn__lobby_wait wait = {
+        .events = {.on_hello = on_hello,
+                   .on_agreed = on_agreed,
+                   .on_connected = on_connected,
+                   .on_disconnected = on_disconnected,
+                   .on_messages = on_messages},
+        .hello = &run->hello,
+        .members = run->voters,
+        .self = options->self,
+        .listens = options->count > 1 ? run->lobby.node->config.listen_peer : NULL,
+        .on_turn = on_turn,
+        .ms_max = UINT64_MAX,
+        .linger_ms = LINGER_MS,
+    };
+    tn__node_greeting_hello(run->lobby.node, &run->hello);
+    tn__takeover_hello(&run->takeover, &run->hello);
+    if (uv_async_init(&run->lobby.loop, &run->finished, on_finished) != 0) {
+        return TN_ERROR_IO;
+    }
+    run->finished.data = run;
+    uv_unref((uv_handle_t *)&run->finished); /* it outlasts the wait */
+    int error = tn__worker_start(&run->worker, work, run);
+    error = error == TN_OK ? tn__lobby_wait(&run->lobby, &wait, run->why) : error;
+    tn__worker_stop(&run->worker);
+    uv_close((uv_handle_t *)&run->finished, NULL);
+    if (error == TN_OK && run->takeover.state == TN_TAKEOVER_REFUSED) {
+        tn__text_add(run->why, "%s", run->takeover.why);
+        return TN_ERROR_CONFLICT;
+    }
+    return error == TN_OK ? run->job.error : error;
+}
+
+/* A list of all voters lets the node check their addresses now, while nothing is fenced. */
+static int begin_node(struct run *run, struct tn_node **node)
+{
+    const struct tn__takeover_options *voters = &run->takeover.options;
+    struct tn_node_options options = *run->start->options;
+    struct tn_node_member members[TN_MEMBERS_MAX];
+    char names[TN_MEMBERS_MAX][20];
+    char why[512];
+    for (uint32_t i = 0; i < voters->count; i++) {
+        snprintf(names[i], sizeof(names[i]), "%llx", (unsigned long long)voters->ids[i]);
+        members[i] = (struct tn_node_member){.name = i == voters->self ? options.name : names[i],
+                                             .peer_address = run->voters[i].address_text};
+    }
+    options.members = members;
+    options.members_count = voters->count > 1 ? voters->count : 0;
+    options.join_count = 0;
+    int error = tn__api_begin(node, &options, run->start->ports, why, sizeof(why));
+    tn__text_add(run->why, "%s", error != TN_OK ? why : "");
+    return error;
+}
+
+static int take_over(struct run *run)
+{
+    struct tn__takeover_options options;
+    struct tn_node *node;
+    int error = find_voters(run, &options);
+    if (error != TN_OK) {
+        return error;
+    }
+    if (run->files.log.has_v2_keys) {
+        tn__message(TN_LEVEL_WARNING, "etcd has keys of its v2 API, or had some. They stay in its "
+                                      "files: tenured serves only those of the v3 API");
+    }
+    error = tn__fence_read(run->start->directory, false, &run->job.fence);
+    if (error != TN_OK && error != TN_ERROR_NOT_FOUND && error != TN_ERROR_DAMAGED) {
+        tn__text_add(run->why, "proxy.new can't be read: %s", tn__backup_file_error(error));
+        return error;
+    }
+    options.stored = run->job.fence.record;
+    tn__takeover_init(&run->takeover, &options);
+    error = begin_node(run, &node);
+    if (error != TN_OK) {
+        return error;
+    }
+    error = tn__lobby_open(&run->lobby, node);
+    if (error == TN_OK) {
+        error = wait_in_lobby(run);
+        tn__lobby_close(&run->lobby);
+    }
+    tn__node_discard(node);
+    return error;
+}
+
+int tn__takeover_run(const struct tn__takeover_start *start, struct tn__text *why)
+{
+    struct run *run = calloc(1, sizeof(*run));
+    if (run == NULL) {
+        return TN_ERROR_NO_MEMORY;
+    }
+    run->start = start;
+    run->why = why;
+    int error = tn__etcd_files_open(&run->files, start->options->data_dir, start->wal_dir, why);
+    error = error == TN_OK ? take_over(run) : error;
+    tn__etcd_files_close(&run->files, run->takeover.state >= TN_TAKEOVER_MOVING &&
+                                          run->takeover.state != TN_TAKEOVER_REFUSED);
+    free(run);
+    return error;
+}
