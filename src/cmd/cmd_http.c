@@ -144,10 +144,14 @@ static int connect_one(struct tn__http *http, const struct addrinfo *target, tn_
         socklen_t size = sizeof(reason);
         getsockopt(http->socket, SOL_SOCKET, SO_ERROR, &reason, &size);
     }
+    if (reason == ECONNREFUSED) {
+        return fail(http, TN_ERROR_REFUSED, "%s cannot be reached: %s (is %s running there?)",
+                    http->endpoint, strerror(reason),
+                    http->server != NULL ? http->server : "tenured");
+    }
     return reason == 0 ? TN_OK
-                       : fail(http, TN_ERROR_REFUSED, "%s cannot be reached: %s%s", http->endpoint,
-                              strerror(reason),
-                              reason == ECONNREFUSED ? " (is tenured running there?)" : "");
+                       : fail(http, TN_ERROR_REFUSED, "%s cannot be reached: %s", http->endpoint,
+                              strerror(reason));
 }
 
 static int greet(struct tn__http *http, tn_time deadline)

@@ -39,12 +39,13 @@ struct tn__http {
     struct tn__flag_address address;
     bool secure;
     struct tn__http_tls tls;
-    const char *token; /* sent with each request, as Authorization; NULL: none */
-    bool speaks_http2; /* the caller has its own frames for this connection */
-    int wake;          /* a descriptor that cuts waits short; -1: none */
-    int socket;        /* -1: not connected */
-    bool used;         /* a request has gone over this connection */
-    void *session;     /* TLS of this connection */
+    const char *token;  /* sent with each request, as Authorization; NULL: none */
+    const char *server; /* what messages call it; NULL: tenured */
+    bool speaks_http2;  /* the caller has its own frames for this connection */
+    int wake;           /* a descriptor that cuts waits short; -1: none */
+    int socket;         /* -1: not connected */
+    bool used;          /* a request has gone over this connection */
+    void *session;      /* TLS of this connection */
     struct tn__response response;
     size_t input_start; /* received, not yet decoded: input[start..end) */
     size_t input_end;

@@ -62,7 +62,7 @@ void tn__flags_help_options(FILE *out, const struct tn__flags_program *program,
 {
     for (size_t i = 0; i < program->options_count; i++) {
         const struct tn__flag *option = &program->options[i];
-        if (option->environment == NULL && belongs(program, option, command)) {
+        if (option->environment == NULL && !option->hidden && belongs(program, option, command)) {
             show_option(out, option);
         }
     }

@@ -47,7 +47,7 @@ def must(*words):
 class Server:
     """An etcd or a tenured with the same flags, alone."""
 
-    def __init__(self, program, is_restored=True):
+    def __init__(self, program, is_restored=True, flags=()):
         self.port, peer = cluster.free_ports(2)
         self.folder = pathlib.Path(tempfile.mkdtemp(dir=SCRATCH))
         client, url = f"http://127.0.0.1:{self.port}", f"http://127.0.0.1:{peer}"
@@ -56,7 +56,7 @@ class Server:
         if is_restored and program == "etcd":
             must(ETCDUTL, "snapshot", "restore", FILE, *place, *member)
         elif is_restored:
-            must(TENURE, "restore", FILE, "--bump-revision", "0", *place)
+            must(TENURE, "restore", FILE, "--bump-revision", "0", *place, *flags)
         with open(self.folder / "log", "w") as log:
             self.process = cluster.start(
                 [program, *place, *member, "--listen-peer-urls", url, "--bcrypt-cost", "4",
@@ -84,9 +84,12 @@ class Server:
     def revision(self):
         return int(self.must("kv/range", key="AA==")["header"]["revision"])
 
-    def save_and_stop(self):
+    def save(self):
         must("etcdctl", "snapshot", "save", FILE, "--endpoints", f"127.0.0.1:{self.port}",
              "--user", "root:word of root")
+
+    def save_and_stop(self):
+        self.save()
         self.connection.close()
         self.process.kill()
         self.process.wait()
@@ -191,10 +194,27 @@ def check_wrong_files():
                     and words.encode() in done.stdout + done.stderr, done)
 
 
+def check_copied_database(etcd):
+    """The file of an etcd that runs. A snapshot makes etcd write all its changes there."""
+    etcd.save()
+    directory = etcd.folder / "a"
+    shutil.copy(directory / "member/snap/db", FILE)
+    for name, words, hint in (
+            ("a_directory", ["restore", directory, "--data-dir", "x"], "Start tenured on it"),
+            ("a_copy", ["restore", FILE, "--data-dir", "x"], "give --skip-hash-check"),
+            ("a_list", ["restore", FILE, "--initial-cluster", "a=http://a:1"], "to tenured"),
+            ("a_command", ["snapshot", "restore", FILE], "tenure restore FILE"),
+            ("a_source", ["migrate", "--from", "127.0.0.1:1"], "is the source running")):
+        status, _, said = run([TENURE, *map(str, words)], cwd=SCRATCH)
+        suite.check(f"an_operator_of_etcd_gets_a_hint: {name}", status and hint in said, said)
+    copy = Server(TENURED, flags=["--skip-hash-check", "--mark-compacted"])
+    suite.check("a_copied_database_is_restored", copy.revision() == etcd.revision()
+                and copy.must("kv/range", **ALL)["kvs"] == etcd.must("kv/range", **ALL)["kvs"])
+
+
 def check_three_members(etcd):
     """Each restores etcd's snapshot by itself. They become one cluster, with one secret."""
-    must("etcdctl", "snapshot", "save", FILE, "--endpoints", f"127.0.0.1:{etcd.port}",
-         "--user", "root:word of root")
+    etcd.save()
     three = cluster.Cluster(3, scratch=SCRATCH)
     for name in three.names:
         must(TENURE, "restore", FILE, "--name", name, "--data-dir", SCRATCH / name)
@@ -229,6 +249,7 @@ def main():
         server = move(server, TENURED, dice, f"seed-{seed}-to-tenure")
         server = move(server, "etcd", dice, f"seed-{seed}-to-etcd")
     check_wrong_files()
+    check_copied_database(server)
     if sys.argv[1:]:
         check_three_members(server)
     server.must("kv/deleterange", **ALL)

@@ -143,6 +143,8 @@ struct tn__backup_reader {
     int error;      /* of a read, or of the check at the end */
     bool is_at_end; /* the file has no more bytes, and was checked */
     bool is_snapshot;
+    bool skips_digest;                  /* see tn__backup_open_unchecked() */
+    bool lacks_digest;                  /* it is a copy of etcd's database file */
     uint64_t begin;                     /* of a snapshot in `file` */
     uint8_t secret[TN_KV_SECRET_BYTES]; /* derived from a snapshot, which has none for tokens */
     uint64_t orphans;                   /* after the load: see struct tn__kv_snapshot_found */
@@ -153,12 +155,17 @@ struct tn__backup_reader {
 
 /* Open a file, a pipe or a device; "-" is standard input. Every byte of a regular file is checked
  * at once. So is a snapshot from a pipe, which is kept in memory until the close. Errors:
- * TN_ERROR_DAMAGED, TN_ERROR_VERSION, TN_ERROR_INVALID (a terminal), those of the files. `why` gets
+ * TN_ERROR_DAMAGED, TN_ERROR_VERSION, TN_ERROR_INVALID (a terminal, a directory), those of the files. `why` gets
  * what is wrong with the file, and what to do. It must stay until the close. */
 int tn__backup_open(struct tn__backup_reader *reader, const char *path,
                     const struct tn__backup_progress *progress, char *why, size_t why_size);
 
-/* The same for a file that is open, from where it stands. `name` is for messages. */
+/* The same, but a snapshot's SHA-256 may be missing or wrong. `check.end` gets the right one. */
+int tn__backup_open_unchecked(struct tn__backup_reader *reader, const char *path,
+                              const struct tn__backup_progress *progress, char *why,
+                              size_t why_size);
+
+/* As tn__backup_open(), for a file that is open, from where it stands. `name` is for messages. */
 int tn__backup_open_at(struct tn__backup_reader *reader, int file, const char *name,
                        const struct tn__backup_progress *progress, char *why, size_t why_size);
 

@@ -146,14 +146,16 @@ static int finish_snapshot(struct tn__backup_reader *reader)
     static const char word[] = "secret";
     struct tn__backup_check *check = &reader->check;
     uint8_t digest[EVP_MAX_MD_SIZE];
-    if (check->bytes % TN_BACKUP_ALIGNMENT != TN_BACKUP_DIGEST_BYTES) {
+    reader->lacks_digest = check->bytes % TN_BACKUP_ALIGNMENT != TN_BACKUP_DIGEST_BYTES;
+    if (reader->lacks_digest && !reader->skips_digest) {
         tn__text_add(&reader->why, "it is cut short, or is a copy of etcd's file member/snap/db. "
-                                   "Use a whole file of etcdctl snapshot save");
+                                   "Use a whole file of etcdctl snapshot save. To restore a copy, "
+                                   "give --skip-hash-check to tenure restore");
         return TN_ERROR_DAMAGED;
     }
+    size_t held = reader->lacks_digest ? sizeof(check->end) : TN_BACKUP_LENGTH_BYTES;
     EVP_MD_CTX *longer = EVP_MD_CTX_new();
-    bool is_made = longer != NULL &&
-                   EVP_DigestUpdate(check->digest, check->end, TN_BACKUP_LENGTH_BYTES) == 1 &&
+    bool is_made = longer != NULL && EVP_DigestUpdate(check->digest, check->end, held) == 1 &&
                    EVP_MD_CTX_copy_ex(longer, check->digest) == 1 &&
                    EVP_DigestFinal_ex(check->digest, digest, NULL) == 1 &&
                    EVP_DigestUpdate(longer, word, strlen(word)) == 1 &&
@@ -162,6 +164,9 @@ static int finish_snapshot(struct tn__backup_reader *reader)
     if (!is_made) {
         tn__text_add(&reader->why, "out of memory");
         return TN_ERROR_NO_MEMORY;
+    }
+    if (reader->skips_digest) {
+        memcpy(check->end + TN_BACKUP_LENGTH_BYTES, digest, TN_BACKUP_DIGEST_BYTES);
     }
     if (memcmp(digest, check->end + TN_BACKUP_LENGTH_BYTES, TN_BACKUP_DIGEST_BYTES) != 0) {
         tn__text_add(&reader->why, "it is cut short or damaged: its SHA-256 is wrong. Copy it "
@@ -274,6 +279,21 @@ static int copy_ahead(struct tn__backup_reader *reader)
     return error != TN_OK ? error : reader->error;
 }
 
+static int refuse_directory(struct tn__backup_reader *reader)
+{
+    if (faccessat(reader->file, "member/snap/db", F_OK, 0) == 0) {
+        tn__text_add(&reader->why,
+                     "it is a data directory of etcd. Start tenured on it, with etcd's options. If "
+                     "other members are lost, restore its file member/snap/db with "
+                     "--skip-hash-check");
+    } else {
+        tn__text_add(&reader->why,
+                     "it is a directory. Name a file that tenure backup or etcdctl snapshot save "
+                     "has made. tenure backup FILE --data-dir DIR makes one of a stopped member");
+    }
+    return TN_ERROR_INVALID;
+}
+
 static int begin_reading(struct tn__backup_reader *reader,
                          const struct tn__backup_progress *progress)
 {
@@ -284,6 +304,9 @@ static int begin_reading(struct tn__backup_reader *reader,
     }
     if (fstat(reader->file, &found) != 0) {
         return fail_to_read(reader);
+    }
+    if (S_ISDIR(found.st_mode)) {
+        return refuse_directory(reader);
     }
     off_t begin = S_ISREG(found.st_mode) ? lseek(reader->file, 0, SEEK_CUR) : -1;
     int error = read_head(reader);
@@ -301,7 +324,7 @@ static int take_file(struct tn__backup_reader *reader, int file, const char *nam
                      const struct tn__backup_progress *progress, char *why, size_t why_size)
 {
     int reason = errno;
-    *reader = (struct tn__backup_reader){.file = file};
+    reader->file = file;
     tn__text_init(&reader->why, why, why_size);
     tn__text_add(&reader->why, "%s: ", name);
     if (reader->file < 0) {
@@ -318,17 +341,32 @@ static int take_file(struct tn__backup_reader *reader, int file, const char *nam
 int tn__backup_open_at(struct tn__backup_reader *reader, int file, const char *name,
                        const struct tn__backup_progress *progress, char *why, size_t why_size)
 {
+    *reader = (struct tn__backup_reader){0};
     return take_file(reader, fcntl(file, F_DUPFD_CLOEXEC, 0), name, progress, why, why_size);
+}
+
+static int take_path(struct tn__backup_reader *reader, const char *path,
+                     const struct tn__backup_progress *progress, char *why, size_t why_size)
+{
+    bool is_input = strcmp(path, "-") == 0;
+    int file = is_input ? fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 0)
+                        : open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
+    return take_file(reader, file, is_input ? "standard input" : path, progress, why, why_size);
 }
 
 int tn__backup_open(struct tn__backup_reader *reader, const char *path,
                     const struct tn__backup_progress *progress, char *why, size_t why_size)
 {
-    if (strcmp(path, "-") == 0) {
-        return tn__backup_open_at(reader, STDIN_FILENO, "standard input", progress, why, why_size);
-    }
-    return take_file(reader, open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY), path, progress, why,
-                     why_size);
+    *reader = (struct tn__backup_reader){0};
+    return take_path(reader, path, progress, why, why_size);
+}
+
+int tn__backup_open_unchecked(struct tn__backup_reader *reader, const char *path,
+                              const struct tn__backup_progress *progress, char *why,
+                              size_t why_size)
+{
+    *reader = (struct tn__backup_reader){.skips_digest = true};
+    return take_path(reader, path, progress, why, why_size);
 }
 
 /* The store gets the end of the state only from a file that is whole. */
@@ -373,9 +411,8 @@ static int read_pages(void *context, uint64_t at, void *bytes, size_t count)
 
 static int load_snapshot(struct tn__backup_reader *reader, struct tn__kv *kv)
 {
-    const struct tn__bolt_source source = {.context = reader,
-                                           .bytes = reader->check.bytes - TN_BACKUP_DIGEST_BYTES,
-                                           .read = read_pages};
+    uint64_t bytes = reader->check.bytes - (reader->lacks_digest ? 0 : TN_BACKUP_DIGEST_BYTES);
+    const struct tn__bolt_source source = {.context = reader, .bytes = bytes, .read = read_pages};
     struct tn__kv_snapshot_found found;
     struct tn__kv_status status;
     int error = tn__kv_snapshot_load(kv, &source, reader->secret, &found, &reader->why);

@@ -34,6 +34,17 @@ static int count_known(int argc, char **argv)
     return 2;
 }
 
+/* Operators of etcd look for a command `snapshot`. */
+static void hint_at_backups(struct tn__flags *options, int argc, char **argv)
+{
+    if (options->command == NULL && argc > 1 && strcmp(argv[1], "snapshot") == 0) {
+        size_t length = strlen(options->complaint);
+        snprintf(options->complaint + length, sizeof(options->complaint) - length,
+                 ". To save, check or restore one, write:\n  etcdctl snapshot save FILE\n"
+                 "  tenure backup --verify FILE\n  tenure restore FILE --name NAME --data-dir DIR");
+    }
+}
+
 /* Take the first argument as a lock's name. False after a complaint. */
 static bool take_name(struct tn__tool *tool)
 {
@@ -128,6 +139,7 @@ int main(int argc, char **argv)
     case TN_FLAGS_SHOWN:
         break;
     case TN_FLAGS_WRONG:
+        hint_at_backups(&tool->options, argc, argv);
         status = tn__flags_complain(&tool->options);
         if (tool->json) {
             tn__tool_print(json_pack("{s:s, s:s, s:i}", "error", "usage", "message",

@@ -594,7 +594,11 @@ static bool open_side(const struct tn__tool *tool, struct side *side, const char
     side->tool->options = tool->options;
     side->tool->json = tool->json;
     side->tool->side = option;
-    return tn__tool_open_at(side->tool, option, ca, certificate, key);
+    bool is_open = tn__tool_open_at(side->tool, option, ca, certificate, key);
+    for (uint32_t i = 0; i < side->tool->nodes_count; i++) {
+        side->tool->nodes[i].server = strcmp(option, "from") == 0 ? "the source" : "the target";
+    }
+    return is_open;
 }
 
 static void close_side(struct side *side)

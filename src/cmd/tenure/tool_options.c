@@ -24,6 +24,15 @@
 #define HAS_ENDPOINTS (ASKS_MEMBERS & ~ON(TN_TOOL_MIGRATE))
 #define FOUNDS (ON(TN_TOOL_INIT) | ON(TN_TOOL_RESTORE))
 
+/* Options of etcdutl snapshot restore. A list is refused: members that start without it would each
+ * found a cluster. */
+#define OF_ETCDUTL .unused = true, .hidden = true, .commands = ON(TN_TOOL_RESTORE)
+#define NOT_OF_ETCDUTL                                                                             \
+    .refused = true, .fallback = "", .hidden = true, .commands = ON(TN_TOOL_RESTORE)
+#define ADDRESSES_AT_START                                                                         \
+    "Leave out --initial-cluster and --initial-advertise-peer-urls here, and give them to "        \
+    "tenured when you start it"
+
 #define STORE_STATUSES(three)                                                                      \
     "Status: 0 done, 1 failed, 2 wrong usage, 3 " three ", 124 time limit\npassed.\n"
 
@@ -252,6 +261,15 @@ static const struct tn__flag option_table[] = {
             "cluster notice the change.\n0: keep both",
             .argument = "REVISIONS", .fallback = "1000000000", .most = 1ULL << 60,
             .commands = ON(TN_TOOL_RESTORE)),
+    TN_FLAG(SWITCH, "skip-hash-check",
+            "accept a snapshot whose SHA-256 is missing or\nwrong, such as a copy of etcd's "
+            "member/snap/db",
+            .commands = ON(TN_TOOL_RESTORE)),
+    TN_FLAG(SWITCH, "mark-compacted", "--bump-revision always does this", OF_ETCDUTL),
+    TN_FLAG(NUMBER, "initial-memory-map-size", "no file is mapped", OF_ETCDUTL),
+    TN_FLAG(TEXT, "initial-cluster", ADDRESSES_AT_START, NOT_OF_ETCDUTL),
+    TN_FLAG(TEXT, "initial-advertise-peer-urls", ADDRESSES_AT_START, NOT_OF_ETCDUTL),
+    TN_FLAG(TEXT, "wal-dir", "Leave it out: the log is in --data-dir", NOT_OF_ETCDUTL),
     TN_FLAG(SWITCH, "verify", "check all of FILE, and write nothing. No server\nis asked",
             .commands = ON(TN_TOOL_BACKUP)),
     TN_FLAG(SWITCH, "yes", "do not ask", .commands = ON(TN_TOOL_RECOVER) | ON(TN_TOOL_BACKUP)),

@@ -37,7 +37,9 @@ int tn__restore_load_from(struct tn__tool *tool, int opened, const char *path, s
     const struct tn__backup_progress shown = {tn__progress_show, &progress};
     struct tn__backup_reader reader;
     int error = opened >= 0 ? tn__backup_open_at(&reader, opened, path, &shown, why, sizeof(why))
-                            : tn__backup_open(&reader, path, &shown, why, sizeof(why));
+                : tn__flag_switch(&tool->options, "skip-hash-check")
+                    ? tn__backup_open_unchecked(&reader, path, &shown, why, sizeof(why))
+                    : tn__backup_open(&reader, path, &shown, why, sizeof(why));
     tn__progress_end(&progress);
     if (error == TN_OK) {
         error = tn__backup_load(&reader, kv);
@@ -45,6 +47,10 @@ int tn__restore_load_from(struct tn__tool *tool, int opened, const char *path, s
             (struct tn__restore_file){.bytes = reader.check.bytes, .ceiling = reader.head.ceiling};
         memcpy(file->digest, reader.check.end + TN_BACKUP_LENGTH_BYTES, sizeof(file->digest));
         tn__backup_close(&reader);
+    }
+    if (error == TN_OK && reader.lacks_digest) {
+        fprintf(stderr, "tenure: warning: a copy of etcd's database lacks the last writes, unless "
+                        "that etcd was up to date and has stopped cleanly\n");
     }
     if (error == TN_OK && reader.orphans > 0) {
         fprintf(stderr,
