@@ -35,8 +35,6 @@ def the_keys_and_leases_are_migrated(world):
         world.etcd.wait(PATIENCE)
         world.set(host, "TENURED_LISTEN_CLIENT", None)
         world.restart(host)
-        world.is_migrated, world.has_history = True, False
-        world.traffic.renumber(store.Client(world, host))
     world.start_billing(host)
 
 

@@ -140,9 +140,9 @@ class Content:
             answer = patiently(lambda: client.call("kv/txn", success=inner))
             self.revisions[first:first + 2500] = [answer["header"]["revision"]] * 2500
 
-    def differences(self, client, is_whole, has_history, is_migrated=False):
+    def differences(self, client, is_whole, has_history):
         """Compares one member's store with what was put. Without `is_whole`, it counts the keys
-        and reads 1,000 of them. A migrated store has new revisions and no users."""
+        and reads 1,000 of them."""
         found = []
         count = client.call("kv/range", **below(PREFIX), count_only=True).get("count")
         if count != str(KEYS_COUNT):
@@ -153,13 +153,12 @@ class Content:
             for n, one in enumerate(page, first):
                 if ((one["key"], one["value"], int(one.get("lease", 0)))
                         != (key_of(n), value_of(n, 2 if n < REWRITTEN_COUNT else 1), lease_of(n))
-                        or one["mod_revision"] != self.revisions[n] and not is_migrated):
+                        or one["mod_revision"] != self.revisions[n]):
                     found.append(f"key {n} is {one}")
         leases = {int(one["ID"]) for one in client.call("lease/leases").get("leases", [])}
         found += [f"lease {lease} is missing" for lease in LEASES if lease not in leases]
-        if not is_migrated:
-            found += [f"user {user} has lost its role" for user in USERS
-                      if client.call("auth/user/get", name=user).get("roles") != ["readers"]]
+        found += [f"user {user} has lost its role" for user in USERS
+                  if client.call("auth/user/get", name=user).get("roles") != ["readers"]]
         if has_history:
             old = client.call("kv/range", key=key_of(0), revision=self.first_revision)
             if old["kvs"][0]["value"] != value_of(0, 1):

@@ -105,12 +105,6 @@ class Traffic:
                 stack.enter_context(turn)
             yield
 
-    def renumber(self, client):
-        """During a pause: the store has the same keys with other revisions."""
-        _, stored = client.revisions(PREFIX)
-        self.acknowledged = {key: stored.get(key, 0) for key in self.acknowledged}
-        self.must_list = True
-
     def progress(self):
         return len(self.acknowledged), len(self.holds)
 

@@ -71,7 +71,6 @@ class World:
         self.tls = None
         self.content = self.traffic = None
         self.has_history = True
-        self.is_migrated = False
         self.compactions_allowed = 0  # how often the watcher may be told of a compaction
 
     def add(self, name, number=None):
@@ -179,8 +178,7 @@ class World:
         client = store.Client(self, host)
         missing = patiently(lambda: self.traffic.missing_at(client))
         expect(not missing, f"{host.name} has each acknowledged write", missing)
-        wrong = patiently(lambda: self.content.differences(client, is_whole, self.has_history,
-                                                           self.is_migrated))
+        wrong = patiently(lambda: self.content.differences(client, is_whole, self.has_history))
         expect(not wrong, f"{host.name} has the keys, leases and users", wrong)
         client.close()
 

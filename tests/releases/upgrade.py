@@ -29,6 +29,7 @@ DATA = "/var/lib/tenure"
 KEY = "/etc/cluster.key"
 LOG = "/var/log/tenured.log"
 STORE_GROUP = 65534
+SNAPSHOTS_LEVEL = 2
 TABLES = "--table names=20s --table leader=5s"  # long enough for a busy machine
 DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 # A transaction without conditions: its list `failure` is logged, and never executed.
@@ -193,6 +194,14 @@ class UpgradeWorld(World):
         return {path.name: hashlib.sha256(path.read_bytes()).hexdigest()
                 for path in host.path(DATA).iterdir()}
 
+    def saves_for_etcd(self, host):
+        """Has a snapshot etcd's format? Else the old release must be able to restore it."""
+        self.sh(self.operator, f"etcdctl --endpoints {host.address}:2379 snapshot save saved")
+        if self.attempt(self.operator, "etcdctl snapshot status saved")[0] == 0:
+            return True
+        self.sh(self.operator, f"{OLD}/bin/tenure restore saved --name a --data-dir restored")
+        return False
+
     def log(self, host):
         return host.path(LOG).read_text()
 
@@ -233,6 +242,32 @@ def the_second_member_is_upgraded(world):
     world.replace(world.b, NEW)
 
 
+def snapshots_and_imports_wait_for_the_level(world):
+    """The target of a migration is empty, so it is a second cluster on the same hosts."""
+    if world.old_level >= SNAPSHOTS_LEVEL:
+        return
+    expect(not world.saves_for_etcd(world.a), "a snapshot has tenure's format")
+    source, target = f"{world.operator.address}:3379", f"{world.a.address}:3379"
+    peers = world.peers.replace(":2380", ":3380")
+    servers = [world.background(
+        host, f"exec tenured --name {host.short} --data-dir second --insecure "
+        f"--listen-client {host.address}:3379 --listen-peer {host.address}:3380 --peers {peers} "
+        f"--cluster-key-file {KEY}", "/var/log/second.log") for host in world.members]
+    servers.append(world.background(world.operator, "exec tenured --data-dir source --insecure "
+                                    f"--listen-client {source}", "/var/log/source.log"))
+    for member in (source, target):
+        eventually("a store is open", lambda: world.attempt(
+            world.operator, f"tenure get /none --endpoints {member}")[0] == 3)
+    said = world.sh(world.operator, f"tenure put /moved 1 --endpoints {source}\n"
+                    f"tenure migrate --timeout 60s --from {source} --to {target}")
+    expect("only keys and leases are copied" in said, "a warning comes first", said)
+    world.sh(world.operator, f"tenure get /moved --timeout 60s --endpoints {world.c.address}:3379")
+    for server in servers:
+        expect(server.poll() is None, "no member has stopped at an unknown command")
+        server.kill()
+        server.wait()
+
+
 def the_level_stays_while_the_last_old_member_is_down(world):
     """It stays away until the others have dropped the log that it lacks. So it then loads a
     checkpoint of the new build."""
@@ -264,6 +299,7 @@ def the_level_rises_when_the_last_member_is_upgraded(world):
     world.stop(world.b)
     world.start(world.b, NEW)
     eventually("the level rises by itself", lambda: world.expect_level(new_level()))
+    expect(world.saves_for_etcd(world.a), "a snapshot has etcd's format")
     world.await_checkpoints()
 
 
@@ -308,6 +344,7 @@ play(UpgradeWorld,
      three_old_members_are_under_load,
      the_first_member_is_upgraded,
      the_second_member_is_upgraded,
+     snapshots_and_imports_wait_for_the_level,
      the_level_stays_while_the_last_old_member_is_down,
      both_members_go_back,
      two_members_are_upgraded_again,
