@@ -23,6 +23,11 @@ struct tn__kv *tn__kv_new(const struct tn__kv_host *host)
 
 void tn__kv_free(struct tn__kv *kv)
 {
+    while (kv->retired != NULL) {
+        struct tn__kv_store *retired = kv->retired;
+        kv->retired = retired->next_retired;
+        (void)tn__kv_store_dismantle(retired, UINT64_MAX);
+    }
     tn__kv_store_free(kv->store);
     (void)kv->host.memory->allocate(kv->host.memory->context, kv, 0);
 }
@@ -359,6 +364,17 @@ void tn__kv_status(const struct tn__kv *kv, struct tn__kv_status *status)
     };
 }
 
+uint64_t tn__kv_looks(const struct tn__kv *kv)
+{
+    return kv->store->counters.looks;
+}
+
+int64_t tn__kv_created(const struct tn__kv *kv, struct tn__span key)
+{
+    const struct tn__kv_version *version = tn__kv_find(kv->store, key);
+    return version != NULL ? version->create_revision : 0;
+}
+
 bool tn__kv_fits_memory(const struct tn__kv *kv, uint64_t bound_bytes)
 {
     struct tn__kv_status status;
@@ -421,7 +437,21 @@ void tn__kv_forget_members(struct tn__kv *kv)
     kv->store->seats_count = 0;
 }
 
+/* To sweep one change is about as much work as to free so many items of a retired state. */
+#define DISMANTLED_PER_CHANGE 8U
+
 bool tn__kv_sweep(struct tn__kv *kv, uint32_t keys_max)
 {
-    return tn__kv_store_sweep(kv->store, keys_max);
+    struct tn__kv_store **link = &kv->retired;
+    while (*link != NULL && (*link)->pins != NULL) {
+        link = &(*link)->next_retired;
+    }
+    if (*link == NULL) {
+        return tn__kv_store_sweep(kv->store, keys_max);
+    }
+    struct tn__kv_store *next = (*link)->next_retired;
+    if (!tn__kv_store_dismantle(*link, (uint64_t)keys_max * DISMANTLED_PER_CHANGE)) {
+        *link = next;
+    }
+    return true;
 }

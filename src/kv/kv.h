@@ -38,7 +38,7 @@
 
 #define TN__KV_MACHINE 1U /* the machine's id in its group */
 
-/* Bytes of all pairs that the ranges of one transaction return. */
+/* Bytes of all pairs that the ranges of a transaction return, if it is a command. */
 #define TN_KV_TXN_BYTES_MAX ((size_t)64 << 20)
 
 struct tn__kv; /* Opaque. */
@@ -195,6 +195,8 @@ struct tn__kv_status {
 };
 
 void tn__kv_status(const struct tn__kv *kv, struct tn__kv_status *status);
+/* Only its counters.looks. */
+uint64_t tn__kv_looks(const struct tn__kv *kv);
 
 /* Is the store within a bound on its memory? History does not count while a compaction is being
  * freed. Members free at different times, so no result of a command may depend on this. */
@@ -230,11 +232,14 @@ bool tn__kv_scan_next(struct tn__kv_scan *scan, uint32_t keys_max, size_t bytes_
                       struct tn__arena *arena, struct tn__etcd_range_response *part);
 void tn__kv_scan_free(struct tn__kv_scan *scan);
 
-/* A transaction that only reads, whole. tn__kv_check() has accepted it. The response is in the
- * arena and points into the store. TOO_LARGE: see TN_KV_TXN_BYTES_MAX. */
+/* About how long the pairs of a part are. */
+size_t tn__kv_pairs_bytes(const struct tn__etcd_range_response *part);
+
+/* Such a transaction needs no command: see kv_reading.h. */
 bool tn__kv_only_reads(const struct tn__etcd_txn_request *request);
-enum tn__etcd_error tn__kv_read(struct tn__kv *kv, const struct tn__etcd_txn_request *request,
-                                struct tn__arena *arena, struct tn__etcd_txn_response *response);
+
+/* The create_revision of a key; 0: there is no such key. */
+int64_t tn__kv_created(const struct tn__kv *kv, struct tn__span key);
 
 /* The hash of all that has changed up to a revision, 0: the last one. All members have the same,
  * whichever revisions each has compacted. Errors: COMPACTED, FUTURE_REVISION. */
@@ -427,20 +432,15 @@ int64_t tn__kv_seconds_left(const struct tn__kv *kv, int64_t id);
 uint32_t tn__kv_expired(struct tn__kv *kv, uint64_t version, uint32_t leases_max,
                         struct tn__buffer *bytes, tn_time *due);
 
-/* TTL -1: there is no such lease. The response has `keys` only if the request wants them. */
-void tn__kv_time_to_live(const struct tn__kv *kv,
-                         const struct tn__etcd_lease_time_to_live_request *request,
-                         struct tn__arena *arena,
-                         struct tn__etcd_lease_time_to_live_response *response);
-/* In the order of their ends, as in etcd. */
-void tn__kv_leases(const struct tn__kv *kv, struct tn__arena *arena,
-                   struct tn__etcd_lease_leases_response *response);
+/* TTL -1: there is no such lease. The response has no header, and kv_listing.h gives its keys. */
+struct tn__etcd_lease_time_to_live_response tn__kv_time_to_live(const struct tn__kv *kv,
+                                                                int64_t id);
 
 /* ---- Compaction ------------------------------------------------------------------------------ */
 
 /* Free some of what was compacted, with the lock. Returns false when nothing is left to free. A
  * command only moves the compacted revision. What a scan or a checkpoint still reads can be freed
- * only after it, so call this from time to time. */
+ * only after it, also if another state has replaced it. So call this from time to time. */
 bool tn__kv_sweep(struct tn__kv *kv, uint32_t keys_max);
 
 /* ---- Copies: kv_checkpoint.c ----------------------------------------------------------------- */

@@ -219,11 +219,8 @@ void tn__kv_copy_end(struct tn__kv *kv, struct tn__kv_copy *copy)
 {
     const struct tn__kv_host *host = &kv->host;
     host->lock(host->context);
-    bool is_last = tn__kv_unpin(copy->store, &copy->pin);
+    tn__kv_unpin(copy->store, &copy->pin);
     host->unlock(host->context);
-    if (is_last) {
-        tn__kv_store_free(copy->store);
-    }
     (void)host->memory->allocate(host->memory->context, copy->part.bytes, 0);
     if (copy->key.bytes != NULL) {
         (void)host->memory->allocate(host->memory->context, copy->key.bytes, 0);
@@ -448,9 +445,12 @@ void tn__kv_replace(struct tn__kv *kv, struct tn__kv_store *store)
     kv->host.lock(kv->host.context);
     tn__kv_cursor_move(kv, store);
     struct tn__kv_store *over = kv->store;
-    over->retired = true;
     store->counters = over->counters;
     bool is_free = over->pins == NULL;
+    if (!is_free) {
+        over->next_retired = kv->retired;
+        kv->retired = over;
+    }
     kv->store = store;
     kv->host.unlock(kv->host.context);
     if (is_free) {

@@ -152,7 +152,7 @@ static bool finish_import(struct tn__kv *kv, const struct tn__kv_import *request
     store->renewals_count = former->renewals_count; /* an expiry on its way ends no new lease */
     bool is_read = read_imported(kv, &imported, store);
     kv->host.lock(kv->host.context);
-    (void)tn__kv_unpin(former, &imported.pin);
+    tn__kv_unpin(former, &imported.pin);
     if (is_read) { /* the command ends in the new state */
         store->command = former->command;
         former->command.state = TN_KV_IDLE;

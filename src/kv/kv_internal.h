@@ -21,6 +21,7 @@ struct tn__kv_cursor {
 struct tn__kv {
     struct tn__kv_host host;
     struct tn__kv_store *store;
+    struct tn__kv_store *retired; /* former states that had a pin; tn__kv_sweep() frees them */
     struct tn__kv_cursor cursor;
 };
 
@@ -71,6 +72,11 @@ void tn__kv_delete_range(struct tn__kv_store *store,
 enum tn__etcd_error tn__kv_txn(struct tn__kv_store *store,
                                const struct tn__etcd_txn_request *request, struct tn__arena *arena,
                                struct tn__etcd_txn_response *response);
+
+/* `pair` NULL: there is no key. Then all numbers count as 0, and no value is right. */
+bool tn__kv_holds_for(const struct tn__etcd_compare *compare, const struct tn__etcd_pair *pair);
+/* Can a range of a transaction read this revision? Errors: COMPACTED, FUTURE_REVISION. */
+enum tn__etcd_error tn__kv_check_txn_revision(int64_t revision, int64_t compacted, int64_t present);
 
 /* Does one of the branches have a put? */
 bool tn__kv_txn_puts(const struct tn__etcd_txn_request *request);

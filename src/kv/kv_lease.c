@@ -74,6 +74,7 @@ static void renew(struct tn__kv *kv, const struct tn__kv_renewals *request, stru
         struct tn__kv_lease *lease = tn__kv_find_lease(kv->store, request->leases.at[i].id);
         response->leases.at[i].id = request->leases.at[i].id;
         if (lease != NULL) {
+            tn__kv_listings_keep(kv->store, lease);
             touch_lease(kv->store, lease, now);
             lease->renewal = ++kv->store->renewals_count; /* an end that was proposed is void */
             lease->mark = 0;
@@ -237,51 +238,11 @@ uint32_t tn__kv_expired(struct tn__kv *kv, uint64_t version, uint32_t leases_max
     return (uint32_t)expiries.leases.count;
 }
 
-void tn__kv_time_to_live(const struct tn__kv *kv,
-                         const struct tn__etcd_lease_time_to_live_request *request,
-                         struct tn__arena *arena,
-                         struct tn__etcd_lease_time_to_live_response *response)
+struct tn__etcd_lease_time_to_live_response tn__kv_time_to_live(const struct tn__kv *kv, int64_t id)
 {
-    const struct tn__kv_store *store = kv->store;
-    const struct tn__kv_lease *lease = tn__kv_find_lease(store, request->id);
-    *response = (struct tn__etcd_lease_time_to_live_response){.id = request->id, .ttl = -1};
-    response->header = tn__kv_new_header(arena, store->revision);
-    if (lease == NULL) {
-        return;
-    }
-    response->ttl = tn__kv_seconds_left(kv, lease->id);
-    response->granted_ttl = lease->ttl;
-    struct tn__kv_lease_walk walk;
-    for (int pass = 0; pass < 2 && request->keys; pass++) { /* count, then take */
-        size_t count = 0;
-        const struct tn__kv_key *key;
-        tn__kv_lease_walk_begin(store, lease->id, &walk);
-        for (; (key = tn__kv_lease_walk_next(&walk)) != NULL; count++) {
-            if (pass == 1) {
-                response->keys.at[count] = tn__kv_key_span(key);
-            }
-        }
-        response->keys.at = pass == 0 && count > 0
-                                ? tn__kv_take(arena, count * sizeof(response->keys.at[0]))
-                                : response->keys.at;
-        response->keys.count = count;
-    }
-}
-
-void tn__kv_leases(const struct tn__kv *kv, struct tn__arena *arena,
-                   struct tn__etcd_lease_leases_response *response)
-{
-    const struct tn__kv_store *store = kv->store;
-    *response = (struct tn__etcd_lease_leases_response){
-        .header = tn__kv_new_header(arena, store->revision),
-    };
-    if (store->leases.count == 0) {
-        return;
-    }
-    response->leases.at = tn__kv_take(arena, store->leases.count * sizeof(response->leases.at[0]));
-    struct tn__kv_walk walk;
-    tn__kv_tree_seek(&store->dues, (struct tn__kv_place){0}, &walk);
-    for (const struct tn__kv_lease *lease; (lease = tn__kv_tree_next(&walk)) != NULL;) {
-        response->leases.at[response->leases.count++].id = lease->id;
-    }
+    const struct tn__kv_lease *lease = tn__kv_find_lease(kv->store, id);
+    return (struct tn__etcd_lease_time_to_live_response){.id = id,
+                                                         .ttl = tn__kv_seconds_left(kv, id),
+                                                         .granted_ttl =
+                                                             lease != NULL ? lease->ttl : 0};
 }

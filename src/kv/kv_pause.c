@@ -107,14 +107,15 @@ static void find_lost(struct tn__kv_lease_walk *walk)
     walk->lost = version != NULL && version->lease == walk->lease ? version->key : NULL;
 }
 
-void tn__kv_lease_walk_begin(const struct tn__kv_store *store, int64_t lease,
+void tn__kv_lease_walk_begin(const struct tn__kv_store *store, int64_t lease, struct tn__span from,
                              struct tn__kv_lease_walk *walk)
 {
+    const struct tn__kv_place place = {tn__kv_lease_place(lease).number, from};
     tn_assert(!store->changing);
     walk->lease = lease;
     walk->revision = store->revision;
-    tn__kv_tree_seek(&store->attached, tn__kv_lease_place(lease), &walk->attached);
-    tn__kv_tree_seek(&store->detached, tn__kv_lease_place(lease), &walk->detached);
+    tn__kv_tree_seek(&store->attached, place, &walk->attached);
+    tn__kv_tree_seek(&store->detached, place, &walk->detached);
     find_kept(walk);
     find_lost(walk);
 }

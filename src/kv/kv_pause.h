@@ -60,7 +60,8 @@ struct tn__kv_lease_walk {
     const struct tn__kv_key *lost; /* the same of `detached` */
 };
 
-void tn__kv_lease_walk_begin(const struct tn__kv_store *store, int64_t lease,
+/* Begin with the first key that is not before `from`. */
+void tn__kv_lease_walk_begin(const struct tn__kv_store *store, int64_t lease, struct tn__span from,
                              struct tn__kv_lease_walk *walk);
 const struct tn__kv_key *tn__kv_lease_walk_next(struct tn__kv_lease_walk *walk); /* NULL: the end */
 

@@ -82,41 +82,58 @@ static bool extend_by_role(const struct tn__kv_role *role, uint32_t type, struct
     return false;
 }
 
-static bool may(const struct rights *rights, uint32_t type, struct tn__span key,
-                struct tn__span range_end)
+/* How far the permissions of the user reach, from a key on. */
+struct reach {
+    struct tn__span end; /* the first key that is not allowed */
+    bool is_open;        /* there is no such key */
+};
+
+/* It may stop as soon as it covers the range. */
+static struct reach reach_of(const struct rights *rights, uint32_t type, struct tn__kv_range range)
 {
     const struct tn__kv_user *user = rights->user;
-    struct tn__span at = key;
-    bool has_moved = user != NULL;
-    while (has_moved) {
-        has_moved = false;
-        for (size_t i = 0; i < user->roles.count; i++) {
+    struct reach reach = {.end = range.key, .is_open = user == NULL};
+    for (bool goes_on = !reach.is_open; goes_on;) {
+        struct tn__span before = reach.end;
+        for (size_t i = 0; i < user->roles.count && !reach.is_open; i++) {
             const struct tn__kv_role *role =
                 tn__kv_auth_role(&rights->store->auth.state, user->roles.at[i]);
             tn_assert(role != NULL); /* a role is taken from all users before it is deleted */
-            struct tn__span before = at;
-            if (extend_by_role(role, type, &at)) {
-                return true;
-            }
-            has_moved = has_moved || tn__span_compare(at, before) > 0;
+            reach.is_open = extend_by_role(role, type, &reach.end);
         }
-        if (has_moved && reaches((struct tn__kv_range){key, range_end}, at)) {
-            return true;
-        }
+        goes_on =
+            !reach.is_open && tn__span_compare(reach.end, before) > 0 && !reaches(range, reach.end);
     }
-    return user == NULL;
+    return reach;
 }
 
+static bool covers(struct reach reach, struct tn__kv_range range)
+{
+    return reach.is_open ||
+           (tn__span_compare(reach.end, range.key) > 0 && reaches(range, reach.end));
+}
+
+static bool may(const struct rights *rights, uint32_t type, struct tn__span key,
+                struct tn__span range_end)
+{
+    const struct tn__kv_range range = {key, range_end};
+    return covers(reach_of(rights, type, range), range);
+}
+
+/* One look for each permission that has keys of the lease, however many these are. */
 static bool may_lease(const struct rights *rights, uint32_t type, int64_t lease)
 {
-    struct tn__kv_lease_walk walk;
-    const struct tn__kv_key *key;
-    if (rights->user == NULL || lease == 0) {
-        return true;
-    }
-    tn__kv_lease_walk_begin(rights->store, lease, &walk);
-    while ((key = tn__kv_lease_walk_next(&walk)) != NULL) {
-        if (!may(rights, type, tn__kv_key_span(key), (struct tn__span){0})) {
+    struct reach reach = {.is_open = rights->user == NULL || lease == 0};
+    while (!reach.is_open) {
+        struct tn__kv_lease_walk walk;
+        tn__kv_lease_walk_begin(rights->store, lease, reach.end, &walk);
+        const struct tn__kv_key *key = tn__kv_lease_walk_next(&walk);
+        if (key == NULL) {
+            return true;
+        }
+        const struct tn__kv_range range = {.key = tn__kv_key_span(key)};
+        reach = reach_of(rights, type, range);
+        if (!covers(reach, range)) {
             return false;
         }
     }

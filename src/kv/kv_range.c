@@ -29,17 +29,23 @@ void tn__kv_range_begin(const struct tn__kv_store *store, struct tn__kv_range ra
     walk->range = range;
     walk->revision = revision;
     walk->versions_count = 0;
+    walk->versions_max = UINT64_MAX;
+    walk->cut = NULL;
     tn__kv_tree_seek(&store->keys, tn__kv_key_place(from), &walk->walk);
 }
 
 /* As tn__kv_version_at(), but it counts. */
 static void find_walk_version(struct tn__kv_range_walk *walk)
 {
-    const struct tn__kv_version *version = walk->key->last;
+    bool goes_on = walk->cut != NULL && walk->cut->key == walk->key;
+    const struct tn__kv_version *version = goes_on ? walk->cut : walk->key->last;
+    walk->cut = NULL;
     walk->versions_count += 1;
-    while (version->mod_revision > walk->revision && version->before != NULL) {
+    while (version->mod_revision > walk->revision && version->before != NULL && walk->cut == NULL) {
         version = version->before;
         walk->versions_count += 1;
+        bool is_later = version->mod_revision > walk->revision;
+        walk->cut = is_later && walk->versions_count >= walk->versions_max ? version : NULL;
     }
     walk->version =
         version->mod_revision <= walk->revision && version->version > 0 ? version : NULL;
@@ -108,6 +114,15 @@ struct tn__etcd_pair *tn__kv_new_pair(struct tn__arena *arena, const struct tn__
     struct tn__etcd_pair *pair = tn__kv_take(arena, sizeof(*pair));
     *pair = tn__kv_pair(version);
     return pair;
+}
+
+size_t tn__kv_pairs_bytes(const struct tn__etcd_range_response *part)
+{
+    size_t bytes = 0;
+    for (size_t i = 0; i < part->kvs.count; i++) {
+        bytes += sizeof(part->kvs.at[i]) + part->kvs.at[i].key.count + part->kvs.at[i].value.count;
+    }
+    return bytes;
 }
 
 struct tn__etcd_header *tn__kv_new_header(struct tn__arena *arena, int64_t revision)

@@ -27,6 +27,9 @@ struct tn__kv_range_walk {
     const struct tn__kv_key *key;         /* that was found last */
     const struct tn__kv_version *version; /* its version; NULL: it has none at the revision */
     uint64_t versions_count;              /* that were looked at */
+    /* A key may have very many later versions. At this count the walk stops among them, */
+    uint64_t versions_max;
+    const struct tn__kv_version *cut; /* at this one; else NULL. A new walk can go on with it */
 };
 
 /* Begin with the first key that is not before `from`, which is not before the range. */
@@ -64,6 +67,10 @@ struct tn__etcd_header *tn__kv_new_header(struct tn__arena *arena, int64_t revis
 
 /* Zeroed memory of an arena, also beyond its bound: never NULL. */
 void *tn__kv_take(struct tn__arena *arena, size_t bytes);
+
+/* Begin a scan of a valid request, as if the store had the revision `present`. */
+struct tn__kv_scan *tn__kv_scan_new(struct tn__kv_store *store,
+                                    const struct tn__etcd_range_request *request, int64_t present);
 
 /* Read a range whole. Its revision can be read. A command pauses while it reads a long one. */
 void tn__kv_read_range(struct tn__kv_store *store, const struct tn__etcd_range_request *request,

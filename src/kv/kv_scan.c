@@ -33,6 +33,7 @@ struct tn__kv_scan {
     enum scan_state state;
     bool sorts;
     struct tn__buffer next; /* WALK, COUNT: the key to go on with; empty: the range's first */
+    const struct tn__kv_version *cut; /* the version of that key to go on with; NULL: its last */
     const struct tn__kv_version **found;
     size_t found_count;
     size_t found_capacity;
@@ -46,14 +47,13 @@ struct tn__kv_scan {
 
 /* What a step may still do. */
 struct scan_step {
-    uint64_t looks;
+    uint64_t looks_end; /* it ends when scan->looks has reached this */
     size_t bytes;
 };
 
 static void begin_scan(struct tn__kv_scan *scan, struct tn__kv_store *store,
-                       const struct tn__etcd_range_request *request)
+                       const struct tn__etcd_range_request *request, int64_t present)
 {
-    int64_t present = tn__kv_present(store);
     *scan = (struct tn__kv_scan){
         .store = store,
         .request = request,
@@ -104,8 +104,10 @@ static bool is_after(const struct tn__kv_scan *scan, const struct tn__kv_version
     return (order != 0 ? order : compare_by_target(TN_ETCD_SORT_KEY, a, b)) > 0;
 }
 
+/* It counts as a look. */
 static void swap(struct tn__kv_scan *scan, size_t a, size_t b)
 {
+    scan->looks += 1;
     const struct tn__kv_version *version = scan->found[a];
     scan->found[a] = scan->found[b];
     scan->found[b] = version;
@@ -190,18 +192,26 @@ static void go_on_at(struct tn__kv_scan *scan, const struct tn__kv_key *key, boo
     scan->next.length = (size_t)key->count + (is_behind ? 1 : 0);
 }
 
-static void begin_walk(const struct tn__kv_scan *scan, struct tn__kv_range_walk *walk)
+static void begin_walk(const struct tn__kv_scan *scan, const struct scan_step *step,
+                       struct tn__kv_range_walk *walk)
 {
     struct tn__kv_range range = {scan->request->key, scan->request->range_end};
     struct tn__span next = {scan->next.bytes, scan->next.length};
     tn__kv_range_begin(scan->store, range, next.count > 0 ? next : range.key, scan->revision, walk);
+    walk->versions_max = step->looks_end - scan->looks;
+    walk->cut = scan->cut;
 }
 
-static void end_walk(struct tn__kv_scan *scan, const struct tn__kv_range_walk *walk,
-                     struct scan_step *step)
+static bool is_spent(const struct tn__kv_scan *scan, const struct tn__kv_range_walk *walk,
+                     const struct scan_step *step)
+{
+    return scan->looks + walk->versions_count >= step->looks_end;
+}
+
+static void end_walk(struct tn__kv_scan *scan, const struct tn__kv_range_walk *walk)
 {
     scan->looks += tn__kv_range_looks(walk);
-    step->looks -= tn__smaller(step->looks, walk->versions_count);
+    scan->cut = walk->cut;
 }
 
 static bool has_more(const struct tn__kv_scan *scan)
@@ -226,7 +236,7 @@ static void walk_keys(struct tn__kv_scan *scan, struct scan_step *step)
 {
     struct tn__kv_range_walk walk;
     bool may_count = is_page(scan);
-    begin_walk(scan, &walk);
+    begin_walk(scan, step, &walk);
     for (;;) {
         if (!tn__kv_range_next(&walk)) {
             scan->heap_count = scan->found_count;
@@ -242,12 +252,12 @@ static void walk_keys(struct tn__kv_scan *scan, struct scan_step *step)
             step->bytes -= (size_t)tn__smaller(step->bytes, pair_bytes(scan, walk.version));
         }
         scan->state = may_count && (scan->request->count_only || has_more(scan)) ? COUNT : WALK;
-        if (scan->state == COUNT || walk.versions_count >= step->looks || step->bytes == 0) {
-            go_on_at(scan, walk.key, true);
+        if (scan->state == COUNT || is_spent(scan, &walk, step) || step->bytes == 0) {
+            go_on_at(scan, walk.key, walk.cut == NULL);
             break;
         }
     }
-    end_walk(scan, &walk, step);
+    end_walk(scan, &walk);
 }
 
 /* All keys are counted. If the response has the last ones, begin anew to find them. */
@@ -265,12 +275,12 @@ static void end_count(struct tn__kv_scan *scan)
     scan->next.length = 0;
 }
 
-static void count_keys(struct tn__kv_scan *scan, struct scan_step *step)
+static void count_keys(struct tn__kv_scan *scan, const struct scan_step *step)
 {
     struct tn__kv_range_walk walk;
     struct tn__kv_walk last = {0};
     int64_t count_max = scan->skipped > 0 ? scan->skipped : INT64_MAX;
-    begin_walk(scan, &walk);
+    begin_walk(scan, step, &walk);
     const struct tn__kv_walk *end = tn__kv_range_end(scan->store, walk.range, &last);
     for (;;) {
         uint64_t left = (uint64_t)(count_max - scan->count);
@@ -286,18 +296,18 @@ static void count_keys(struct tn__kv_scan *scan, struct scan_step *step)
             break;
         }
         scan->count += walk.version != NULL ? 1 : 0;
-        if (walk.versions_count >= step->looks) {
-            go_on_at(scan, walk.key, true);
+        if (is_spent(scan, &walk, step)) {
+            go_on_at(scan, walk.key, walk.cut == NULL);
             break;
         }
     }
     scan->looks += last.entered;
-    end_walk(scan, &walk, step);
+    end_walk(scan, &walk);
 }
 
-static void sort(struct tn__kv_scan *scan, struct scan_step *step)
+static void sort(struct tn__kv_scan *scan, const struct scan_step *step)
 {
-    for (; step->looks > 0 && scan->heap_count > 1; step->looks--) {
+    while (scan->looks < step->looks_end && scan->heap_count > 1) {
         scan->heap_count -= 1;
         swap(scan, 0, scan->heap_count);
         sift_found_down(scan, scan->heap_count);
@@ -307,7 +317,7 @@ static void sort(struct tn__kv_scan *scan, struct scan_step *step)
 
 static void take_scan_step(struct tn__kv_scan *scan, struct scan_step step)
 {
-    while (scan->state != GIVE && step.looks > 0 && step.bytes > 0) {
+    while (scan->state != GIVE && scan->looks < step.looks_end && step.bytes > 0) {
         if (scan->state == WALK) {
             walk_keys(scan, &step);
         } else if (scan->state == COUNT) {
@@ -367,7 +377,7 @@ bool tn__kv_scan_next(struct tn__kv_scan *scan, uint32_t keys_max, size_t bytes_
 static bool begin_whole_scan(struct tn__kv_scan *scan, struct tn__kv_store *store,
                              const struct tn__etcd_range_request *request)
 {
-    begin_scan(scan, store, request);
+    begin_scan(scan, store, request, tn__kv_present(store));
     take_scan_step(scan, (struct scan_step){TN_KV_STEP_LOOKS, SIZE_MAX});
     bool pauses = scan->state != GIVE && tn__kv_pause(store);
     take_scan_step(scan, (struct scan_step){UINT64_MAX, SIZE_MAX});
@@ -413,6 +423,15 @@ uint64_t tn__kv_measure_range(struct tn__kv_store *store,
     return bytes;
 }
 
+struct tn__kv_scan *tn__kv_scan_new(struct tn__kv_store *store,
+                                    const struct tn__etcd_range_request *request, int64_t present)
+{
+    struct tn__kv_scan *scan = store->memory->allocate(store->memory->context, NULL, sizeof(*scan));
+    begin_scan(scan, store, request, present);
+    tn__kv_pin(store, &scan->pin, scan->revision);
+    return scan;
+}
+
 enum tn__etcd_error tn__kv_scan_begin(struct tn__kv *kv,
                                       const struct tn__etcd_range_request *request,
                                       struct tn__kv_scan **scan)
@@ -423,9 +442,7 @@ enum tn__etcd_error tn__kv_scan_begin(struct tn__kv *kv,
     error = error == TN_ETCD_ERROR_NONE ? tn__kv_check_revision(store, request->revision) : error;
     error = tn__kv_is_raised(store, TN_ETCD_ALARM_CORRUPT) ? TN_ETCD_ERROR_CORRUPT : error;
     if (error == TN_ETCD_ERROR_NONE) {
-        *scan = store->memory->allocate(store->memory->context, NULL, sizeof(**scan));
-        begin_scan(*scan, store, request);
-        tn__kv_pin(store, &(*scan)->pin, (*scan)->revision);
+        *scan = tn__kv_scan_new(store, request, tn__kv_present(store));
         store->counters.ranges += 1;
     }
     return error;
@@ -436,8 +453,6 @@ void tn__kv_scan_free(struct tn__kv_scan *scan)
     struct tn__kv_store *store = scan->store;
     const struct tn__memory *memory = store->memory;
     end_scan(scan);
-    if (tn__kv_unpin(store, &scan->pin)) {
-        tn__kv_store_free(store);
-    }
+    tn__kv_unpin(store, &scan->pin);
     (void)memory->allocate(memory->context, scan, 0);
 }

@@ -14,6 +14,7 @@
 #include "etcd/buckets.h"
 #include "etcd/protobuf.h"
 #include "kv/kv_internal.h"
+#include "kv/kv_pause.h"
 #include "kv/kv_range.h"
 
 /* Of one step. */
@@ -55,8 +56,9 @@ struct tn__kv_snapshot {
     struct snapshot_alarm alarms[TN_KV_ALARMS_MAX]; /* sorted */
 
     enum snapshot_state state;
-    struct tn__buffer next_key; /* SORTS: the next key to look at */
-    struct tn__kv_tree old;     /* the versions from before the journal, by revision */
+    struct tn__buffer next_key;          /* SORTS: the next key to look at */
+    struct tn__kv_version *next_version; /* of that key; NULL: its last one */
+    struct tn__kv_tree old;              /* the versions from before the journal, by revision */
     struct snapshot_pass pass;
     struct tn__bolt_layout layout; /* from WRITES on */
     struct tn__bolt_writer writer;
@@ -151,15 +153,14 @@ static bool sort_old_keys(struct tn__kv_snapshot *snapshot)
                      tn__kv_key_place((struct tn__span){next->bytes, next->length}), &walk);
     const struct tn__kv_key *key = snapshot->compacted > 0 ? tn__kv_tree_next(&walk) : NULL;
     for (uint32_t i = 0; i < SNAPSHOT_STEP_RECORDS && key != NULL; i++) {
-        struct tn__kv_version *version = key->last;
-        while (version != NULL && version->mod_revision > snapshot->compacted) {
-            version = version->before;
-        }
-        if (version != NULL && version->version > 0 &&
-            version->mod_revision < snapshot->compacted) {
+        struct tn__kv_version *version =
+            snapshot->next_version != NULL ? snapshot->next_version : key->last;
+        bool is_later = version->mod_revision > snapshot->compacted;
+        snapshot->next_version = is_later ? version->before : NULL;
+        if (version->version > 0 && version->mod_revision < snapshot->compacted) {
             tn__kv_tree_insert(&snapshot->old, version);
         }
-        key = tn__kv_tree_next(&walk);
+        key = snapshot->next_version != NULL ? key : tn__kv_tree_next(&walk);
     }
     if (key != NULL) {
         next->length = 0;
@@ -369,7 +370,7 @@ bool tn__kv_snapshot_next(struct tn__kv_snapshot *snapshot, struct tn__span *byt
             return false;
         }
         snapshot->given = out->length = 0;
-        host->lock(host->context);
+        tn__kv_lock_in_turn(host);
         step_snapshot(snapshot);
         host->unlock(host->context);
     }
@@ -390,11 +391,8 @@ void tn__kv_snapshot_end(struct tn__kv_snapshot *snapshot)
     const struct tn__kv_host *host = &snapshot->kv->host;
     tn__kv_tree_clear(&snapshot->old);
     host->lock(host->context);
-    bool is_last = tn__kv_unpin(snapshot->store, &snapshot->pin);
+    tn__kv_unpin(snapshot->store, &snapshot->pin);
     host->unlock(host->context);
-    if (is_last) {
-        tn__kv_store_free(snapshot->store);
-    }
     tn__bolt_free(&snapshot->writer);
     tn__kv_auth_clear(&snapshot->auth);
     tn__arena_clear(&snapshot->arena);

@@ -116,6 +116,38 @@ void tn__kv_store_free(struct tn__kv_store *store)
     give_back(store, store);
 }
 
+/* Free one item, or its place in a tree. False: there is none. */
+static bool free_one_item(struct tn__kv_store *store)
+{
+    struct tn__kv_version *version = store->loose;
+    if (version != NULL) {
+        store->loose = version->before;
+        give_back(store, version);
+        return true;
+    }
+    struct tn__kv_key *key = tn__kv_tree_dismantle(&store->keys);
+    store->loose = key != NULL ? key->last : NULL;
+    void *item = key != NULL ? key : tn__kv_tree_dismantle(&store->leases);
+    if (item != NULL) {
+        give_back(store, item);
+    }
+    return item != NULL || tn__kv_tree_dismantle(&store->attached) != NULL ||
+           tn__kv_tree_dismantle(&store->dues) != NULL;
+}
+
+bool tn__kv_store_dismantle(struct tn__kv_store *store, uint64_t items_max)
+{
+    tn_assert(store->pins == NULL);
+    for (uint64_t i = 0; i < items_max; i++) {
+        if (!free_one_item(store)) {
+            store->bytes = store->bytes_spent = 0;
+            tn__kv_store_free(store);
+            return false;
+        }
+    }
+    return true;
+}
+
 bool tn__kv_is_raised(const struct tn__kv_store *store, uint32_t alarm)
 {
     for (uint32_t i = 0; i < store->alarms_count; i++) {
@@ -132,14 +164,13 @@ void tn__kv_pin(struct tn__kv_store *store, struct tn__kv_pin *pin, int64_t revi
     store->pins = pin;
 }
 
-bool tn__kv_unpin(struct tn__kv_store *store, const struct tn__kv_pin *pin)
+void tn__kv_unpin(struct tn__kv_store *store, const struct tn__kv_pin *pin)
 {
     struct tn__kv_pin **link = &store->pins;
     while (*link != pin) {
         link = &(*link)->next;
     }
     *link = pin->next;
-    return store->retired && store->pins == NULL;
 }
 
 /* ---- Keys ------------------------------------------------------------------------------------ */
@@ -276,7 +307,16 @@ bool tn__kv_end_change(struct tn__kv_store *store)
     bool changed = store->changing;
     store->revision = tn__kv_present(store);
     store->changing = false;
-    tn__kv_tree_clear(&store->detached);
+    if (store->detached.count > 0) {
+        struct tn__kv_tree detached = store->detached;
+        store->detached =
+            (struct tn__kv_tree){.memory = store->memory, .place_of = place_of_detached};
+        bool pauses = tn__kv_pause(store);
+        tn__kv_tree_clear(&detached);
+        if (pauses) {
+            tn__kv_resume(store);
+        }
+    }
     return changed;
 }
 
@@ -415,6 +455,7 @@ void tn__kv_end_lease(struct tn__kv_store *store, struct tn__kv_lease *lease)
         }
         tn__kv_delete_key(store, key);
     }
+    tn__kv_listings_keep(store, lease);
     tn__kv_tree_remove(&store->dues, lease);
     tn__kv_tree_remove(&store->leases, lease);
     give_back(store, lease);

@@ -119,11 +119,11 @@ struct tn__kv_store {
     struct tn__kv_tree dues;   /* the same, by due time */
     struct tn__kv_journal journal;
     struct tn__kv_pin *pins;
+    struct tn__kv_listing *listings; /* that are under way (kv_listing.c) */
     struct tn__kv_execution command;
     int64_t revision;
     int64_t compacted; /* -1: never */
     bool changing;     /* the command that runs has made the next revision */
-    bool retired;      /* another state has taken its place: it is freed after the last pin */
     uint64_t renewals_count;
     uint64_t surveys_count; /* of this member */
     uint32_t drift_ppm;
@@ -138,19 +138,23 @@ struct tn__kv_store {
     uint32_t seats_count;
     struct tn__kv_seat seats[TN_MEMBERS_MAX];
     struct tn__kv_auth auth;
+    /* When another state has taken its place: */
+    struct tn__kv_store *next_retired;
+    struct tn__kv_version *loose; /* versions whose key is freed */
 };
 
 struct tn__kv_store *tn__kv_store_new(const struct tn__memory *memory);
 
 void tn__kv_store_free(struct tn__kv_store *store);
 
+/* The same in steps of so many items. No other use may follow the first step. False: it is gone. */
+bool tn__kv_store_dismantle(struct tn__kv_store *store, uint64_t items_max);
+
 /* Has a member raised this alarm? (enum tn__etcd_alarm_type) */
 bool tn__kv_is_raised(const struct tn__kv_store *store, uint32_t alarm);
 
 void tn__kv_pin(struct tn__kv_store *store, struct tn__kv_pin *pin, int64_t revision);
-
-/* Returns true if the state was retired and had no other pin: then the caller frees it. */
-bool tn__kv_unpin(struct tn__kv_store *store, const struct tn__kv_pin *pin);
+void tn__kv_unpin(struct tn__kv_store *store, const struct tn__kv_pin *pin);
 
 /* ---- Keys ------------------------------------------------------------------------------------ */
 
@@ -203,7 +207,7 @@ void tn__kv_put_key(struct tn__kv_store *store, struct tn__span bytes, struct tn
                     int64_t lease);
 void tn__kv_delete_key(struct tn__kv_store *store, struct tn__kv_key *key);
 
-/* The end of a command. Returns true if it has made a revision. */
+/* The end of a revision. Returns true if the command has made one. It may pause behind it. */
 bool tn__kv_end_change(struct tn__kv_store *store);
 
 /* Look at up to `changes_max` changes and free what they have replaced. Returns false when nothing
@@ -227,6 +231,9 @@ void tn__kv_age_lease(struct tn__kv_store *store, struct tn__kv_lease *lease, tn
 /* The reverse. */
 tn_time tn__kv_lease_age(const struct tn__kv_store *store, const struct tn__kv_lease *lease,
                          tn_time now);
+
+/* The lease is about to end, or to get another `renewal`: let listings take it (kv_listing.c). */
+void tn__kv_listings_keep(const struct tn__kv_store *store, const struct tn__kv_lease *lease);
 
 /* Delete the attached keys, in their order and in steps, and the lease. */
 void tn__kv_end_lease(struct tn__kv_store *store, struct tn__kv_lease *lease);

@@ -322,6 +322,30 @@ void tn__kv_tree_clear(struct tn__kv_tree *tree)
     tree->gap.levels = 0;
 }
 
+static void *take_last_below(const struct tn__kv_tree *tree, struct tn__kv_node *node)
+{
+    if (node->level == 0) {
+        return node->items[--node->count];
+    }
+    struct tn__kv_node *child = node->children[node->count - 1].node;
+    void *item = take_last_below(tree, child);
+    if (child->count == 0) {
+        free_node(tree, child);
+        node->count -= 1;
+    }
+    return item;
+}
+
+void *tn__kv_tree_dismantle(struct tn__kv_tree *tree)
+{
+    void *item = tree->count > 0 ? take_last_below(tree, tree->root) : NULL;
+    tree->count -= item != NULL ? 1 : 0;
+    if (tree->count == 0) {
+        tn__kv_tree_clear(tree);
+    }
+    return item;
+}
+
 /* ---- Walking --------------------------------------------------------------------------------- */
 
 void tn__kv_tree_seek(const struct tn__kv_tree *tree, struct tn__kv_place place,

@@ -74,6 +74,10 @@ void tn__kv_tree_remove(struct tn__kv_tree *tree, const void *item);
 /* Remove all items. */
 void tn__kv_tree_clear(struct tn__kv_tree *tree);
 
+/* The same in steps: remove the last item and return it; NULL: there is none. Only this function
+ * and tn__kv_tree_clear() may follow. */
+void *tn__kv_tree_dismantle(struct tn__kv_tree *tree);
+
 /* Begin with the first item that is not before the place. */
 void tn__kv_tree_seek(const struct tn__kv_tree *tree, struct tn__kv_place place,
                       struct tn__kv_walk *walk);

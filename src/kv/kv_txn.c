@@ -6,7 +6,6 @@
  *   run()     the operations in their order; later ones see what earlier ones have changed.
  *
  * As a command, it may pause after each key and each operation (kv_pause.h). */
-#include "base/assert.h"
 #include "base/numbers.h"
 #include "kv/kv_internal.h"
 #include "kv/kv_pause.h"
@@ -116,31 +115,29 @@ void tn__kv_delete_range(struct tn__kv_store *store,
 
 /* ---- Compares -------------------------------------------------------------------------------- */
 
-/* `version` NULL: there is no key. Then all numbers count as 0, and no value is right. */
-static bool holds_for(const struct tn__etcd_compare *compare, const struct tn__kv_version *version)
+bool tn__kv_holds_for(const struct tn__etcd_compare *compare, const struct tn__etcd_pair *pair)
 {
-    static const struct tn__kv_version none;
+    static const struct tn__etcd_pair none;
     int order = 0;
-    if (compare->target == TN_ETCD_COMPARE_VALUE && version == NULL) {
+    if (compare->target == TN_ETCD_COMPARE_VALUE && pair == NULL) {
         return false;
     }
-    version = version != NULL ? version : &none;
+    pair = pair != NULL ? pair : &none;
     switch (compare->target) {
     case TN_ETCD_COMPARE_VERSION:
-        order = tn__compare_numbers(version->version, compare->version);
+        order = tn__compare_numbers(pair->version, compare->version);
         break;
     case TN_ETCD_COMPARE_CREATE:
-        order = tn__compare_numbers(version->create_revision, compare->create_revision);
+        order = tn__compare_numbers(pair->create_revision, compare->create_revision);
         break;
     case TN_ETCD_COMPARE_MOD:
-        order = tn__compare_numbers(version->mod_revision, compare->mod_revision);
+        order = tn__compare_numbers(pair->mod_revision, compare->mod_revision);
         break;
     case TN_ETCD_COMPARE_VALUE:
-        order = tn__span_compare((struct tn__span){version->value, version->value_count},
-                                 compare->value);
+        order = tn__span_compare(pair->value, compare->value);
         break;
     case TN_ETCD_COMPARE_LEASE:
-        order = tn__compare_numbers(version->lease, compare->lease);
+        order = tn__compare_numbers(pair->lease, compare->lease);
         break;
     default:
         break;
@@ -157,6 +154,13 @@ static bool holds_for(const struct tn__etcd_compare *compare, const struct tn__k
     default:
         return true;
     }
+}
+
+static bool holds_for(const struct tn__etcd_compare *compare, const struct tn__kv_version *version)
+{
+    const struct tn__etcd_pair pair =
+        version != NULL ? tn__kv_pair(version) : (struct tn__etcd_pair){0};
+    return tn__kv_holds_for(compare, version != NULL ? &pair : NULL);
 }
 
 /* A compare of a range holds if it holds for each key in it. */
@@ -208,17 +212,23 @@ static void decide(struct tn__kv_store *store, const struct tn__etcd_txn_request
     }
 }
 
+/* As in etcd, only a single range reads the present for a negative revision. */
+enum tn__etcd_error tn__kv_check_txn_revision(int64_t revision, int64_t compacted, int64_t present)
+{
+    if (revision > present) {
+        return TN_ETCD_ERROR_FUTURE_REVISION;
+    }
+    return revision != 0 && revision < compacted ? TN_ETCD_ERROR_COMPACTED : TN_ETCD_ERROR_NONE;
+}
+
 /* A small request can ask for the whole store many times, and all members make the response. So
  * read the range once before anything is changed, and count its bytes. */
 static enum tn__etcd_error check_range(struct tn__kv_store *store,
                                        const struct tn__etcd_range_request *request,
                                        size_t *bytes_left)
 {
-    enum tn__etcd_error error = tn__kv_check_revision(store, request->revision);
-    if (request->revision < 0 && request->revision < store->compacted) {
-        error =
-            TN_ETCD_ERROR_COMPACTED; /* as in etcd: only a single range reads the present then */
-    }
+    enum tn__etcd_error error =
+        tn__kv_check_txn_revision(request->revision, store->compacted, store->revision);
     if (error != TN_ETCD_ERROR_NONE) {
         return error;
     }
@@ -365,14 +375,4 @@ bool tn__kv_txn_has_range(const struct tn__etcd_txn_request *request)
 bool tn__kv_only_reads(const struct tn__etcd_txn_request *request)
 {
     return !has(request, is_change);
-}
-
-enum tn__etcd_error tn__kv_read(struct tn__kv *kv, const struct tn__etcd_txn_request *request,
-                                struct tn__arena *arena, struct tn__etcd_txn_response *response)
-{
-    tn_assert(tn__kv_only_reads(request));
-    *response = (struct tn__etcd_txn_response){0};
-    return tn__kv_is_raised(kv->store, TN_ETCD_ALARM_CORRUPT)
-               ? TN_ETCD_ERROR_CORRUPT
-               : tn__kv_txn(kv->store, request, arena, response);
 }

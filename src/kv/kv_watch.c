@@ -70,7 +70,7 @@ void tn__kv_cursor_begin(struct tn__kv *kv)
 void tn__kv_cursor_end(struct tn__kv *kv)
 {
     tn_assert(kv->cursor.is_open);
-    (void)tn__kv_unpin(kv->store, &kv->cursor.pin); /* the present state is not retired */
+    tn__kv_unpin(kv->store, &kv->cursor.pin);
     kv->cursor.is_open = false;
 }
 
@@ -78,7 +78,7 @@ void tn__kv_cursor_move(struct tn__kv *kv, struct tn__kv_store *store)
 {
     struct tn__kv_cursor *cursor = &kv->cursor;
     if (cursor->is_open) {
-        (void)tn__kv_unpin(kv->store, &cursor->pin); /* it is not retired yet */
+        tn__kv_unpin(kv->store, &cursor->pin);
         tn__kv_pin(store, &cursor->pin, later_revision(cursor->pin.revision, store->compacted));
         cursor->has_moved = true;
     }
@@ -333,8 +333,6 @@ void tn__kv_events_free(struct tn__kv_events *events)
 {
     struct tn__kv_store *store = events->store;
     const struct tn__memory *memory = store->memory;
-    if (tn__kv_unpin(store, &events->pin)) {
-        tn__kv_store_free(store);
-    }
+    tn__kv_unpin(store, &events->pin);
     (void)memory->allocate(memory->context, events, 0);
 }

@@ -11,7 +11,10 @@
  * once.
  *
  * The group takes a limited number of commands. Further ones wait in the *backlog*, in their order.
- * That wait does not count as their time while the commands before them succeed. */
+ * That wait does not count as their time while the commands before them succeed.
+ *
+ * Attempts to read are limited, too. Further reads wait, and then share one attempt. It begins
+ * after each of them, so its outcome holds for all. */
 #include "service/etcd_internal.h"
 
 #include <tenure/error.h>
@@ -24,6 +27,9 @@
 
 /* Commands wait while so many bytes are under way, or as many commands as ids are kept. */
 #define PROPOSED_BYTES_MAX (32U << 20)
+
+/* Reads that share one attempt. All of them are served in the event of its outcome. */
+#define SHARING_READS_MAX 16U
 
 /* ---- Once-only ids --------------------------------------------------------------------------- */
 
@@ -156,11 +162,37 @@ static void attempt_command(struct tn__etcd_ask *ask)
     TN__HOST_WITH(service, propose, ask, tn__etcd_hold(service->options.election_ns));
 }
 
+/* The first read of an attempt goes to the host, and has the others behind it. A host that has
+ * stopped gives each outcome at once, which leads here again. */
+static void move_reads(struct tn__service *service)
+{
+    struct tn__etcd_reads *reads = &service->reads;
+    if (reads->is_moving) {
+        return;
+    }
+    reads->is_moving = true;
+    while (reads->first != NULL && reads->attempts_count < service->options.reads_max) {
+        struct tn__etcd_ask *ask = reads->first;
+        struct tn__etcd_ask *last = ask;
+        for (uint32_t count = 1; count < SHARING_READS_MAX && last->after != NULL; count++) {
+            last = last->after;
+        }
+        reads->first = last->after;
+        last->after = NULL;
+        reads->attempts_count += 1;
+        TN__HOST_WITH(service, read, ask, tn__etcd_hold(service->options.election_ns));
+    }
+    reads->is_moving = false;
+}
+
 static void attempt_read(struct tn__etcd_ask *ask)
 {
-    struct tn__service *service = ask->service;
+    struct tn__etcd_reads *reads = &ask->service->reads;
     ask->state = TN_ETCD_ASK_READS;
-    TN__HOST_WITH(service, read, ask, tn__etcd_hold(service->options.election_ns));
+    ask->after = NULL;
+    *(reads->first != NULL ? &reads->last->after : &reads->first) = ask;
+    reads->last = ask;
+    move_reads(ask->service);
 }
 
 static void end_ask(struct tn__etcd_ask *ask, int error, uint64_t *failed_count)
@@ -172,7 +204,7 @@ static void end_ask(struct tn__etcd_ask *ask, int error, uint64_t *failed_count)
     ask->done(ask, verdict);
 }
 
-static void end_read_attempt(struct tn__etcd_ask *ask, int error)
+static void end_shared_read(struct tn__etcd_ask *ask, int error)
 {
     struct tn__etcd_counters *counters = &ask->service->counters;
     if (ask == &ask->service->renewals.survey.ask) { /* it is no client's, and has its own timer */
@@ -183,6 +215,18 @@ static void end_read_attempt(struct tn__etcd_ask *ask, int error)
     } else {
         end_ask(ask, error, &counters->failed_reads);
     }
+}
+
+/* The attempt keeps its place until the end, so reads that try again share the next one. */
+static void end_read_attempt(struct tn__etcd_ask *ask, int error)
+{
+    struct tn__service *service = ask->service;
+    for (struct tn__etcd_ask *after; ask != NULL; ask = after) {
+        after = ask->after;
+        end_shared_read(ask, error);
+    }
+    service->reads.attempts_count -= 1;
+    move_reads(service);
 }
 
 static bool takes_command(const struct tn__etcd_backlog *backlog)

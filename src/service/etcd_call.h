@@ -4,12 +4,13 @@
  *   etcd_routes.c   the methods, and the functions that serve them
  *   etcd_member.c   the opening of the store, and whether this member can serve
  *   etcd_keeper.c   what is done without a call: ends of leases, compaction
- *   etcd_kv.c       range, put, delete, transactions, compaction
- *   etcd_long_txn.c the long answer of a transaction that only reads
+ *   etcd_kv.c       ranges
+ *   etcd_txn.c      transactions
  *   etcd_lease.c    leases; etcd_renewals.h has what the members do for them
+ *   etcd_lists.c    the list of leases, and the keys of one
  *   etcd_feed.c     wakes watchers when the store changes; etcd_index.c finds them
  *   etcd_watch.c    streams of changes; etcd_events.c writes their events
- *   etcd_election.c locks and elections
+ *   etcd_election.c locks and elections; etcd_leader.c finds and observes the leader of a name
  *   etcd_auth.c     the user of a call; users, roles and logins
  *
  * Families take and give messages as structs, and do not know how these reach the client. The host
@@ -81,17 +82,22 @@ enum tn__etcd_input {
     TN_ETCD_INPUT_GONE, /* the message was wrong, which is answered, or the client has gone */
 };
 
-/* A part of the answer to a transaction whose operations are all ranges. */
+/* A part of the long answer to a transaction: the beginning of a transaction, which may be an inner
+ * one, or a part of a range. */
 struct tn__etcd_txn_part {
-    const struct tn__etcd_txn_response
-        *head; /* without responses; NULL: it is not the first part */
-    const struct tn__etcd_range_response
-        *range;                 /* a part of one range: see tn__etcd_range_part() */
-    const size_t *ranges_bytes; /* of each range, if the form has `part_bytes` */
-    size_t ranges_count;
-    size_t place; /* of `range` among them */
-    bool ends_range;
+    const struct tn__etcd_txn_response *head;    /* without its responses; NULL: it is a range */
+    const struct tn__etcd_range_response *range; /* see tn__etcd_range_part() */
+    size_t bytes;   /* of that whole transaction or range, if the form has `part_bytes` */
+    uint32_t depth; /* how many transactions are around it */
+    bool is_first;  /* it is the first operation of its transaction */
+    /* How many end with this part: its own transaction or range, then those around it. More than
+     * `depth`: the answer ends. */
+    uint32_t ends_count;
 };
+
+/* The part as protobuf. All parts, one behind the other, are the message. Returns its length, and
+ * writes it unless `bytes` is NULL. */
+size_t tn__etcd_txn_part_write(const struct tn__etcd_txn_part *part, uint8_t *bytes);
 
 /* How messages reach the client. Nothing is written after the end of an answer. */
 struct tn__etcd_form {
@@ -125,8 +131,11 @@ struct tn__etcd_form {
     void (*free)(struct tn__etcd_call *call);
     /* See tn__etcd_await_room(). NULL: there is always room. */
     bool (*await_room)(struct tn__etcd_call *call, size_t bytes);
-    /* The last part ends the answer. NULL: such an answer is refused. */
     void (*write_txn_part)(struct tn__etcd_call *call, const struct tn__etcd_txn_part *part);
+    /* As `write_part`, of a response whose last field is a list. Each part has items of it. The
+     * first part has a header and all other fields, and the further ones have none. */
+    void (*write_list_part)(struct tn__etcd_call *call, const struct tn__etcd_type *type,
+                            const void *part, size_t bytes, bool is_last);
 };
 
 /* How a family goes on with a call that it has begun to serve. Each function is needed only by a

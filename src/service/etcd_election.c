@@ -20,7 +20,7 @@
  *   - this bid has created the key, so no other bid has had it; or
  *   - this bid has waited, and an older key is still there, so no bid can have been answered.
  * A key that is not deleted ends with its lease. */
-#include "service/etcd_feed.h"
+#include "service/etcd_leader.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -30,22 +30,8 @@
 /* Seconds of a lease that the server grants. */
 #define LEASE_TTL 60
 
-/* Bytes of events that an observer takes in one turn. */
-#define OBSERVER_BYTES (48U << 10)
-
-/* The status code of the errors below, which are not in the table of errors.h. */
-#define ELECTION_ERROR_CODE 2U
-
-#define TXN_REQUEST(...) (&(struct tn__etcd_txn_request){__VA_ARGS__})
-
-/* All keys below NAME/. */
-struct place {
-    struct tn__span from;
-    struct tn__span end;
-};
-
 struct bid {
-    struct place place;
+    struct tn__etcd_place place;
     struct tn__etcd_leader_key own; /* `rev` is 0 until the key was put */
     struct tn__span value;
     int64_t written_revision;              /* at which this bid has written the key; 0: not known */
@@ -68,47 +54,10 @@ struct bid {
 
 /* ---- Common ---------------------------------------------------------------------------------- */
 
-/* False: there is no memory, which is answered. */
-static bool make_place(struct tn__etcd_call *call, struct tn__span name, struct place *place)
-{
-    uint8_t *bytes = tn__arena_take(&call->arena, 2 * (name.count + 1));
-    if (bytes == NULL) {
-        tn__etcd_fail(call, TN_ETCD_ERROR_TOO_LARGE);
-        return false;
-    }
-    for (uint32_t i = 0; i < 2; i++) {
-        uint8_t *copy = bytes + i * (name.count + 1);
-        if (name.count > 0) {
-            memcpy(copy, name.at, name.count);
-        }
-        copy[name.count] = (uint8_t)('/' + i); /* the range ends at the next character */
-    }
-    place->from = (struct tn__span){bytes, name.count + 1};
-    place->end = (struct tn__span){bytes + name.count + 1, name.count + 1};
-    return true;
-}
-
 static struct tn__etcd_compare created_at(struct tn__span key, int64_t revision)
 {
     return (struct tn__etcd_compare){
         .target = TN_ETCD_COMPARE_CREATE, .key = key, .which = 5, .create_revision = revision};
-}
-
-/* Run a transaction that only reads, with the rights of the client. With the store's lock. False:
- * it has failed, which is answered. */
-static bool read_store(struct tn__etcd_call *call, const struct tn__etcd_txn_request *txn,
-                       struct tn__arena *arena, struct tn__etcd_txn_response *response)
-{
-    struct tn__kv *kv = call->service->kv;
-    tn_assert(call->service->is_held);
-    enum tn__etcd_error error = tn__kv_may_run(kv, &call->client, TN_KV_TXN, txn);
-    if (error == TN_ETCD_ERROR_NONE) {
-        error = tn__kv_read(kv, txn, arena, response);
-    }
-    if (error != TN_ETCD_ERROR_NONE) {
-        tn__etcd_fail(call, error);
-    }
-    return error == TN_ETCD_ERROR_NONE;
 }
 
 static void answer_header(struct tn__etcd_call *call, void *response)
@@ -138,26 +87,13 @@ static void answer_bid(struct tn__etcd_call *call)
     }
 }
 
-/* From the present revision on [with the lock]. */
-static void follow_key(struct tn__etcd_call *call, struct tn__etcd_follower *follower,
-                       struct tn__span key, struct tn__span range_end, bool only_deletions)
-{
-    uint32_t filter = TN_ETCD_NOPUT;
-    tn__etcd_unfollow(call->service, follower);
-    follower->owner = call;
-    tn__etcd_follow(
-        call->service, follower,
-        &(struct tn__etcd_watch_create_request){
-            .key = key, .range_end = range_end, .filters = {&filter, only_deletions ? 1 : 0}});
-}
-
 static void follow_both_keys(struct tn__etcd_call *call)
 {
     struct bid *bid = call->detail;
     const struct tn__span keys[] = {bid->own.key, {bid->before.bytes, bid->before.length}};
     tn_assert(call->state == TN_ETCD_SERVED && !bid->is_over);
     for (uint32_t i = 0; i < 2; i++) {
-        follow_key(call, &bid->followers[i], keys[i], (struct tn__span){0}, true);
+        tn__etcd_follow_key(call, &bid->followers[i], keys[i], (struct tn__span){0}, 0, true);
     }
 }
 
@@ -168,30 +104,14 @@ static void unfollow_both_keys(struct tn__etcd_call *call)
     tn__etcd_unfollow(call->service, &bid->followers[1]);
 }
 
-/* The bid was woken. Look anew if the own key is gone, or the one before it. */
-static void go_on_bid(struct tn__etcd_call *call)
+/* Are the own key and the one before it still there [with the lock]? */
+static bool has_both_keys(const struct tn__etcd_call *call)
 {
-    struct bid *bid = call->detail;
-    struct tn__arena arena;
-    struct tn__etcd_txn_response response = {0};
-    struct tn__etcd_compare both[] = {
-        created_at(bid->own.key, bid->own.rev),
-        created_at((struct tn__span){bid->before.bytes, bid->before.length}, bid->before_revision),
-    };
-    tn_assert(bid->before_revision > 0); /* a bid that is SERVED waits for a key */
-    tn__etcd_arena_init(call->service, &arena);
-    tn__etcd_lock(call->service);
-    bool is_read = read_store(call, TXN_REQUEST(.compare = {both, 2}), &arena, &response);
-    if (is_read && response.succeeded) {
-        follow_both_keys(call);
-    } else {
-        unfollow_both_keys(call);
-    }
-    tn__etcd_unlock(call->service);
-    tn__arena_clear(&arena);
-    if (is_read && !response.succeeded) {
-        tn__etcd_latest(call);
-    }
+    const struct bid *bid = call->detail;
+    const struct tn__span before = {bid->before.bytes, bid->before.length};
+    tn_assert(bid->before_revision > 0);
+    return tn__kv_created(call->service->kv, bid->own.key) == bid->own.rev &&
+           tn__kv_created(call->service->kv, before) == bid->before_revision;
 }
 
 static void wait_for(struct tn__etcd_call *call, const struct tn__etcd_pair *before)
@@ -210,6 +130,9 @@ static void wait_for(struct tn__etcd_call *call, const struct tn__etcd_pair *bef
     bid->before.length = count;
     bid->before_revision = before->create_revision;
     follow_both_keys(call);
+    if (!has_both_keys(call)) { /* it has gone during the search */
+        tn__etcd_queue(call);
+    }
 }
 
 /* The store has all that was committed when the call asked for it. Find the last key before the own
@@ -218,33 +141,42 @@ static void find_key_before(struct tn__etcd_call *call)
 {
     struct bid *bid = call->detail;
     struct tn__arena arena;
-    struct tn__etcd_txn_response response = {0};
+    struct tn__etcd_range_response found;
     tn_assert(bid->own.rev > 0 && !bid->is_over);
-    struct tn__etcd_compare is_there = created_at(bid->own.key, bid->own.rev);
-    struct tn__etcd_range_request before = {
-        .key = bid->place.from,
-        .range_end = bid->place.end,
-        .limit = 1,
-        .sort_order = TN_ETCD_SORT_DESCEND,
-        .sort_target = TN_ETCD_SORT_CREATE,
-        .keys_only = true,
-        .max_create_revision = bid->own.rev - 1,
-    };
-    struct tn__etcd_request_op op = {.which = TN_ETCD_OP_RANGE, .request_range = &before};
+    bid->place.wanted.sort_order = TN_ETCD_SORT_DESCEND;
+    bid->place.wanted.max_create_revision = bid->own.rev - 1;
     tn__etcd_arena_init(call->service, &arena);
     tn__etcd_lock(call->service);
-    if (!read_store(call, TXN_REQUEST(.compare = {&is_there, 1}, .success = {&op, 1}), &arena,
-                    &response)) {
-        /* It is answered. */
-    } else if (!response.succeeded) {
-        tn__etcd_refuse(call, ELECTION_ERROR_CODE, "mutex: session is expired");
-    } else if (response.responses.at[0].response_range->kvs.count > 0) {
-        wait_for(call, &response.responses.at[0].response_range->kvs.at[0]);
+    if (!tn__etcd_may_read_place(call, &bid->place) ||
+        !tn__etcd_search_place(call, &bid->place, &arena, &found)) {
+        /* It is answered, or goes on. */
+    } else if (tn__kv_created(call->service->kv, bid->own.key) != bid->own.rev) {
+        tn__etcd_refuse(call, TN_ETCD_ELECTION_CODE, "mutex: session is expired");
+    } else if (found.kvs.count > 0) {
+        wait_for(call, &found.kvs.at[0]);
     } else {
         answer_bid(call);
     }
     tn__etcd_unlock(call->service);
     tn__arena_clear(&arena);
+}
+
+/* The bid searches, or was woken. Then it looks anew if one of its two keys is gone. */
+static void go_on_bid(struct tn__etcd_call *call)
+{
+    const struct bid *bid = call->detail;
+    if (bid->place.search != NULL) {
+        find_key_before(call);
+        return;
+    }
+    tn__etcd_lock(call->service);
+    bool may_read = tn__etcd_may_read_place(call, &bid->place);
+    bool waits = may_read && has_both_keys(call);
+    (waits ? follow_both_keys : unfollow_both_keys)(call);
+    tn__etcd_unlock(call->service);
+    if (may_read && !waits) {
+        tn__etcd_latest(call);
+    }
 }
 
 /* ---- Bids: the own key ----------------------------------------------------------------------- */
@@ -356,9 +288,8 @@ static void withdraw_bid(struct tn__etcd_call *call)
     struct tn__etcd_compare is_oldest = created_at(bid->place.from, bid->own.rev - 1);
     is_oldest.result = TN_ETCD_GREATER;
     is_oldest.range_end = bid->place.end;
-    struct tn__etcd_request_op unless_oldest = {
-        TN_ETCD_OP_TXN,
-        .request_txn = TXN_REQUEST(.compare = {&is_oldest, 1}, .failure = {&delete_op, 1})};
+    struct tn__etcd_txn_request inner = {.compare = {&is_oldest, 1}, .failure = {&delete_op, 1}};
+    struct tn__etcd_request_op unless_oldest = {TN_ETCD_OP_TXN, .request_txn = &inner};
     struct tn__etcd_txn_request txn = {.compare = {&is_unchanged, 1}, .success = {&delete_op, 1}};
     tn_assert(!bid->is_over && call->state == TN_ETCD_OVER);
     if (bid->written_revision == 0) {
@@ -379,6 +310,7 @@ static void withdraw_bid(struct tn__etcd_call *call)
 static void end_bid(struct tn__etcd_call *call)
 {
     struct bid *bid = call->detail;
+    tn__etcd_end_search(call->service, &bid->place);
     if (bid->followers[0].state != TN_ETCD_FOLLOWER_OFF) {
         tn__etcd_lock(call->service);
         unfollow_both_keys(call);
@@ -414,7 +346,7 @@ static void begin_bid(struct tn__etcd_call *call, struct tn__span name, int64_t 
     bid->is_lock = is_lock;
     call->detail = bid;
     call->family = &bid_family;
-    if (!make_place(call, name, &bid->place)) {
+    if (!tn__etcd_make_place(call, name, &bid->place)) {
         return;
     }
     if (lease != 0) {
@@ -469,7 +401,7 @@ static struct guarded *guard(struct tn__etcd_call *call, const struct tn__etcd_l
 {
     struct guarded *guarded = tn__arena_take(&call->arena, sizeof(*guarded));
     if (leader == NULL) {
-        tn__etcd_refuse(call, ELECTION_ERROR_CODE, "\"leader\" field must be provided");
+        tn__etcd_refuse(call, TN_ETCD_ELECTION_CODE, "\"leader\" field must be provided");
         return NULL;
     }
     if (guarded == NULL) {
@@ -488,7 +420,7 @@ static void answer_proclaimed(struct tn__etcd_call *call, void *message)
     if (response->succeeded) {
         answer_header(call, message);
     } else {
-        tn__etcd_refuse(call, ELECTION_ERROR_CODE, "election: not leader");
+        tn__etcd_refuse(call, TN_ETCD_ELECTION_CODE, "election: not leader");
     }
 }
 
@@ -517,172 +449,5 @@ void tn__etcd_resign(struct tn__etcd_call *call)
                                                    .request_delete_range = &guarded->deletion};
         call->family = &release_family;
         tn__etcd_run(call, TN_KV_TXN, &guarded->txn, &tn__etcd_txn_response_type);
-    }
-}
-
-/* ---- The leader ------------------------------------------------------------------------------ */
-
-/* Find the pair of the leader, which points into the arena and the store. With the store's lock.
- * NULL: there is none, or the client may not know; that is answered. */
-static struct tn__etcd_pair *find_leader(struct tn__etcd_call *call, const struct place *place,
-                                         struct tn__arena *arena)
-{
-    struct tn__etcd_txn_response response = {0};
-    struct tn__etcd_range_request first = {
-        .key = place->from,
-        .range_end = place->end,
-        .limit = 1,
-        .sort_order = TN_ETCD_SORT_ASCEND,
-        .sort_target = TN_ETCD_SORT_CREATE,
-    };
-    struct tn__etcd_request_op op = {.which = TN_ETCD_OP_RANGE, .request_range = &first};
-    if (!read_store(call, TXN_REQUEST(.success = {&op, 1}), arena, &response)) {
-        return NULL;
-    }
-    const struct tn__etcd_range_response *found = response.responses.at[0].response_range;
-    return found->kvs.count > 0 ? &found->kvs.at[0] : NULL;
-}
-
-void tn__etcd_leader(struct tn__etcd_call *call)
-{
-    const struct tn__etcd_leader_request *request = call->request;
-    struct place place;
-    struct tn__etcd_header header;
-    if (!make_place(call, request->name, &place)) {
-        return;
-    }
-    tn__etcd_lock(call->service);
-    tn__etcd_header(call->service, &header);
-    struct tn__etcd_pair *leader = find_leader(call, &place, &call->arena);
-    if (leader != NULL) {
-        tn__etcd_answer(call, &tn__etcd_leader_response_type,
-                        &(struct tn__etcd_leader_response){.header = &header, .kv = leader});
-    } else { /* unless it is answered */
-        tn__etcd_refuse(call, ELECTION_ERROR_CODE, "election: no leader");
-    }
-    tn__etcd_unlock(call->service);
-}
-
-/* An observer follows the key of one leader after the other. Without a leader it follows all keys
- * of the name. */
-struct observation {
-    struct place place;
-    struct tn__buffer key; /* of the leader; empty: there is none */
-    struct tn__etcd_follower follower;
-};
-
-/* `revision`: of the store; 0: the present one. */
-static void tell_leader(struct tn__etcd_call *call, struct tn__etcd_pair *leader, int64_t revision)
-{
-    struct tn__etcd_header header;
-    tn__etcd_header(call->service, &header);
-    header.revision = revision != 0 ? revision : header.revision;
-    tn__etcd_result(call, &tn__etcd_leader_response_type,
-                    &(struct tn__etcd_leader_response){.header = &header, .kv = leader}, false);
-}
-
-static void begin_leader(struct tn__etcd_call *call, struct tn__arena *arena)
-{
-    struct observation *observation = call->detail;
-    struct tn__buffer *key = &observation->key;
-    tn_assert(key->length == 0);
-    const struct place *place = &observation->place;
-    tn__etcd_unfollow(call->service, &observation->follower); /* it may point into `key` */
-    struct tn__etcd_pair *leader = find_leader(call, place, arena);
-    if (leader == NULL) {
-        follow_key(call, &observation->follower, place->from, place->end, false);
-        return;
-    }
-    if (!tn__etcd_keep(call, leader->key.count) ||
-        !tn__buffer_make_room(key, call->service->options.heap, leader->key.count)) {
-        tn__etcd_fail(call, TN_ETCD_ERROR_TOO_MANY_REQUESTS);
-        return;
-    }
-    memcpy(key->bytes, leader->key.at, leader->key.count);
-    key->length = leader->key.count;
-    follow_key(call, &observation->follower, (struct tn__span){key->bytes, key->length},
-               (struct tn__span){0}, false);
-    tell_leader(call, leader, 0);
-}
-
-/* Send the values that the leader has put since. Returns true if there may be more to send. */
-static bool follow_leader(struct tn__etcd_call *call, struct tn__arena *arena)
-{
-    struct observation *observation = call->detail;
-    tn_assert(observation->follower.entry.key.at == observation->key.bytes);
-    struct tn__etcd_watch_response response = {0};
-    if (!tn__etcd_feed_step(call->service)) {
-        return true;
-    }
-    if (!tn__etcd_has_news(&observation->follower)) {
-        return false;
-    }
-    struct tn__kv_watcher moved;
-    enum tn__kv_watch_outcome outcome = tn__etcd_find_news(
-        call->service, &observation->follower, OBSERVER_BYTES, arena, &moved, &response);
-    tn__etcd_take_news(call->service, &observation->follower, &moved);
-    bool is_gone = outcome == TN_KV_WATCH_COMPACTED;
-    for (size_t i = 0; i < response.events.count && !is_gone; i++) {
-        is_gone = response.events.at[i].type == TN_ETCD_DELETE;
-        if (!is_gone) {
-            struct tn__etcd_pair *leader = response.events.at[i].kv;
-            tell_leader(call, leader, leader->mod_revision);
-        }
-    }
-    if (is_gone) {
-        observation->key.length = 0;
-    }
-    return is_gone || tn__etcd_has_news(&observation->follower);
-}
-
-static void go_on_observing(struct tn__etcd_call *call)
-{
-    struct observation *observation = call->detail;
-    const struct place *place = &observation->place;
-    struct tn__arena arena;
-    if (!tn__etcd_await_room(call, OBSERVER_BYTES)) {
-        return;
-    }
-    tn__etcd_arena_init(call->service, &arena);
-    tn__etcd_lock(call->service);
-    enum tn__etcd_error error =
-        tn__kv_may_read(call->service->kv, &call->client, place->from, place->end);
-    if (error != TN_ETCD_ERROR_NONE) {
-        tn__etcd_fail(call, error);
-    } else if (observation->key.length == 0) {
-        begin_leader(call, &arena);
-    } else {
-        call->has_more = follow_leader(call, &arena);
-    }
-    tn__etcd_unlock(call->service);
-    tn__arena_clear(&arena);
-}
-
-static void end_observing(struct tn__etcd_call *call)
-{
-    struct observation *observation = call->detail;
-    tn__etcd_lock(call->service);
-    tn__etcd_unfollow(call->service, &observation->follower);
-    tn__etcd_unlock(call->service);
-    tn__etcd_free(call->service->options.heap, observation->key.bytes);
-}
-
-static const struct tn__etcd_family observation_family = {
-    .make_more = go_on_observing,
-    .end = end_observing,
-};
-
-void tn__etcd_observe(struct tn__etcd_call *call)
-{
-    const struct tn__etcd_leader_request *request = call->request;
-    struct observation *observation = tn__arena_take(&call->arena, sizeof(*observation));
-    if (observation == NULL) {
-        tn__etcd_fail(call, TN_ETCD_ERROR_TOO_LARGE);
-        return;
-    }
-    call->detail = observation;
-    call->family = &observation_family;
-    if (make_place(call, request->name, &observation->place)) {
-        tn__etcd_queue(call);
     }
 }

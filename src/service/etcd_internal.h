@@ -7,6 +7,9 @@
 /* How often all calls are looked at. */
 #define TN_ETCD_TICK_NS TN_SECOND
 
+/* What one step of a long answer takes. Its looks are bounded by options.step_looks_max. */
+#define TN_ETCD_STEP_BYTES (16U << 10)
+
 /* Call a function of the host's table. */
 #define TN__HOST(service, function) (service)->options.host->function((service)->options.context)
 #define TN__HOST_WITH(service, function, ...)                                                      \
@@ -147,17 +150,12 @@ void tn__etcd_drop_watchers(struct tn__service *service);
 /* Long answers rest between their steps. Let the first of them go on. */
 void tn__etcd_end_rest(struct tn__service *service);
 
-/* One step of a scan for the call, as tn__kv_scan_next() [with the lock]. */
-bool tn__etcd_scan_step(struct tn__etcd_call *call, struct tn__kv_scan *scan,
-                        struct tn__arena *arena, struct tn__etcd_range_response *part);
-/* About how long the part is, for tn__etcd_await_room(). */
-size_t tn__etcd_pairs_bytes(const struct tn__etcd_range_response *part);
+/* ---- etcd_lists.c ---------------------------------------------------------------------------- */
 
-/* ---- etcd_long_txn.c ------------------------------------------------------------------------- */
-
-/* Answer the call's transaction in parts. It only reads, and its compares have this outcome [with
- * the lock]. Errors: as tn__kv_scan_begin(); TOO_LARGE: the branch has an inner transaction. */
-enum tn__etcd_error tn__etcd_begin_long_txn(struct tn__etcd_call *call, bool succeeded);
+/* Answer with this lease and its keys; NULL: with all leases [with the lock]. The call gets another
+ * family. */
+void tn__etcd_answer_list(struct tn__etcd_call *call,
+                          const struct tn__etcd_lease_time_to_live_response *lease);
 
 /* ---- Where the families begin ---------------------------------------------------------------- */
 

@@ -1,4 +1,4 @@
-/* Keys and values: range, put, delete, transactions, compaction.
+/* Ranges. Puts, deletions and compactions need no family: see tn__etcd_change().
  *
  * A range is read in steps at one revision. A step looks at some keys, with the store's lock, and
  * its pairs are written at once. If the first step finds all, the answer is written whole. Else it
@@ -15,11 +15,6 @@
 #include "service/etcd_internal.h"
 
 #include "base/assert.h"
-#include "etcd/protobuf.h"
-
-/* One step of a range. */
-#define STEP_LOOKS_MAX 1000U
-#define STEP_BYTES (16U << 10)
 
 /* A rest lasts so many times as long as the step before, if there was a write since this time. */
 #define REST_STEPS 8U
@@ -153,29 +148,13 @@ static void measure_part(struct tn__etcd_call *call, struct tn__etcd_range_respo
     }
 }
 
-size_t tn__etcd_pairs_bytes(const struct tn__etcd_range_response *part)
-{
-    size_t bytes = 0;
-    for (size_t i = 0; i < part->kvs.count; i++) {
-        bytes += sizeof(part->kvs.at[i]) + part->kvs.at[i].key.count + part->kvs.at[i].value.count;
-    }
-    return bytes;
-}
-
-bool tn__etcd_scan_step(struct tn__etcd_call *call, struct tn__kv_scan *scan,
-                        struct tn__arena *arena, struct tn__etcd_range_response *part)
-{
-    bool has_more = tn__kv_scan_next(scan, STEP_LOOKS_MAX, STEP_BYTES, arena, part);
-    TN__HOST_WITH(call->service, charge, (uint32_t)part->kvs.count);
-    return has_more;
-}
-
 static void read_part(struct tn__etcd_call *call)
 {
     struct range_answer *range = call->detail;
     struct tn__kv_scan *scan = range->measured != NULL ? range->measured : range->scan;
     tn_assert(call->service->is_held && scan != NULL);
-    range->is_last = !tn__etcd_scan_step(call, scan, &range->arena, &range->part);
+    range->is_last = !tn__kv_scan_next(scan, call->service->options.step_looks_max,
+                                       TN_ETCD_STEP_BYTES, &range->arena, &range->part);
     range->header.revision = range->part.header->revision; /* clients watch from the next one on */
     if (!range->is_last && !range->has_begun && range->bytes == 0) {
         choose_way(call, &range->part);
@@ -191,7 +170,7 @@ static void take_step(struct tn__etcd_call *call)
         read_part(call);
     }
     range->waits =
-        range->measured == NULL && !tn__etcd_await_room(call, tn__etcd_pairs_bytes(&range->part));
+        range->measured == NULL && !tn__etcd_await_room(call, tn__kv_pairs_bytes(&range->part));
     if (range->waits) {
         return;
     }
@@ -268,54 +247,5 @@ void tn__etcd_range_stream(struct tn__etcd_call *call)
         tn__etcd_refuse(call, 12, "a stream of a range has no order and no filter of its own");
     } else {
         tn__etcd_range(call);
-    }
-}
-
-/* ---- Changes --------------------------------------------------------------------------------- */
-
-/* Without room for the answer, it is read again later. */
-static void read_txn(struct tn__etcd_call *call)
-{
-    struct tn__etcd_header header;
-    struct tn__etcd_txn_response response = {0};
-    struct tn__arena arena;
-    tn__arena_init(&arena, call->service->options.memory, SIZE_MAX); /* the store has a bound */
-    tn__etcd_lock(call->service);
-    tn__etcd_header(call->service, &header);
-    struct tn__kv *kv = call->service->kv;
-    enum tn__etcd_error error = tn__kv_may_run(kv, &call->client, TN_KV_TXN, call->request);
-    if (error == TN_ETCD_ERROR_NONE) {
-        error = tn__kv_read(kv, call->request, &arena, &response);
-    }
-    response.header = &header;
-    bool is_long = error == TN_ETCD_ERROR_TOO_LARGE; /* the compares are decided then */
-    if (is_long) {
-        error = tn__etcd_begin_long_txn(call, response.succeeded);
-    }
-    if (error != TN_ETCD_ERROR_NONE) {
-        tn__etcd_fail_executed(call, error);
-    } else if (!is_long && tn__etcd_await_room(
-                               call, tn__protobuf_size(&tn__etcd_txn_response_type, &response))) {
-        tn__etcd_answer(call, &tn__etcd_txn_response_type, &response);
-    }
-    tn__etcd_unlock(call->service);
-    tn__arena_clear(&arena);
-}
-
-static const struct tn__etcd_family txn_family = {.take_latest = read_txn, .make_more = read_txn};
-
-void tn__etcd_txn(struct tn__etcd_call *call)
-{
-    if (!tn__kv_only_reads(call->request)) {
-        tn__etcd_execute(call, TN_KV_TXN, &tn__etcd_txn_response_type);
-        return;
-    }
-    enum tn__etcd_error error =
-        tn__kv_check(call->service->options.kv_host, TN_KV_TXN, call->request);
-    if (error != TN_ETCD_ERROR_NONE) {
-        tn__etcd_fail(call, error);
-    } else {
-        call->family = &txn_family;
-        tn__etcd_latest(call);
     }
 }

@@ -425,25 +425,26 @@ void tn__etcd_lease_keep_alive(struct tn__etcd_call *call)
 static void show_time_to_live(struct tn__etcd_call *call, const uint64_t *told)
 {
     struct tn__etcd_header header;
-    struct tn__etcd_lease_time_to_live_request request =
-        *(const struct tn__etcd_lease_time_to_live_request *)call->request;
-    struct tn__etcd_lease_time_to_live_response response = {.id = request.id, .ttl = -1};
+    const struct tn__etcd_lease_time_to_live_request *request = call->request;
+    struct tn__etcd_lease_time_to_live_response response = {.id = request->id, .ttl = -1};
     tn__etcd_lock(call->service);
     tn__etcd_header(call->service, &header);
     enum tn__etcd_error error =
-        request.keys ? tn__kv_may_see_lease(call->service->kv, &call->client, request.id)
-                     : TN_ETCD_ERROR_NONE;
-    if (error == TN_ETCD_ERROR_NONE && (told == NULL || *told != TN_NOTE_MISSING)) {
-        tn__kv_time_to_live(call->service->kv, &request, &call->arena, &response);
+        request->keys ? tn__kv_may_see_lease(call->service->kv, &call->client, request->id)
+                      : TN_ETCD_ERROR_NONE;
+    if (told == NULL || *told != TN_NOTE_MISSING) {
+        response = tn__kv_time_to_live(call->service->kv, request->id);
     }
     if (told != NULL && response.ttl >= 0) {
         response.ttl = (int64_t)tn__smaller(*told, (uint64_t)response.granted_ttl);
     }
     response.header = &header;
-    if (error == TN_ETCD_ERROR_NONE) {
-        tn__etcd_answer(call, &tn__etcd_lease_time_to_live_response_type, &response);
-    } else {
+    if (error != TN_ETCD_ERROR_NONE) {
         tn__etcd_fail(call, error);
+    } else if (request->keys && response.ttl >= 0) {
+        tn__etcd_answer_list(call, &response); /* it has left the line */
+    } else {
+        tn__etcd_answer(call, &tn__etcd_lease_time_to_live_response_type, &response);
     }
     tn__etcd_unlock(call->service);
 }
@@ -473,16 +474,11 @@ void tn__etcd_lease_time_to_live(struct tn__etcd_call *call)
 
 void tn__etcd_lease_leases(struct tn__etcd_call *call)
 {
-    struct tn__etcd_header header;
-    struct tn__etcd_lease_leases_response response = {0};
     const struct tn__span all = {(const uint8_t *)"", 1};
     tn__etcd_lock(call->service);
-    tn__etcd_header(call->service, &header);
     enum tn__etcd_error error = tn__kv_may_read(call->service->kv, &call->client, all, all);
     if (error == TN_ETCD_ERROR_NONE) {
-        tn__kv_leases(call->service->kv, &call->arena, &response);
-        response.header = &header;
-        tn__etcd_answer(call, &tn__etcd_lease_leases_response_type, &response);
+        tn__etcd_answer_list(call, NULL);
     } else {
         tn__etcd_fail(call, error);
     }

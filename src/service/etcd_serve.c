@@ -79,7 +79,7 @@ void tn__etcd_fail(struct tn__etcd_call *call, enum tn__etcd_error error)
 void tn__etcd_fail_executed(struct tn__etcd_call *call, enum tn__etcd_error error)
 {
     _Static_assert(TN_KV_TXN_BYTES_MAX == (size_t)64 << 20, "the text has this number");
-    if (error == TN_ETCD_ERROR_TOO_LARGE && (call->command == 0 || call->command == TN_KV_TXN)) {
+    if (error == TN_ETCD_ERROR_TOO_LARGE && call->command == TN_KV_TXN) {
         tn__etcd_refuse(call, tn__etcd_error_code(error),
                         "the ranges of this transaction would make an answer of more than 64 MiB, "
                         "so nothing was changed: read them by themselves, or with a limit");

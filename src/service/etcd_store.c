@@ -13,11 +13,18 @@
 /* Calls that one step of a tick looks at. */
 #define TICKED_CALLS_MAX 1000U
 
+/* The defaults of the options. */
+#define STEP_LOOKS_MAX 1000U
+#define READS_MAX 1024U
+
 void tn__service_init(struct tn__service *service, const struct tn__service_options *options)
 {
     tn_assert(options->host != NULL && options->kv != NULL && options->election_ns > 0);
     memset(service, 0, sizeof(*service));
     service->options = *options;
+    service->options.step_looks_max =
+        options->step_looks_max != 0 ? options->step_looks_max : STEP_LOOKS_MAX;
+    service->options.reads_max = options->reads_max != 0 ? options->reads_max : READS_MAX;
     service->kv = options->kv;
     service->tick_at = TN_TIME_NEVER;
     service->member.try_at = TN_TIME_NEVER;
@@ -49,20 +56,26 @@ void tn__etcd_lock(struct tn__service *service)
     tn_assert(!service->is_held);
     TN__HOST(service, hold);
     service->is_held = true;
+    service->held_looks = tn__kv_looks(service->kv);
 }
 
 bool tn__etcd_try_lock(struct tn__service *service)
 {
     tn_assert(!service->is_held);
     service->is_held = TN__HOST(service, try_hold);
+    service->held_looks = service->is_held ? tn__kv_looks(service->kv) : 0;
     return service->is_held;
 }
 
 void tn__etcd_unlock(struct tn__service *service)
 {
     tn_assert(service->is_held);
+    uint64_t looks = tn__kv_looks(service->kv) - service->held_looks;
     service->is_held = false;
     TN__HOST(service, release);
+    if (looks > 0) {
+        TN__HOST_WITH(service, charge, (uint32_t)tn__smaller(looks, INT32_MAX));
+    }
 }
 
 static uint64_t number_in_cluster(const struct tn__service_roster *roster, tn_node_id id)

@@ -95,7 +95,7 @@ struct tn__etcd_ask {
     bool may_happen;             /* an attempt ended with TN_ERROR_UNKNOWN */
     void *attempt;               /* the host's */
     struct tn__etcd_ask *before; /* in service->proposed, or in its backlog */
-    struct tn__etcd_ask *after;
+    struct tn__etcd_ask *after;  /* the same; of a read: in service->reads, or in one attempt */
 };
 
 /* ---- The host -------------------------------------------------------------------------------- */
@@ -201,9 +201,9 @@ struct tn__service_host {
     /* Bytes that no client can guess. False: there are none. */
     bool (*draw_secret)(void *context, uint8_t secret[TN_KV_SECRET_BYTES]);
 
-    /* A step of a long answer has read so many keys. */
-    void (*charge)(void *context, uint32_t keys_count);
-    /* Two readings give the duration of such a step. Only the rest behind it depends on that. */
+    /* Since `hold`, the store has done so many units of work (struct tn__kv_counters). */
+    void (*charge)(void *context, uint32_t looks_count);
+    /* Two readings give the duration of a step. Only the rest behind it depends on that. */
     tn_time (*stopwatch)(void *context);
     /* Serve a call of a method that the host has: see `hosted` of its route. */
     void (*serve)(void *context, struct tn__etcd_call *call);
@@ -222,6 +222,8 @@ struct tn__service_options {
     tn_time election_ns;        /* the lease time of the group's leader */
     tn_time notify_ns;          /* between two messages of progress */
     uint32_t request_bytes_max; /* of a command, and of a fragment of events */
+    uint32_t step_looks_max;    /* units of work in one step of a long read; 0: 1000 */
+    uint32_t reads_max;         /* attempts to read that are under way at a time; 0: 1024 */
 };
 
 /* ---- State ----------------------------------------------------------------------------------- */
@@ -398,6 +400,14 @@ struct tn__etcd_backlog {
     bool is_moving;          /* asks are being taken out of it */
 };
 
+/* Reads that wait until fewer attempts are under way (etcd_ask.c). */
+struct tn__etcd_reads {
+    struct tn__etcd_ask *first;
+    struct tn__etcd_ask *last; /* valid while there is a first one */
+    uint32_t attempts_count;
+    bool is_moving; /* asks are being taken out */
+};
+
 /* The calls of one method, over gRPC and as JSON. */
 #define TN_ETCD_METHODS_MAX 64U
 #define TN_ETCD_CODES_END 17U
@@ -444,12 +454,14 @@ struct tn__service {
     tn_time now;           /* of the latest event */
     uint32_t events_count; /* that have begun and not ended */
     bool is_held;          /* between tn__etcd_lock() and tn__etcd_unlock() */
+    uint64_t held_looks;   /* tn__kv_looks() at the first of these */
     bool is_open;
     tn_time opened_at; /* valid if it is open */
     uint64_t term;     /* the highest that a client was told; 0: none yet */
 
     struct tn__etcd_ask *proposed; /* commands of clients under way */
     struct tn__etcd_backlog backlog;
+    struct tn__etcd_reads reads;
     struct tn__etcd_once once[TN_ETCD_ONCE_MAX];
     uint32_t once_count;
     struct tn__etcd_renewals renewals;

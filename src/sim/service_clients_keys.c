@@ -71,7 +71,7 @@ static void read_keys(const struct writer *writer)
 }
 
 /* If a key was changed lately: put it and another one. Else: delete keys, and read. One that only
- * reads does so in either case. */
+ * reads has an inner transaction, which compares all keys. */
 static void run_txn(const struct writer *writer, bool only_reads)
 {
     uint32_t place = below(writer, KEYS);
@@ -91,7 +91,13 @@ static void run_txn(const struct writer *writer, bool only_reads)
         {TN_ETCD_OP_RANGE, .request_range = &range},
     };
     const struct tn__etcd_txn_request writing = {{&compare, 1}, {ops, 2}, {&ops[2], 2}};
-    const struct tn__etcd_txn_request reading = {{&compare, 1}, {&ops[3], 1}, {&ops[3], 1}};
+    struct tn__etcd_compare of_all = compare;
+    of_all.key = key_at(writer, 0);
+    of_all.range_end = key_at(writer, KEYS);
+    of_all.mod_revision -= 4 * (int64_t)KEYS;
+    struct tn__etcd_txn_request inner = {{&of_all, 1}, {&ops[3], 1}, {&ops[3], below(writer, 2)}};
+    struct tn__etcd_request_op reads[] = {ops[3], {TN_ETCD_OP_TXN, .request_txn = &inner}, ops[3]};
+    const struct tn__etcd_txn_request reading = {{&compare, 1}, {reads, 2}, {&reads[1], 2}};
     tn__client_call(writer->client, "KV/Txn", only_reads ? &reading : &writing, NULL);
 }
 

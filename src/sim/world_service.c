@@ -21,6 +21,12 @@
 /* The store is in use, or too many passwords wait, once in so many times. */
 #define BUSY_ONE_IN 32U
 
+/* Half of the processes have so short steps that a few keys take several, and share their reads. */
+#define SHORT_STEP_LOOKS 4U
+
+/* A step may pass its bound by the nodes of its last searches, and the way through a heap. */
+#define STEP_SLACK_LOOKS 4U
+
 struct tn__world_errand {
     struct tn__world_errand *next;
     struct tn__world_service *host;
@@ -125,11 +131,23 @@ static tn_time run_errands(struct tn__world_service *host, tn_time until)
 
 /* ---- Attempts -------------------------------------------------------------------------------- */
 
+/* Those that an event may serve beside its own: calls that wait for the same thing. */
+static uint32_t count_calls(const struct tn__world_service *host)
+{
+    uint32_t count = 0;
+    for (const struct tn__etcd_call *call = host->service.calls; call != NULL; call = call->older) {
+        count += call->state != TN_ETCD_SERVED && call->state != TN_ETCD_PROPOSES;
+    }
+    return count + 1;
+}
+
 static void give_outcome(struct tn__world_errand *errand)
 {
     struct tn__etcd_ask *ask = errand->waiter;
+    uint32_t count = count_calls(errand->host);
     ask->attempt = NULL;
     tn__service_outcome(ask, errand->error, errand->slot, now_of(errand->host));
+    tn__sim_service_turned(errand->host, count);
 }
 
 /* In a process that ends, the replica does not get it. */
@@ -383,7 +401,10 @@ bool tn__sim_service_on_note(void *context, tn_node_id from, struct tn__span byt
     const struct tn__world_process *process = context;
     struct tn__world_service *host = process->groups[0].service;
     tn__sim_service_wake(host, process->world->now);
-    return tn__service_note(&host->service, from, bytes, now_of(host));
+    uint32_t calls_count = count_calls(host);
+    bool is_note = tn__service_note(&host->service, from, bytes, now_of(host));
+    tn__sim_service_turned(host, calls_count);
+    return is_note;
 }
 
 /* ---- Passwords and tokens, as plain texts ---------------------------------------------------- */
@@ -453,10 +474,17 @@ static bool draw_secret(void *context, uint8_t secret[TN_KV_SECRET_BYTES])
 
 /* ---- Calls ----------------------------------------------------------------------------------- */
 
-static void charge(void *context, uint32_t keys_count)
+static void charge(void *context, uint32_t looks_count)
 {
-    (void)context;
-    (void)keys_count;
+    ((struct tn__world_service *)context)->looks += looks_count;
+}
+
+/* A list gathers and gives in one step. */
+void tn__sim_service_turned(struct tn__world_service *host, uint32_t calls_count)
+{
+    uint64_t step = 2 * (uint64_t)host->service.options.step_looks_max + STEP_SLACK_LOOKS;
+    tn_assert(host->looks <= calls_count * step);
+    host->looks = 0;
 }
 
 /* Each reading is later than the one before, so a step takes some time. */
@@ -516,6 +544,7 @@ void tn__sim_service_run(struct tn__world_service *host)
         tn__service_opened(service, now_of(host));
     }
     tn_time due = run_errands(host, world->now);
+    uint32_t calls_count = count_calls(host);
     if (host->has_new_leader) {
         host->has_new_leader = false;
         tn__service_led(service, now_of(host));
@@ -527,6 +556,7 @@ void tn__sim_service_run(struct tn__world_service *host)
     if (tn__service_deadline(service) <= now_of(host)) {
         tn__service_timer(service, now_of(host));
     }
+    tn__sim_service_turned(host, calls_count);
     due = tn__smaller(due, tn__sim_streams_run(host));
     tn__service_check(service);
     if (host->is_awaited != host->follows) {
@@ -570,6 +600,7 @@ void tn__sim_service_new(struct tn__world_group *group)
     tn__kv_machine(host->kv, &host->machine);
     group->machine = host->machine;
     group->machine.execute = execute;
+    bool is_short = next_random(host) % 2 == 0;
     const struct tn__service_options options = {
         .host = &host_table,
         .context = host,
@@ -582,6 +613,8 @@ void tn__sim_service_new(struct tn__world_group *group)
         .election_ns = election_ns,
         .notify_ns = world->service.notify_ns,
         .request_bytes_max = world->service.request_bytes_max,
+        .step_looks_max = is_short ? SHORT_STEP_LOOKS : 0,
+        .reads_max = is_short ? 1 : 0,
     };
     tn__service_init(&host->service, &options);
 }

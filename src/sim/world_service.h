@@ -126,6 +126,7 @@ struct tn__world_service {
     struct tn__world_stream *streams;
     struct tn__world_errand *errands; /* under way or due, the oldest first */
     uint64_t readings;                /* of the stopwatch */
+    uint64_t looks;                   /* that were charged in the present turn */
     bool is_started;                  /* the replica has the group */
     bool is_stopped;                  /* the process ends */
     bool is_stalled;                  /* the store executes nothing; the simulation sets this */
@@ -148,6 +149,8 @@ static inline struct tn__world_service *tn__world_service(const struct tn__world
 
 /* Have TN_JOB_SERVE run at this real time, or earlier. */
 void tn__sim_service_wake(struct tn__world_service *host, tn_time at);
+/* The service has had an event that served up to so many calls. Assert that each took one step. */
+void tn__sim_service_turned(struct tn__world_service *host, uint32_t calls_count);
 /* Give the service what has arrived, and the clients what they take. Returns the next time. */
 tn_time tn__sim_streams_run(struct tn__world_service *host);
 /* The process ends. */

@@ -11,9 +11,29 @@
 #include "sim/world_internal.h"
 #include "sim/world_service.h"
 
+/* The longest wait of a call for its next turn. Commands are executed meanwhile. */
+#define TURN_NS_MAX (500 * TN_MICROSECOND)
+
+#define ROOMLESS_ONE_IN 8U
+
+/* The field `responses` of a transaction. */
+#define RESPONSES_NUMBER 3U
+
+/* A transaction or a range of an answer in parts, which has begun and not ended. */
+#define OPEN_MESSAGES_MAX 3U
+
+struct open_message {
+    size_t start; /* in stream->parts */
+    size_t bytes; /* as stated */
+    uint32_t which;
+};
+
 struct stream_call {
     struct tn__etcd_call call; /* the first member */
     struct tn__world_stream *stream;
+    struct open_message open[OPEN_MESSAGES_MAX]; /* by their depth */
+    tn_time turn_at;                             /* real time: it has no further turn before */
+    bool lacks_room;                             /* until its next turn */
 };
 
 static struct tn__world_stream *stream_of(const struct tn__etcd_call *call)
@@ -257,23 +277,82 @@ static size_t part_bytes(const struct tn__etcd_range_response *part)
     return tn__protobuf_size(&tn__etcd_range_response_type, part);
 }
 
-/* In protobuf, the parts one behind the other are the whole message. */
-static void write_part(struct tn__etcd_call *call, const struct tn__etcd_range_response *part,
-                       size_t bytes, bool is_last)
+/* Room for a part. In protobuf, the parts one behind the other are the whole message. */
+static uint8_t *add_part(struct tn__etcd_call *call, size_t count)
+{
+    struct tn__buffer *parts = &stream_of(call)->parts;
+    tn_assert(tn__buffer_make_room(parts, &tn__sim_memory, count + 1));
+    parts->length += count;
+    count_out(call, count);
+    return parts->bytes + parts->length - count;
+}
+
+static void join_parts(struct tn__etcd_call *call, const struct tn__etcd_type *type)
 {
     struct tn__world_stream *stream = stream_of(call);
     struct tn__buffer *parts = &stream->parts;
-    size_t count = part_bytes(part);
-    tn_assert(tn__buffer_make_room(parts, &tn__sim_memory, count + 1));
-    (void)tn__protobuf_write(&tn__etcd_range_response_type, part, parts->bytes + parts->length);
-    parts->length += count;
-    count_out(call, count);
+    uint8_t *whole = tn__arena_take(&stream->world->parcels, parts->length);
+    set_message(write_parcel(call, TN_PARCEL_MESSAGE, 0), type,
+                (struct tn__span){memcpy(whole, parts->bytes, parts->length), parts->length});
+    parts->length = 0;
+}
+
+static void end_parts(struct tn__etcd_call *call, const struct tn__etcd_type *type, size_t bytes)
+{
+    const struct tn__world_stream *stream = stream_of(call);
+    tn_assert(bytes == (stream->options.measures ? stream->parts.length : 0));
+    join_parts(call, type);
+    finish(call);
+}
+
+static void write_list_part(struct tn__etcd_call *call, const struct tn__etcd_type *type,
+                            const void *part, size_t bytes, bool is_last)
+{
+    (void)tn__protobuf_write(type, part, add_part(call, tn__protobuf_size(type, part)));
     if (is_last) {
-        tn_assert(bytes == (stream->options.measures ? parts->length : 0));
-        uint8_t *whole = tn__arena_take(&stream->world->parcels, parts->length);
-        set_message(write_parcel(call, TN_PARCEL_MESSAGE, 0), &tn__etcd_range_response_type,
-                    (struct tn__span){memcpy(whole, parts->bytes, parts->length), parts->length});
-        finish(call);
+        end_parts(call, type, bytes);
+    }
+}
+
+static void write_part(struct tn__etcd_call *call, const struct tn__etcd_range_response *part,
+                       size_t bytes, bool is_last)
+{
+    write_list_part(call, &tn__etcd_range_response_type, part, bytes, is_last);
+}
+
+/* Make what is behind `start` a field with this number. */
+static void nest_part(struct tn__etcd_call *call, size_t start, uint32_t number)
+{
+    struct tn__buffer *parts = &stream_of(call)->parts;
+    size_t length = parts->length - start;
+    size_t lead = tn__protobuf_write_lead(number, length, NULL);
+    (void)add_part(call, lead);
+    memmove(parts->bytes + start + lead, parts->bytes + start, length);
+    (void)tn__protobuf_write_lead(number, length, parts->bytes + start);
+}
+
+/* Each length is found at the end of its message, and compared with the one that was stated. */
+static void write_txn_part(struct tn__etcd_call *call, const struct tn__etcd_txn_part *part)
+{
+    struct open_message *open = ((struct stream_call *)(void *)call)->open;
+    const struct tn__world_stream *stream = stream_of(call);
+    struct tn__etcd_txn_part fields = *part;
+    fields.depth = 0;
+    tn_assert(part->depth < OPEN_MESSAGES_MAX);
+    if (part->head != NULL || part->range->header != NULL) {
+        open[part->depth] =
+            (struct open_message){stream->parts.length, part->bytes,
+                                  part->head != NULL ? TN_ETCD_OP_TXN : TN_ETCD_OP_RANGE};
+    }
+    (void)tn__etcd_txn_part_write(&fields, add_part(call, tn__etcd_txn_part_write(&fields, NULL)));
+    for (uint32_t i = 0; i < part->ends_count && i < part->depth; i++) {
+        const struct open_message *ended = &open[part->depth - i];
+        tn_assert(!stream->options.measures || ended->bytes == stream->parts.length - ended->start);
+        nest_part(call, ended->start, ended->which);
+        nest_part(call, ended->start, RESPONSES_NUMBER);
+    }
+    if (part->ends_count > part->depth) {
+        end_parts(call, &tn__etcd_txn_response_type, open[0].bytes);
     }
 }
 
@@ -281,21 +360,22 @@ static void write_events(struct tn__etcd_call *call, const struct tn__etcd_watch
                          uint64_t bytes, bool is_end)
 {
     const struct tn__etcd_type *type = &tn__etcd_watch_response_type;
-    struct tn__world_stream *stream = stream_of(call);
-    struct tn__buffer *parts = &stream->parts;
-    size_t count = tn__protobuf_size(type, part);
+    const struct tn__buffer *parts = &stream_of(call)->parts;
     tn_assert((part->header != NULL) == (parts->length == 0));
-    tn_assert(tn__buffer_make_room(parts, &tn__sim_memory, count));
-    (void)tn__protobuf_write(type, part, parts->bytes + parts->length);
-    parts->length += count;
-    count_out(call, count);
+    (void)tn__protobuf_write(type, part, add_part(call, tn__protobuf_size(type, part)));
     if (is_end) {
         tn_assert(bytes == parts->length || (bytes == 0 && part->header != NULL));
-        uint8_t *whole = tn__arena_take(&stream->world->parcels, parts->length);
-        set_message(write_parcel(call, TN_PARCEL_MESSAGE, 0), type,
-                    (struct tn__span){memcpy(whole, parts->bytes, parts->length), parts->length});
-        parts->length = 0;
+        join_parts(call, type);
     }
+}
+
+/* Now and then the client's other calls have all its room, for a moment. */
+static bool await_room(struct tn__etcd_call *call, size_t bytes)
+{
+    struct stream_call *own = (struct stream_call *)(void *)call;
+    own->lacks_room =
+        bytes > 0 && tn__random_below(&own->stream->world->random, ROOMLESS_ONE_IN) == 0;
+    return !own->lacks_room;
 }
 
 /* tn__sim_streams_run() follows each event. */
@@ -325,9 +405,9 @@ static void free_call(struct tn__etcd_call *call)
 /* By options.measures. */
 static const struct tn__etcd_form forms[2] = {
     {next_message, write_message, NULL, write_part, write_events, finish, refuse, queue, keep,
-     leave, free_call, NULL, NULL},
+     leave, free_call, await_room, write_txn_part, write_list_part},
     {next_message, write_message, part_bytes, write_part, write_events, finish, refuse, queue, keep,
-     leave, free_call, NULL, NULL},
+     leave, free_call, await_room, write_txn_part, write_list_part},
 };
 
 /* ---- At the member --------------------------------------------------------------------------- */
@@ -365,6 +445,7 @@ static bool take_input(struct tn__world_service *host, struct tn__world_stream *
     } else if (first != stream->unseen) {
         tn__service_messages(stream->call, tn__sim_now(host->process));
     }
+    tn__sim_service_turned(host, 1);
     return stream->unseen == NULL || stream->unseen->arrives_at > now;
 }
 
@@ -372,9 +453,14 @@ static bool take_input(struct tn__world_service *host, struct tn__world_stream *
 static bool give_output(struct tn__world_service *host, struct tn__world_stream *stream)
 {
     struct tn__etcd_call *call = stream->call;
+    struct stream_call *own = (struct stream_call *)(void *)call;
     tn_time now = stream->world->now;
-    if (call->out.length == 0 && call->has_more) {
+    if (call->out.length == 0 && (call->has_more || own->lacks_room) && now >= own->turn_at) {
+        call->has_more = true;
+        own->lacks_room = false;
+        own->turn_at = now + tn__random_below(&stream->world->random, TURN_NS_MAX);
         tn__service_room(call, tn__sim_now(host->process));
+        tn__sim_service_turned(host, 1);
     }
     if (call->out.length > 0 && now >= stream->readable_at && tn__sim_effect(host->process)) {
         send_written(stream);
@@ -391,7 +477,11 @@ static tn_time due_of(const struct tn__world_stream *stream)
     if (call != NULL && call->out.length > 0) {
         return tn__smaller(due, stream->readable_at);
     }
-    return call != NULL && call->has_more ? stream->world->now : due;
+    const struct stream_call *own = (const struct stream_call *)(const void *)call;
+    if (call != NULL && (call->has_more || own->lacks_room)) {
+        return tn__smaller(due, tn__larger(own->turn_at, stream->world->now));
+    }
+    return due;
 }
 
 tn_time tn__sim_streams_run(struct tn__world_service *host)

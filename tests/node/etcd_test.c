@@ -459,11 +459,12 @@ static void put_many(void)
 {
     char *text = malloc(100 * 80);
     assert_non_null(text);
+    client_port_expect(0, "/v3/lease/grant", "{\"ID\": 7, \"TTL\": 600}", 200, "");
     for (uint32_t i = 0; i < 30; i++) {
         size_t length = (size_t)snprintf(text, 100 * 80, "{'success':[");
         for (uint32_t j = 0; j < 100; j++) {
             length += (size_t)snprintf(text + length, 100 * 80 - length,
-                                       "%s{'request_put':{'key':'%04u','value':'AAAA'}}",
+                                       "%s{'request_put':{'key':'%04u','value':'AAAA','lease':7}}",
                                        j == 0 ? "" : ",", 100 * i + j);
         }
         (void)snprintf(text + length, 100 * 80 - length, "]}");
@@ -504,6 +505,39 @@ static void a_long_range_comes_whole_and_in_order(void **state)
 }
 
 /* A watch stays open. So only the time that the client gives ends it. */
+static json_t *ask_json(const char *path, const char *request)
+{
+    int status;
+    char *text = ask(path, request, &status);
+    json_t *answer = json_loads(text, 0, NULL);
+    assert_true(status == 200 && answer != NULL);
+    free(text);
+    return answer;
+}
+
+#define ALL_KEYS "{'request_range':{'key':'AA==','range_end':'AA=='}}"
+#define READS                                                                                      \
+    "'success':[{'request_txn':{}},{'request_txn':{'success':[" ALL_KEYS                           \
+    ",{'request_txn':{'success':[" ALL_KEYS "]}}]}}," ALL_KEYS "]"
+
+/* The answer of a command is written whole. */
+static void transactions_and_lists_in_parts_are_json(void **state)
+{
+    (void)state;
+    put_many();
+    json_t *parts = ask_json("/v3/kv/txn", "{" READS "}");
+    json_t *whole =
+        ask_json("/v3/kv/txn", "{" READS ",'failure':[{'request_put':{'key':'aw=='}}]}");
+    assert_true(json_array_size(json_object_get(parts, "responses")) == 3 &&
+                json_equal(parts, whole));
+    json_t *lease = ask_json("/v3/lease/timetolive", "{'ID':7,'keys':true}");
+    assert_int_equal(json_array_size(json_object_get(lease, "keys")), 3000);
+    assert_string_equal(json_text_of(lease, "grantedTTL"), "600");
+    json_decref(parts);
+    json_decref(whole);
+    json_decref(lease);
+}
+
 static void a_timeout_in_the_head_ends_a_call(void **state)
 {
     (void)state;
@@ -590,6 +624,8 @@ int main(void)
                                         client_port_end),
         cmocka_unit_test_setup_teardown(a_timeout_in_the_head_ends_a_call, client_port_start_store,
                                         client_port_end),
+        cmocka_unit_test_setup_teardown(transactions_and_lists_in_parts_are_json,
+                                        client_port_start_store, client_port_end),
         cmocka_unit_test_setup_teardown(a_long_range_comes_whole_and_in_order,
                                         client_port_start_store, client_port_end),
     };

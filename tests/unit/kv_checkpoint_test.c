@@ -241,6 +241,33 @@ static void test_a_scan_goes_on_with_the_state_that_it_has_begun_with(void **sta
     buffer_free(&file.bytes);
 }
 
+static void test_a_replaced_state_is_freed_in_steps_after_its_last_scan(void **state)
+{
+    (void)state;
+    struct stage stage;
+    stage_open(&stage);
+    struct tn_checkpoint file = {.room = SIZE_MAX};
+    assert_int_equal(save(&stage, &file), TN_OK);
+    grant(&stage, 5, 60);
+    for (uint32_t i = 0; i < 3000; i++) {
+        const char key[] = {(char)('a' + i % 50), (char)('a' + i / 50 % 20), 0};
+        put_leased(&stage, key, "v", 5);
+    }
+    struct tn__etcd_range_request request = {.key = text("a")};
+    struct tn__kv_scan *scan;
+    assert_int_equal(tn__kv_scan_begin(stage.kv, &request, &scan), NONE);
+    assert_int_equal(load(&stage, &file), TN_OK);
+    assert_false(tn__kv_sweep(stage.kv, 10));
+    int64_t all = blocks;
+    tn__kv_scan_free(scan);
+    for (int64_t before = all; tn__kv_sweep(stage.kv, 10); before = blocks) {
+        assert_in_range(before - blocks, 0, 100);
+    }
+    assert_true(all - blocks > 4000);
+    stage_close(&stage);
+    buffer_free(&file.bytes);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -248,6 +275,7 @@ int main(void)
         cmocka_unit_test(test_a_damaged_checkpoint_changes_nothing),
         cmocka_unit_test(test_places_for_new_members_are_kept),
         cmocka_unit_test(test_a_scan_goes_on_with_the_state_that_it_has_begun_with),
+        cmocka_unit_test(test_a_replaced_state_is_freed_in_steps_after_its_last_scan),
     };
     return cmocka_run_group_tests(tests, NULL, no_block_is_lost);
 }

@@ -89,7 +89,7 @@ static void test_a_read_costs_what_it_finds(void **state)
     expect(&stage, RANGE(.limit = PAGE, .keys_only = true), KEYS, "k000000", FEW_LOOKS);
     expect(&stage, RANGE(.limit = PAGE, .min_mod_revision = 2), KEYS, "k000000", FEW_LOOKS);
     expect(&stage, RANGE(.limit = PAGE, .sort_order = TN_ETCD_SORT_DESCEND), KEYS, "k099999",
-           FEW_LOOKS);
+           2 * FEW_LOOKS); /* with the sorting of the page */
     expect(&stage, RANGE(.count_only = true), KEYS, NULL, FEW_LOOKS);
     expect(&stage, RANGE(.count_only = true, .sort_target = TN_ETCD_SORT_MOD), KEYS, NULL,
            FEW_LOOKS);

@@ -3,18 +3,12 @@
 
 static int64_t ttl_of(struct stage *stage, int64_t id)
 {
-    struct tn__etcd_lease_time_to_live_request request = {.id = id};
-    struct tn__etcd_lease_time_to_live_response response;
-    tn__kv_time_to_live(stage->kv, &request, &stage->arena, &response);
-    return response.ttl;
+    return tn__kv_time_to_live(stage->kv, id).ttl;
 }
 
 static size_t keys_of(struct stage *stage, int64_t id)
 {
-    struct tn__etcd_lease_time_to_live_request request = {.id = id, .keys = true};
-    struct tn__etcd_lease_time_to_live_response response;
-    tn__kv_time_to_live(stage->kv, &request, &stage->arena, &response);
-    return response.keys.count;
+    return list_all(stage->kv, id, &stage->arena).keys.count;
 }
 
 /* Renew one lease; returns its TTL, 0: there is none. */
@@ -52,13 +46,12 @@ static void test_a_grant_has_a_shortest_and_a_longest_time(void **state)
     request = (struct tn__etcd_lease_grant_request){.ttl = 5, .id = -3};
     assert_int_equal(stage_run(&stage, TN_KV_LEASE_GRANT, &request, &response),
                      TN_ETCD_ERROR_LEASE_EXISTS);
-    struct tn__etcd_lease_leases_response leases;
-    tn__kv_leases(stage.kv, &stage.arena, &leases);
+    struct tn__kv_listed leases = list_all(stage.kv, 0, &stage.arena);
     assert_int_equal(leases.leases.count, 3);
     assert_int_equal(leases.leases.at[2].id, -3);
     grant(&stage, 9, 5);
     grant(&stage, 8, 6);
-    tn__kv_leases(stage.kv, &stage.arena, &leases); /* the next to end comes first, as in etcd */
+    leases = list_all(stage.kv, 0, &stage.arena); /* the next to end comes first, as in etcd */
     assert_int_equal(leases.leases.at[2].id, 9);
     assert_int_equal(leases.leases.at[3].id, 8);
     stage_close(&stage);

@@ -51,7 +51,7 @@ static void check_keys(struct play *play, const int64_t *leases, struct tn__aren
     struct tn__etcd_compare is_missing = {.key = text(play->names[any])};
     struct tn__etcd_txn_request txn = {{&is_missing, 1}, {ops, 2}, {ops, 2}};
     struct tn__etcd_txn_response read;
-    assert_int_equal(tn__kv_read(play->stage.kv, &txn, arena, &read), NONE);
+    assert_int_equal(read_txn(play->stage.kv, &txn, 1000, arena, &read), NONE);
     assert_int_equal(read.succeeded, leases[any] == MISSING);
     assert_int_equal(read.header->revision, revision_of(&play->stage));
     const struct tn__etcd_range_response *found = read.responses.at[0].response_range;
@@ -66,9 +66,10 @@ static void check_keys(struct play *play, const int64_t *leases, struct tn__aren
     assert_int_equal(read.responses.at[1].response_range->count, at);
     assert_int_equal(status_of(&play->stage).keys_count, at);
     for (int64_t id = 1; id <= LEASES; id++) {
-        struct tn__etcd_lease_time_to_live_request request = {.id = id, .keys = true};
-        struct tn__etcd_lease_time_to_live_response lease;
-        tn__kv_time_to_live(play->stage.kv, &request, arena, &lease);
+        struct tn__etcd_lease_time_to_live_response lease = tn__kv_time_to_live(play->stage.kv, id);
+        const struct tn__kv_listed listed = list_all(play->stage.kv, id, arena);
+        lease.keys.at = listed.keys.at;
+        lease.keys.count = listed.keys.count;
         at = 0;
         for (uint32_t i = 0; i < KEYS; i++) {
             if (leases[i] == id) {

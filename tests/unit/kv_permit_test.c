@@ -96,9 +96,8 @@ static bool may(struct play *play, uint32_t user, uint32_t type, struct range ra
 /* The store itself names the keys of a lease: other tests check that. */
 static bool may_lease(struct play *play, uint32_t user, uint32_t type, int64_t lease)
 {
-    struct tn__etcd_lease_time_to_live_request request = {lease, true};
-    struct tn__etcd_lease_time_to_live_response keys;
-    tn__kv_time_to_live(play->stage.kv, &request, &play->arena, &keys);
+    const struct tn__kv_listed keys =
+        lease != 0 ? list_all(play->stage.kv, lease, &play->arena) : (struct tn__kv_listed){0};
     for (size_t i = 0; i < keys.keys.count; i++) {
         if (!may_key(play, user, type, keys.keys.at[i])) {
             return false;

@@ -262,7 +262,7 @@ static void step_txn(struct play *play)
         assert_equal(play, &tn__etcd_txn_response_type, &found, &expected);
     }
     if (error == NONE && tn__kv_only_reads(request)) {
-        error = tn__kv_read(play->stages[1].kv, request, &play->arena, &found);
+        error = read_txn(play->stages[1].kv, request, 1 + below(play, 30), &play->arena, &found);
         assert_int_equal(error, NONE);
         assert_equal(play, &tn__etcd_txn_response_type, &found, &expected);
     }

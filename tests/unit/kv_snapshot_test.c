@@ -168,9 +168,10 @@ static uint32_t seen_in(struct stage *stage)
     (void)tn__kv_watch_next(stage->kv, &watcher, UINT32_MAX, SIZE_MAX, &stage->arena, &events);
     sum = sum_up(sum, &tn__etcd_watch_response_type, &events);
     for (int64_t id = -4; id <= 4; id++) {
-        struct tn__etcd_lease_time_to_live_response lease;
-        tn__kv_time_to_live(stage->kv, &(struct tn__etcd_lease_time_to_live_request){id, true},
-                            &stage->arena, &lease);
+        struct tn__etcd_lease_time_to_live_response lease = tn__kv_time_to_live(stage->kv, id);
+        const struct tn__kv_listed listed = list_all(stage->kv, id, &stage->arena);
+        lease.keys.at = listed.keys.at;
+        lease.keys.count = listed.keys.count;
         sum = sum_up(sum, &tn__etcd_lease_time_to_live_response_type, &lease);
     }
     return sum + (uint32_t)status.compacted;

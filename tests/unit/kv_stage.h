@@ -20,6 +20,8 @@
 
 #include "base/random.h"
 #include "kv/kv.h"
+#include "kv/kv_listing.h"
+#include "kv/kv_reading.h"
 
 /* ---- Memory, counted ------------------------------------------------------------------------- */
 
@@ -312,6 +314,53 @@ static inline enum tn__etcd_error range(struct stage *stage,
         tn__kv_scan_free(scan);
     }
     return error;
+}
+
+/* Join the parts of a transaction that only reads, in steps of so many looks. The reading ends,
+ * so the response is valid until the store is swept. */
+static inline enum tn__etcd_error read_txn(struct tn__kv *kv,
+                                           const struct tn__etcd_txn_request *request,
+                                           uint32_t looks_max, struct tn__arena *arena,
+                                           struct tn__etcd_txn_response *response)
+{
+    struct tn__kv_reading *reading = tn__kv_reading_begin(kv, request, arena);
+    struct tn__kv_stretch stretch = {0};
+    struct tn__etcd_range_response *open = NULL;
+    *response = (struct tn__etcd_txn_response){0};
+    enum tn__etcd_error error = NONE;
+    while (error == NONE && !stretch.is_end) {
+        error = tn__kv_reading_next(reading, looks_max, SIZE_MAX, arena, &stretch);
+        if (stretch.first != NULL && stretch.first->depth == 0) {
+            *response = *stretch.first->answer->response_txn;
+        }
+        if (open != NULL && stretch.first != NULL) {
+            struct tn__etcd_range_response *part = stretch.first->answer->response_range;
+            size_t count = open->kvs.count + part->kvs.count;
+            struct tn__etcd_pair *all = tn__arena_take(arena, (count + 1) * sizeof(*all));
+            for (size_t i = 0; i < count; i++) {
+                all[i] = i < open->kvs.count ? open->kvs.at[i] : part->kvs.at[i - open->kvs.count];
+            }
+            assert_null(part->header);
+            *part = (struct tn__etcd_range_response){
+                open->header, {all, count}, part->more, part->count};
+        }
+        open = stretch.is_open ? stretch.last->answer->response_range : NULL;
+    }
+    tn__kv_reading_end(reading);
+    return error;
+}
+
+/* The keys of a lease; 0: all leases. They are gathered in short steps. */
+static inline struct tn__kv_listed list_all(struct tn__kv *kv, int64_t lease,
+                                            struct tn__arena *arena)
+{
+    struct tn__kv_listed all;
+    struct tn__kv_listing *listing = tn__kv_listing_begin(kv, lease);
+    while (tn__kv_listing_gather(listing, 3)) {
+    }
+    assert_false(tn__kv_listing_next(listing, UINT32_MAX, SIZE_MAX, arena, &all));
+    tn__kv_listing_free(listing);
+    return all;
 }
 
 /* A teardown. */

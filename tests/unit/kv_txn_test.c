@@ -141,7 +141,7 @@ static void test_a_compare_reads_each_target(void **state)
         struct tn__etcd_compare both[] = {compare, compare};
         request.compare.at = both;
         request.compare.count = 2;
-        assert_int_equal(tn__kv_read(stage.kv, &request, &stage.arena, &response), NONE);
+        assert_int_equal(read_txn(stage.kv, &request, 1, &stage.arena, &response), NONE);
         assert_int_equal(response.succeeded, compare_cases[i].holds);
     }
     stage_close(&stage);
@@ -315,7 +315,7 @@ static void test_a_command_that_looks_at_single_keys_only_is_brief(void **state)
     stage_close(&stage);
 }
 
-static void test_the_ranges_of_a_transaction_are_bounded_together(void **state)
+static void test_the_ranges_of_a_command_are_bounded_together(void **state)
 {
     (void)state;
     struct stage stage;
@@ -330,12 +330,9 @@ static void test_the_ranges_of_a_transaction_are_bounded_together(void **state)
         ops[i] = range_op(&stage, "a", 0);
     }
     ops[8] = put_op(&stage, "b", "");
-    struct tn__etcd_txn_request request = {.success = {ops, 7}};
+    struct tn__etcd_txn_request request = {.success = {ops, 8}};
     struct tn__etcd_txn_response response;
-    assert_int_equal(tn__kv_read(stage.kv, &request, &stage.arena, &response), NONE);
-    request.success.count = 8;
-    assert_int_equal(tn__kv_read(stage.kv, &request, &stage.arena, &response),
-                     TN_ETCD_ERROR_TOO_LARGE);
+    assert_int_equal(read_txn(stage.kv, &request, 1000, &stage.arena, &response), NONE);
     assert_int_equal(run_ops(&stage, 9, ops, &response), TN_ETCD_ERROR_TOO_LARGE);
     assert_int_equal(revision_of(&stage), 2);
     stage_close(&stage);
@@ -449,7 +446,7 @@ int main(void)
         cmocka_unit_test(test_of_several_errors_the_one_that_etcd_finds_first_is_reported),
         cmocka_unit_test(test_only_ranges_in_all_branches_are_a_read),
         cmocka_unit_test(test_a_command_that_looks_at_single_keys_only_is_brief),
-        cmocka_unit_test(test_the_ranges_of_a_transaction_are_bounded_together),
+        cmocka_unit_test(test_the_ranges_of_a_command_are_bounded_together),
         cmocka_unit_test(test_too_many_operations_are_refused),
         cmocka_unit_test(test_operations_are_checked_in_both_branches),
         cmocka_unit_test(test_a_key_is_changed_once_in_a_branch),

@@ -140,10 +140,10 @@ static struct tn__service_roster host_roster(void *context)
                                        .cluster_id = text("cluster")};
 }
 
-static void host_charge(void *context, uint32_t keys_count)
+static void host_charge(void *context, uint32_t looks_count)
 {
     (void)context;
-    world.charged_count += keys_count;
+    world.charged_count += looks_count;
 }
 
 static tn_time host_stopwatch(void *context)
@@ -292,6 +292,8 @@ struct client {
     uint32_t progress_count;
     const char *refusal;
     bool is_freed;
+    struct tn__buffer parts; /* of a long answer, as protobuf */
+    size_t stated_bytes;     /* its length, as a part has stated it */
 };
 
 static struct client *client_of(struct tn__etcd_call *call)
@@ -359,6 +361,35 @@ static void form_write_events(struct tn__etcd_call *call,
     }
 }
 
+static size_t form_part_bytes(const struct tn__etcd_range_response *part)
+{
+    return tn__protobuf_size(&tn__etcd_range_response_type, part);
+}
+
+static uint8_t *add_part(struct tn__etcd_call *call, size_t bytes, bool is_last)
+{
+    struct tn__buffer *parts = &client_of(call)->parts;
+    assert_true(tn__buffer_make_room(parts, &memory, bytes + 1));
+    parts->length += bytes;
+    call->answer = is_last ? TN_ETCD_ANSWER_WRITTEN : TN_ETCD_ANSWER_OPEN;
+    return parts->bytes + parts->length - bytes;
+}
+
+static void form_write_txn_part(struct tn__etcd_call *call, const struct tn__etcd_txn_part *part)
+{
+    struct client *client = client_of(call);
+    client->stated_bytes = part->depth == 0 ? part->bytes : client->stated_bytes;
+    (void)tn__etcd_txn_part_write(
+        part, add_part(call, tn__etcd_txn_part_write(part, NULL), part->ends_count > part->depth));
+}
+
+static void form_write_list_part(struct tn__etcd_call *call, const struct tn__etcd_type *type,
+                                 const void *part, size_t bytes, bool is_last)
+{
+    client_of(call)->stated_bytes = bytes;
+    (void)tn__protobuf_write(type, part, add_part(call, tn__protobuf_size(type, part), is_last));
+}
+
 static bool form_await_room(struct tn__etcd_call *call, size_t bytes)
 {
     return !client_of(call)->lacks_room || bytes <= 2048;
@@ -393,6 +424,9 @@ static const struct tn__etcd_form form = {
     .next = form_next,
     .write = form_write,
     .write_events = form_write_events,
+    .part_bytes = form_part_bytes,
+    .write_txn_part = form_write_txn_part,
+    .write_list_part = form_write_list_part,
     .await_room = form_await_room,
     .refuse = form_refuse,
     .queue = form_ignore,

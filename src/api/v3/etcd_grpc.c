@@ -327,21 +327,28 @@ static size_t part_bytes(const struct tn__etcd_range_response *part)
     return tn__protobuf_size(&tn__etcd_range_response_type, part);
 }
 
-static void write_part(struct tn__etcd_call *call, const struct tn__etcd_range_response *part,
-                       size_t bytes, bool is_last)
+/* Each response begins with its header. */
+static void write_list_part(struct tn__etcd_call *call, const struct tn__etcd_type *type,
+                            const void *part, size_t bytes, bool is_last)
 {
     size_t from = call->out.length;
-    size_t prefix_bytes = part->header != NULL ? TN__GRPC_PREFIX_BYTES : 0;
-    size_t length = prefix_bytes + part_bytes(part);
+    bool is_first = *(struct tn__etcd_header *const *)part != NULL;
+    size_t prefix_bytes = is_first ? TN__GRPC_PREFIX_BYTES : 0;
+    size_t length = prefix_bytes + tn__protobuf_size(type, part);
     if (fits_message(call, bytes) && make_room(call, &call->out, length)) {
-        if (prefix_bytes > 0) {
+        if (is_first) {
             tn__grpc_prefix_write((uint32_t)bytes, call->out.bytes + from);
         }
         call->out.length += length;
-        (void)tn__protobuf_write_before(&tn__etcd_range_response_type, part,
-                                        call->out.bytes + call->out.length);
+        (void)tn__protobuf_write_before(type, part, call->out.bytes + call->out.length);
         end_message(call, from, is_last);
     }
+}
+
+static void write_part(struct tn__etcd_call *call, const struct tn__etcd_range_response *part,
+                       size_t bytes, bool is_last)
+{
+    write_list_part(call, &tn__etcd_range_response_type, part, bytes, is_last);
 }
 
 /* As an item of the last field of its response. */
@@ -392,44 +399,19 @@ static void write_events(struct tn__etcd_call *call, const struct tn__etcd_watch
     end_message(call, from, false);
 }
 
-/* The field `responses` of a transaction. */
-#define RESPONSES_NUMBER 3U
-
-/* What stands before a range of this length in a transaction. As tn__protobuf_write_lead(). */
-static size_t write_range_lead(size_t range_bytes, uint8_t *bytes)
-{
-    size_t inner = tn__protobuf_write_lead(TN_ETCD_OP_RANGE, range_bytes, NULL);
-    size_t outer = tn__protobuf_write_lead(RESPONSES_NUMBER, inner + range_bytes, bytes);
-    (void)tn__protobuf_write_lead(TN_ETCD_OP_RANGE, range_bytes,
-                                  bytes != NULL ? bytes + outer : NULL);
-    return outer + inner;
-}
-
 static void write_txn_part(struct tn__etcd_call *call, const struct tn__etcd_txn_part *part)
 {
     size_t from = call->out.length;
-    size_t range_bytes = part->ranges_bytes[part->place];
-    size_t head_bytes =
-        part->head != NULL ? tn__protobuf_size(&tn__etcd_txn_response_type, part->head) : 0;
-    size_t all_bytes = head_bytes;
-    for (size_t i = 0; i < part->ranges_count && part->head != NULL; i++) {
-        all_bytes += write_range_lead(part->ranges_bytes[i], NULL) + part->ranges_bytes[i];
+    size_t prefix_bytes = part->depth == 0 ? TN__GRPC_PREFIX_BYTES : 0;
+    size_t length = prefix_bytes + tn__etcd_txn_part_write(part, NULL);
+    if (fits_message(call, part->bytes) && make_room(call, &call->out, length + 1)) {
+        if (prefix_bytes > 0) {
+            tn__grpc_prefix_write((uint32_t)part->bytes, call->out.bytes + from);
+        }
+        (void)tn__etcd_txn_part_write(part, call->out.bytes + from + prefix_bytes);
+        call->out.length += length;
+        end_message(call, from, part->ends_count > part->depth);
     }
-    size_t most = TN__GRPC_PREFIX_BYTES + head_bytes + write_range_lead(range_bytes, NULL) +
-                  part_bytes(part->range);
-    if (!fits_message(call, all_bytes) || !make_room(call, &call->out, most)) {
-        return;
-    }
-    uint8_t *at = call->out.bytes + from;
-    if (part->head != NULL) {
-        tn__grpc_prefix_write((uint32_t)all_bytes, at);
-        at =
-            tn__protobuf_write(&tn__etcd_txn_response_type, part->head, at + TN__GRPC_PREFIX_BYTES);
-    }
-    at += part->range->header != NULL ? write_range_lead(range_bytes, at) : 0;
-    at = tn__protobuf_write(&tn__etcd_range_response_type, part->range, at);
-    call->out.length = (size_t)(at - call->out.bytes);
-    end_message(call, from, part->ends_range && part->place + 1 == part->ranges_count);
 }
 
 static void finish(struct tn__etcd_call *call)
@@ -476,6 +458,7 @@ static const struct tn__etcd_form form = {
     .part_bytes = part_bytes,
     .write_part = write_part,
     .write_txn_part = write_txn_part,
+    .write_list_part = write_list_part,
     .write_events = write_events,
     .finish = finish,
     .refuse = refuse,

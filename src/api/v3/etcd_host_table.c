@@ -351,10 +351,10 @@ static bool draw_secret(void *context, uint8_t secret[TN_KV_SECRET_BYTES])
 
 /* ---- Calls ----------------------------------------------------------------------------------- */
 
-static void charge(void *context, uint32_t keys_count)
+static void charge(void *context, uint32_t looks_count)
 {
     const struct tn__etcd_store *store = context;
-    tn__api_charge(store->api, keys_count / TN_API_LOOKED_PER_COST);
+    tn__api_charge(store->api, looks_count / TN_API_LOOKED_PER_COST);
 }
 
 static tn_time stopwatch(void *context)

@@ -278,18 +278,47 @@ static void write_part(struct tn__etcd_call *call, const struct tn__etcd_range_r
 
 static void write_txn_part(struct tn__etcd_call *call, const struct tn__etcd_txn_part *part)
 {
-    bool is_last = part->ends_range && part->place + 1 == part->ranges_count;
     begin_message(call);
+    if (part->depth > 0 && (part->head != NULL || part->range->header != NULL)) {
+        add_text(call, part->is_first ? ",\"responses\":[" : ",");
+        add_text(call, part->head != NULL ? "{\"response_txn\":" : "{\"response_range\":");
+    }
     if (part->head != NULL) {
         add_text(call, "{\"header\":");
         add_json(call, &tn__etcd_header_type, part->head->header);
         add_text(call, part->head->succeeded ? ",\"succeeded\":true" : "");
-        add_text(call, ",\"responses\":[");
+        add_text(call, part->ends_count > 0 ? "}" : "");
+    } else {
+        add_part(call, part->range, part->ends_count > 0);
     }
-    add_text(call, part->range->header != NULL ? "{\"response_range\":" : "");
-    add_part(call, part->range, part->ends_range);
-    add_text(call, is_last ? "}]}" : part->ends_range ? "}," : "");
-    end_part(call, is_last);
+    for (uint32_t i = 0; i < part->ends_count; i++) {
+        add_text(call, i > 0 ? "]}" : "");          /* a transaction around it */
+        add_text(call, i < part->depth ? "}" : ""); /* the operation that has what has ended */
+    }
+    end_part(call, part->ends_count > part->depth);
+}
+
+/* A further part is {"NAME":[ITEMS]} at first, and becomes ,ITEMS */
+static void write_list_part(struct tn__etcd_call *call, const struct tn__etcd_type *type,
+                            const void *part, size_t bytes, bool is_last)
+{
+    (void)bytes; /* a chunk has only its own length */
+    struct tn__buffer *out = &call->out;
+    begin_message(call);
+    size_t from = out->length;
+    add_json(call, type, part);
+    if (out->length == from) {
+        return; /* there was no memory, so the connection is cut */
+    }
+    if (*(struct tn__etcd_header *const *)part == NULL) { /* each response begins with it */
+        uint8_t *list = memchr(out->bytes + from, '[', out->length - from);
+        size_t length = (size_t)(out->bytes + out->length - list);
+        *list = ',';
+        memmove(out->bytes + from, list, length);
+        out->length = from + length;
+    }
+    out->length -= is_last ? 0 : strlen("]}");
+    end_message(call, is_last);
 }
 
 static void finish(struct tn__etcd_call *call)
@@ -410,6 +439,7 @@ static const struct tn__etcd_form form = {
     .write = write_message,
     .write_part = write_part,
     .write_txn_part = write_txn_part,
+    .write_list_part = write_list_part,
     .write_events = write_events,
     .finish = finish,
     .refuse = refuse,

@@ -207,15 +207,12 @@ static int load(struct plan *plan)
 /* A snapshot has only the whole time of a lease. One that has ended since gets a second. */
 static int ask_times(struct plan *plan)
 {
-    struct tn__etcd_lease_leases_response all;
-    struct tn__arena arena;
     int status = TN_CMD_DONE;
-    tn__arena_init(&arena, &tn__tool_memory, SIZE_MAX);
-    tn__kv_leases(plan->kv, &arena, &all);
-    for (size_t i = 0; i < all.leases.count && status == TN_CMD_DONE; i++) {
+    for (int64_t id = tn__kv_lease_after(plan->kv, 0); id != 0 && status == TN_CMD_DONE;
+         id = tn__kv_lease_after(plan->kv, id)) {
         struct tn__tool_answer answer;
         char name[24];
-        snprintf(name, sizeof(name), "%" PRId64, all.leases.at[i].id);
+        snprintf(name, sizeof(name), "%" PRId64, id);
         status = tn__tool_ask(plan->import->from, "/v3/lease/timetolive",
                               json_pack("{s:s}", "ID", name), &answer);
         if (status == TN_CMD_DONE) {
@@ -224,7 +221,6 @@ static int ask_times(struct plan *plan)
             json_decref(answer.json);
         }
     }
-    tn__arena_clear(&arena);
     return status;
 }
 

@@ -1,0 +1,205 @@
+/* See kv_listing.h. The items are gathered in a tree, which gives them their order.
+ *
+ *     LEASES -----------------------> GIVES
+ *     KEYS ---> CHANGES ------------> GIVES
+ *
+ * KEYS finds those that have the lease at its step, and had it at the beginning. A key that has
+ * lost the lease meanwhile is in the journal, so CHANGES finds it.
+ *
+ * Leases have no history. LEASES passes over those whose `renewal` is from after the beginning. A
+ * command gives it each lease that it has not reached, before that ends or gets a new number. */
+#include "kv/kv_listing.h"
+
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/numbers.h"
+#include "kv/kv_internal.h"
+#include "kv/kv_pause.h"
+#include "kv/kv_range.h"
+
+enum listing_state { LISTS_LEASES, LISTS_KEYS, LISTS_CHANGES, LISTING_GIVES };
+
+/* A lease, as it was found. */
+struct listed_lease {
+    tn_time due;
+    int64_t id;
+};
+
+struct tn__kv_listing {
+    struct tn__kv_store *store;
+    struct tn__kv_pin pin; /* at the revision of the beginning */
+    int64_t lease;
+    enum listing_state state;
+    struct tn__kv_listing *next; /* in store->listings */
+    uint64_t renewals_count;     /* the store's at the beginning */
+    int64_t next_lease;          /* LEASES: the first one of the next step */
+    struct tn__span next_key;    /* KEYS: the same. The pin keeps its bytes */
+    uint64_t changes_first;      /* places in the journal: what CHANGES has still to look at */
+    uint64_t changes_end;
+    struct tn__arena arena;   /* has each struct listed_lease */
+    struct tn__kv_tree items; /* of those, or of struct tn__kv_key */
+    struct tn__kv_walk walk;  /* GIVES: the next item */
+    uint64_t given_count;
+};
+
+static struct tn__kv_place place_of_listed(const void *item)
+{
+    const struct listed_lease *lease = item;
+    return (struct tn__kv_place){lease->due, {(const uint8_t *)&lease->id, sizeof(lease->id)}};
+}
+
+struct tn__kv_listing *tn__kv_listing_begin(struct tn__kv *kv, int64_t lease)
+{
+    struct tn__kv_store *store = kv->store;
+    const struct tn__memory *memory = store->memory;
+    struct tn__kv_listing *listing = memory->allocate(memory->context, NULL, sizeof(*listing));
+    *listing = (struct tn__kv_listing){
+        .store = store,
+        .next = store->listings,
+        .renewals_count = store->renewals_count,
+        .lease = lease,
+        .state = lease == 0 ? LISTS_LEASES : LISTS_KEYS,
+        .changes_first = store->journal.end,
+        .items = {.memory = memory,
+                  .place_of = lease == 0 ? place_of_listed : store->keys.place_of},
+    };
+    tn__arena_init(&listing->arena, memory, SIZE_MAX);
+    tn__kv_pin(store, &listing->pin, store->revision);
+    store->listings = listing;
+    return listing;
+}
+
+void tn__kv_listing_free(struct tn__kv_listing *listing)
+{
+    const struct tn__memory *memory = listing->store->memory;
+    struct tn__kv_listing **link = &listing->store->listings;
+    while (*link != listing) {
+        link = &(*link)->next;
+    }
+    *link = listing->next;
+    tn__kv_unpin(listing->store, &listing->pin);
+    tn__kv_tree_clear(&listing->items);
+    tn__arena_clear(&listing->arena);
+    (void)memory->allocate(memory->context, listing, 0);
+}
+
+static void list_lease(struct tn__kv_listing *listing, const struct tn__kv_lease *lease)
+{
+    if (lease->renewal <= listing->renewals_count) {
+        struct listed_lease *listed = tn__kv_take(&listing->arena, sizeof(*listed));
+        *listed = (struct listed_lease){lease->due, lease->id};
+        tn__kv_tree_insert(&listing->items, listed);
+    }
+}
+
+void tn__kv_listings_keep(const struct tn__kv_store *store, const struct tn__kv_lease *lease)
+{
+    for (struct tn__kv_listing *one = store->listings; one != NULL; one = one->next) {
+        if (one->state == LISTS_LEASES && (uint64_t)lease->id >= (uint64_t)one->next_lease) {
+            list_lease(one, lease);
+        }
+    }
+}
+
+/* ---- Gathering: each function returns how many items it has looked at ------------------------ */
+
+static uint32_t gather_leases(struct tn__kv_listing *listing, uint32_t looks_max)
+{
+    struct tn__kv_walk walk;
+    uint32_t looks = 0;
+    tn__kv_tree_seek(&listing->store->leases, tn__kv_lease_place(listing->next_lease), &walk);
+    const struct tn__kv_lease *lease = tn__kv_tree_next(&walk);
+    for (; lease != NULL && looks < looks_max; looks++, lease = tn__kv_tree_next(&walk)) {
+        list_lease(listing, lease);
+    }
+    listing->next_lease = lease != NULL ? lease->id : 0;
+    listing->state = lease != NULL ? LISTS_LEASES : LISTING_GIVES;
+    return looks;
+}
+
+/* The version may be the one that a key had at the beginning. */
+static void list_key_of(struct tn__kv_listing *listing, const struct tn__kv_version *version)
+{
+    if (version != NULL && version->mod_revision <= listing->pin.revision &&
+        version->lease == listing->lease &&
+        tn__kv_tree_find(&listing->items, listing->items.place_of(version->key)) == NULL) {
+        tn__kv_tree_insert(&listing->items, version->key);
+    }
+}
+
+static uint32_t gather_keys(struct tn__kv_listing *listing, uint32_t looks_max)
+{
+    const struct tn__kv_store *store = listing->store;
+    struct tn__kv_lease_walk walk;
+    uint32_t looks = 0;
+    tn__kv_lease_walk_begin(store, listing->lease, listing->next_key, &walk);
+    const struct tn__kv_key *key = tn__kv_lease_walk_next(&walk);
+    for (; key != NULL && looks < looks_max; looks++, key = tn__kv_lease_walk_next(&walk)) {
+        list_key_of(listing, tn__kv_version_at(key, store->revision));
+    }
+    listing->next_key = key != NULL ? tn__kv_key_span(key) : (struct tn__span){0};
+    listing->changes_end = store->journal.end;
+    listing->state = key != NULL ? LISTS_KEYS : LISTS_CHANGES;
+    return looks;
+}
+
+static uint32_t gather_changes(struct tn__kv_listing *listing, uint32_t looks_max)
+{
+    uint32_t looks = 0;
+    for (; listing->changes_first < listing->changes_end && looks < looks_max; looks++) {
+        list_key_of(listing,
+                    tn__kv_journal_at(&listing->store->journal, listing->changes_first++)->before);
+    }
+    listing->state = listing->changes_first < listing->changes_end ? LISTS_CHANGES : LISTING_GIVES;
+    return looks;
+}
+
+bool tn__kv_listing_gather(struct tn__kv_listing *listing, uint32_t looks_max)
+{
+    uint32_t looks = 0;
+    if (listing->state == LISTS_LEASES) {
+        looks = gather_leases(listing, looks_max);
+    }
+    if (listing->state == LISTS_KEYS) {
+        looks = gather_keys(listing, looks_max);
+    }
+    if (listing->state == LISTS_CHANGES) {
+        looks += gather_changes(listing, looks_max - looks);
+    }
+    listing->store->counters.looks += looks;
+    return listing->state != LISTING_GIVES;
+}
+
+/* ---- Giving ---------------------------------------------------------------------------------- */
+
+bool tn__kv_listing_next(struct tn__kv_listing *listing, uint32_t items_max, size_t bytes_max,
+                         struct tn__arena *arena, struct tn__kv_listed *part)
+{
+    size_t count = (size_t)tn__smaller(items_max, listing->items.count - listing->given_count);
+    size_t taken = 0;
+    tn_assert(listing->state == LISTING_GIVES && items_max > 0 && bytes_max > 0);
+    if (listing->given_count == 0) {
+        tn__kv_tree_seek(&listing->items, (struct tn__kv_place){0}, &listing->walk);
+    }
+    *part = (struct tn__kv_listed){0};
+    if (count > 0 && listing->lease == 0) {
+        part->leases.at = tn__kv_take(arena, count * sizeof(part->leases.at[0]));
+    } else if (count > 0) {
+        part->keys.at = tn__kv_take(arena, count * sizeof(part->keys.at[0]));
+    }
+    for (; taken < count && part->bytes < bytes_max; taken++) {
+        const void *item = tn__kv_tree_next(&listing->walk);
+        if (listing->lease == 0) {
+            part->leases.at[part->leases.count++].id = ((const struct listed_lease *)item)->id;
+        } else {
+            part->keys.at[part->keys.count++] = tn__kv_key_span(item);
+            part->bytes += tn__kv_key_span(item).count;
+        }
+        part->bytes += sizeof(struct tn__span);
+    }
+    listing->store->counters.looks += taken;
+    bool goes_on = listing->given_count + taken < listing->items.count;
+    listing->given_count = goes_on ? listing->given_count + taken : 0;
+    return goes_on;
+}

@@ -1,0 +1,239 @@
+/* Long reads go in steps of bounded work, and see one revision: see service_stage.h. */
+#include "service_stage.h"
+
+#include <stdio.h>
+
+#define KEYS 6000U
+
+/* Of one turn: a list gathers and gives in it, and a search may end a little late. */
+#define TURN_LOOKS_MAX 2100U
+
+static struct tn__span key_of(uint32_t number)
+{
+    char *name = tn__arena_take(&world.stage.arena, 16);
+    snprintf(name, 16, "n/k%05u", number);
+    return text(name);
+}
+
+/* The later keys are the older ones. */
+static void put_keys(int64_t lease)
+{
+    for (uint32_t i = KEYS; i-- > 0;) {
+        put_leased(&world.stage, (const char *)key_of(i).at, "v", lease);
+    }
+}
+
+static void end_turn(void)
+{
+    assert_in_range(world.charged_count, 0, TURN_LOOKS_MAX);
+    world.charged_count = 0;
+}
+
+/* The read of the latest state ends, and the call takes all its turns. Returns how many. */
+static uint32_t take_steps(struct client *client, void (*meanwhile)(uint32_t turn))
+{
+    uint32_t turn = 0;
+    end_attempt(TN_OK);
+    for (end_turn(); client->call.has_more; end_turn()) {
+        meanwhile(turn++);
+        tn__service_room(&client->call, world.stage.now);
+    }
+    return turn;
+}
+
+static void do_nothing(uint32_t turn)
+{
+    (void)turn;
+}
+
+/* Keys go at both ends, one comes, and all history is freed. */
+static void change_keys(uint32_t turn)
+{
+    (void)delete_range(&world.stage, (const char *)key_of(turn).at, "");
+    put(&world.stage, (const char *)key_of(KEYS - 1 - turn).at, "later");
+    assert_int_equal(compact(&world.stage, put(&world.stage, "n/new", "")), NONE);
+    sweep(&world.stage);
+}
+
+static void read_answer(struct client *client, const struct tn__etcd_type *type, void *response)
+{
+    struct tn__arena *arena = &world.stage.arena;
+    size_t count = client->parts.length;
+    assert_true(client->refusal == NULL && !tn__etcd_is_open(&client->call));
+    assert_int_equal(client->stated_bytes, count);
+    const uint8_t *bytes = memcpy(tn__arena_take(arena, count), client->parts.bytes, count);
+    assert_true(tn__protobuf_read_response(type, bytes, count, arena, response));
+    buffer_free(&client->parts);
+    leave(client);
+}
+
+/* ---- Transactions ---------------------------------------------------------------------------- */
+
+static void a_transaction_compares_sorts_and_filters_in_steps(void **state)
+{
+    (void)state;
+    struct client client;
+    put_keys(0);
+    struct tn__etcd_range_request all = {.key = text("n/"), .range_end = text("n0")};
+    struct tn__etcd_range_request sorted = all;
+    struct tn__etcd_range_request old = all;
+    sorted.sort_target = TN_ETCD_SORT_MOD;
+    old.revision = 11;
+    old.min_mod_revision = 5;
+    struct tn__etcd_compare are_new = {.result = TN_ETCD_LESS,
+                                       .target = TN_ETCD_COMPARE_VERSION,
+                                       .key = all.key,
+                                       .range_end = all.range_end,
+                                       .version = 2};
+    struct tn__etcd_txn_request empty = {0};
+    struct tn__etcd_request_op inner_ops[] = {{TN_ETCD_OP_TXN, .request_txn = &empty},
+                                              {TN_ETCD_OP_RANGE, .request_range = &sorted}};
+    struct tn__etcd_txn_request inner = {.compare = {&are_new, 1}, .success = {inner_ops, 2}};
+    struct tn__etcd_request_op ops[] = {{TN_ETCD_OP_TXN, .request_txn = &inner},
+                                        {TN_ETCD_OP_RANGE, .request_range = &old}};
+    call(&client, "kv/txn", &(struct tn__etcd_txn_request){.success = {ops, 2}});
+    assert_true(take_steps(&client, change_keys) > 3 * KEYS / 1000);
+    struct tn__etcd_txn_response response = {0};
+    read_answer(&client, &tn__etcd_txn_response_type, &response);
+    assert_true(response.header->revision == 1 + KEYS && response.responses.count == 2);
+    const struct tn__etcd_txn_response *first = response.responses.at[0].response_txn;
+    assert_true(first->succeeded && first->responses.count == 2);
+    assert_true(first->responses.at[0].response_txn->succeeded);
+    const struct tn__etcd_range_response *range = first->responses.at[1].response_range;
+    assert_true(range->count == KEYS && range->kvs.count == KEYS);
+    for (uint32_t i = 0; i < KEYS; i++) {
+        assert_int_equal(range->kvs.at[i].mod_revision, 2 + i);
+    }
+    range = response.responses.at[1].response_range;
+    assert_true(range->count == 10 && range->kvs.count == 7);
+}
+
+static void a_long_chain_of_versions_is_walked_in_steps(void **state)
+{
+    (void)state;
+    struct client client;
+    for (uint32_t i = 0; i < KEYS; i++) {
+        put(&world.stage, "k", i == 0 ? "first" : "later");
+    }
+    struct tn__etcd_range_request old = {.key = text("k"), .revision = 2};
+    struct tn__etcd_request_op op = {TN_ETCD_OP_RANGE, .request_range = &old};
+    call(&client, "kv/txn", &(struct tn__etcd_txn_request){.success = {&op, 1}});
+    assert_true(take_steps(&client, change_keys) >= KEYS / 1000);
+    struct tn__etcd_txn_response response = {0};
+    read_answer(&client, &tn__etcd_txn_response_type, &response);
+    const struct tn__etcd_range_response *range = response.responses.at[0].response_range;
+    assert_true(range->count == 1 && is_text(range->kvs.at[0].value, "first"));
+}
+
+/* ---- Lists ----------------------------------------------------------------------------------- */
+
+static void the_keys_of_a_lease_are_those_of_one_revision(void **state)
+{
+    (void)state;
+    struct client client;
+    grant(&world.stage, 5, 60);
+    put_keys(5);
+    call(&client, "lease/timetolive", &(struct tn__etcd_lease_time_to_live_request){5, true});
+    assert_true(take_steps(&client, change_keys) >= KEYS / 1000);
+    struct tn__etcd_lease_time_to_live_response response = {0};
+    read_answer(&client, &tn__etcd_lease_time_to_live_response_type, &response);
+    assert_true(response.header->revision == 1 + KEYS && response.granted_ttl == 60);
+    assert_int_equal(response.keys.count, KEYS);
+    for (uint32_t i = 0; i < KEYS; i++) {
+        assert_int_equal(tn__span_compare(response.keys.at[i], key_of(i)), 0);
+    }
+}
+
+/* At both ends of the ids, a lease ends and is granted again, and one is renewed in the log. */
+static void change_leases(uint32_t turn)
+{
+    for (int64_t id = 1 + 2 * turn; id < KEYS; id += KEYS - 100) {
+        struct tn__etcd_lease_keep_alive_request other = {.id = id + 1};
+        assert_int_equal(stage_run(&world.stage, TN_KV_LEASE_RENEW,
+                                   &(struct tn__kv_renewals){{&other, 1}},
+                                   &(struct tn__kv_renewed){0}),
+                         NONE);
+        assert_int_equal(stage_run(&world.stage, TN_KV_LEASE_REVOKE,
+                                   &(struct tn__etcd_lease_revoke_request){.id = id},
+                                   &(struct tn__etcd_lease_revoke_response){0}),
+                         NONE);
+        grant(&world.stage, id, 5);
+    }
+}
+
+static void the_leases_of_one_moment_are_listed_by_their_ends(void **state)
+{
+    (void)state;
+    struct client client;
+    for (uint32_t id = 1; id <= KEYS; id++) {
+        grant(&world.stage, id, 2 * KEYS - id);
+    }
+    call(&client, "lease/leases", NULL);
+    assert_true(take_steps(&client, change_leases) >= KEYS / 1000);
+    struct tn__etcd_lease_leases_response response = {0};
+    read_answer(&client, &tn__etcd_lease_leases_response_type, &response);
+    assert_int_equal(response.leases.count, KEYS);
+    for (uint32_t i = 0; i < KEYS; i++) {
+        assert_int_equal(response.leases.at[i].id, KEYS - i);
+    }
+}
+
+/* ---- Locks ----------------------------------------------------------------------------------- */
+
+static void delete_others(uint32_t turn)
+{
+    assert_int_equal(delete_range(&world.stage, "n/k", "n/l"), turn == 0 ? KEYS : 0);
+}
+
+static void a_bid_notices_that_the_key_before_has_gone_during_its_search(void **state)
+{
+    (void)state;
+    struct client client;
+    grant(&world.stage, 5, 60);
+    put_keys(0);
+    call(&client, "lock/lock", &(struct tn__etcd_lock_request){.name = text("n"), .lease = 5});
+    commit();
+    assert_true(take_steps(&client, delete_others) >= KEYS / 1000);
+    assert_int_equal(client.answers_count, 0);
+    (void)take_steps(&client, do_nothing);
+    assert_int_equal(client.answers_count, 1);
+    leave(&client);
+}
+
+/* ---- Reads of the latest state --------------------------------------------------------------- */
+
+static void reads_share_only_an_attempt_that_begins_after_them(void **state)
+{
+    (void)state;
+    struct client clients[4];
+    const struct tn__etcd_range_request request = {.key = text("k")};
+    world.service.options.reads_max = 1;
+    for (uint32_t i = 0; i < 3; i++) {
+        call(&clients[i], "kv/range", &request);
+    }
+    end_attempt(TN_OK);
+    assert_true(clients[0].answers_count == 1 && clients[1].answers_count == 0);
+    end_attempt(TN_ERROR_TIMEOUT);
+    call(&clients[3], "kv/range", &request);
+    end_attempt(TN_OK);
+    assert_true(clients[1].answers_count == 1 && clients[2].answers_count == 1);
+    assert_int_equal(clients[3].answers_count, 0);
+    end_attempt(TN_OK);
+    for (uint32_t i = 0; i < 4; i++) {
+        assert_int_equal(clients[i].answers_count, 1);
+        leave(&clients[i]);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        OPEN(a_transaction_compares_sorts_and_filters_in_steps),
+        OPEN(a_long_chain_of_versions_is_walked_in_steps),
+        OPEN(the_keys_of_a_lease_are_those_of_one_revision),
+        OPEN(the_leases_of_one_moment_are_listed_by_their_ends),
+        OPEN(a_bid_notices_that_the_key_before_has_gone_during_its_search),
+        OPEN(reads_share_only_an_attempt_that_begins_after_them),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
