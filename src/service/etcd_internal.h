@@ -145,11 +145,6 @@ void tn__etcd_feed_check(const struct tn__service *service);
 /* Free some watchers of service->left_watches [with the lock]. */
 void tn__etcd_drop_watchers(struct tn__service *service);
 
-/* ---- etcd_kv.c ------------------------------------------------------------------------------- */
-
-/* Long answers rest between their steps. Let the first of them go on. */
-void tn__etcd_end_rest(struct tn__service *service);
-
 /* ---- etcd_lists.c ---------------------------------------------------------------------------- */
 
 /* Answer with this lease and its keys; NULL: with all leases [with the lock]. The call gets another

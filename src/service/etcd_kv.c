@@ -10,15 +10,10 @@
  * To measure a range is to read it once more. But no answer is ever held whole. While the client
  * has no room, the pairs of a step wait. They only point into the store.
  *
- * While other clients write, the long answers of a member rest after each step. So together they
- * take only a part of a processor, and the writes hardly wait for them. */
+ * The turn is charged for each step, so other clients are served between two steps. */
 #include "service/etcd_internal.h"
 
 #include "base/assert.h"
-
-/* A rest lasts so many times as long as the step before, if there was a write since this time. */
-#define REST_STEPS 8U
-#define REST_AFTER_NS (10 * TN_MILLISECOND)
 
 struct range_answer {
     struct tn__kv_scan *scan;
@@ -31,59 +26,7 @@ struct range_answer {
     size_t bytes;   /* of the answer, as far as it was measured; 0: it was not */
     bool streams;   /* each part is a message */
     bool has_begun; /* a part was written */
-    bool rests;     /* in service->resting */
 };
-
-/* ---- Rests ----------------------------------------------------------------------------------- */
-
-/* A step is done, and another one follows [with the lock]. `begun_at`: by the host's stopwatch. */
-static void rest(struct tn__etcd_call *call, tn_time begun_at)
-{
-    struct tn__service *service = call->service;
-    struct range_answer *range = call->detail;
-    tn_time now = service->now;
-    struct tn__kv_status status;
-    tn_assert(service->is_held && !range->rests);
-    tn__kv_status(service->kv, &status);
-    if (service->read_revision != status.revision) {
-        service->read_revision = status.revision;
-        service->written_at = now;
-    }
-    if (now - service->written_at >= REST_AFTER_NS) {
-        tn__etcd_queue(call);
-        return;
-    }
-    struct tn__etcd_call **last = &service->resting;
-    while (*last != NULL) {
-        last = &(*last)->link;
-    }
-    call->link = NULL;
-    *last = call;
-    range->rests = true;
-    service->rests_until = now + (1 + REST_STEPS) * (TN__HOST(service, stopwatch) - begun_at);
-}
-
-static void end_rest(struct tn__etcd_call *call)
-{
-    struct range_answer *range = call->detail;
-    struct tn__etcd_call **link = &call->service->resting;
-    while (range->rests && *link != call) {
-        tn_assert(*link != NULL);
-        link = &(*link)->link;
-    }
-    *link = range->rests ? call->link : *link;
-    range->rests = false;
-}
-
-void tn__etcd_end_rest(struct tn__service *service)
-{
-    struct tn__etcd_call *call = service->resting;
-    tn_assert(call != NULL);
-    end_rest(call);
-    tn__etcd_queue(call);
-}
-
-/* ---- Range ----------------------------------------------------------------------------------- */
 
 static void free_scan(struct tn__kv_scan **scan)
 {
@@ -96,7 +39,6 @@ static void free_scan(struct tn__kv_scan **scan)
 static void end_range(struct tn__etcd_call *call)
 {
     struct range_answer *range = call->detail;
-    end_rest(call);
     tn__arena_clear(&range->arena);
     tn__etcd_lock(call->service);
     free_scan(&range->scan);
@@ -165,7 +107,6 @@ static void read_part(struct tn__etcd_call *call)
 static void take_step(struct tn__etcd_call *call)
 {
     struct range_answer *range = call->detail;
-    tn_time begun_at = TN__HOST(call->service, stopwatch);
     if (!range->waits) {
         read_part(call);
     }
@@ -182,7 +123,7 @@ static void take_step(struct tn__etcd_call *call)
     }
     tn__arena_clear(&range->arena);
     if (!is_done) {
-        rest(call, begun_at);
+        tn__etcd_queue(call);
     }
 }
 

@@ -184,12 +184,10 @@ void tn__etcd_event_end(struct tn__service *service)
 
 tn_time tn__service_deadline(const struct tn__service *service)
 {
-    tn_time rests_until = service->resting != NULL ? service->rests_until : TN_TIME_NEVER;
     tn_time keeper_at = tn__smaller(service->keeper.chore_at, service->keeper.sweep_at);
     tn_time own_at =
         tn__smaller(tn__smaller(service->tick_at, service->member.try_at), service->feed.step_at);
-    return tn__smaller(tn__smaller(own_at, rests_until),
-                       tn__smaller(keeper_at, tn__etcd_renewals_deadline(service)));
+    return tn__smaller(own_at, tn__smaller(keeper_at, tn__etcd_renewals_deadline(service)));
 }
 
 /* A tick looks at all calls, in steps. Other events come between them. */
@@ -224,9 +222,6 @@ void tn__service_timer(struct tn__service *service, tn_time now)
     }
     if (service->feed.step_at <= service->now) {
         tn__etcd_feed_timer(service);
-    }
-    if (service->resting != NULL && service->rests_until <= service->now) {
-        tn__etcd_end_rest(service);
     }
     tn__etcd_keeper_timer(service);
     tn__etcd_renewals_timer(service);

@@ -203,8 +203,6 @@ struct tn__service_host {
 
     /* Since `hold`, the store has done so many units of work (struct tn__kv_counters). */
     void (*charge)(void *context, uint32_t looks_count);
-    /* Two readings give the duration of a step. Only the rest behind it depends on that. */
-    tn_time (*stopwatch)(void *context);
     /* Serve a call of a method that the host has: see `hosted` of its route. */
     void (*serve)(void *context, struct tn__etcd_call *call);
 };
@@ -476,10 +474,6 @@ struct tn__service {
     tn_time tick_at;   /* of the next look at all calls; TN_TIME_NEVER: no call, and not open */
     tn_time ticked_at; /* when the last such look has begun */
     struct tn__etcd_call *unticked; /* the call that it goes on with; NULL: it is over */
-    struct tn__etcd_call *resting;  /* long answers, the first to go on first (etcd_kv.c) */
-    tn_time rests_until;            /* then the first of them goes on */
-    tn_time written_at;             /* when a long answer last found another revision */
-    int64_t read_revision;          /* that it found */
 
     struct tn__etcd_counters counters;
     struct tn__etcd_method_count methods[TN_ETCD_METHODS_MAX]; /* by tn__etcd_route_place() */

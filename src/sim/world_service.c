@@ -487,12 +487,6 @@ void tn__sim_service_turned(struct tn__world_service *host, uint32_t calls_count
     host->looks = 0;
 }
 
-/* Each reading is later than the one before, so a step takes some time. */
-static tn_time stopwatch(void *context)
-{
-    return ((struct tn__world_service *)context)->readings++ * 100 * TN_MICROSECOND;
-}
-
 /* Members, maintenance and health need a node. */
 static void serve(void *context, struct tn__etcd_call *call)
 {
@@ -529,7 +523,6 @@ static const struct tn__service_host host_table = {
     .random = next_random,
     .draw_secret = draw_secret,
     .charge = charge,
-    .stopwatch = stopwatch,
     .serve = serve,
 };
 

@@ -125,7 +125,6 @@ struct tn__world_service {
     uint32_t blocks;          /* of it, not freed yet */
     struct tn__world_stream *streams;
     struct tn__world_errand *errands; /* under way or due, the oldest first */
-    uint64_t readings;                /* of the stopwatch */
     uint64_t looks;                   /* that were charged in the present turn */
     bool is_started;                  /* the replica has the group */
     bool is_stopped;                  /* the process ends */

@@ -146,12 +146,6 @@ static void host_charge(void *context, uint32_t looks_count)
     world.charged_count += looks_count;
 }
 
-static tn_time host_stopwatch(void *context)
-{
-    (void)context;
-    return 0;
-}
-
 /* Below the level of renewals in memory, which renewals_test.c has. */
 static void host_standing(void *context, struct tn__standing *standing)
 {
@@ -180,7 +174,6 @@ static const struct tn__service_host host = {
     .roster = host_roster,
     .standing = host_standing,
     .charge = host_charge,
-    .stopwatch = host_stopwatch,
 };
 
 /* Let time pass, with all timers that are due. */

@@ -357,12 +357,6 @@ static void charge(void *context, uint32_t looks_count)
     tn__api_charge(store->api, looks_count / TN_API_LOOKED_PER_COST);
 }
 
-static tn_time stopwatch(void *context)
-{
-    (void)context;
-    return tn__clock_now();
-}
-
 static void serve(void *context, struct tn__etcd_call *call)
 {
     static void (*const families[TN_ETCD_HOSTED_END])(struct tn__etcd_call * call) = {
@@ -413,6 +407,5 @@ const struct tn__service_host tn__etcd_host = {
     .random = next_random,
     .draw_secret = draw_secret,
     .charge = charge,
-    .stopwatch = stopwatch,
     .serve = serve,
 };
