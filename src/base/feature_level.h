@@ -53,6 +53,9 @@
 /* Renewals of keys' leases are held in memory, by notes (service/etcd_renewals.h). */
 #define TN_FEATURE_HELD_RENEWALS 2U
 
+/* Members ask each other for holders of locks and for their lag (api/v1/api_hints.h). */
+#define TN_FEATURE_HINTS 2U
+
 /* The call Snapshot sends etcd's format over gRPC, and the store can import such a file. */
 #define TN_FEATURE_SNAPSHOTS 2U
 

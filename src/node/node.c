@@ -423,6 +423,7 @@ void tn__node_discard(struct tn_node *node)
     tn__node_reporter_close(node);
     tn__node_groups_free(node);
     pthread_mutex_destroy(&node->groups_mutex);
+    pthread_mutex_destroy(&node->events.mutex);
     free(node->requests);
     tn__node_leases_free(node);
     tn__node_certificates_close(node);
@@ -452,6 +453,7 @@ int tn__node_begin(struct tn_node **node, const struct tn_node_options *options,
     made->timer_file = -1;
     made->open_front = open_front;
     pthread_mutex_init(&made->groups_mutex, NULL); /* does not fail on Linux */
+    pthread_mutex_init(&made->events.mutex, NULL);
     if (tn__node_calls_init(made) != 0) {
         free(made);
         return TN_ERROR_NO_MEMORY;

@@ -10,7 +10,7 @@
  *   node_calls.c    calls of other threads, carried out on the loop
  *   node_members.c  the members: names, addresses, changes; node_join.c  how a node becomes one
  *   node_lease.c    handles of names, and the words that any thread may read
- *   node_status.c   who, status
+ *   node_status.c   who, status; node_events.c  what has happened
  *
  * The client API (src/api) is a guest of the loop: struct tn__node_front.
  *
@@ -32,6 +32,7 @@
 
 #include "net/listener.h"
 #include "net/peers.h"
+#include "node/node_events.h"
 #include "node/node_failure.h"
 #include "os/thread.h"
 #include "replica/greeting.h"
@@ -153,7 +154,7 @@ struct tn__node_front {
     void (*on_member)(void *context, tn_node_id member);
     /* Another member has the group TN_STORE_GROUP open, and this one has not. */
     void (*on_store_missing)(void *context);
-    /* The store of another member has sent a note. False: it is not valid. */
+    /* Another member has sent a note. False: it is not valid. */
     bool (*on_note)(void *context, tn_node_id from, struct tn__span bytes);
     /* Has an operator reserved a place for a new member with this "HOST:PORT", and is it free? */
     bool (*is_reserved)(void *context, const char *address);
@@ -588,6 +589,8 @@ struct tn_node {
     bool has_called;    /* callbacks of the program, which may block, since the clock was read */
     tn_time checked_at; /* the last self-check */
     tn_time gap_ns;
+
+    struct tn__node_events events; /* [any] */
 };
 
 /* Log a line [any thread that may log, see node.h]. */

@@ -126,7 +126,7 @@ bool tn__node_is_alone(struct tn_node *node)
 /* ---- Changes --------------------------------------------------------------------------------- */
 
 /* What people want to know. */
-static void log_change(const struct tn_node *node, const struct tn__roster *former,
+static void log_change(struct tn_node *node, const struct tn__roster *former,
                        const struct tn__roster *roster)
 {
     uint32_t self = node->config.self;
@@ -134,19 +134,23 @@ static void log_change(const struct tn_node *node, const struct tn__roster *form
         tn_node_id before = i < former->count ? former->ids[i] : 0;
         tn_node_id now = i < roster->count ? roster->ids[i] : 0;
         if (before != now && before != 0) {
-            tn__node_log(node, TN_LEVEL_INFO, "member %s (id %u) has left the cluster",
-                         former->names[i], (unsigned)before);
+            tn__node_log_event(node, TN_EVENT_MEMBER, TN_LEVEL_INFO,
+                               "member %s (id %u) has left the cluster", former->names[i],
+                               (unsigned)before);
         }
         if (before != now && now != 0) {
-            tn__node_log(node, TN_LEVEL_INFO, "member %s (id %u) has joined the cluster",
-                         roster->names[i], (unsigned)now);
+            tn__node_log_event(node, TN_EVENT_MEMBER, TN_LEVEL_INFO,
+                               "member %s (id %u) has joined the cluster", roster->names[i],
+                               (unsigned)now);
         }
         tn_member_set changed = (former->voters ^ roster->voters) & 1U << i;
         if (changed != 0 && i == self && (roster->voters & changed) != 0) {
             tn__node_log(node, TN_LEVEL_INFO, "votes");
+            tn__node_event(node, TN_EVENT_MEMBER, "member %s votes", roster->names[i]);
         } else if (changed != 0 && before == now) {
-            tn__node_log(node, TN_LEVEL_INFO, "member %s %s", roster->names[i],
-                         (roster->voters & changed) != 0 ? "votes" : "votes no more");
+            tn__node_log_event(node, TN_EVENT_MEMBER, TN_LEVEL_INFO, "member %s %s",
+                               roster->names[i],
+                               (roster->voters & changed) != 0 ? "votes" : "votes no more");
         }
     }
 }

@@ -181,6 +181,7 @@ static void world_notify(void *context, const struct tn_notice *notice)
     }
     if (notice->name_bytes > 0) {
         tn__node_leases_notice(node, notice);
+        tn__node_events_notice(node, notice);
         if (notice->kind == TN_NOTICE_OPENED && notice->token == 0 &&
             tn__node_lease_is_reserved(notice->name, notice->name_bytes)) {
             tn__node_log(node, TN_LEVEL_ERROR,
@@ -333,6 +334,8 @@ static void on_connected(void *owner, uint32_t member, uint64_t restart_word, ui
                           &node->greeting.programs[member], tn__node_enter(node),
                           tn__random_next(&node->random));
     tn__node_leave(node);
+    tn__node_event(node, TN_EVENT_CONNECTION, "member %s is connected",
+                   node->config.members[member].name);
     if (node->front.context != NULL) {
         node->front.on_member(node->front.context, node->config.ids[member]);
     }
@@ -340,8 +343,12 @@ static void on_connected(void *owner, uint32_t member, uint64_t restart_word, ui
 
 static void on_disconnected(void *owner, uint32_t member)
 {
-    const struct tn_node *node = owner;
+    struct tn_node *node = owner;
     tn__replica_disconnected(node->replica, member);
+    if (node->config.ids[member] != 0) { /* else it has left the cluster */
+        tn__node_event(node, TN_EVENT_CONNECTION, "the connection to member %s has ended",
+                       node->config.members[member].name);
+    }
 }
 
 static void on_bulk(void *owner, uint32_t member)

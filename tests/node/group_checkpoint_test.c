@@ -47,6 +47,13 @@ static int save(uint32_t member)
     return tn_group_checkpoint(cluster.groups[member], CLUSTER_PATIENCE_NS);
 }
 
+static void assert_last_event(uint32_t member, const char *text)
+{
+    struct tn__event_ring ring;
+    tn__node_events_copy(cluster.cluster.nodes[member].node, TN_EVENT_CHECKPOINT, &ring);
+    assert_non_null(strstr(ring.events[ring.newest].text, text));
+}
+
 static void restart(uint32_t member)
 {
     group_cluster_stop(&cluster, member);
@@ -165,12 +172,14 @@ static void a_machine_that_saves_half_leaves_the_former_checkpoint(void **state)
         add_many(50);
         group_cluster_await_equal(&cluster, 50 * (i + 1));
         assert_int_equal(save(i), 0);
+        assert_last_event(i, "has a new checkpoint at slot");
         struct tn_group_status before = status_of(i);
         add_many(10);
         group_cluster_await_equal(&cluster, 50 * (i + 1) + 10 * (i + 1));
         atomic_store(&cluster.counters[i].save_error, TN_ERROR_BUSY);
         assert_int_equal(save(i), TN_ERROR_BUSY);
         cluster_await_log(&cluster.cluster, i, "state machine 7 could not save its state");
+        assert_last_event(i, "no checkpoint was made");
         struct tn_group_status after = status_of(i);
         assert_int_equal(after.checkpoint_slot, before.checkpoint_slot);
         assert_int_equal(after.checkpoint_obstacle, TN_CHECKPOINT_FAILED);

@@ -10,6 +10,8 @@
  *   api_lock.c      acquire, renew, release, hand over; sessions                 C1-C8
  *   api_refusal.c   why a lock can't be had
  *   api_look.c      who, leases, status, metrics                                 L1
+ *   api_events.c    what has happened
+ *   api_hints.c     what only other members know
  *   api_probes.c    /livez, /readyz, /health
  *   api_waiting.c   what a node answers that is no member yet
  *   api_groups.c    groups of replicated logs
@@ -40,6 +42,7 @@
 #include <jansson.h>
 
 #include "api/monitor/api_probes.h"
+#include "api/v1/api_hints.h"
 #include "base/shares.h"
 #include "base/text.h"
 #include "http/query.h"
@@ -298,6 +301,7 @@ struct tn__api {
     bool may_have_room; /* one of these calls may go on */
     struct tn__api_counters counters;
     struct tn__api_probes probes;
+    struct tn__api_hints hints;
 };
 
 /* ---- api_connections.c ------------------------------------------------------------------- */
@@ -519,6 +523,10 @@ void tn__api_metrics(struct tn__api_call *call);
 /* "/": a page for browsers, a few lines for others. */
 bool tn__api_wants_page(const struct tn__api_call *call);
 void tn__api_page(struct tn__api_call *call);
+
+/* ---- api_events.c ------------------------------------------------------------------------ */
+
+void tn__api_events(struct tn__api_call *call);
 
 /* ---- api_waiting.c ----------------------------------------------------------------------- */
 

@@ -209,7 +209,10 @@ static void front_store_missing(void *context)
 
 static bool front_note(void *context, tn_node_id from, struct tn__span bytes)
 {
-    const struct tn__api *api = context;
+    struct tn__api *api = context;
+    if (tn__hints_mean(bytes)) {
+        return api->stopping || tn__hints_take(api, from, bytes, tn__clock_now());
+    }
     return api->store == NULL || api->stopping ||
            tn__service_note(&api->store->service, from, bytes, tn__clock_now());
 }

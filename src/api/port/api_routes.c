@@ -16,7 +16,7 @@ const struct tn__api_error_kind tn__api_errors[TN_API_ERRORS_END] = {
 };
 
 #define FIELDS_MAX 9
-#define LEASES_FIELDS "table", "after", "limit", "prefix"
+#define LEASES_FIELDS "table", "after", "limit", "prefix", "ask"
 
 struct route {
     uint8_t method; /* enum tn__http_method; HEAD works wherever GET does */
@@ -49,7 +49,8 @@ static const struct route routes[] = {
     {TN__HTTP_GET, "/v1/watch", tn__api_watch, {"name", "prefix", "table"}, LOOK, false},
     {TN__HTTP_GET, "/v1/status", tn__api_status, {NULL}, LOOK, true},
     {TN__HTTP_GET, "/v1/groups", tn__api_groups, {"after", "limit"}, LOOK, false},
-    {TN__HTTP_GET, "/v1/members", tn__api_members, {NULL}, LOOK, true},
+    {TN__HTTP_GET, "/v1/members", tn__api_members, {"ask"}, LOOK, true},
+    {TN__HTTP_GET, "/v1/events", tn__api_events, {NULL}, LOOK, false},
     {TN__HTTP_POST,
      "/v1/members/remove",
      tn__api_member_remove,

@@ -17,14 +17,13 @@
 
 /* ---- Names ------------------------------------------------------------------------------- */
 
-static json_t *holder_of(const struct tn__lease_clients_view *clients, tn_time now)
+static json_t *holder_of(const struct tn__lease_clients_view *clients, tn_time held_ns)
 {
     json_t *holder = json_object();
     json_object_set_new(holder, "label", tn__api_json_bytes(clients->label, clients->label_bytes));
     json_object_set_new(holder, "address",
                         tn__api_json_bytes(clients->address, clients->address_bytes));
-    json_object_set_new(holder, "since_ms",
-                        tn__api_json_milliseconds(now > clients->since ? now - clients->since : 0));
+    json_object_set_new(holder, "since_ms", tn__api_json_milliseconds(held_ns));
     json_object_set_new(holder, "remaining_ms", tn__api_json_milliseconds(clients->remaining));
     return holder;
 }
@@ -65,10 +64,33 @@ json_t *tn__api_json_view(struct tn__api *api, const struct tn_lease_view *view,
     struct tn__lease_clients_view clients;
     tn__lease_clients_who(api->clients, view->table, view->name, view->name_bytes, now, &clients);
     if (clients.held) {
-        json_object_set_new(shown, "holder", holder_of(&clients, now));
+        json_object_set_new(shown, "holder",
+                            holder_of(&clients, now > clients.since ? now - clients.since : 0));
     }
     json_object_set_new(shown, "waiting", json_integer(clients.waiting));
     return shown;
+}
+
+/* Add what the owner of the name has reported, if that is another member (api_hints.h). */
+static void ask_owner(struct tn__api *api, const struct tn_lease_view *view, tn_time now,
+                      json_t *shown)
+{
+    const struct tn__hint *hint =
+        !view->owned && view->node != 0 ? tn__hints_ask_holder(api, view, now) : NULL;
+    if (hint == NULL) {
+        return;
+    }
+    tn_time age = now > hint->at ? now - hint->at : 0;
+    const struct tn__lease_clients_view clients = {
+        .label = hint->texts[TN_HINT_LABEL],
+        .label_bytes = hint->lengths[TN_HINT_LABEL],
+        .address = hint->texts[TN_HINT_ADDRESS],
+        .address_bytes = hint->lengths[TN_HINT_ADDRESS],
+        .remaining = hint->remaining_ns > age ? hint->remaining_ns - age : 0,
+    };
+    json_object_set_new(shown, "holder", holder_of(&clients, hint->held_ns + age));
+    json_t *waiting = json_object_get(shown, "waiting");
+    json_integer_set(waiting, json_integer_value(waiting) + hint->waiting);
 }
 
 void tn__api_who(struct tn__api_call *call)
@@ -90,11 +112,13 @@ void tn__api_leases(struct tn__api_call *call)
     uint8_t table;
     bool given;
     uint64_t cursor = 0;
+    uint64_t asks = 0;
     uint64_t limit = TN_API_LEASES_DEFAULT;
     char prefix[TN_NAME_BYTES_MAX + 1];
     size_t prefix_bytes;
     if (!tn__api_take_table(call, &table, &given) ||
         !tn__api_take_number(call, "after", 0, UINT32_MAX, &cursor) ||
+        !tn__api_take_number(call, "ask", 0, 1, &asks) ||
         !tn__api_take_number(call, "limit", 1, TN_API_LEASES_MAX, &limit) ||
         !tn__api_take_text(call, "prefix", prefix, sizeof(prefix), &prefix_bytes, false)) {
         return;
@@ -111,7 +135,11 @@ void tn__api_leases(struct tn__api_call *call)
     while (json_array_size(leases) < limit &&
            tn__lease_next_before(lease, table, &at, end, call->now, &view)) {
         if (view.name_bytes >= prefix_bytes && memcmp(view.name, prefix, prefix_bytes) == 0) {
-            json_array_append_new(leases, tn__api_json_view(call->api, &view, call->now));
+            json_t *shown = tn__api_json_view(call->api, &view, call->now);
+            if (asks != 0) {
+                ask_owner(call->api, &view, call->now, shown);
+            }
+            json_array_append_new(leases, shown);
         }
     }
     tn__api_charge(call->api, (at - first) / TN_API_LOOKED_PER_COST);
@@ -395,7 +423,7 @@ static void answer_html(struct tn__connection *connection)
     tn__text_add(&text,
                  "Content-Security-Policy: default-src 'none'; script-src 'sha256-%s'; style-src "
                  "'sha256-%s'; connect-src 'self'; img-src data:; base-uri 'none'; form-action "
-                 "'none'; frame-ancestors 'none'\r\n"
+                 "'none'; frame-ancestors 'none'; require-trusted-types-for 'script'\r\n"
                  "Cross-Origin-Resource-Policy: same-origin\r\n"
                  "Referrer-Policy: no-referrer\r\n"
                  "X-Content-Type-Options: nosniff\r\n"

@@ -24,11 +24,20 @@ static json_t *member_of(const struct tn_node *node, const struct tn_member *mem
 
 void tn__api_members(struct tn__api_call *call)
 {
+    uint64_t asks = 0;
+    if (!tn__api_take_number(call, "ask", 0, 1, &asks)) {
+        return;
+    }
     struct tn_members members;
     tn__node_members_fill(call->api->node, &members);
     json_t *list = json_array();
     for (uint32_t i = 0; i < members.count; i++) {
-        json_array_append_new(list, member_of(call->api->node, &members.list[i]));
+        json_t *member = member_of(call->api->node, &members.list[i]);
+        uint64_t lag;
+        if (asks != 0 && tn__hints_ask_lag(call->api, members.list[i].id, call->now, &lag)) {
+            json_object_set_new(member, "lag", json_integer((json_int_t)(lag & INT64_MAX)));
+        }
+        json_array_append_new(list, member);
     }
     char id[2 * sizeof(members.cluster_id) + 1];
     struct tn__text text;

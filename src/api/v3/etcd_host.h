@@ -52,6 +52,7 @@ struct tn__etcd_store {
     struct tn__etcd_quota quota;
     struct tn__shrink shrink;
     int64_t compacted; /* the store's, at the last look of `shrink` */
+    bool was_corrupt;  /* the store had the alarm CORRUPT at the last look */
     struct tn__errand opened;
     struct tn__errand changed;
     struct tn__errand led;          /* the group has another leader */

@@ -87,6 +87,11 @@ static bool measure(void *context, const struct tn__kv_status *status)
         store->compacted = status->compacted;
         tn__shrink_expect(&store->shrink, store->node->now);
     }
+    if (store->was_corrupt != status->corrupt) {
+        store->was_corrupt = status->corrupt;
+        tn__node_event(store->node, TN_EVENT_ALARM, "the alarm CORRUPT %s",
+                       status->corrupt ? "is raised" : "has ended");
+    }
     tn__shrink_look(&store->shrink, store->group, status->bytes);
     return tn__etcd_quota_look(&store->quota, status);
 }
@@ -94,6 +99,8 @@ static bool measure(void *context, const struct tn__kv_status *status)
 static void report_alarm(void *context, bool is_raised)
 {
     const struct tn__etcd_store *store = context;
+    tn__node_event(store->node, TN_EVENT_ALARM, "the alarm NOSPACE %s",
+                   is_raised ? "is raised" : "has ended");
     if (is_raised) {
         tn__node_log(store->node, TN_LEVEL_ERROR,
                      "the key-value store is full: clients can't write. Delete keys or raise "
@@ -114,15 +121,20 @@ struct attempt {
     struct tn_proposal *proposal; /* NULL: it is a read, or the group has refused it */
     int error;
     uint64_t slot;
+    tn_time begun_at; /* of a proposal */
 };
 
 static void give_outcome(struct tn__errand *errand)
 {
     const struct attempt over = *(struct attempt *)(void *)errand;
+    tn_time now = tn__clock_now();
     free(errand);
+    if (over.proposal != NULL) {
+        tn__node_event_if_slow(over.node, TN_EVENT_SLOW_WRITE, over.begun_at, now);
+    }
     tn_proposal_free(over.proposal);
     over.ask->attempt = NULL;
-    tn__service_outcome(over.ask, over.error, over.slot, tn__clock_now());
+    tn__service_outcome(over.ask, over.error, over.slot, now);
 }
 
 static struct attempt *begin_attempt(const struct tn__etcd_store *store, struct tn__etcd_ask *ask)
@@ -172,6 +184,7 @@ static void propose(void *context, struct tn__etcd_ask *ask, tn_time timeout)
     struct attempt *attempt = begin_attempt(store, ask);
     struct tn_propose_options options = {.timeout_ns = timeout};
     int error;
+    attempt->begun_at = tn__clock_now();
     if (ask->state == TN_ETCD_ASK_REGISTERS) {
         options.register_client = 1;
         error = tn_group_propose(store->group, NULL, 0, &options, on_registered, attempt,

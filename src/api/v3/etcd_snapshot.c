@@ -60,6 +60,11 @@ static void send_piece(struct tn__etcd_call *call)
     tn__etcd_unlock(call->service);
     snapshot->bytes_sent += response.blob.count;
     response.remaining_bytes = goes_on ? bytes_left(snapshot) : 0;
+    if (!goes_on) {
+        tn__node_event(tn__etcd_node_of(call), TN_EVENT_BACKUP,
+                       "a backup of %llu bytes is sent to a client",
+                       (unsigned long long)snapshot->bytes_sent);
+    }
     tn__etcd_result(call, &tn__etcd_snapshot_response_type, &response, !goes_on);
 }
 

@@ -1,0 +1,195 @@
+/* See api_hints.h. */
+#define _GNU_SOURCE
+#include "api/port/api.h"
+
+#include <string.h>
+
+#include "base/bytes.h"
+#include "base/feature_level.h"
+#include "base/numbers.h"
+
+#define HEAD_BYTES 40U
+#define NOTE_BYTES (HEAD_BYTES + TN_HINT_TEXTS_END * TN_HINT_TEXT_BYTES)
+
+_Static_assert(TN_NAME_BYTES_MAX <= TN_HINT_TEXT_BYTES, "a name fits");
+_Static_assert(TN_LABEL_BYTES_MAX <= TN_HINT_TEXT_BYTES, "a label fits");
+_Static_assert(TN__CLIENT_ADDRESS_BYTES_MAX <= TN_HINT_TEXT_BYTES, "an address fits");
+
+/* ---- Bytes ----------------------------------------------------------------------------------- */
+
+static void set_text(struct tn__hint *hint, enum tn__hint_text which, const char *text,
+                     uint8_t length)
+{
+    hint->lengths[which] = length;
+    memcpy(hint->texts[which], text, length);
+}
+
+static void send_hint(struct tn__api *api, tn_node_id to, const struct tn__hint *hint)
+{
+    uint8_t bytes[NOTE_BYTES];
+    tn__put_u64(bytes, hint->kind);
+    tn__put_u64(bytes + 8, hint->number);
+    tn__put_u64(bytes + 16, hint->held_ns);
+    tn__put_u64(bytes + 24, hint->remaining_ns);
+    tn__put_u32(bytes + 32, hint->waiting);
+    bytes[36] = hint->table;
+    memcpy(bytes + 37, hint->lengths, sizeof(hint->lengths));
+    memcpy(bytes + HEAD_BYTES, hint->texts, sizeof(hint->texts));
+    if (tn_node_feature_level(api->node) >= TN_FEATURE_HINTS) {
+        tn__replica_send_note(api->node->replica, to, bytes, sizeof(bytes));
+    }
+}
+
+bool tn__hints_mean(struct tn__span note)
+{
+    return note.count >= sizeof(uint64_t) && tn__get_u64(note.at) >= TN_HINT_ASK_LAG &&
+           tn__get_u64(note.at) < TN_HINT_KINDS_END;
+}
+
+static bool read_hint(struct tn__span note, struct tn__hint *hint)
+{
+    if (note.count != NOTE_BYTES || !tn__hints_mean(note)) {
+        return false;
+    }
+    hint->kind = (enum tn__hint_kind)tn__get_u64(note.at);
+    hint->number = tn__get_u64(note.at + 8);
+    hint->held_ns = tn__get_u64(note.at + 16);
+    hint->remaining_ns = tn__get_u64(note.at + 24);
+    hint->waiting = tn__get_u32(note.at + 32);
+    hint->table = note.at[36];
+    memcpy(hint->lengths, note.at + 37, sizeof(hint->lengths));
+    memcpy(hint->texts, note.at + HEAD_BYTES, sizeof(hint->texts));
+    for (uint32_t i = 0; i < TN_HINT_TEXTS_END; i++) {
+        if (hint->lengths[i] > TN_HINT_TEXT_BYTES) {
+            return false;
+        }
+    }
+    return hint->kind < TN_HINT_ASK_HOLDER || hint->lengths[TN_HINT_NAME] > 0;
+}
+
+static bool is_kept(const struct tn__hint *hint, tn_node_id from, tn_time now)
+{
+    return hint->from == from && now < hint->at + TN_HINT_KEPT_NS;
+}
+
+/* ---- Lag ------------------------------------------------------------------------------------- */
+
+static bool look_at_store(struct tn__api *api, struct tn_group_status *store)
+{
+    return tn__node_groups_look(api->node, TN_STORE_GROUP, store, 1) > 0 &&
+           store->log.group == TN_STORE_GROUP;
+}
+
+static uint64_t lag_behind(const struct tn_group_status *store, uint64_t slot)
+{
+    return slot > store->executed ? slot - store->executed : 0;
+}
+
+static void answer_lag(struct tn__api *api, const struct tn__hint *question)
+{
+    struct tn_group_status store;
+    if (look_at_store(api, &store)) {
+        const struct tn__hint answer = {.kind = TN_HINT_LAG,
+                                        .number = lag_behind(&store, question->number)};
+        send_hint(api, question->from, &answer);
+    }
+}
+
+bool tn__hints_ask_lag(struct tn__api *api, tn_node_id member, tn_time now, uint64_t *slots)
+{
+    const struct tn__node_config *config = &api->node->config;
+    int32_t place = tn__roster_find(&config->roster, member);
+    struct tn_group_status store;
+    if (place < 0 || !look_at_store(api, &store)) {
+        return false;
+    }
+    const struct tn__hint question = {.kind = TN_HINT_ASK_LAG,
+                                      .number = tn__larger(store.log.committed, store.log.ahead)};
+    if ((uint32_t)place == config->self) {
+        *slots = lag_behind(&store, question.number);
+        return true;
+    }
+    send_hint(api, member, &question);
+    *slots = api->hints.lags[place].number;
+    return is_kept(&api->hints.lags[place], member, now);
+}
+
+/* ---- Holders --------------------------------------------------------------------------------- */
+
+/* The hint about the same name, or else the oldest one. */
+static struct tn__hint *place_of_holder(struct tn__api *api, const struct tn__hint *wanted,
+                                        bool *is_same)
+{
+    struct tn__hint *oldest = &api->hints.holders[0];
+    for (uint32_t i = 0; i < TN_HINT_HOLDERS_MAX; i++) {
+        struct tn__hint *hint = &api->hints.holders[i];
+        uint8_t length = hint->lengths[TN_HINT_NAME];
+        *is_same = hint->table == wanted->table && length == wanted->lengths[TN_HINT_NAME] &&
+                   memcmp(hint->texts[TN_HINT_NAME], wanted->texts[TN_HINT_NAME], length) == 0;
+        if (*is_same) {
+            return hint;
+        }
+        oldest = hint->at < oldest->at ? hint : oldest;
+    }
+    return oldest;
+}
+
+static void answer_holder(struct tn__api *api, const struct tn__hint *question)
+{
+    const char *name = question->texts[TN_HINT_NAME];
+    uint8_t length = question->lengths[TN_HINT_NAME];
+    struct tn_lease_view view;
+    struct tn__lease_clients_view clients;
+    if (tn_lease_who(api->node->lease, question->table, name, length, question->at, &view) != 0 ||
+        !view.owned) {
+        return;
+    }
+    tn__lease_clients_who(api->clients, question->table, name, length, question->at, &clients);
+    if (clients.held) {
+        struct tn__hint answer = {
+            .kind = TN_HINT_HOLDER,
+            .number = view.token,
+            .held_ns = question->at > clients.since ? question->at - clients.since : 0,
+            .remaining_ns = clients.remaining,
+            .waiting = clients.waiting,
+            .table = question->table,
+        };
+        set_text(&answer, TN_HINT_NAME, name, length);
+        set_text(&answer, TN_HINT_LABEL, clients.label, clients.label_bytes);
+        set_text(&answer, TN_HINT_ADDRESS, clients.address, clients.address_bytes);
+        send_hint(api, question->from, &answer);
+    }
+}
+
+const struct tn__hint *tn__hints_ask_holder(struct tn__api *api, const struct tn_lease_view *view,
+                                            tn_time now)
+{
+    struct tn__hint question = {.kind = TN_HINT_ASK_HOLDER, .table = (uint8_t)view->table};
+    set_text(&question, TN_HINT_NAME, view->name, view->name_bytes);
+    send_hint(api, view->node, &question);
+    bool is_same;
+    const struct tn__hint *hint = place_of_holder(api, &question, &is_same);
+    return is_same && is_kept(hint, view->node, now) && hint->number == view->token ? hint : NULL;
+}
+
+/* ---- Notes that arrive ----------------------------------------------------------------------- */
+
+bool tn__hints_take(struct tn__api *api, tn_node_id from, struct tn__span note, tn_time now)
+{
+    struct tn__hint hint = {.from = from, .at = now};
+    if (!read_hint(note, &hint) || hint.table >= api->node->config.lease.tables_count) {
+        return false;
+    }
+    int32_t place = tn__roster_find(&api->node->config.roster, from);
+    bool is_same;
+    if (hint.kind == TN_HINT_ASK_LAG) {
+        answer_lag(api, &hint);
+    } else if (hint.kind == TN_HINT_ASK_HOLDER) {
+        answer_holder(api, &hint);
+    } else if (hint.kind == TN_HINT_HOLDER) {
+        *place_of_holder(api, &hint, &is_same) = hint;
+    } else if (place >= 0) {
+        api->hints.lags[place] = hint;
+    }
+    return true;
+}
