@@ -25,7 +25,7 @@ INSTALLED := program_tenured program_tenure program_tenure_sim tenure_shared ten
 .DEFAULT_GOAL := build
 .PHONY: help setup build run test bench sim explore mutants patroni kubernetes clients fuzz asan \
 	asan-runtime recipes calls tsan clang format lint tidy amalgamation deb static fresh \
-	asan-build sim-coverage subproject upgrade swap trial arm64 install clean
+	asan-build sim-coverage subproject upgrade swap trial arm64 console install clean
 
 help: ## this list
 	@sed -n 's/^\([a-z0-9-]*\):.*## /\1|/p' Makefile | \
@@ -80,6 +80,11 @@ patroni: build ## PostgreSQL with Patroni on three servers; SERVER=etcd tries et
 
 kubernetes: build ## a Kubernetes API server on three servers; SERVER=etcd tries etcd instead
 	@tests/cluster/kubernetes.py $(SERVER)
+
+console: build ## the status page with a million keys; makes its picture for the README
+	@tools/setup.sh test
+	@tests/cluster/console_million.py
+	@tests/cluster/console_picture.py
 
 clients: build ## python3-etcd3 and tooz run their tests; SERVER=etcd tries etcd instead
 	@tools/setup.sh clients

@@ -1,4 +1,4 @@
-/* The page at "/", which status_page.html becomes when the build is configured. */
+/* The page at "/", which the build joins from the files in page/. Begin with main.js. */
 #ifndef TN_API_STATUS_PAGE_H
 #define TN_API_STATUS_PAGE_H
 

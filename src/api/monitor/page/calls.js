@@ -1,0 +1,109 @@
+/* Requests to the member that has served this page (docs/api.md, docs/etcd_compatibility.md).
+ *
+ * The page only reads. It uses no transaction, because a permission file counts each as a write.
+ * Ranges are serializable, so a member without a majority shows its keys, too. etcd's JSON has
+ * 64-bit numbers as strings, and they never become doubles here. */
+
+/** @typedef {Record<string, any>} Json */
+/**
+ * @typedef {object} Pair a key with its value
+ * @property {Bytes} key
+ * @property {Bytes} value
+ * @property {bigint} created a revision
+ * @property {bigint} changed a revision
+ * @property {bigint} version 0: this change has deleted the key
+ * @property {bigint} lease 0: none
+ */
+
+const PATIENCE_MS = 10000;
+
+/** Requests of this page so far, which the charts leave out. */
+let asked = 0;
+
+/** The member has answered with an error. */
+class Refusal extends Error {
+    /** @param {Json} body */
+    constructor(body) {
+        super(String(body.message).replace(/^etcdserver: (mvcc: )?/, ""));
+        /** @type {number | undefined} of gRPC */
+        this.code = body.code ?? body.grpc_code;
+    }
+}
+
+const CODES = {denied: 7, precondition: 9, outOfRange: 11, unavailable: 14, token: 16};
+
+/** @type {(error: unknown, code: number) => boolean} */
+const isRefusal = (error, code) => error instanceof Refusal && error.code === code;
+
+/**
+ * @param {string} path
+ * @param {RequestInit} options with a signal
+ */
+async function send(path, options) {
+    options.signal?.throwIfAborted();
+    asked++;
+    const answer = await fetch(path, {...options, cache: "no-store"});
+    if (answer.ok) return answer;
+    const isJson = answer.headers.get("Content-Type")?.includes("json");
+    throw new Refusal(isJson ? await answer.json() : {message: `${path} answers ${answer.status}`});
+}
+
+/** @returns {AbortSignal} TypeScript 4.8 does not know timeout() */
+const patience = () => /** @type {any} */ (AbortSignal).timeout(PATIENCE_MS);
+
+/** @param {string} path */
+const get = path => send(path, {signal: patience()});
+
+/**
+ * @param {string} path
+ * @returns {Promise<Json>}
+ */
+const getJson = async path => (await get(path)).json();
+
+/** @type {(path: string, messages: Json[], signal: AbortSignal) => Promise<Response>} */
+const post = (path, messages, signal) => send(`/v3/${path}`, {
+    method: "POST", signal, headers: session.token ? {Authorization: session.token} : {},
+    body: messages.map(message => JSON.stringify(message)).join("\n")});
+
+/**
+ * One call of etcd's API.
+ * @param {string} path
+ * @param {Json} request
+ * @param {AbortSignal} [signal] of the view that needs it; no call begins after its end
+ * @returns {Promise<Json>}
+ */
+async function call(path, request, signal) {
+    signal?.throwIfAborted();
+    return (await post(path, [request], patience())).json();
+}
+
+/**
+ * @param {Json} kv
+ * @returns {Pair}
+ */
+const pairOf = kv => ({
+    key: atob(kv.key), value: atob(kv.value ?? ""), created: BigInt(kv.create_revision ?? 0),
+    changed: BigInt(kv.mod_revision), version: BigInt(kv.version ?? 0),
+    lease: BigInt(kv.lease ?? 0)});
+
+/** @param {KeyRange} range */
+const requestOf = ({from, end}) => end === `${from}\0` ? {key: btoa(from)}
+    : {key: btoa(from), range_end: btoa(end === NO_END ? "\0" : end)};
+
+/**
+ * The first pairs that the user may read in a range, and the count of all.
+ * @param {KeyRange} range
+ * @param {Json} options of etcd's Range, with a limit
+ * @param {AbortSignal} signal
+ */
+async function scan(range, options, signal) {
+    const answers = await Promise.all(readableParts(range).map(
+        part => call("kv/range", {...requestOf(part), ...options, serializable: true}, signal)));
+    if (options.sort_order === "DESCEND") answers.reverse();
+    return {pairs: answers.flatMap(answer => answer.kvs ?? []).slice(0, options.limit).map(pairOf),
+        count: answers.reduce((sum, answer) => sum + Number(answer.count ?? 0), 0)};
+}
+
+/** The options of scan() for the first key and for the last one. */
+const FIRST_KEY = {limit: 1, keys_only: true};
+const LAST_KEY = {...FIRST_KEY, sort_order: "DESCEND", sort_target: "KEY"};

@@ -1,0 +1,51 @@
+/* The view of tenure's own locks. This member asks their owners for the holders. */
+
+const LOCK_REQUESTS_MAX = 20;
+
+/** @param {Json} lock */
+function lockRow(lock) {
+    const holder = lock.holder, left = holder?.remaining_ms ?? lock.remaining_ms;
+    return [shownName(lock.name),
+        holder ? [shownName(holder.label || holder.address), small(`for ${span(holder.since_ms)}`)]
+            : NONE,
+        lock.owner ? nameOfMember(lock.owner) : "free",
+        lock.waiting > 0 ? number(lock.waiting) : NONE, lock.token_text ?? NONE,
+        left === undefined ? NONE : left < 10000 ? time(left) : span(left)];
+}
+
+/**
+ * A page of the API may be short or empty, and still have a next one.
+ * @param {Fields} fields
+ */
+async function getLocks({table, prefix, from}) {
+    /** @type {Json[]} */
+    const locks = [];
+    let next = from, requests = 0;
+    do {
+        const answer = await getJson(`/v1/locks?${queryOf(
+            {table, prefix, after: next, limit: String(ROWS_ON_PAGE - locks.length), ask: "1"})}`);
+        locks.push(...answer.leases);
+        next = answer.next;
+    } while (next && locks.length < ROWS_ON_PAGE && ++requests < LOCK_REQUESTS_MAX);
+    return {locks: locks.sort((one, other) => compare(one.name, other.name)), next};
+}
+
+/** @type {View} */
+const locksView = {
+    title: "Locks",
+    search: "Name begins with",
+    open: visit => async () => {
+        const fields = visit.fields, {locks, next} = await getLocks(fields);
+        /** @type {Bytes[]} */
+        const tables = cluster.status.tables.map((/** @type {Json} */ one) => toBytes(one.name));
+        visit.show(section("locks", "Locks",
+            tables.length < 2 ? "" : choices("Tables", tables.map(name => link(shownBytes(name),
+                "locks", {prefix: fields.prefix, table: name},
+                name === (fields.table ?? tables[0])))),
+            table([["Name", "name"], ["Held by", "roomy"], ["Member"], ["Waiting", "number wide"],
+                ["Token", "number wide"], ["Left", "number"]], locks.map(lockRow),
+            next ? "None on this page." : fields.prefix ? "No lock begins like this."
+                : "No lock is known here."),
+            pager("locks", fields, next)));
+    },
+};

@@ -1,0 +1,222 @@
+/* The console: rounds of requests, and the visit of the view that the address names.
+ *
+ * A round reads the member's state, and then refreshes the visit. The next round follows PERIOD_MS
+ * later. A slow view does not delay the verdict. While the page is hidden it asks nothing. */
+
+/**
+ * @typedef {object} View
+ * @property {string} title
+ * @property {string} [tab] the view whose tab it stands under, if it has none
+ * @property {string} [search] the label of the field `prefix`, if it has one
+ * @property {boolean} [needsStore] it calls etcd's API
+ * @property {(visit: Visit) => () => Promise<void>} open returns the function that reads and shows
+ */
+
+const PERIOD_MS = 2000, PAUSE_MS = 300;
+
+/** @type {Map<string, View>} */
+const VIEWS = new Map(Object.entries({overview, keys: keysView, key: keyView, leases: leasesView,
+    locks: locksView, users: usersView, events: eventsView}));
+
+/** @param {number} ms */
+const sleep = ms => new Promise(resolve => setTimeout(resolve, ms));
+
+/** One stay at an address. It ends with the next address, login or change of the user's rights. */
+class Visit {
+    /** @param {boolean} takesFocus */
+    constructor(takesFocus) {
+        const {view, fields} = readAddress(location.hash);
+        this.name = VIEWS.has(view) ? view : "overview";
+        this.view = VIEWS.get(this.name) ?? overview;
+        this.fields = fields;
+        this.takesFocus = takesFocus;
+        this.ending = new AbortController();
+        this.signal = this.ending.signal;
+        this.look = this.view.open(this);
+        /** @type {"idle" | "looks" | "looks again"} */
+        this.state = "idle";
+        /** @type {string | undefined} the ranges that the view has used, as JSON */
+        this.rights = undefined;
+    }
+
+    /**
+     * The login form stands between the two parts.
+     * @type {(top: Content, below?: Content) => void}
+     */
+    show = (top, below = []) => {
+        if (this.signal.aborted) return;
+        update($("view"), top);
+        update($("below"), below);
+        $("view").ariaBusy = "false";
+        if (this.takesFocus && !document.activeElement?.matches("[aria-current], input")) {
+            $("view").focus({preventScroll: true});
+            if ($("view").getBoundingClientRect().top < 0) scrollTo(0, 0);
+        }
+        this.takesFocus = false;
+    };
+
+    /** @param {unknown} error */
+    fail = error => {
+        if (this.signal.aborted) return;
+        if (asksForLogin(error)) {
+            say($("refusal"), session.token ? "Your login has ended." : "");
+            changeUser("", "", true);
+            return;
+        }
+        if (isRefusal(error, CODES.denied)) session.readAt = 0;
+        if ($("view").ariaBusy === "true") this.show([]);
+        const reason = error instanceof Error ? error.message : String(error);
+        say($("trouble"), `This view can't be read: ${reason}. The page tries again by itself.`);
+    };
+
+    async lookOnce() {
+        /* The first call of etcd's API would begin the store, and the page changes nothing. */
+        const mayCall = cluster.store !== undefined && !session.needsLogin;
+        if (!this.view.needsStore) {
+            await this.look();
+        } else if (!mayCall) {
+            this.show(cluster.store ? [] : section("unused", this.view.title,
+                remark("The key-value store is not in use. A client's first call begins it.")));
+        }
+        if (mayCall && this.view.needsStore) {
+            await readRights();
+            const rights = JSON.stringify(session.ranges);
+            if (rights !== (this.rights ??= rights) && !this.signal.aborted) beginVisit(false);
+            else await this.look();
+        } else if (mayCall && session.readAt === 0) {
+            /* This finds out whether a login is needed. Views of the store show other errors. */
+            await readRights().catch(error => asksForLogin(error) && this.fail(error));
+        }
+        if (!this.signal.aborted) say($("trouble"), "");
+    }
+
+    /** Look now, or after the look that is under way. */
+    async refresh() {
+        if (this.state !== "idle") {
+            this.state = "looks again";
+            return;
+        }
+        for (let again = true; again && !this.signal.aborted && cluster.status.members;) {
+            this.state = "looks";
+            const begun = performance.now();
+            await this.lookOnce().catch(this.fail);
+            await sleep(Math.max(PAUSE_MS, Math.min(performance.now() - begun, PERIOD_MS)));
+            again = this.state !== "looks";
+        }
+        this.state = "idle";
+    }
+}
+
+/** @type {Visit | undefined} */
+let presentVisit = undefined;
+
+/** @param {boolean} takesFocus a link has led here, which may be gone now */
+function beginVisit(takesFocus) {
+    presentVisit?.ending.abort();
+    const visit = presentVisit = new Visit(takesFocus), {view, fields} = visit;
+    update($("tabs"), [...VIEWS].filter(([, one]) => !one.tab).map(
+        ([name, one]) => link(one.title, name, {}, name === (view.tab ?? visit.name))));
+    $("search").hidden = !view.search || (session.needsLogin && view.needsStore === true);
+    say($("search-label"), view.search ?? "");
+    if (fromTyped($("prefix").value) !== (fields.prefix ?? "")) {
+        $("prefix").value = toTyped(fields.prefix ?? "");
+    }
+    $("login").hidden = !session.needsLogin || !(view.needsStore || view === overview);
+    $("account").hidden = !session.token;
+    update($("user"), shownName(session.user));
+    say($("trouble"), "");
+    $("view").ariaBusy = "true";
+    if (document.hidden) visit.ending.abort();
+    visit.refresh();
+    visit.refresh();   // the first look makes the member ask others, the second has their answers
+}
+
+/**
+ * What the former user has seen leaves the page at once.
+ * @type {(user: string, token: string, needsLogin: boolean) => void}
+ */
+function changeUser(user, token, needsLogin) {
+    setLogin(user, token);
+    session.needsLogin = needsLogin;
+    update($("view"), []);
+    beginVisit(token !== "");
+}
+
+async function logIn() {
+    const name = $("name").value, password = $("password").value;
+    say($("refusal"), "");
+    try {
+        const {token} = await call("auth/authenticate", {name, password});
+        $("password").value = "";
+        $("password").blur();
+        changeUser(name, token, false);
+    } catch (error) {
+        if (isRefusal(error, CODES.precondition)) changeUser("", "", false);   // it is off now
+        else say($("refusal"), `${sentence(/** @type {Error} */ (error).message)}.`);
+    }
+}
+
+/** @param {string[]} verdict its class and its text */
+function tell([mood, text]) {
+    $("verdict").className = mood;
+    say($("verdict"), text);
+}
+
+async function readCluster() {
+    const status = await getJson("/v1/status");
+    if (status.members) {
+        const {members} = await getJson("/v1/members?ask=1");
+        const {groups, next} = await getJson("/v1/groups");
+        /** @type {Json[]} */
+        const all = next ? [...groups, ...(await getJson(`/v1/groups?after=${STORE}`)).groups
+            .filter((/** @type {Json} */ group) => group.group >= Number(next))] : groups;
+        addToCharts(readMetrics(await (await get("/metrics")).text()));
+        Object.assign(cluster, {members, groups: all, store: all.find(one => one.group === STORE)});
+        say($("about"), `tenured ${status.version}, up ${span(status.up_ms)}`);
+    }
+    cluster.status = status;
+    document.title = `${status.name} \u2013 ${status.cluster} \u2013 tenure`;
+    say($("title"), `${status.name} of ${status.cluster}`);
+    $("main").hidden = $("tabs").hidden = !status.members;
+}
+
+async function run() {
+    let lostSince = "";
+    for (let pause = PAUSE_MS; ; pause = PERIOD_MS) {
+        try {
+            if (!document.hidden) {
+                await readCluster();
+                lostSince = "";
+                tell(judge());
+                presentVisit?.refresh();
+            }
+        } catch {
+            lostSince ||= clock(Date.now());
+            tell(["bad", `This member has not answered since ${lostSince}. ` +
+                "What is below is old. The page goes on by itself."]);
+            addToCharts(null);
+        }
+        document.body.classList.toggle("stale", lostSince !== "");
+        await sleep(pause);
+    }
+}
+
+addEventListener("hashchange", () => beginVisit(true));
+document.addEventListener("visibilitychange", () => beginVisit(false));
+$("prefix").addEventListener("input", () => {
+    const {view, fields} = readAddress(location.hash);
+    history.replaceState(null, "",
+        addressOf(view, {table: fields.table, prefix: fromTyped($("prefix").value)}));
+    beginVisit(false);
+});
+$("search").addEventListener("submit", event => {
+    event.preventDefault();
+    $("view").focus();
+});
+$("login").addEventListener("submit", event => {
+    event.preventDefault();
+    logIn();
+});
+$("logout").addEventListener("click", () => changeUser("", "", true));
+beginVisit(false);
+run();

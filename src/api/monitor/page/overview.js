@@ -1,0 +1,130 @@
+/* The verdict, and the view of members and logs. */
+
+const STORE = 65534, EVENTS_IN_OVERVIEW = 5;
+
+/** What the member has answered in the last round. */
+const cluster = {
+    /** @type {Json} */ status: {},
+    /** @type {Json[]} */ members: [],
+    /** @type {Json[]} */ groups: [],
+    /** @type {Json | undefined} the store's group, once the store is in use */ store: undefined,
+};
+
+/** @param {Json} group */
+const nameOfGroup = group => group.group === STORE ? "key-value store" : `log ${group.group}`;
+
+/** One sentence: the worst that is known, or that all is well. It comes behind its class. */
+function judge() {
+    const {status, members, groups} = cluster;
+    if (!status.members) return ["warn", `Not a member yet: ${status.not_ready}.`];
+    const voters = members.filter(member => member.role === "voter");
+    const up = voters.filter(member => member.connected || member.self);
+    const gone = members.filter(member => !member.connected && !member.self);
+    const led = groups.filter(group => group.mode === "leased" && !group.leader);
+    const alarms = status.alarms ?? [];
+    if (2 * up.length <= voters.length) {
+        return ["bad", `No majority: this member reaches ${up.length} of ${voters.length} ` +
+            "voters, itself included. Locks can't be granted, and the store can't be written."];
+    }
+    if (alarms.includes("CORRUPT")) {
+        return ["bad", "Alarm CORRUPT: the key-value store refuses all requests."];
+    }
+    if (alarms.includes("NOSPACE")) {
+        return ["bad", "Alarm NOSPACE: the key-value store is full and takes no new values."];
+    }
+    if (status.restart_wait_ms > 0) {
+        return ["warn", "This member started a moment ago, and does not vote yet."];
+    }
+    if (status.not_ready) return ["bad", `Not ready: ${status.not_ready}.`];
+    if (led.length > 0) {
+        return ["bad",
+            `No member leads ${led.length > 1 ? `${led.length} logs` : nameOfGroup(led[0])}.`];
+    }
+    if (gone.length > 0) {
+        return ["warn", `Working, without ${gone.map(member => member.name).join(", ")}.`];
+    }
+    return ["good", voters.length > 1 ? `All is well. ${members.length} members are connected.`
+        : "All is well. This is the only member that votes."];
+}
+
+/**
+ * A member's name, with a link to its own page if that is known.
+ * @param {Json} member
+ */
+function nameOfMember(member) {
+    const name = member.name ?? `member ${member.node}`;
+    const isOther = member.node !== cluster.status.node && /^https?:\/\//.test(member.url ?? "");
+    return isOther ? element("a", name, "", {href: member.url}) : name;
+}
+
+/** @type {Record<string, string>} */
+const ROLES = {voter: "votes", learner: "copies data, votes soon", follower: "never votes"};
+
+const MEMBER_COLUMNS = [["Name", "name"], ["State"], ["Role"], ["Version", "wide"],
+    ["May stop", "wide"], ["Address", "wide"], ["Lag", "number"]];
+
+/** @param {Json} member */
+function memberRow(member) {
+    const detail = cluster.status.members.find(
+        (/** @type {Json} */ other) => other.node === member.node) ?? {};
+    const [state, mood] = member.leaving ? ["leaving", "warn"] : member.self ? ["this member", ""]
+        : member.connected ? ["connected", "good"] : ["not connected", "bad"];
+    const leads = cluster.store?.leader?.node === member.node;
+    const version = shownName(member.version ?? NONE), isUp = member.connected || member.self;
+    return [[nameOfMember({...member, url: detail.url}), small(version.cloneNode(true), "narrow")],
+        [element("span", state, mood), detail.why ? small(detail.why) : ""],
+        leads ? "leads the store" : ROLES[member.role] ?? member.role, version,
+        member.may_stop ? "yes" : "no", shownName(member.address),
+        member.lag === undefined || !isUp ? NONE : plural(member.lag, "slot")];
+}
+
+/**
+ * What this member does in a log, where it is not what the API calls it.
+ * @type {Record<string, string>}
+ */
+const PARTS = {follower: "follows", active: "leads", updating: "leads", recovering: "takes over",
+    "updating-previous": "takes over"};
+
+const GROUP_COLUMNS = [["Log", "name"], ["Leader"], ["Here"], ["Committed", "number"],
+    ["Executed", "number wide"], ["Checkpoint", "number wide"]];
+
+/** @param {Json} group */
+function groupRow(group) {
+    const behind = group.committed - group.executed;
+    const isIll = group.stalled || ["damaged", "stopped", "behind"].includes(group.state);
+    const leader = group.leader ? nameOfMember({...group.leader, url: ""})
+        : group.mode === "free" ? "any member" : element("span", "none", "bad");
+    return [nameOfGroup(group),
+        [leader, group.leader_ms === undefined ? "" : quiet(` for ${span(group.leader_ms)}`)],
+        element("span", group.stalled ? "stalled" : PARTS[group.state] ?? group.state,
+            isIll ? "bad" : ""),
+        number(group.committed), behind > 0 ? `${number(behind)} behind` : "all",
+        group.checkpoint_slot === 0 ? "none yet"
+            : [number(group.checkpoint_slot), quiet(`, ${size(group.checkpoint_bytes)}`)]];
+}
+
+function storeRemark() {
+    const store = cluster.status.store;
+    const watchers = lastMetrics?.samples.get("etcd_debugging_mvcc_watcher_total") ?? 0;
+    return !store || !cluster.store ? "" : remark(
+        `Key-value store: ${plural(store.keys, "key")}, revision ${number(store.revision)}, ` +
+        `${size(store.bytes)}${store.quota_bytes ? ` of ${size(store.quota_bytes)}` : ""}, ` +
+        `${plural(watchers, "watcher")} here.`);
+}
+
+/** @type {View} */
+const overview = {
+    title: "Overview",
+    open: visit => async () => {
+        const events = await getEvents();
+        const lastLeader = events.find(event => event.kind === "leader");
+        const latest = events.filter((event, i) => i < EVENTS_IN_OVERVIEW || event === lastLeader);
+        visit.show(section("members", "Members",
+            table(MEMBER_COLUMNS, cluster.members.map(memberRow))), [
+            chartsSection(),
+            section("latest", "What has happened", eventsTable(latest),
+                events.length > latest.length ? element("p", link("All events", "events")) : ""),
+            section("groups", "Replicated logs", table(GROUP_COLUMNS, cluster.groups.map(groupRow),
+                "None. The key-value store begins one when it is first used."), storeRemark())]);
+    },
+};

@@ -1,0 +1,87 @@
+/* Who looks at the store, and which keys that user may read.
+ *
+ * The member decides what it answers. The page reads the user's roles only to ask for nothing that
+ * would be refused. The token stays in the tab's storage, and the password is not kept. */
+
+const RIGHTS_KEPT_MS = 10000, ALL_KEYS = {from: "\0", end: NO_END};
+
+const session = {
+    /** "": there is no login. */
+    token: sessionStorage.getItem("token") ?? "",
+    user: sessionStorage.getItem("user") ?? "",
+    /** Authentication is on, and there is no token. */
+    needsLogin: false,
+    /** The user has the role root, or authentication is off. */
+    isRoot: false,
+    /** @type {KeyRange[]} what may be read: in order, and without overlaps */
+    ranges: [],
+    /** When the last two were read; 0: they are not known. */
+    readAt: 0,
+};
+
+/** @type {(user: string, token: string) => void} */
+function setLogin(user, token) {
+    Object.assign(session, {user, token, needsLogin: false, isRoot: false, ranges: [], readAt: 0});
+    sessionStorage.setItem("user", user);
+    sessionStorage.setItem("token", token);
+}
+
+/** @param {unknown} error */
+const asksForLogin = error => isRefusal(error, CODES.token) ||
+    (error instanceof Refusal && error.message === "user name is empty");
+
+/**
+ * @param {Json} permission
+ * @returns {KeyRange}
+ */
+function rangeOfPermission(permission) {
+    const from = atob(permission.key ?? ""), end = atob(permission.range_end ?? "");
+    return end === "" ? rangeOfKey(from) : {from, end: end === "\0" ? NO_END : end};
+}
+
+/** @param {string[]} roles of the user, who may ask for these */
+async function rangesOfRoles(roles) {
+    const answers = await Promise.all(roles.map(role => call("auth/role/get", {role})));
+    const granted = answers.flatMap(answer => answer.perm ?? [])
+        .filter(permission => permission.permType !== "WRITE").map(rangeOfPermission);
+    let covered = ALL_KEYS.from;
+    return granted.sort((one, other) => compare(one.from, other.from)).flatMap(({from, end}) => {
+        const part = {from: from > covered ? from : covered, end};
+        if (part.from >= end) return [];
+        covered = end;
+        return [part];
+    });
+}
+
+/** Fails as asksForLogin() finds, if a login is needed. */
+async function readRights() {
+    const token = session.token;
+    if (session.readAt !== 0 && (!token || Date.now() < session.readAt + RIGHTS_KEPT_MS)) return;
+    let isRoot = true, ranges = [ALL_KEYS];
+    try {
+        if (token) {
+            const roles = (await call("auth/user/get", {name: session.user})).roles ?? [];
+            isRoot = roles.includes("root");
+            if (!isRoot) ranges = await rangesOfRoles(roles);
+        } else {
+            await call("kv/range", {key: btoa("\0"), count_only: true, serializable: true});
+        }
+    } catch (error) {
+        /* Roles are read with a majority. Without one, those that are known stay in use. */
+        if (session.readAt === 0 || !isRefusal(error, CODES.unavailable)) throw error;
+        ({isRoot, ranges} = session);
+    }
+    if (token === session.token) Object.assign(session, {isRoot, ranges, readAt: Date.now()});
+}
+
+/**
+ * @param {KeyRange} range
+ * @returns {KeyRange[]}
+ */
+const readableParts = range => session.ranges
+    .map(({from, end}) => ({from: from > range.from ? from : range.from,
+        end: end < range.end ? end : range.end}))
+    .filter(({from, end}) => from < end);
+
+const readsAllKeys = () =>
+    session.ranges.some(({from, end}) => from === ALL_KEYS.from && end === ALL_KEYS.end);
