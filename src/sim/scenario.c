@@ -9,6 +9,8 @@
 #include "base/assert.h"
 #include "sim/scenario_internal.h"
 
+#define STEPS_MAX 10000U /* of the word steps= */
+
 /* What a verb needs, and for which nodes it is run, one after the other. */
 enum needs {
     NODES = 1, /* a cluster */
@@ -18,6 +20,7 @@ enum needs {
     NAMED = 16,   /* node=1,3 is required */
     RUNNING = 32, /* those must be up */
     EACH = 64,    /* all nodes, unless node= is there */
+    STEPS = 128,  /* it may make several steps, and steps=2 ends it after the second */
 };
 
 static const struct verb {
@@ -38,14 +41,16 @@ static const struct verb {
     {"show", tn__story_do_show, LOG | EACH | QUIET},
     {"executor", tn__story_do_executor, LOG | NAMED | RUNNING},
     {"deliver", tn__story_do_change, NODES},
-    {"settle", tn__story_do_settle, NODES},
+    {"settle", tn__story_do_settle, NODES | STEPS},
     {"drop", tn__story_do_change, NODES},
     {"hold", tn__story_do_change, NODES},
     {"duplicate", tn__story_do_change, NODES},
     {"split", tn__story_do_split, NODES},
-    {"heal", tn__story_do_split, NODES},
+    {"cut", tn__story_do_cut, NODES},
+    {"heal", tn__story_do_heal, NODES},
     {"network", tn__story_do_network, NODES | QUIET},
-    {"advance", tn__story_do_advance, NODES | QUIET},
+    {"advance", tn__story_do_advance, NODES | QUIET | STEPS},
+    {"run", tn__story_do_run, NODES | QUIET | STEPS},
     {"crash", tn__story_do_crash, NODES | NAMED | RUNNING},
     {"restart", tn__story_do_restart, NODES | NAMED},
     {"pause", tn__story_do_pause, NODES | NAMED | RUNNING},
@@ -172,23 +177,29 @@ void tn__story_refuse(struct tn__story *story, const char *why)
 {
     if (!story->wrong) { /* what is wrong after that follows from it */
         PRINT("?? %s", why);
-        story->result->errors_count++;
+        if (story->result->errors_count++ == 0) {
+            tn__growing_add(&story->error, "Command %u: %s", story->result->stanzas_count + 1, why);
+        }
         story->wrong = true;
     }
 }
 
-/* Print what was broken since the last command. After a violation the same rule is broken again and
- * again. So each rule is printed once. */
+bool tn__story_is_first(const struct tn__violations *found, uint32_t index)
+{
+    uint32_t first = 0;
+    while (strcmp(found->list[first].rule, found->list[index].rule) != 0) {
+        first++;
+    }
+    return first == index;
+}
+
+/* Print what was broken since the last command, each rule once. */
 static void judge(struct tn__story *story)
 {
     const struct tn__violations *found = &story->world->violations;
     for (; story->judged < found->count && story->judged < TN_VIOLATIONS_MAX; story->judged++) {
         const struct tn__violation *violation = &found->list[story->judged];
-        uint32_t first = 0;
-        while (strcmp(found->list[first].rule, violation->rule) != 0) {
-            first++;
-        }
-        if (first == story->judged) {
+        if (tn__story_is_first(found, story->judged)) {
             const char *text = PHRASE("%s: %.120s", violation->rule, violation->text);
             PRINT("!! %u %s", violation->process + 1, text);
             tn__story_row(story);
@@ -216,6 +227,9 @@ static void run_verb(struct tn__story *story, const struct verb *verb)
             REFUSE("node= is missing");
         }
     }
+    if ((verb->needs & STEPS) != 0) {
+        story->steps_most = (uint32_t)tn__story_number(story, "steps", STEPS_MAX, UINT32_MAX);
+    }
     for (uint32_t i = 0; !story->wrong && (i == 0 || i < story->nodes_count); i++) {
         story->node = i;
         if ((nodes >> i & 1U) == 0) {
@@ -242,7 +256,10 @@ static void run_command(struct tn__story *story, const char *line, size_t length
 {
     const struct verb *verb = NULL;
     tn__growing_clear(&story->out);
+    tn__growing_add(&story->commands, "%.*s\n", (int)length, line);
     story->wrong = false;
+    story->steps_made = 0;
+    story->steps_most = UINT32_MAX;
     if (!parse(story, line, length)) {
         REFUSE("too long a command");
         return;
@@ -262,7 +279,11 @@ static void run_command(struct tn__story *story, const char *line, size_t length
         REFUSE("unknown verb %s", story->verb);
     }
     if (story->nodes_count != 0) {
+        (void)tn__story_step(story);
         judge(story);
+    }
+    if (story->steps_made != 0) {
+        story->steps[story->steps_count - 1].part = 0;
     }
     if (story->out.length == 0) {
         PRINT("%s", "ok");
@@ -276,14 +297,16 @@ static bool begins(const char *text, const char *with)
     return strncmp(text, with, strlen(with)) == 0;
 }
 
-/* A comment line: a header, or a line of the story. Other headers are for tests. */
+/* A comment line: a header, or a line of the story. Other headers are for tests and for the
+ * playground. */
 static void read_comment(const char *line, size_t length, struct tn__growing_text *prose,
                          char title[TN_SEQUENCE_TEXT_BYTES])
 {
     if (begins(line, "# title: ")) {
         snprintf(title, TN_SEQUENCE_TEXT_BYTES, "%.*s", (int)length - 9, line + 9);
     } else if (!begins(line, "# diagram: ") && !begins(line, "# mutant: ") &&
-               !begins(line, "# shows: ")) {
+               !begins(line, "# shows: ") && !begins(line, "# question: ") &&
+               !begins(line, "# answer: ")) {
         size_t skipped = begins(line, "# ") ? 2 : 1;
         tn__growing_add_bytes(prose, " ", prose->length > 0 ? 1 : 0);
         tn__growing_add_bytes(prose, line + skipped, length - skipped);
@@ -321,7 +344,7 @@ static void play_lines(struct tn__story *story, const char *text)
     tn__growing_clear(&prose);
 }
 
-void tn__scenario_play(const char *text, struct tn__scenario_result *result)
+struct tn__story *tn__story_play(const char *text, struct tn__scenario_result *result)
 {
     *result = (struct tn__scenario_result){0};
     struct tn__story *story = calloc(1, sizeof(*story));
@@ -339,16 +362,30 @@ void tn__scenario_play(const char *text, struct tn__scenario_result *result)
     } else {
         tn__sequence_free(story->sequence);
     }
+    return story;
+}
+
+void tn__story_free(struct tn__story *story)
+{
     free(story->lease_judge);
     tn__log_judge_free(story->judge);
     tn__world_free(story->world);
     tn__growing_clear(&story->out);
+    tn__growing_clear(&story->commands);
+    tn__growing_clear(&story->error);
+    free(story->steps);
     free(story);
+}
+
+void tn__scenario_play(const char *text, struct tn__scenario_result *result)
+{
+    tn__story_free(tn__story_play(text, result));
 }
 
 void tn__scenario_result_free(struct tn__scenario_result *result)
 {
     tn__growing_clear(&result->text);
+    tn__growing_clear(&result->explained);
     tn__sequence_free(result->sequence);
     *result = (struct tn__scenario_result){0};
 }

@@ -28,6 +28,8 @@ void tn__story_do_request(struct tn__story *story)
         REFUSE("to= is missing");
     }
     if (!story->wrong) {
+        EXPLAIN(DETAIL, request.kind == TN_REQUEST_ACQUIRE ? "P1" : "P6", "get~ a request to %s",
+                request.kind == TN_REQUEST_ACQUIRE ? "take the lock" : "give up the lock");
         tn__world_request(story->world, story->node, &request);
     }
 }
@@ -71,6 +73,8 @@ void tn__story_do_propose(struct tn__story *story)
     }
     uint32_t step = tn__story_has(story, "apart") ? 1 : count;
     for (uint32_t i = 0; i < count && !story->wrong; i += step) {
+        EXPLAIN(DETAIL, "N4", "get~ \"%s\" from a client, to propose it when that is possible",
+                tn__story_value(story, "value", ""));
         tn__world_propose(story->world, story->node, 0, &commands[i], step, &proposal);
         tn__story_pass(story, 0);
     }
@@ -78,24 +82,33 @@ void tn__story_do_propose(struct tn__story *story)
 
 void tn__story_do_read(struct tn__story *story)
 {
+    EXPLAIN(DETAIL, "R7", "get~ a read from a client");
     tn__world_read(story->world, story->node, 0, TN_READ_LATEST, 1, 0); /* one round */
+}
+
+bool tn__story_slot(struct tn__story *story, uint64_t slot, struct tn_log_entry *entry)
+{
+    struct tn__wal *wal = story->world->processes[story->node].wal;
+    struct tn__wal_position position;
+    const struct tn_log_entry *read;
+    const void *bytes;
+    if (tn__wal_locate(wal, 0, slot, &position) != TN_OK ||
+        tn__wal_slots_read(wal, &story->slots, &position, 0, slot, &read, &bytes) != TN_OK) {
+        return false;
+    }
+    *entry = *read;
+    entry->value.handle = entry->value.kind == TN_LOG_VALUE_PAYLOAD ? (uintptr_t)bytes : 0;
+    return true;
 }
 
 /* The values on the disk of a node that is up, one after the other. */
 void tn__story_do_show(struct tn__story *story)
 {
-    const struct tn__world_process *process = &story->world->processes[story->node];
     struct tn_log_status status = tn__world_log_status(story->world, story->node, 0);
     const char *line = tn__world_is_up(story->world, story->node) ? "has" : "down";
     for (uint64_t slot = 1; slot <= status.proposed; slot++) {
-        struct tn__wal_position position;
-        const struct tn_log_entry *entry;
-        const void *bytes;
-        if (tn__wal_locate(process->wal, 0, slot, &position) == TN_OK &&
-            tn__wal_slots_read(process->wal, &story->slots, &position, 0, slot, &entry, &bytes) ==
-                TN_OK) {
-            struct tn_log_entry read = *entry;
-            read.value.handle = read.value.kind == TN_LOG_VALUE_PAYLOAD ? (uintptr_t)bytes : 0;
+        struct tn_log_entry read;
+        if (tn__story_slot(story, slot, &read)) {
             line =
                 PHRASE("%s %s", line, tn__story_entries(story, &read, 1, slot > status.committed));
         }
@@ -127,6 +140,8 @@ void tn__story_do_reconfigure(struct tn__story *story)
         REFUSE("voters= is missing");
         return;
     }
+    EXPLAIN(COMMAND, RULE("J1", "N2"), "propose~ that the voters are %s from now on",
+            tn__story_names(story, voters));
     if (!story->has_log) {
         change_voters(story, voters);
         return;

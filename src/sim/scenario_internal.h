@@ -4,6 +4,8 @@
  *                        printed, the judges
  *   scenario_text.c      how the story writes ballots, values, times and messages
  *   scenario_tell.c      what happens in the simulated world, as lines and as a drawing
+ *   scenario_explain.c   the same as steps, with one sentence each
+ *   scenario_json.c      the steps and the last state, for the playground
  *   scenario_network.c   verbs for messages: deliver, drop, hold, split ...
  *   scenario_nodes.c     verbs that make and move the nodes: cluster, advance, crash, disk ...
  *   scenario_clients.c   verbs that ask the nodes: acquire, propose, read, status, show ... */
@@ -28,7 +30,7 @@ struct tn__story_word {
 struct tn__story_node {
     uint64_t runs[TN__STORY_RUNS_MAX]; /* restart words, in order of starts */
     uint32_t runs_count;
-    uint32_t group;      /* of the split */
+    tn_member_set cut;   /* the nodes that its messages do not reach */
     bool disk_waits;     /* writes end by a command of the story */
     bool disk_lies;      /* they are called durable, and are not */
     bool executor_waits; /* executions begin by a command of the story */
@@ -37,6 +39,36 @@ struct tn__story_node {
     char role[80];                       /* in the log, as it was printed last */
     struct tn_lease_counters lease;      /* after its last turn */
     struct tn_log_counters log;
+};
+
+/* Of all that happens in one step, the weightiest gets the sentence. */
+enum tn__story_weight {
+    TN__STORY_NOTHING = 0,
+    TN__STORY_ARRIVAL, /* a message arrives without a visible effect, or is lost */
+    TN__STORY_DETAIL,
+    TN__STORY_ANSWER,
+    TN__STORY_REFUSAL,
+    TN__STORY_REQUEST,
+    TN__STORY_DECISION, /* an owner, a commit, the end of a lease */
+    TN__STORY_COMMAND,  /* what the story does to the nodes */
+};
+
+/* The sentence of the step under way. */
+struct tn__story_draft {
+    enum tn__story_weight weight;
+    const char *rule;
+    tn_member_set nodes; /* its subject; 0: the text is a whole sentence */
+    uint32_t lost;       /* messages */
+    char text[TN__STORY_PHRASE_BYTES];
+};
+
+struct tn__story_step {
+    uint32_t command; /* its index in story->commands */
+    uint32_t part;    /* steps= with this number ends the command here; 0: the command has ended */
+    uint32_t violations; /* found until its end */
+    tn_time at;          /* since the story began */
+    const char *rule;
+    char sentence[TN__STORY_PHRASE_BYTES];
 };
 
 struct tn__story {
@@ -58,6 +90,15 @@ struct tn__story {
     uint32_t messages_from;
     tn_member_set messages_to;
     char messages_text[TN__STORY_PHRASE_BYTES];
+
+    struct tn__growing_text commands; /* all so far, a line each */
+    struct tn__growing_text error;    /* the first command that was refused, and why */
+    struct tn__story_draft draft;
+    struct tn__story_step *steps;
+    uint32_t steps_count;
+    uint32_t steps_made; /* by the command at hand */
+    uint32_t steps_most; /* its word steps= */
+    bool rests;          /* its last step was that nothing happens */
 
     uint32_t nodes_count; /* 0: no cluster yet */
     bool has_leases;
@@ -83,6 +124,12 @@ struct tn__story {
 #define HERE (&story->nodes[story->node])
 
 /* ---- scenario.c ------------------------------------------------------------------------------ */
+
+/* Play a file into `result`. The caller frees the story. */
+struct tn__story *tn__story_play(const char *text, struct tn__scenario_result *result);
+void tn__story_free(struct tn__story *story);
+/* Is this violation the first one of its rule? A broken rule is often broken again and again. */
+bool tn__story_is_first(const struct tn__violations *found, uint32_t index);
 
 /* A line of output. */
 #define PRINT(format, ...) tn__growing_add(&story->out, format "\n", __VA_ARGS__)
@@ -114,6 +161,8 @@ const char *tn__story_when(struct tn__story *story, tn_time local);
 const char *tn__story_members(struct tn__story *story, tn_member_set members);
 /* "3", "3..5" */
 const char *tn__story_range(struct tn__story *story, uint64_t first, uint64_t last);
+/* "a", "no-op", "voters {1,4,5}" */
+const char *tn__story_content(struct tn__story *story, const struct tn_log_value *value);
 /* "1:a, 2:b", or "2..9" when that would be long; with their ballots "1:a (7.1.1)". */
 const char *tn__story_entries(struct tn__story *story, const struct tn_log_entry *entries,
                               uint32_t count, bool ballots);
@@ -133,6 +182,9 @@ const char *tn__story_called(struct tn__story *story, uint64_t name);
 
 /* The kind of a message: "accept". */
 const char *tn__story_kind(const struct tn__world_frame *frame);
+/* The message in a frame of a log; its entries are in story->read. False: it is damaged. */
+bool tn__story_read(struct tn__story *story, const struct tn__world_frame *frame,
+                    struct tn_log_message *log);
 /* A message: "accept 7.1.1 1:a". NULL: it has no news. */
 const char *tn__story_label(struct tn__story *story, const struct tn__world_frame *frame);
 
@@ -162,12 +214,46 @@ const char *tn__story_role(struct tn__story *story, const struct tn_log_status *
 /* The story's observer of the world. */
 tn__see tn__story_see;
 
+/* ---- scenario_explain.c ---------------------------------------------------------------------- */
+
+/* Offer a sentence about story->node for the step under way, without its subject. Nodes with equal
+ * texts share a sentence, so "~" stands for the "s" of a verb: "promise~ ballot 1.1". */
+#define EXPLAIN(weight, rule, ...)                                                                 \
+    tn__story_explain(story, TN__STORY_##weight, rule, 1U << story->node, PHRASE(__VA_ARGS__))
+/* A whole sentence about what a command does. */
+#define NARRATE(rule, ...) tn__story_explain(story, TN__STORY_COMMAND, rule, 0, PHRASE(__VA_ARGS__))
+/* The rule for a cluster that has only leases, or that for one with a log. */
+#define RULE(of_lease, of_log) (story->has_log ? (of_log) : (of_lease))
+void tn__story_explain(struct tn__story *story, enum tn__story_weight weight, const char *rule,
+                       tn_member_set nodes, const char *text);
+/* Offer the sentence for what has happened at story->node. */
+void tn__story_explain_sight(struct tn__story *story, const struct tn__sight *sight);
+/* "node 1", "nodes 1, 2 and 4" */
+const char *tn__story_names(struct tn__story *story, tn_member_set nodes);
+/* End the step under way. False: nothing has happened in it, so it goes on. */
+bool tn__story_step(struct tn__story *story);
+/* Has the command made as many steps as its word steps= allows? */
+static inline bool tn__story_stops(const struct tn__story *story)
+{
+    return story->steps_made >= story->steps_most;
+}
+
+/* ---- scenario_clients.c ---------------------------------------------------------------------- */
+
+/* What story->node has on its disk for a slot. Valid until the next call, or tn__wal_slots_end() of
+ * story->slots. False: nothing. */
+bool tn__story_slot(struct tn__story *story, uint64_t slot, struct tn_log_entry *entry);
+
 /* ---- scenario_network.c ---------------------------------------------------------------------- */
 
 /* The world's hooks: messages and jobs wait for the story. */
 struct tn__world_hooks tn__story_hooks(struct tn__story *story);
 /* So much time passes, and timers fire; 0: everything happens that is due now. */
 void tn__story_pass(struct tn__story *story, tn_time span);
+/* The same in steps: one for each instant at which something happens. */
+void tn__story_pass_in_steps(struct tn__story *story, tn_time span);
+/* The words that select this message alone: "from=1 to=2 kind=accept". */
+const char *tn__story_selection(struct tn__story *story, const struct tn__world_frame *frame);
 /* Deliver all messages, answers included, until nothing is in flight. */
 void tn__story_deliver_all(struct tn__story *story);
 /* Lose the attempts of all other nodes to get a lease. */
@@ -177,7 +263,8 @@ void tn__story_drop_rivals(struct tn__story *story, uint32_t node);
 
 typedef void tn__story_verb(struct tn__story *story);
 
-tn__story_verb tn__story_do_settle, tn__story_do_change, tn__story_do_split, tn__story_do_network;
+tn__story_verb tn__story_do_settle, tn__story_do_change, tn__story_do_split, tn__story_do_cut,
+    tn__story_do_heal, tn__story_do_network, tn__story_do_run;
 tn__story_verb tn__story_do_cluster, tn__story_do_advance, tn__story_do_crash, tn__story_do_restart,
     tn__story_do_pause, tn__story_do_resume, tn__story_do_disk, tn__story_do_executor,
     tn__story_do_clock, tn__story_do_tenure, tn__story_do_lead, tn__story_do_write;

@@ -63,7 +63,8 @@ static void begin_drawing(struct tn__story *story)
 static void connect(struct tn__story *story, uint32_t node)
 {
     for (uint32_t i = 0; i < story->nodes_count; i++) {
-        if (i != node && story->nodes[i].group == story->nodes[node].group) {
+        bool is_cut = (story->nodes[i].cut >> node & 1U) + (story->nodes[node].cut >> i & 1U) != 0;
+        if (i != node && !is_cut) {
             tn__world_connect(story->world, i, node);
             tn__world_connect(story->world, node, i);
         }
@@ -127,6 +128,9 @@ void tn__story_do_cluster(struct tn__story *story)
     story->zero = story->world->now + story->world->options.lease.tables[0].restart_wait_ns;
     begin_drawing(story);
     start_all(story);
+    NARRATE(RULE("P4", "N2"),
+            "The cluster has %u nodes, and %s needs a majority of those that vote",
+            story->nodes_count, story->has_log ? "each value of its log" : "its lock");
     tn__story_row(story);
 }
 
@@ -140,7 +144,7 @@ void tn__story_do_advance(struct tn__story *story)
     } else if (span == TN_TIME_NEVER) {
         REFUSE("advance by how much?");
     } else if (!story->wrong) {
-        tn__story_pass(story, span);
+        tn__story_pass_in_steps(story, span);
     }
 }
 
@@ -158,6 +162,8 @@ void tn__story_do_crash(struct tn__story *story)
     }
     tn__story_tell(story, TN_SEQUENCE_CRASHED, "crashes");
     tn__story_bar(story, TN_SEQUENCE_DOWN, story->node, TN_TIME_NEVER);
+    EXPLAIN(COMMAND, RULE("A4", "V2"), "die~, and lose~ %s",
+            story->has_log ? "all that is not on the disk" : "all leases, which were in memory");
 }
 
 void tn__story_do_restart(struct tn__story *story)
@@ -177,10 +183,14 @@ void tn__story_do_restart(struct tn__story *story)
     story->muted = false;
     if (error != TN_OK) {
         LOSE("does not start: %s", tn_strerror(error));
+        EXPLAIN(COMMAND, RULE("A4", "V2"), "fail~ to start");
         return;
     }
     tn__story_bar(story, TN_SEQUENCE_DOWN, 0, 0);
     SAY("starts, run %u", HERE->runs_count);
+    EXPLAIN(COMMAND, RULE("A4", "V2"), "start~ again, %s",
+            story->has_log ? "with the promise and the values from the disk"
+                           : "with no record of the leases that were granted before");
     tn__story_do_status(story);
     if (story->has_leases) {
         struct tn_lease_status status;
@@ -197,6 +207,7 @@ void tn__story_do_pause(struct tn__story *story)
 {
     tn__world_pause(story->world, story->node);
     SAY("is paused");
+    EXPLAIN(COMMAND, RULE("T1", "N1"), "stand~ still, but all clocks go on");
     tn__story_bar(story, TN_SEQUENCE_PAUSED, story->node, TN_TIME_NEVER);
 }
 
@@ -204,6 +215,7 @@ void tn__story_do_resume(struct tn__story *story)
 {
     tn__story_bar(story, TN_SEQUENCE_PAUSED, 0, 0);
     SAY("goes on");
+    EXPLAIN(COMMAND, RULE("T1", "N1"), "wake~ up, and read~ the messages that have arrived");
     tn__world_resume(story->world, story->node, true);
 }
 
@@ -215,6 +227,10 @@ void tn__story_do_disk(struct tn__story *story)
     HERE->disk_lies = tn__story_has(story, "lie");
     HERE->disk_waits = tn__story_has(story, "wait");
     tn_maybe(tn__story_has(story, "auto"));
+    EXPLAIN(DETAIL, RULE("F1", "V2"), "get~ a disk that %s",
+            HERE->disk_waits  ? "finishes no write for now"
+            : HERE->disk_lies ? "only pretends to write"
+                              : "writes at once");
     while (!HERE->disk_waits && (process->jobs[TN_JOB_RECORD].at == TN_TIME_NEVER ||
                                  process->jobs[TN_JOB_WRITE].at == TN_TIME_NEVER)) {
         tn__world_do(story->world, story->node,
@@ -226,6 +242,8 @@ void tn__story_do_disk(struct tn__story *story)
 void tn__story_do_executor(struct tn__story *story)
 {
     HERE->executor_waits = tn__story_has(story, "wait");
+    EXPLAIN(DETAIL, "N2", "%s committed values",
+            HERE->executor_waits ? "stop~ executing" : "execute~");
     if (tn__story_has(story, "auto")) {
         tn__world_do(story->world, story->node, TN_JOB_APPLY, &(struct tn__sim_disk_plan){0});
     }
@@ -233,6 +251,7 @@ void tn__story_do_executor(struct tn__story *story)
 
 void tn__story_do_clock(struct tn__story *story)
 {
+    EXPLAIN(COMMAND, "T1", "read~ a clock that was set");
     tn__world_set_lag(story->world, story->node, tn__story_span(story, "lag", 0));
 }
 
@@ -264,6 +283,9 @@ static void give_tenure(struct tn__story *story)
     }
     tn__story_bar(story, TN_SEQUENCE_LEASE, story->node, deadline);
     SAY("%s", end ? "is not the owner any more" : PHRASE("OWNER, token %llu", NUMBER(token)));
+    EXPLAIN(COMMAND, "N1", "%s",
+            end ? "lose~ the lease of the log"
+                : "get~ the lease of the log, and ask~ the others what they have accepted");
     tn__world_tenure(story->world, story->node, 0, token, deadline);
 }
 
@@ -277,6 +299,7 @@ void tn__story_do_tenure(struct tn__story *story)
     await_tenure(story);
     story->muted = false;
     GAIN("%s", tn__story_owner(story));
+    EXPLAIN(COMMAND, "N1", "win~ the lease of the log");
     tn__story_bar(story, TN_SEQUENCE_LEASE, story->node,
                   tn__story_view(story, story->node).deadline);
     for (uint32_t i = 0; i < story->world->frames_count; i++) {
@@ -309,6 +332,8 @@ void tn__story_do_lead(struct tn__story *story)
         REFUSE("node %u does not lead", story->node + 1);
     } else {
         GAIN("is %s", tn__story_role(story, &status));
+        EXPLAIN(COMMAND, "N1", "become~ the leader: a majority has promised ballot %s",
+                BALLOT(status.ballot));
     }
 }
 
@@ -327,5 +352,7 @@ void tn__story_do_write(struct tn__story *story)
         REFUSE("it is not committed");
     } else {
         SAY("has committed %s", RANGE(before + 1, committed));
+        EXPLAIN(COMMAND, "N3", "write~ \"%s\" into the log, and a majority stores it",
+                tn__story_value(story, "value", ""));
     }
 }

@@ -208,6 +208,11 @@ static void tell_role(struct tn__story *story)
     if (strcmp(role, HERE->role) != 0) {
         snprintf(HERE->role, sizeof(HERE->role), "%s", role);
         SAY("is %s", role);
+        if (status.state == TN_LOG_STATE_FOLLOWER) {
+            EXPLAIN(ANSWER, "N1", "give~ up the ballot, and follow~ for now");
+        } else if (status.state == TN_LOG_STATE_ACTIVE) {
+            EXPLAIN(ANSWER, "N2", "lead~ from now on, under ballot %s", BALLOT(status.ballot));
+        }
     }
 }
 
@@ -298,6 +303,13 @@ static void tell_lease_counters(struct tn__story *story)
     uint32_t owner = tn__story_view(story, story->node).node;
     tn_lease_counters(story->world->processes[story->node].lease, &now);
     tell_silences(story, lease_silences, COUNTERS(lease), &now, &HERE->lease);
+    if (now.waiting > HERE->lease.waiting) {
+        EXPLAIN(ANSWER, "A4",
+                "give~ no answer during the restart wait, because a lease from "
+                "before the restart may still be valid");
+    } else if (now.late > HERE->lease.late) {
+        EXPLAIN(DETAIL, "P2", "ignore~ an answer that is late or has come before");
+    }
     if (now.accepted > HERE->lease.accepted) { /* A2: by itself, if it knows of no owner */
         tn__story_bar(story, TN_SEQUENCE_EXCLUSION, owner != 0 ? owner - 1 : story->node,
                       local + story->world->options.lease.tables[0].acceptor_ns);
@@ -317,6 +329,9 @@ static void tell_turn(struct tn__story *story)
         struct tn_log_counters now;
         tn_log_counters(story->world->processes[story->node].groups[0].log, &now);
         tell_silences(story, log_silences, COUNTERS(log), &now, &HERE->log);
+        if (now.stale > HERE->log.stale) {
+            EXPLAIN(DETAIL, "N2", "ignore~ an answer that comes too late");
+        }
         HERE->log = now;
     }
 }
@@ -365,5 +380,6 @@ void tn__story_see(void *context, const struct tn__sight *sight)
     default:
         break;
     }
+    tn__story_explain_sight(story, sight);
     story->node = node;
 }

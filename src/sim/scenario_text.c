@@ -24,9 +24,10 @@ const char *tn__story_phrase(struct tn__story *story, const char *format, ...)
 /* Ballots of a later run of the node have its number. */
 static const char *run_of(struct tn__story *story, uint32_t node, uint64_t word)
 {
-    for (uint32_t i = 1; node < TN_PROCESSES_MAX && i < story->nodes[node].runs_count; i++) {
-        if (story->nodes[node].runs[i] == word) {
-            return PHRASE("#%u", i + 1);
+    for (uint32_t run = node < TN_PROCESSES_MAX ? story->nodes[node].runs_count : 0; run > 1;
+         run--) {
+        if (story->nodes[node].runs[(run - 1) % TN__STORY_RUNS_MAX] == word) {
+            return PHRASE("#%u", run);
         }
     }
     return "";
@@ -110,9 +111,8 @@ const char *tn__story_called(struct tn__story *story, uint64_t name)
     return PHRASE("%.8s", (const char *)&called->command.argument);
 }
 
-/* "x=1", "no-op", "voters {1,4,5}". A payload is an envelope and a command, or it names a leader.
- */
-static const char *value_of(struct tn__story *story, const struct tn_log_value *value)
+/* A payload is an envelope and a command, or it names a leader. */
+const char *tn__story_content(struct tn__story *story, const struct tn_log_value *value)
 {
     const uint8_t *bytes = tn__payload_bytes(value->handle);
     struct tn__log_envelope envelope;
@@ -138,7 +138,7 @@ const char *tn__story_entries(struct tn__story *story, const struct tn_log_entry
     for (uint32_t i = 0; i < count; i++) {
         list = PHRASE("%s%s%s%s%s", list, i == 0 ? "" : ", ",
                       entries[i].slot != 0 ? PHRASE("%llu:", NUMBER(entries[i].slot)) : "",
-                      value_of(story, &entries[i].value),
+                      tn__story_content(story, &entries[i].value),
                       ballots ? PHRASE(" (%s)", BALLOT(entries[i].ballot)) : "");
     }
     return list;
@@ -240,6 +240,20 @@ static bool is_news(const struct tn__story *story, const struct tn__world_frame 
                       log->committed > tn__world_log_status(story->world, frame->to, 0).committed);
 }
 
+bool tn__story_read(struct tn__story *story, const struct tn__world_frame *frame,
+                    struct tn_log_message *log)
+{
+    if (!tn__world_read_frame(story->world, frame, log, story->read, story->payloads)) {
+        return false;
+    }
+    for (uint32_t i = 0; i < log->entries_count; i++) {
+        if (story->read[i].value.kind == TN_LOG_VALUE_PAYLOAD) {
+            story->read[i].value.handle = (uintptr_t)story->payloads[i];
+        }
+    }
+    return true;
+}
+
 const char *tn__story_label(struct tn__story *story, const struct tn__world_frame *frame)
 {
     const char *label = tn__story_kind(frame);
@@ -247,14 +261,8 @@ const char *tn__story_label(struct tn__story *story, const struct tn__world_fram
     if (frame->of_lease) {
         return lease_label(story, frame);
     }
-    if (!tn__world_read_frame(story->world, frame, &log, story->read, story->payloads) ||
-        !is_news(story, frame, &log)) {
+    if (!tn__story_read(story, frame, &log) || !is_news(story, frame, &log)) {
         return NULL;
-    }
-    for (uint32_t i = 0; i < log.entries_count; i++) {
-        if (story->read[i].value.kind == TN_LOG_VALUE_PAYLOAD) {
-            story->read[i].value.handle = (uintptr_t)story->payloads[i];
-        }
     }
     for (const char *part = log_kinds[log.kind].parts; *part != '\0'; part++) {
         label = PHRASE("%s%s", label, part_of(story, *part, &log));

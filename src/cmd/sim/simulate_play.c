@@ -12,6 +12,7 @@
 static const struct tn__flag option_table[] = {
     TN_FLAG(SWITCH, "rewrite", "write the results of this run into the files"),
     TN_FLAG(TEXT, "svg", "draw the events of one file as a diagram"),
+    TN_FLAG(SWITCH, "explain", "print one sentence for each step, with its rule"),
     TN_FLAG(SWITCH, "json", "end with one JSON object"),
 };
 
@@ -113,6 +114,9 @@ static void play(const char *path, const struct tn__flags *options, struct tally
     bool same = strcmp(played, text.bytes) == 0;
     tally->stanzas += result.stanzas_count;
     tally->violations += result.violations_count;
+    if (tn__flag_switch(options, "explain") && result.explained.length > 0) {
+        fputs(result.explained.bytes, stdout);
+    }
     if (result.errors_count > 0) {
         tally->failed++;
         printf("%s: %u commands were not understood\n", path, result.errors_count);

@@ -1,0 +1,160 @@
+/* Steps and their sentences, the verbs that the playground's buttons use, and its JSON. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "sim/scenario.h"
+
+#define ASKED "cluster\nacquire node=1\n"
+
+static void expect_in(const char *text, const char *part)
+{
+    if (strstr(text, part) == NULL) {
+        fail_msg("%s\nis not in\n%s", part, text);
+    }
+}
+
+/* The last command of the story prints exactly these lines. */
+static void expect_last(const char *story, const char *lines)
+{
+    struct tn__scenario_result result;
+    tn__scenario_play(story, &result);
+    const char *last = result.text.bytes;
+    while (strstr(last, "----\n") != NULL) {
+        last = strstr(last, "----\n") + 5;
+    }
+    assert_string_equal(last, lines);
+    tn__scenario_result_free(&result);
+}
+
+static void expect_steps(const char *story, const char *steps)
+{
+    struct tn__scenario_result result;
+    tn__scenario_play(story, &result);
+    assert_int_equal(result.errors_count, 0);
+    assert_string_equal(strchr(result.explained.bytes, '\n') + 1, steps); /* behind `cluster` */
+    tn__scenario_result_free(&result);
+}
+
+static void expect_json(const char *story, const char *part)
+{
+    char *json = tn__scenario_json(story);
+    expect_in(json, part);
+    free(json);
+}
+
+static void test_settle_and_run_end_after_so_many_steps(void **state)
+{
+    (void)state;
+    static const char steps[] =
+        "0.000 Node 1 wants the lock, and asks the others to promise ballot 1.1. (P1)\n"
+        "0.000 Nodes 2 and 3 promise node 1 to refuse all ballots below 1.1. (A1)\n"
+        "0.000 Node 1 counts enough promises, and asks the others to grant the lock. (P3)\n";
+    expect_steps(ASKED "settle steps=2\n", steps);
+    expect_steps(ASKED "run steps=2\n", steps);
+    expect_steps(ASKED "run\nrun\n", steps);
+    expect_last(ASKED "deliver steps=1\n",
+                "2->1 promise 1.1\n3->1 promise 1.1\n?? deliver does not know the word steps\n");
+    expect_last(ASKED "run steps=10001\n", "?? steps=10001 is out of range\n");
+}
+
+static void test_time_stops_at_the_last_step(void **state)
+{
+    (void)state;
+    expect_json("cluster\nnetwork latency=10ms\nacquire node=1\nadvance 1s steps=3\n",
+                "\"now_ms\":30,");
+    expect_json("cluster\nnetwork latency=10ms\nacquire node=1\nrun steps=3\n", "\"now_ms\":30,");
+    expect_steps("cluster\nadvance 1s\nrun\n",
+                 "1.000 Time passes until 1.000 s. (T1)\n21.000 Nothing happens for 20 s. (T1)\n");
+}
+
+static void test_a_cut_has_a_direction(void **state)
+{
+    (void)state;
+    expect_last(ASKED "cut from=1 to=2\ndeliver\n", "1->2 prepare 1.1 lost\n3->1 promise 1.1\n");
+    expect_last(ASKED "cut from=2 to=1\ndeliver to=2\ndeliver from=2\n", "2->1 promise 1.1 lost\n");
+    expect_last(ASKED "cut from=2 to=1 both\ndeliver to=2\n", "1->2 prepare 1.1 lost\n");
+    expect_last(ASKED "split 1 2,3\nheal from=1 to=3\ndeliver\n",
+                "1->2 prepare 1.1 lost\n3->1 promise 1.1\n");
+    expect_last(ASKED "cut\nheal\ndeliver\n", "2->1 promise 1.1\n3->1 promise 1.1\n");
+    expect_last(ASKED "cut to=4\n", "?? to=4 is not a list of nodes\n");
+}
+
+static void test_nth_selects_one_of_equal_messages(void **state)
+{
+    (void)state;
+    expect_json(ASKED "duplicate to=2\n", "\"words\":\"from=1 to=2 kind=prepare nth=2\"");
+    expect_last(ASKED "duplicate to=2\ndrop to=2 nth=2\ndeliver to=2\n", "2->1 promise 1.1\n");
+    expect_last(ASKED "drop nth=3\n", "?? no such message is in flight\n");
+}
+
+static void test_a_message_to_a_paused_node_is_a_step(void **state)
+{
+    (void)state;
+    expect_json(ASKED "pause node=2\ndeliver to=2\n", "Node 2 can't read a message");
+    expect_json(ASKED "pause node=2\ndeliver to=2\n", "\"state\":\"waits\"");
+}
+
+static void test_ballots_name_their_run_after_many_restarts(void **state)
+{
+    (void)state;
+    struct tn__growing_text story = {0};
+    tn__growing_add(&story, "cluster nodes=2 diskless\n");
+    for (int i = 0; i < 69; i++) {
+        tn__growing_add(&story, "crash node=1\nrestart node=1\n");
+    }
+    tn__growing_add(&story, "advance 3s\nacquire node=1\n");
+    expect_last(story.bytes, "1->2 prepare 1.1#70\n");
+    tn__growing_clear(&story);
+}
+
+static void test_the_json_has_the_state_of_each_node(void **state)
+{
+    (void)state;
+    expect_json(ASKED "settle\nadvance 500ms\n",
+                "\"owns\":true,\"owns_ms\":1500,\"promise\":\"1.1\",\"accepted\":\"1.1\","
+                "\"granted_to\":1,\"granted_ms\":1502,\"silent_ms\":0}");
+    expect_json("cluster log=leased\nlead node=1 token=7\npropose node=1 value=a\n",
+                "[{\"slot\":1,\"value\":\"a\",\"ballot\":\"7.1.1\",\"committed\":false}]");
+    expect_json("cluster\ncrash node=2\ncut from=2 to=3\n",
+                "{\"id\":2,\"state\":\"down\",\"cut\":[3]}");
+}
+
+static void test_an_objection_names_its_step(void **state)
+{
+    (void)state;
+    char *json = tn__scenario_json(
+        "cluster lease=4s acceptor=2s restart_wait=4s renew=3900ms unchecked\nacquire node=1\n"
+        "settle\nadvance 2500ms\nacquire node=2\nsettle from=2,3 to=2,3\n");
+    expect_in(json, "{\"step\":12,\"node\":2,\"rule\":\"inv.L1\"");
+    free(json);
+}
+
+static void test_any_text_gives_json(void **state)
+{
+    (void)state;
+    expect_json("",
+                "{\"text\":\"\",\"error\":\"\",\"commands\":[],\"steps\":[],\"objections\":[]}");
+    expect_json("cluster\n\"\\\t\n", "\"Command 2: unknown verb \\u0022\\u005c\\u0009\"");
+    expect_json("cluster log=leased\npropose node=1 value=a~\n", "gets \\u0022a~\\u0022 from");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_settle_and_run_end_after_so_many_steps),
+        cmocka_unit_test(test_time_stops_at_the_last_step),
+        cmocka_unit_test(test_a_cut_has_a_direction),
+        cmocka_unit_test(test_nth_selects_one_of_equal_messages),
+        cmocka_unit_test(test_a_message_to_a_paused_node_is_a_step),
+        cmocka_unit_test(test_ballots_name_their_run_after_many_restarts),
+        cmocka_unit_test(test_the_json_has_the_state_of_each_node),
+        cmocka_unit_test(test_an_objection_names_its_step),
+        cmocka_unit_test(test_any_text_gives_json),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
