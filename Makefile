@@ -25,7 +25,7 @@ INSTALLED := program_tenured program_tenure program_tenure_sim tenure_shared ten
 .DEFAULT_GOAL := build
 .PHONY: help setup build run test bench sim explore mutants patroni kubernetes clients fuzz asan \
 	asan-runtime recipes calls tsan clang format lint tidy amalgamation deb static fresh \
-	asan-build sim-coverage subproject upgrade swap trial arm64 console install clean
+	asan-build sim-coverage subproject upgrade swap trial arm64 console playground install clean
 
 help: ## this list
 	@sed -n 's/^\([a-z0-9-]*\):.*## /\1|/p' Makefile | \
@@ -66,6 +66,10 @@ sim-coverage: setup ## the simulator alone must run 85 % of the lines of etcd's 
 	@python3 tools/coverage.py --build build-coverage --reset
 	@build-coverage/bin/tenure-sim run --workload store --seeds 100 --quiet
 	@python3 tools/coverage.py --build build-coverage --service
+
+playground: ## build/playground.html: the simulated cluster in a browser, to play with
+	@tools/setup.sh playground
+	@playground/build.py build --open
 
 explore: build ## search every configuration of the lease protocol exhaustively
 	@build/bin/tenure-sim explore

@@ -16,8 +16,8 @@ import tempfile
 import tap
 
 SOURCE = pathlib.Path(os.environ.get("TN_SOURCE_DIR", pathlib.Path(__file__).resolve().parents[2]))
-FOLDERS = ("bench", "docs", "examples", "include", "man", "packaging", "python", "src", "tests",
-           "tools")
+FOLDERS = ("bench", "docs", "examples", "include", "man", "packaging", "playground", "python",
+           "src", "tests", "tools")
 SUFFIXES = (".c", ".h", ".py", ".sh", ".md", ".patch", ".cmake", ".html")
 # Files that the build makes, and headers of the system.
 ELSEWHERE = {"tenure_core.c", "tenure_core.h", "stdio.h", "string.h", "unistd.h"}

@@ -1,0 +1,199 @@
+#!/usr/bin/env python3
+"""Writes the playground: one HTML file that needs nothing else (docs/scenarios.md).
+
+    playground/build.py FOLDER [--open]     writes FOLDER/playground.html, and prints its address
+
+The page has the scenario player as WebAssembly, once as it is and once for each weakened rule. A
+weakened rule is the patch that a story names as its mutant: only the patched file is compiled
+again. The page also has the stories, and the text of the rules from the manual.
+"""
+import argparse
+import base64
+import gzip
+import hashlib
+import json
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+
+HERE = pathlib.Path(__file__).resolve().parent
+ROOT = HERE.parent
+BYTES_MAX = 1_500_000
+PIECE_BYTES = 16384
+
+STORIES = {
+    "lease_split_2_3": "A split network",
+    "lease_lost_master": "A dead owner",
+    "lease_dynamic_deadlock_four": "Four nodes outbid each other",
+    "log_equal_ballots_suggest": "The same ballot twice",
+    "log_recovery_uncommitted": "A new leader finds a value",
+    "log_reconfiguration_prepare": "Members join",
+}
+BREAKS = ("break_restart_wait", "break_one_grant", "break_repeated_answer", "break_reports_ignored")
+SCRIPTS = ("player.js", "draw.js", "page.js")
+MANUAL = ("lease.md", "log.md", "simulation.md")
+
+# The player and what it runs. No story starts etcd's server, so its host is left out. The host's
+# functions stay imports of the module, and the page ends a run that calls one.
+SOURCES = ("base/*.c", "wire/*.c", "store/*.c", "lease/*.c", "log/*.c", "convert/*.c",
+           "replica/*.c", "check/growing_text.c", "check/sequence.c", "check/linear*.c",
+           "sim/scenario*.c", "sim/world*.c", "sim/sim_disk*.c", "sim/machines.c",
+           "sim/lease_judge.c", "sim/log_judge*.c")
+LEFT_OUT = ("world_service*.c", "world_streams*.c")
+
+RULES = """
+root = {root}
+clang = clang --target=wasm32-wasi -Oz -mbulk-memory
+rule compile
+  command = $clang -std=c17 -I"$root/include" -I"$root/src" -Iinclude $
+    -ffile-prefix-map="$root/=" -MD -MF $out.d -c $in -o $out
+  depfile = $out.d
+rule patch
+  command = patch --silent --batch --no-backup-if-mismatch -o $out $in
+rule link
+  command = $clang -mexec-model=reactor $in -o $out -Wl,--strip-all,--stack-first $
+    -Wl,-z,stack-size=4194304,--max-memory=536870912 $
+    -Wl,--export=tn__scenario_json,--export=malloc,--allow-undefined-file=imports.txt
+"""
+
+
+def header_of(text: str, key: str) -> str:
+    """The lines `# key: ...` of a scenario or a patch, joined."""
+    return " ".join(re.findall(rf"^# {key}: (.*)$", text, re.M))
+
+
+def scenario_of(name: str) -> str:
+    return (ROOT / "tests/scenarios" / f"{name}.txt").read_text()
+
+
+def patch_of(mutant: str) -> pathlib.Path:
+    return next(ROOT.glob(f"tests/*/mutants/{mutant}.patch"))
+
+
+# ---- The modules
+
+def escaped(path: pathlib.Path) -> str:
+    """For ninja."""
+    return re.sub(r"([$ :])", r"$\1", str(path))
+
+
+def plan(mutants: list[str]) -> str:
+    """The ninja file for real.wasm, and for MUTANT.wasm of each mutant."""
+    sources = [path for pattern in SOURCES for path in sorted((ROOT / "src").glob(pattern))
+               if not any(map(path.match, LEFT_OUT))]
+    objects = {path: f"{path.parent.name}/{path.stem}.o" for path in sources}
+    lines = [RULES.format(root=escaped(ROOT))]
+    lines += [f"build {objects[path]}: compile {escaped(path)}" for path in sources]
+    lines.append(f"build real.wasm: link {' '.join(objects.values())}")
+    for mutant in mutants:
+        patch = patch_of(mutant)
+        changed = [ROOT / name for name in re.findall(r"^\+\+\+ b/(\S+)", patch.read_text(), re.M)]
+        if len(changed) != 1 or changed[0] not in objects:
+            sys.exit(f"{patch}: the playground needs a patch of one C file of the player")
+        linked = {**objects, changed[0]: f"{mutant}.o"}
+        lines += [f"build {mutant}.c: patch {escaped(changed[0])} {escaped(patch)}",
+                  f"build {mutant}.o: compile {mutant}.c",
+                  f"build {mutant}.wasm: link {' '.join(linked.values())}"]
+    return "\n".join(lines) + "\n"
+
+
+def build_modules(folder: pathlib.Path, mutants: list[str]) -> dict[str, bytes]:
+    """Each module by its name."""
+    # Only this header is taken from the system: its neighbours are for another C library.
+    headers = subprocess.run(["pkg-config", "--variable=includedir", "libxxhash"], check=True,
+                             stdout=subprocess.PIPE, text=True).stdout.strip()
+    (folder / "include").mkdir(parents=True, exist_ok=True)
+    shutil.copy2(pathlib.Path(headers) / "xxhash.h", folder / "include")
+    host = re.findall(r"tn__sim_service_\w+", (ROOT / "src/sim/world_internal.h").read_text())
+    (folder / "imports.txt").write_text("\n".join(["tn__assert_failed", *host]) + "\n")
+    (folder / "build.ninja").write_text(plan(mutants))
+    jobs = str(len(os.sched_getaffinity(0)))
+    if subprocess.run(["ninja", "--quiet", "-j", jobs], cwd=folder, check=False).returncode != 0:
+        sys.exit("The modules were not built. For their packages run: tools/setup.sh playground")
+    return {name: (folder / f"{name}.wasm").read_bytes() for name in ["real", *mutants]}
+
+
+def packed(modules: dict[str, bytes]) -> dict[str, object]:
+    """The modules are nearly equal, but gzip looks back only 32 KiB. So their pieces take turns."""
+    sizes = {name: len(module) for name, module in modules.items()}
+    pieces = [module[at:at + PIECE_BYTES].ljust(PIECE_BYTES, b"\0")
+              for at in range(0, max(sizes.values()), PIECE_BYTES) for module in modules.values()]
+    return {"sizes": sizes, "piece_bytes": PIECE_BYTES,
+            "base64": base64.b64encode(gzip.compress(b"".join(pieces), mtime=0)).decode()}
+
+
+# ---- Stories and rules
+
+def story_of(name: str, title: str) -> dict[str, str]:
+    text = scenario_of(name)
+    return {"name": name, "title": title or header_of(text, "title"), "text": text,
+            "question": header_of(text, "question"), "answer": header_of(text, "answer")}
+
+
+def break_of(name: str) -> dict[str, str]:
+    mutant = header_of(scenario_of(name), "mutant")
+    patch = patch_of(mutant)
+    return {**story_of(name, ""), "mutant": mutant, "patch": str(patch.relative_to(ROOT)),
+            "rule": header_of(patch.read_text(), "rule").split(",")[0]}
+
+
+def plain(markdown: str) -> str:
+    text = re.sub(r"\[([^]]*)\]\([^)]*\)", r"\1", markdown)
+    return " ".join(re.sub(r"[*`]", "", text).split()).lstrip(",: ")
+
+
+def read_rules() -> dict[str, dict[str, str]]:
+    """The items `- **A1** ...` and the rows `| inv.L1 | ... |` of the manual, by name."""
+    rules = {}
+    for page in MANUAL:
+        text = (ROOT / "docs" / page).read_text()
+        items = re.findall(r"^- \*\*([A-Z]\d+|D_[A-Z])(?: (\w+))?\*\*(.*(?:\n  .*)*)", text, re.M)
+        rows = re.findall(r"^\| (inv\.\w+) \|()(.*)\|$", text, re.M)
+        for name, first, rest in items + rows:
+            rules[name] = {"text": plain(first + rest), "page": f"docs/{page}"}
+    return rules
+
+
+# ---- The page
+
+def page_of(data: dict[str, object]) -> str:
+    script = "".join((HERE / name).read_text() for name in SCRIPTS)
+    parts = {
+        "style": (HERE / "page.css").read_text(),
+        "data": json.dumps(data).replace("<", "\\u003c"),
+        "script": script,
+        "digest": base64.b64encode(hashlib.sha256(script.encode()).digest()).decode(),
+    }
+    return re.sub(r"@(\w+)@", lambda found: parts[found[1]], (HERE / "page.html").read_text())
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description="Write the playground as one HTML file.")
+    parser.add_argument("folder", type=pathlib.Path)
+    parser.add_argument("--open", action="store_true", help="show it, if there is a desktop")
+    options = parser.parse_args()
+    folder = options.folder.resolve()
+    breaks = [break_of(name) for name in BREAKS]
+    modules = build_modules(folder / "playground", [story["mutant"] for story in breaks])
+    page = page_of({
+        "modules": packed(modules),
+        "stories": [story_of(name, title) for name, title in STORIES.items()],
+        "breaks": breaks,
+        "rules": read_rules(),
+    }).encode()
+    if len(page) > BYTES_MAX:
+        sys.exit(f"The page would have {len(page)} bytes. It may have {BYTES_MAX}.")
+    path = folder / "playground.html"
+    path.write_bytes(page)
+    print(f"Open {path.as_uri()}")
+    has_desktop = os.environ.get("DISPLAY") or os.environ.get("WAYLAND_DISPLAY")
+    if options.open and has_desktop and shutil.which("xdg-open"):
+        subprocess.Popen(["xdg-open", path], start_new_session=True, stdout=subprocess.DEVNULL,
+                         stderr=subprocess.DEVNULL)
+
+
+if __name__ == "__main__":
+    main()
