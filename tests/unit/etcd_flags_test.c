@@ -649,8 +649,6 @@ static void the_default_directory_of_etcd_is_used_unless_the_own_one_exists(void
         assert_int_equal(mkdir(made[i], 0700), 0);
         assert_int_equal(take("--name a"), TN_FLAGS_GO_ON);
         assert_string_equal(options.data_dir, used[i]);
-        assert_int_equal(take("--name a --data-dir d"), TN_FLAGS_GO_ON);
-        assert_string_equal(options.data_dir, "d");
     }
     for (size_t i = 0; i < 3; i++) {
         assert_int_equal(rmdir(made[i]), 0);

@@ -17,8 +17,8 @@ struct tn__fence {
     char addresses[TN_MEMBERS_MAX][TN_ADDRESS_BYTES_MAX + 1];
 };
 
-/* Read the fence, or the stored plan. Errors: TN_ERROR_NOT_FOUND, TN_ERROR_DAMAGED (it is not whole,
- * or another program's), those of the files. */
+/* Read the fence, or the stored plan. Errors: TN_ERROR_NOT_FOUND, TN_ERROR_DAMAGED (it is cut
+ * short, or another program's), those of the files. */
 int tn__fence_read(tn__file directory, bool is_raised, struct tn__fence *fence);
 
 /* Each of these is durable when it returns. Errors: those of the files. */

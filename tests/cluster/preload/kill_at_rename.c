@@ -1,0 +1,19 @@
+/* A library for LD_PRELOAD that ends the process by SIGKILL before it renames a file whose name
+ * contains the text of TN_KILL_AT. takeover.test.py builds it. */
+#define _GNU_SOURCE
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+int renameat(int from_directory, const char *from, int to_directory, const char *to);
+
+int renameat(int from_directory, const char *from, int to_directory, const char *to)
+{
+    const char *text = getenv("TN_KILL_AT");
+    if (text != NULL && strstr(from, text) != NULL) {
+        kill(getpid(), SIGKILL);
+    }
+    return (int)syscall(SYS_renameat2, from_directory, from, to_directory, to, 0);
+}

@@ -1,0 +1,221 @@
+#!/usr/bin/env python3
+"""tenured starts on the data directories of a real etcd, and is killed at its steps."""
+# timeout: 300
+import base64
+import json
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import zlib
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "house"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
+import cluster  # noqa: E402
+import etcd_pair  # noqa: E402
+import tap  # noqa: E402
+from cluster import TENURED, run, wait_for  # noqa: E402
+from etcd_servers import ask  # noqa: E402
+
+SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="takeover-"))
+LIBRARY = SCRATCH / "kill_at_rename.so"
+ETCDUTL = "etcdutl" if shutil.which("etcdutl") else "etcdctl"
+ALL = {"key": "AA==", "range_end": "AA=="}
+TLS = ["--peer-cert-file", SCRATCH / "node.pem", "--peer-key-file", SCRATCH / "node.key",
+       "--peer-trusted-ca-file", SCRATCH / "ca.pem"]
+# Files that are renamed: two while a member prepares, the plan, and the three that it moves.
+STEPS = ["words.1.new", ".checkpoint.new", "proxy.new", "restored.new/0", "restored.new/words.1",
+         "restored.new/words.0"]
+suite = tap.Suite()
+
+
+class Member:
+    """One command line, for both programs. Its directory is the default one of etcd."""
+
+    def __init__(self, name, flags=(), scheme="http"):
+        self.name, self.flags = name, list(flags)
+        self.port, peer = cluster.free_ports(2)
+        self.client, self.peer = f"http://127.0.0.1:{self.port}", f"{scheme}://127.0.0.1:{peer}"
+        self.folder = SCRATCH / f"{name}.etcd"
+        self.process = None
+
+    def start(self, program, *flags, listed=(), kill_at=None):
+        killing = {"LD_PRELOAD": str(LIBRARY), "TN_KILL_AT": kill_at, "ASAN_OPTIONS":
+                   os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
+        words = [program, "--name", self.name, "--listen-client-urls", self.client,
+                 "--advertise-client-urls", self.client, "--listen-peer-urls", self.peer,
+                 "--initial-advertise-peer-urls", self.peer, "--initial-cluster",
+                 ",".join(f"{one.name}={one.peer}" for one in listed or [self]),
+                 "--heartbeat-interval", "20", "--election-timeout", "200", "--bcrypt-cost", "4",
+                 *self.flags, *flags]
+        with open(SCRATCH / f"{self.name}.log", "w") as log:
+            self.process = cluster.start([str(word) for word in words], stdout=log, stderr=log,
+                                         cwd=SCRATCH,
+                                         env=cluster.environment(**(killing if kill_at else {})))
+        return self
+
+    def log(self):
+        return (SCRATCH / f"{self.name}.log").read_text(errors="replace")
+
+    def stop(self, number=signal.SIGTERM):
+        self.process.send_signal(number)
+        self.process.wait(120)
+
+    def refuses(self, name, words):
+        status = self.process.wait(120)
+        suite.check(name, status == 1 and words in self.log(), f"{status}: {self.log()}")
+
+    def once(self, path, token="", **body):
+        try:
+            connection = etcd_pair.Connection(self.port)
+            connection.send([(path, json.dumps(body), token)])
+            answer = json.loads(connection.answer()[1])
+            connection.close()
+        except (OSError, ValueError, EOFError, IndexError):
+            return None
+        return answer if "header" in answer else None
+
+    def must(self, path, token="", **body):
+        answer = wait_for(lambda: self.once(path, token, **body), 60)
+        assert answer, f"{self.name}, {path}: {self.log()}"
+        return answer
+
+    def put(self, key, token=""):
+        self.must("kv/put", token, key=base64.b64encode(key.encode()).decode(), value="dg==")
+
+    def keys(self, token=""):
+        answer = self.must("kv/range", token, **ALL)
+        return answer["header"]["revision"], answer["kvs"]
+
+    def log_in(self):
+        return self.must("auth/authenticate", name="root", password="word")["token"]
+
+
+def files(folder):
+    return {path.relative_to(folder): zlib.crc32(path.read_bytes())
+            for path in folder.rglob("*") if path.is_file()}
+
+
+def check_one_member():
+    one = Member("one", ["--wal-dir", SCRATCH / "wal"])
+    one.start("etcd").put("first")
+    assert run(["etcdctl", "--endpoints", one.client, "snapshot", "save", SCRATCH / "file.db"],
+               env=cluster.environment(ETCDCTL_API="3"))[0] == 0
+    saved, running = one.keys(), one.process
+    one.start(TENURED).refuses("a_running_etcd_is_refused", "etcd still runs")
+    one.process = running
+    one.stop()
+
+    one.start("etcd", "--backend-batch-interval", "1h").put("only in the log")
+    one.stop(signal.SIGKILL)
+    before = files(one.folder), files(SCRATCH / "wal")
+    one.start(TENURED).refuses("a_write_that_is_only_in_the_log_is_refused", "write one key")
+    suite.check("a_refusal_changes_nothing", before == (files(one.folder), files(SCRATCH / "wal")))
+    one.start(TENURED, "--wal-dir", SCRATCH / "none").refuses("a_missing_log_is_refused",
+                                                              "Name its folder with --wal-dir")
+    one.start("etcd").put("as advised")
+    expected = one.keys()
+    one.stop()
+    for step in STEPS:
+        for path in one.folder.iterdir():
+            if path.name != "member":
+                (shutil.rmtree if path.is_dir() else os.unlink)(path)
+        status = one.start(TENURED, kill_at=step).process.wait(120)
+        suite.check(f"it_goes_on_after_a_kill_at_{step}",
+                    status == -signal.SIGKILL and one.start(TENURED).keys() == expected, one.log())
+        one.stop(signal.SIGKILL)
+    (one.folder / "proxy").unlink()
+    one.start(TENURED).refuses("a_removed_fence_is_noticed", "both etcd and tenured")
+
+    other = Member("other")
+    assert run([ETCDUTL, "snapshot", "restore", "file.db", "--name", "other", "--initial-cluster",
+                f"other={other.peer}", "--initial-advertise-peer-urls", other.peer],
+               cwd=SCRATCH, env=cluster.environment(ETCDCTL_API="3"))[0] == 0
+    suite.check("a_directory_that_etcd_has_restored_is_taken", other.start(TENURED).keys() == saved)
+    other.stop()
+
+
+def check_learner():
+    voter, learner = Member("voter"), Member("learner", ["--initial-cluster-state", "existing"])
+    voter.start("etcd").must("cluster/member/add", peerURLs=[learner.peer], isLearner=True)
+    voter.put("key")
+    learner.start("etcd", listed=[voter, learner]).must("kv/range", serializable=True, **ALL)
+    learner.stop()
+    voter.put("last")
+    expected = voter.keys()
+    voter.stop()
+    learner.start(TENURED, listed=[voter, learner]).refuses("a_learner_is_refused", "is a learner")
+    suite.check("the_voters_do_not_wait_for_a_learner", voter.start(TENURED).keys() == expected)
+    voter.stop()
+
+
+def check_three_members():
+    a, b, c = members = [Member(name, TLS, "https") for name in "abc"]
+    for member in members:
+        member.start("etcd", listed=members)
+    a.put("first")
+    a.stop()
+    a.start(TENURED, listed=members)
+    told = wait_for(lambda: "Stop etcd there" in ask(f"{a.client}/readyz?verbose")[1])
+    suite.check("a_member_beside_two_etcd_waits_and_says_so", told, a.log())
+    b.put("while a waits")
+    for member in (b, c):
+        member.stop()
+    for member in (b, c):
+        member.start(TENURED, listed=members, kill_at="proxy.new")
+    assert wait_for(lambda: b.process.poll() or c.process.poll(), 60), b.log() + c.log()
+    for member in members:
+        member.stop(signal.SIGKILL)
+    suite.check("all_have_stored_a_plan", all((m.folder / "proxy.new").exists() for m in members))
+
+    for member in (b, c):  # so `a` finds its plan unchanged, and the others don't
+        member.start("etcd", listed=members)
+    b.must("auth/user/add", name="root", password="word")
+    b.must("auth/user/grant", user="root", role="root")
+    b.must("auth/enable")
+    b.put("after the way back", b.log_in())
+    expected = c.keys(c.log_in())
+    for member in (b, c):
+        member.stop()
+    (a.folder / "notes.txt").touch()
+    before = [files(member.folder / "member") for member in members]
+
+    steps = {a: "proxy.new", b: "restored.new/words.0", c: "proxy.new"}
+    for member, step in steps.items():  # each list names only its own member
+        member.start(TENURED, kill_at=step)
+    while steps:
+        killed = wait_for(lambda: [m for m in steps if m.process.poll() is not None], 60)
+        assert killed and killed[0].process.returncode == -signal.SIGKILL, [m.log() for m in steps]
+        assert not any(ask(f"{m.client}/readyz")[0] == 200 for m in members)
+        del steps[killed[0]]
+        killed[0].start(TENURED)
+    token = b.log_in()
+    suite.check("all_serve_the_newest_data_with_one_login",
+                all(member.keys(token) == expected for member in members))
+    hashes = {member.must("maintenance/hash", token)["hash"] for member in members}
+    suite.check("all_have_the_same_hash", len(hashes) == 1, hashes)
+    for member in members:
+        member.stop(signal.SIGKILL)
+    for member in members:
+        member.start("etcd", listed=members).refuses(f"etcd_refuses_{member.name}", "proxy")
+    suite.check("the_files_of_etcd_are_unchanged",
+                before == [files(member.folder / "member") for member in members])
+
+
+def main():
+    missing = [name for name in ("etcd", "etcdctl", "cc", "openssl") if not shutil.which(name)]
+    if missing:
+        suite.skip("takeover", f"{missing[0]} is not installed")
+        return
+    source = pathlib.Path(__file__).resolve().parent / "preload" / "kill_at_rename.c"
+    subprocess.run(["cc", "-shared", "-fPIC", "-o", LIBRARY, source], check=True)
+    assert cluster.certify(SCRATCH)
+    check_one_member()
+    check_learner()
+    check_three_members()
+
+
+cluster.play(main, suite, SCRATCH)
