@@ -186,22 +186,23 @@ void tn__takeover_greet(struct tn__takeover *takeover, const struct tn__hello *o
                         const struct tn__hello_arrival *arrival, struct tn__hello_answer *answer)
 {
     const struct tn__hello *theirs = arrival->hello;
-    const char *obstacle = takeover_obstacle(ours, theirs);
+    const char *obstacle =
+        theirs->node != TN_HELLO_NEWCOMER ? takeover_obstacle(ours, theirs) : NULL;
     uint32_t voter = theirs->node - 1U;
     struct tn__text why;
     *answer =
         (struct tn__hello_answer){.error = TN_ERROR_WRONG_MEMBER, .member = TN_HELLO_NO_MEMBER};
     tn__text_init(&why, answer->why, sizeof(answer->why));
-    if (arrival->objection != NULL) {
+    if (obstacle != NULL) {
+        answer->error = TN_ERROR_WRONG_CONFIGURATION;
+        tn__text_add(&why, "%.40s and %.40s can't take over together: %s", theirs->name, ours->name,
+                     obstacle);
+    } else if (arrival->objection != NULL) {
         tn__text_add(&why, "%s", arrival->objection);
     } else if (theirs->node == TN_HELLO_NEWCOMER) {
         greet_census(takeover, theirs);
         answer->error = TN_ERROR_BUSY;
         tn__text_add(&why, "%s takes over from etcd, and is not done: see its log", ours->name);
-    } else if (obstacle != NULL) {
-        answer->error = TN_ERROR_WRONG_CONFIGURATION;
-        tn__text_add(&why, "%.40s and %.40s can't take over together: %s", theirs->name, ours->name,
-                     obstacle);
     } else if (theirs->node == ours->node || theirs->connection != TN_CHANNEL_CONTROL ||
                (arrival->dialled != TN_HELLO_NO_MEMBER && arrival->dialled != voter)) {
         tn__text_add(&why, "%s has the data directory of another member of etcd: check --data-dir",

@@ -195,7 +195,7 @@ static bool has_objection(const struct link *link, const char *host, const char 
     tn__tls_names(tls, names, sizeof(names));
     tn__text_init(&text, why, why_size);
     tn__text_add(&text, "the certificate of %s is not for %s: it names neither %.63s nor %s", names,
-                 name, host, name);
+                 name, host[0] != '\0' ? host : "a known host", name);
     return true;
 }
 

@@ -80,7 +80,8 @@ class Member:
 
     def must(self, path, token="", **body):
         answer = wait_for(lambda: self.once(path, token, **body), 60)
-        assert answer, f"{self.name}, {path}: {self.log()}"
+        assert answer, f"{self.name}, {path}:\n" + "".join(
+            log.read_text(errors="replace")[-2000:] for log in sorted(SCRATCH.glob("?.log")))
         return answer
 
     def put(self, key, token=""):
@@ -102,9 +103,7 @@ def files(folder):
 def check_one_member():
     one = Member("one", ["--wal-dir", SCRATCH / "wal"])
     one.start("etcd").put("first")
-    assert run(["etcdctl", "--endpoints", one.client, "snapshot", "save", SCRATCH / "file.db"],
-               env=cluster.environment(ETCDCTL_API="3"))[0] == 0
-    saved, running = one.keys(), one.process
+    running = one.process
     one.start(TENURED).refuses("a_running_etcd_is_refused", "etcd still runs")
     one.process = running
     one.stop()
@@ -130,13 +129,6 @@ def check_one_member():
     (one.folder / "proxy").unlink()
     one.start(TENURED).refuses("a_removed_fence_is_noticed", "both etcd and tenured")
 
-    other = Member("other")
-    assert run([ETCDUTL, "snapshot", "restore", "file.db", "--name", "other", "--initial-cluster",
-                f"other={other.peer}", "--initial-advertise-peer-urls", other.peer],
-               cwd=SCRATCH, env=cluster.environment(ETCDCTL_API="3"))[0] == 0
-    suite.check("a_directory_that_etcd_has_restored_is_taken", other.start(TENURED).keys() == saved)
-    other.stop()
-
 
 def check_learner():
     voter, learner = Member("voter"), Member("learner", ["--initial-cluster-state", "existing"])
@@ -150,6 +142,50 @@ def check_learner():
     learner.start(TENURED, listed=[voter, learner]).refuses("a_learner_is_refused", "is a learner")
     suite.check("the_voters_do_not_wait_for_a_learner", voter.start(TENURED).keys() == expected)
     voter.stop()
+
+
+def start_with_kills(members, step):
+    """Each is killed once, and started again. Its list names only itself."""
+    left = [member.start(TENURED, kill_at=step) for member in members]
+    while left:
+        ended = wait_for(lambda: [one for one in left if one.process.poll() is not None], 60)
+        assert ended and ended[0].process.returncode == -signal.SIGKILL, [m.log() for m in left]
+        assert not any(member.once("kv/range", **ALL) for member in members), "it serves too early"
+        left.remove(ended[0].start(TENURED))
+
+
+def etcd_tool(program, *words):
+    status, out, err = run([program, *words], 120, cwd=SCRATCH,
+                           env=cluster.environment(ETCDCTL_API="3"))
+    assert status == 0, f"{words}: {out}{err}"
+
+
+def check_restored_members():
+    old = Member("old").start("etcd")
+    old.put("key")
+    old.must("auth/user/add", name="root", password="word")
+    old.must("auth/user/grant", user="root", role="root")
+    old.must("auth/enable")
+    expected = old.keys(old.log_in())
+    etcd_tool("etcdctl", "snapshot", "save", "file.db", "--endpoints", old.client, "--user",
+              "root:word")
+    old.stop()
+    members = [Member(name) for name in "xyz"]
+    for member in members:
+        etcd_tool(ETCDUTL, "snapshot", "restore", "file.db", "--name", member.name,
+                  "--data-dir", str(member.folder),
+                  "--initial-advertise-peer-urls", member.peer, "--initial-cluster",
+                  ",".join(f"{one.name}={one.peer}" for one in members))
+    start_with_kills(members, "restored.new/words.0")
+    token = members[0].log_in()
+    suite.check("directories_that_etcd_has_restored_serve_with_one_login",
+                all(member.keys(token) == expected for member in members))
+    hashes = {member.must("maintenance/hash", token)["hash"] for member in members}
+    suite.check("equal_members_copy_nothing_and_have_one_hash",
+                len(hashes) == 1 and not any("copies" in member.log() for member in members),
+                [hashes, *(member.log() for member in members)])
+    for member in members:
+        member.stop(signal.SIGKILL)
 
 
 def check_three_members():
@@ -173,30 +209,16 @@ def check_three_members():
 
     for member in (b, c):  # so `a` finds its plan unchanged, and the others don't
         member.start("etcd", listed=members)
-    b.must("auth/user/add", name="root", password="word")
-    b.must("auth/user/grant", user="root", role="root")
-    b.must("auth/enable")
-    b.put("after the way back", b.log_in())
-    expected = c.keys(c.log_in())
+    b.put("after the way back")
+    expected = c.keys()
     for member in (b, c):
         member.stop()
     (a.folder / "notes.txt").touch()
     before = [files(member.folder / "member") for member in members]
 
-    steps = {a: "proxy.new", b: "restored.new/words.0", c: "proxy.new"}
-    for member, step in steps.items():  # each list names only its own member
-        member.start(TENURED, kill_at=step)
-    while steps:
-        killed = wait_for(lambda: [m for m in steps if m.process.poll() is not None], 60)
-        assert killed and killed[0].process.returncode == -signal.SIGKILL, [m.log() for m in steps]
-        assert not any(ask(f"{m.client}/readyz")[0] == 200 for m in members)
-        del steps[killed[0]]
-        killed[0].start(TENURED)
-    token = b.log_in()
-    suite.check("all_serve_the_newest_data_with_one_login",
-                all(member.keys(token) == expected for member in members))
-    hashes = {member.must("maintenance/hash", token)["hash"] for member in members}
-    suite.check("all_have_the_same_hash", len(hashes) == 1, hashes)
+    start_with_kills(members, "proxy.new")
+    suite.check("all_serve_the_newest_data", all(member.keys() == expected for member in members))
+    suite.check("a_member_that_lags_copies_the_store", "copies a checkpoint" in a.log(), a.log())
     for member in members:
         member.stop(signal.SIGKILL)
     for member in members:
@@ -215,6 +237,7 @@ def main():
     assert cluster.certify(SCRATCH)
     check_one_member()
     check_learner()
+    check_restored_members()
     check_three_members()
 
 

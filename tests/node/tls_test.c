@@ -101,6 +101,7 @@ static bool meet(struct tn__tls_files client, const char *host, struct tn__tls_f
     bool have_met = shake_hands(sessions);
     if (have_met) { /* the side that accepts judges hosts by the same rules */
         assert_true(tn__tls_made_out_to(sessions[0], host, "nobody"));
+        assert_false(tn__tls_made_out_to(sessions[0], "", "nobody"));
     }
     for (uint32_t i = 0; i < 2; i++) {
         tn__tls_close(sessions[i]);
