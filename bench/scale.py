@@ -352,19 +352,35 @@ def emptied(table: Table) -> None:
 
 
 def start(table: Table) -> None:
-    def measure(servers: Servers) -> float:
-        servers.kill()
+    """Both programs start on copies of one directory, which the release has written."""
+    def measure(program: str) -> float:
+        shutil.copytree(saved, data)
+        servers.store.program = program
         servers.client = servers.start()
         seconds = servers.seconds()
         if integer(servers.client.call("KV/Range", ALL + field(9, 1)), 4) != servers.keys:
             raise RuntimeError("keys are missing after a start")
-        servers.rest()
+        servers.kill()
+        shutil.rmtree(data)
         return seconds
 
-    ours, before = table.filled(5_000_000), table.start(table.before())
-    before.fill(ours.keys)
-    table.add_ratio(f"start with {ours.keys:,} keys, against {BEFORE}: processor time",
-                    table.alternate(measure, ours, before), "s", 1 / 3)
+    def add(what: str) -> None:
+        table.add_ratio(f"start with {servers.keys:,} keys {what}, against {BEFORE}",
+                        [(measure(cluster.TENURED), measure(before))
+                         for _ in range(min(3, table.options.rounds))], "s", 1 / 3)
+        shutil.rmtree(saved)
+
+    before = table.before()
+    tool = str(pathlib.Path(before).with_name("tenure"))
+    servers = table.start(before)
+    data, saved, backup = (servers.folder / name for name in ("s1", "saved", "backup"))
+    servers.fill(table.sized(5_000_000))
+    servers.kill()
+    result_of([cluster.TENURE, "backup", str(backup), "--json", "--data-dir", str(data)])
+    data.rename(saved)
+    add("and their history, from checkpoint and log")
+    result_of([tool, "restore", str(backup), "--json", "--name", "s1", "--data-dir", str(saved)])
+    add("without history, from a checkpoint")
 
 
 # ---- The ordinary path ---------------------------------------------------------------------------
@@ -437,8 +453,8 @@ def kubernetes(table: Table) -> None:
 
 
 ROWS = {row.__name__.replace("_", "-"): row for row in (
-    idle, watchers, waiters, slow_follower, processor, one_put, log, emptied, growth, paged_list,
-    page, start, stalls, kubernetes)}
+    idle, watchers, waiters, slow_follower, processor, one_put, log, emptied, start, growth,
+    paged_list, page, stalls, kubernetes)}
 
 
 def main() -> int:

@@ -15,7 +15,7 @@ import cluster as cluster  # type: ignore[import]  # noqa: E402
 import etcd_servers  # type: ignore[import]  # noqa: E402
 
 OPTIONS = ("--quota-backend-bytes", str(64 << 30), "--max-txn-ops", "10000")
-STRIDE = 1_000_003  # a prime: the order in which keys are written
+STRIDE = 2_654_435_761  # a prime: the order in which keys are written
 FIRST, END = b"/keys/", b"/keys0"
 ALL = field(1, FIRST) + field(2, END)
 
