@@ -1,13 +1,22 @@
-/* Nodes split when they are full, and join a neighbour when both have become small. */
+/* Nodes split when they are full, and join a neighbour when both have become small.
+ *
+ * Hints. In a large tree, each item that a search compares is a miss of the cache. So a node has
+ * four bytes of each item's place: those behind the bytes that all its items share. A search reads
+ * the first item, for the shared bytes, and others only if their hint equals that of the place. The
+ * bytes of a place are the eight of its number, the highest first, and then its own. */
 #include "kv/kv_tree.h"
 
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/numbers.h"
 
-/* So a leaf fits into 1 KiB. */
+/* So a leaf fits into 1,280 bytes. */
 #define ITEMS_MAX 63U
+
+#define NUMBER_BYTES 8U
+#define CACHE_LINE_BYTES 64U
 
 /* A node with fewer looks for a neighbour to join, and both together may have so many. */
 #define ITEMS_FEW (ITEMS_MAX / 4)
@@ -20,7 +29,9 @@ struct tn__kv_child {
 
 struct tn__kv_node {
     uint32_t count;
-    uint32_t level; /* 0: a leaf */
+    uint32_t level;  /* 0: a leaf */
+    uint32_t shared; /* the places of all items begin with so many equal bytes, or more */
+    uint32_t hints[ITEMS_MAX];
     void *items[ITEMS_MAX];
     /* In a leaf: twice the revision of the mark, and 1 more if the item is live. In an inner node:
      * no mark below the child is higher. */
@@ -35,6 +46,7 @@ static struct tn__kv_node *new_node(const struct tn__kv_tree *tree, uint32_t lev
     node = tree->memory->allocate(tree->memory->context, NULL, bytes);
     node->count = 0;
     node->level = level;
+    node->shared = 0;
     return node;
 }
 
@@ -42,6 +54,82 @@ static void free_node(const struct tn__kv_tree *tree, struct tn__kv_node *node)
 {
     (void)tree->memory->allocate(tree->memory->context, node, 0);
 }
+
+/* ---- Hints ----------------------------------------------------------------------------------- */
+
+/* How many bytes two places begin with that are equal. */
+static uint32_t shared_bytes(struct tn__kv_place a, struct tn__kv_place b)
+{
+    if (a.number != b.number) {
+        return (uint32_t)__builtin_clzll(a.number ^ b.number) / 8;
+    }
+    size_t most = a.bytes.count < b.bytes.count ? a.bytes.count : b.bytes.count;
+    size_t count = 0;
+    for (; count + 8 <= most; count += 8) {
+        uint64_t other = tn__get_u64(a.bytes.at + count) ^ tn__get_u64(b.bytes.at + count);
+        if (other != 0) {
+            return NUMBER_BYTES + (uint32_t)count + (uint32_t)__builtin_ctzll(other) / 8;
+        }
+    }
+    while (count < most && a.bytes.at[count] == b.bytes.at[count]) {
+        count += 1;
+    }
+    return NUMBER_BYTES + (uint32_t)count;
+}
+
+/* Zeros follow the end of a place. So a lower hint means an earlier place. */
+static uint32_t hint_of(struct tn__kv_place place, uint32_t shared)
+{
+    if (shared >= NUMBER_BYTES && shared - NUMBER_BYTES + sizeof(uint32_t) <= place.bytes.count) {
+        return __builtin_bswap32(tn__get_u32(place.bytes.at + shared - NUMBER_BYTES));
+    }
+    uint32_t hint = 0;
+    for (uint32_t i = shared; i < shared + sizeof(hint); i++) {
+        uint8_t byte = i < NUMBER_BYTES ? (uint8_t)(place.number >> (56 - 8 * i))
+                       : i - NUMBER_BYTES < place.bytes.count ? place.bytes.at[i - NUMBER_BYTES]
+                                                              : 0;
+        hint = hint << 8 | byte;
+    }
+    return hint;
+}
+
+static void make_hints(const struct tn__kv_tree *tree, struct tn__kv_node *node)
+{
+    for (uint32_t i = 0; i < node->count; i++) {
+        __builtin_prefetch(node->items[i]);
+    }
+    node->shared =
+        shared_bytes(tree->place_of(node->items[0]), tree->place_of(node->items[node->count - 1]));
+    for (uint32_t i = 0; i < node->count; i++) {
+        node->hints[i] = hint_of(tree->place_of(node->items[i]), node->shared);
+    }
+}
+
+/* Only an item at one of the ends can lack the bytes that the others share. */
+static void set_item(const struct tn__kv_tree *tree, struct tn__kv_node *node, uint32_t at,
+                     void *item)
+{
+    struct tn__kv_place place = tree->place_of(item);
+    bool is_at_end = at == 0 || at == node->count - 1;
+    node->items[at] = item;
+    node->hints[at] = hint_of(place, node->shared);
+    if (node->count == 1 ||
+        (is_at_end &&
+         shared_bytes(place, tree->place_of(node->items[at == 0 ? 1 : at - 1])) < node->shared)) {
+        make_hints(tree, node);
+    }
+}
+
+/* A child may have a new first item. */
+static void follow_child(const struct tn__kv_tree *tree, struct tn__kv_node *node, uint32_t at)
+{
+    void *first = node->children[at].node->items[0];
+    if (node->items[at] != first) {
+        set_item(tree, node, at, first);
+    }
+}
+
+/* ---- Within a node --------------------------------------------------------------------------- */
 
 /* Negative: the item is before the place. 0: at it. */
 static int compare_item(const struct tn__kv_tree *tree, const void *item, struct tn__kv_place place)
@@ -51,12 +139,45 @@ static int compare_item(const struct tn__kv_tree *tree, const void *item, struct
                                         : tn__span_compare(other.bytes, place.bytes);
 }
 
+static bool has_shared(const struct tn__kv_tree *tree, const struct tn__kv_node *node,
+                       struct tn__kv_place place)
+{
+    return shared_bytes(tree->place_of(node->items[0]), place) >= node->shared;
+}
+
+/* As compare_item(), but reads the item only if its hint does not decide. */
+static int compare_at(const struct tn__kv_tree *tree, const struct tn__kv_node *node, uint32_t at,
+                      struct tn__kv_place place)
+{
+    if (!has_shared(tree, node, place)) {
+        return compare_item(tree, node->items[0], place);
+    }
+    uint32_t hint = hint_of(place, node->shared);
+    return node->hints[at] != hint ? (node->hints[at] < hint ? -1 : 1)
+                                   : compare_item(tree, node->items[at], place);
+}
+
+/* How many hints are lower. Without a branch that depends on them, as none could be predicted. */
+static uint32_t hints_below(const struct tn__kv_node *node, uint64_t hint)
+{
+    uint32_t low = 0;
+    for (uint32_t count = node->count; count > 1; count -= count / 2) {
+        low += (node->hints[low + count / 2 - 1] < hint) * (count / 2);
+    }
+    return low + (node->hints[low] < hint);
+}
+
 /* How many items of the node are before the place, or with `equal` before or at it. */
 static uint32_t rank(const struct tn__kv_tree *tree, const struct tn__kv_node *node,
                      struct tn__kv_place place, bool equal)
 {
-    uint32_t low = 0;
-    uint32_t high = node->count;
+    if (node->count == 0 || !has_shared(tree, node, place)) {
+        return node->count > 0 && compare_item(tree, node->items[0], place) < 0 ? node->count : 0;
+    }
+    uint64_t hint = hint_of(place, node->shared);
+    uint32_t low = hints_below(node, hint);
+    uint32_t high =
+        low < node->count && node->hints[low] == hint ? hints_below(node, hint + 1) : low;
     while (low < high) {
         uint32_t middle = (low + high) / 2;
         int order = compare_item(tree, node->items[middle], place);
@@ -69,10 +190,25 @@ static uint32_t rank(const struct tn__kv_tree *tree, const struct tn__kv_node *n
     return low;
 }
 
-/* Copy `count` items, with their children, within a node or between two of one level. */
+/* The child that a search goes on with. What it will read there is fetched at the same time. */
+static struct tn__kv_node *enter_child(const struct tn__kv_node *node, uint32_t at)
+{
+    struct tn__kv_node *child = node->children[at].node;
+    __builtin_prefetch(node->items[at]);
+    __builtin_prefetch(&node->marks[at]);
+    size_t bytes = node->level == 1 ? sizeof(*child) : offsetof(struct tn__kv_node, items[1]);
+    for (size_t i = 0; i < bytes; i += CACHE_LINE_BYTES) {
+        __builtin_prefetch((const uint8_t *)child + i);
+    }
+    return child;
+}
+
+/* Copy `count` items, with their children, within a node or between two of one level. Another node
+ * needs make_hints() afterwards. */
 static void copy(struct tn__kv_node *to, uint32_t to_at, const struct tn__kv_node *from,
                  uint32_t from_at, uint32_t count)
 {
+    memmove(to->hints + to_at, from->hints + from_at, count * sizeof(to->hints[0]));
     memmove(to->items + to_at, from->items + from_at, count * sizeof(to->items[0]));
     memmove(to->marks + to_at, from->marks + from_at, count * sizeof(to->marks[0]));
     if (to->level > 0) {
@@ -113,42 +249,47 @@ static struct tn__kv_node *add_item(const struct tn__kv_tree *tree, struct tn__k
         copy(right, 0, node, kept, ITEMS_MAX - kept);
         right->count = ITEMS_MAX - kept;
         node->count = kept;
+        if (kept < ITEMS_MAX) {
+            make_hints(tree, node);
+            make_hints(tree, right);
+        }
         if (at > kept || kept == ITEMS_MAX) {
             node = right;
             at -= kept;
         }
     }
     copy(node, at + 1, node, at, node->count - at);
-    node->items[at] = item;
+    node->count += 1;
+    set_item(tree, node, at, item);
     node->marks[at] = 0;
     if (node->level > 0) {
         node->children[at].node = child;
         sum_up(node, at);
     }
-    node->count += 1;
     return right;
 }
 
-/* NULL: there is none. */
-static void *item_behind_gap(const struct tn__kv_walk *gap)
+/* As compare_item() for the item behind the gap, which is `*item`. Positive if there is none. */
+static int compare_behind_gap(const struct tn__kv_tree *tree, struct tn__kv_place place,
+                              void **item)
 {
+    const struct tn__kv_walk *gap = &tree->gap;
     for (uint32_t level = 0; level < gap->levels; level++) {
         uint32_t next = gap->at[level] + (level > 0 ? 1 : 0);
         if (next < gap->nodes[level]->count) {
-            return gap->nodes[level]->items[next];
+            *item = gap->nodes[level]->items[next];
+            return compare_at(tree, gap->nodes[level], next, place);
         }
     }
-    return NULL;
+    return 1;
 }
 
 bool tn__kv_tree_follows(const struct tn__kv_tree *tree, struct tn__kv_place place)
 {
     const struct tn__kv_walk *gap = &tree->gap;
-    if (gap->levels == 0 || compare_item(tree, gap->nodes[0]->items[gap->at[0] - 1], place) >= 0) {
-        return false;
-    }
-    const void *next = item_behind_gap(gap);
-    return next == NULL || compare_item(tree, next, place) > 0;
+    void *next;
+    return gap->levels > 0 && compare_at(tree, gap->nodes[0], gap->at[0] - 1, place) < 0 &&
+           compare_behind_gap(tree, place, &next) > 0;
 }
 
 void *tn__kv_tree_find(struct tn__kv_tree *tree, struct tn__kv_place place)
@@ -157,9 +298,10 @@ void *tn__kv_tree_find(struct tn__kv_tree *tree, struct tn__kv_place place)
         return NULL;
     }
     tn__kv_tree_seek(tree, place, &tree->gap);
-    void *item = item_behind_gap(&tree->gap);
+    void *item = NULL;
+    bool is_there = compare_behind_gap(tree, place, &item) == 0;
     tree->gap.levels = tree->gap.at[0] > 0 ? tree->gap.levels : 0;
-    return item != NULL && compare_item(tree, item, place) == 0 ? item : NULL;
+    return is_there ? item : NULL;
 }
 
 static struct tn__kv_node *insert_below(struct tn__kv_tree *tree, struct tn__kv_node *node,
@@ -175,9 +317,8 @@ static struct tn__kv_node *insert_below(struct tn__kv_tree *tree, struct tn__kv_
     }
     at = at > 0 ? at - 1 : 0;
     tree->gap.at[node->level] = at;
-    struct tn__kv_node *child = node->children[at].node;
-    struct tn__kv_node *right = insert_below(tree, child, place, item);
-    node->items[at] = child->items[0];
+    struct tn__kv_node *right = insert_below(tree, enter_child(node, at), place, item);
+    follow_child(tree, node, at);
     if (right == NULL) {
         return NULL;
     }
@@ -260,6 +401,7 @@ static void join_neighbours(const struct tn__kv_tree *tree, struct tn__kv_node *
     if (left->count + right->count <= ITEMS_JOINED_MAX) {
         copy(left, left->count, right, 0, right->count);
         left->count += right->count;
+        make_hints(tree, left);
         free_node(tree, right);
         take_out_item(parent, at + 1);
         sum_up(parent, at);
@@ -277,14 +419,14 @@ static void remove_below(const struct tn__kv_tree *tree, struct tn__kv_node *nod
         take_out_item(node, at);
         return;
     }
-    struct tn__kv_node *child = node->children[at].node;
+    struct tn__kv_node *child = enter_child(node, at);
     remove_below(tree, child, place, item);
     if (child->count == 0) {
         free_node(tree, child);
         take_out_item(node, at);
         return;
     }
-    node->items[at] = child->items[0];
+    follow_child(tree, node, at);
     if (child->count < ITEMS_FEW) {
         join_neighbours(tree, node, at);
     }
@@ -360,7 +502,7 @@ void tn__kv_tree_seek(const struct tn__kv_tree *tree, struct tn__kv_place place,
         at = node->level > 0 && at > 0 ? at - 1 : at;
         walk->nodes[node->level] = node;
         walk->at[node->level] = at;
-        node = node->level > 0 ? node->children[at].node : NULL;
+        node = node->level > 0 ? enter_child(node, at) : NULL;
     }
 }
 

@@ -154,7 +154,7 @@ static void test_a_new_item_takes_one_search(void **state)
         tn__kv_tree_mark(&tree, &items[i], true, i);
         looks_after += looks;
     }
-    assert_in_range(looks_after, NUMBERS, 4 * NUMBERS); /* the item, its neighbours, and splits */
+    assert_in_range(looks_after, NUMBERS, 7 * NUMBERS); /* a second search would make it 9 */
     tn__kv_tree_clear(&tree);
     free(items);
 }
@@ -177,12 +177,111 @@ static void test_equal_places_keep_the_order_of_insertion(void **state)
     tn__kv_tree_clear(&tree);
 }
 
+#define TEXTS 6000U
+
+struct text_item {
+    uint64_t number;
+    uint8_t bytes[48];
+    size_t count;
+};
+
+static struct tn__kv_place place_of_text(const void *item)
+{
+    const struct text_item *text = item;
+    looks += 1;
+    return (struct tn__kv_place){text->number, {text->bytes, text->count}};
+}
+
+static int compare_texts(const void *one, const void *other)
+{
+    struct tn__kv_place a = place_of_text(one);
+    struct tn__kv_place b = place_of_text(other);
+    return a.number != b.number ? (a.number < b.number ? -1 : 1)
+                                : tn__span_compare(a.bytes, b.bytes);
+}
+
+/* Each place begins with a part of an earlier one. Many end with zeros, as hints do. Returns how many
+ * differ: these are sorted. */
+static uint32_t make_texts(struct text_item *texts, uint64_t *random)
+{
+    for (uint32_t i = 1; i < TEXTS; i++) {
+        struct text_item *text = &texts[i];
+        *text = texts[tn__random_below(random, i)];
+        text->number ^= i % 500 == 0 ? (uint64_t)1 << tn__random_below(random, 64) : 0;
+        text->count -= tn__random_below(random, (text->count < 3 ? text->count : 3) + 1);
+        for (uint64_t more = tn__random_below(random, 12);
+             more > 0 && text->count < sizeof(text->bytes); more--) {
+            text->bytes[text->count++] = (uint8_t)(tn__random_below(random, 3) * 255 / 2);
+        }
+    }
+    qsort(texts, TEXTS, sizeof(*texts), compare_texts);
+    uint32_t count = 1;
+    for (uint32_t i = 1; i < TEXTS; i++) {
+        if (compare_texts(&texts[count - 1], &texts[i]) != 0) {
+            texts[count++] = texts[i];
+        }
+    }
+    return count;
+}
+
+static void test_places_with_equal_beginnings_are_found(void **state)
+{
+    (void)state;
+    struct text_item *texts = calloc(TEXTS, sizeof(*texts));
+    bool in[TEXTS] = {false};
+    struct tn__kv_tree tree = {.memory = &memory, .place_of = place_of_text};
+    uint64_t random = 1;
+    uint32_t count = make_texts(texts, &random);
+    for (uint32_t step = 0; step < 24 * count; step++) {
+        uint64_t at = tn__random_below(&random, count);
+        uint64_t next = at;
+        while (next < count && !in[next]) {
+            next++;
+        }
+        struct tn__kv_walk walk;
+        tn__kv_tree_seek(&tree, place_of_text(&texts[at]), &walk);
+        assert_ptr_equal(tn__kv_tree_next(&walk), next < count ? &texts[next] : NULL);
+        assert_ptr_equal(tn__kv_tree_find(&tree, place_of_text(&texts[at])),
+                         in[at] ? &texts[at] : NULL);
+        bool grows = step / (4 * count) % 2 == 0;
+        if (grows && !in[at]) {
+            tn__kv_tree_insert(&tree, &texts[at]);
+        } else if (!grows && in[at]) {
+            tn__kv_tree_remove(&tree, &texts[at]);
+        }
+        in[at] = grows;
+    }
+    tn__kv_tree_clear(&tree);
+    free(texts);
+}
+
+static void test_a_search_reads_few_items(void **state)
+{
+    (void)state;
+    struct item *items = calloc(NUMBERS, sizeof(*items));
+    struct tn__kv_tree tree = {.memory = &memory, .place_of = place_of};
+    for (uint32_t i = 0; i < NUMBERS; i++) {
+        items[i].number = i * 7919 % NUMBERS;
+        tn__kv_tree_insert(&tree, &items[i]);
+    }
+    looks = 0;
+    for (uint32_t i = 0; i < NUMBERS; i++) {
+        struct tn__kv_walk walk;
+        tn__kv_tree_seek(&tree, (struct tn__kv_place){.number = i}, &walk);
+    }
+    assert_in_range(looks, NUMBERS, 5 * NUMBERS); /* one for each of three levels, and the item */
+    tn__kv_tree_clear(&tree);
+    free(items);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_tree_has_what_was_inserted_and_not_removed),
         cmocka_unit_test(test_ascending_items_fill_the_nodes),
         cmocka_unit_test(test_a_new_item_takes_one_search),
+        cmocka_unit_test(test_places_with_equal_beginnings_are_found),
+        cmocka_unit_test(test_a_search_reads_few_items),
         cmocka_unit_test(test_equal_places_keep_the_order_of_insertion),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
