@@ -15,6 +15,7 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "kv/kv_batch.h"
 #include "kv/kv_internal.h"
 #include "kv/kv_pause.h"
 #include "kv/kv_range.h"
@@ -322,12 +323,21 @@ static int load_seats(struct loader *loader, uint64_t count)
     return TN_OK;
 }
 
-/* Read a record and make it the last version of its key. `*version` NULL: a record of zeros. */
-static int load_record(struct loader *loader, struct tn__kv_version **version)
+/* The key and the value are valid until the next record is read. */
+struct loaded_record {
+    struct tn__kv_change change; /* mod_revision 0: a record of zeros */
+    struct tn__span key;
+    struct tn__span value;
+};
+
+static int load_record(struct loader *loader, struct loaded_record *record)
 {
     uint8_t head[VERSION_RECORD_BYTES];
     int error = read_whole(loader->from, head, sizeof(head));
-    struct tn__kv_change change = {
+    if (error != TN_OK) {
+        return error;
+    }
+    record->change = (struct tn__kv_change){
         .mod_revision = (int64_t)tn__get_u64(head),
         .create_revision = (int64_t)tn__get_u64(head + 8),
         .version = (int64_t)tn__get_u64(head + 16),
@@ -336,9 +346,8 @@ static int load_record(struct loader *loader, struct tn__kv_version **version)
     };
     size_t key_count = tn__get_u32(head + 32);
     size_t value_count = tn__get_u32(head + 36);
-    *version = NULL;
-    if (error != TN_OK || change.mod_revision == 0) {
-        return error;
+    if (record->change.mod_revision == 0) {
+        return TN_OK;
     }
     if (key_count + value_count > TN_VALUE_BYTES_MAX) {
         return TN_ERROR_DAMAGED;
@@ -346,47 +355,48 @@ static int load_record(struct loader *loader, struct tn__kv_version **version)
     bool room =
         tn__buffer_make_room(&loader->bytes, loader->store->memory, key_count + value_count);
     tn_assert(room);
-    error = read_whole(loader->from, loader->bytes.bytes, key_count + value_count);
-    if (error == TN_OK) {
-        struct tn__span key = {loader->bytes.bytes, key_count};
-        struct tn__span value = {loader->bytes.bytes + key_count, value_count};
-        *version =
-            tn__kv_add_version(loader->store, tn__kv_need_key(loader->store, key), change, value);
-    }
-    return error;
+    record->key = (struct tn__span){loader->bytes.bytes, key_count};
+    record->value = (struct tn__span){loader->bytes.bytes + key_count, value_count};
+    return read_whole(loader->from, loader->bytes.bytes, key_count + value_count);
 }
 
 static int load_keys(struct loader *loader)
 {
-    struct tn__kv_version *version = NULL;
-    int error = load_record(loader, &version);
-    while (error == TN_OK && version != NULL) {
+    struct tn__kv_store *store = loader->store;
+    struct loaded_record record = {0};
+    int error = load_record(loader, &record);
+    while (error == TN_OK && record.change.mod_revision != 0) {
+        const struct tn__kv_version *version = tn__kv_add_version(
+            store, tn__kv_need_key(store, record.key), record.change, record.value);
         if (version->before != NULL || version->version <= 0 ||
-            version->mod_revision >= loader->store->compacted) {
+            version->mod_revision >= store->compacted) {
             return TN_ERROR_DAMAGED;
         }
-        error = load_record(loader, &version);
+        error = load_record(loader, &record);
     }
     return error;
 }
 
 static int load_changes(struct loader *loader, uint64_t count)
 {
-    int64_t revision = loader->store->compacted;
-    for (uint64_t i = 0; i < count; i++) {
-        struct tn__kv_version *version = NULL;
-        int error = load_record(loader, &version);
-        if (error != TN_OK) {
-            return error;
+    struct tn__kv_batch batch = {.store = loader->store};
+    int64_t before = loader->store->compacted;
+    int error = TN_OK;
+    for (uint64_t i = 0; i < count && error == TN_OK; i++) {
+        struct loaded_record record = {0};
+        error = load_record(loader, &record);
+        int64_t revision = record.change.mod_revision;
+        if (error == TN_OK &&
+            (revision == 0 || revision < before || revision > loader->store->revision)) {
+            error = TN_ERROR_DAMAGED;
         }
-        if (version == NULL || version->mod_revision < revision ||
-            version->mod_revision > loader->store->revision) {
-            return TN_ERROR_DAMAGED;
+        if (error == TN_OK) {
+            tn__kv_batch_add(&batch, record.key, record.change, record.value);
         }
-        revision = version->mod_revision;
-        tn__kv_journal_append(&loader->store->journal, version);
+        before = revision;
     }
-    return TN_OK;
+    tn__kv_batch_end(&batch);
+    return error;
 }
 
 /* Each key that has a lease is attached to one that exists (inv.K3). */

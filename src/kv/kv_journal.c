@@ -16,8 +16,7 @@ struct tn__kv_journal_block {
     uint64_t histories[CHANGES]; /* bytes, of each and all before it */
 };
 
-static const struct tn__kv_journal_block *block_of(const struct tn__kv_journal *journal,
-                                                   uint64_t place)
+static struct tn__kv_journal_block *block_of(const struct tn__kv_journal *journal, uint64_t place)
 {
     tn_assert(place >= journal->first && place < journal->end);
     return journal->blocks[place / CHANGES - journal->first / CHANGES];
@@ -93,6 +92,15 @@ void tn__kv_journal_append(struct tn__kv_journal *journal, struct tn__kv_version
     block->hashes[journal->end % CHANGES] = hash_after(hash, version);
     block->histories[journal->end % CHANGES] = history + history_of(version);
     journal->end += 1;
+}
+
+void tn__kv_journal_recount(struct tn__kv_journal *journal, uint64_t place)
+{
+    for (uint64_t history = history_before(journal, place); place < journal->end; place++) {
+        struct tn__kv_journal_block *block = block_of(journal, place);
+        history += history_of(block->versions[place % CHANGES]);
+        block->histories[place % CHANGES] = history;
+    }
 }
 
 static void free_first_block(struct tn__kv_journal *journal)

@@ -26,6 +26,9 @@ struct tn__kv_journal {
 
 void tn__kv_journal_append(struct tn__kv_journal *journal, struct tn__kv_version *version);
 
+/* Count the history anew from a place on: these versions have got their `before` meanwhile. */
+void tn__kv_journal_recount(struct tn__kv_journal *journal, uint64_t place);
+
 /* Remove the first change. */
 void tn__kv_journal_take(struct tn__kv_journal *journal);
 

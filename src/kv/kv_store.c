@@ -198,21 +198,26 @@ const struct tn__kv_version *tn__kv_find(const struct tn__kv_store *store, struc
     return found != NULL ? tn__kv_version_at(found, tn__kv_present(store)) : NULL;
 }
 
-struct tn__kv_key *tn__kv_need_key(struct tn__kv_store *store, struct tn__span bytes)
+static struct tn__kv_key *new_key(struct tn__kv_store *store, struct tn__span bytes)
 {
-    struct tn__kv_key *key = tn__kv_tree_find(&store->keys, tn__kv_key_place(bytes));
-    if (key != NULL) {
-        return key;
-    }
     tn_assert(bytes.count <= UINT32_MAX);
-    key = take_block(store, sizeof(*key) + bytes.count);
+    struct tn__kv_key *key = take_block(store, sizeof(*key) + bytes.count);
     key->last = NULL;
     key->count = (uint32_t)bytes.count;
     if (bytes.count > 0) {
         memcpy(key->bytes, bytes.at, bytes.count);
     }
     store->bytes += sizeof(*key) + key->count;
-    tn__kv_tree_insert(&store->keys, key);
+    return key;
+}
+
+struct tn__kv_key *tn__kv_need_key(struct tn__kv_store *store, struct tn__span bytes)
+{
+    struct tn__kv_key *key = tn__kv_tree_find(&store->keys, tn__kv_key_place(bytes));
+    if (key == NULL) {
+        key = new_key(store, bytes);
+        tn__kv_tree_insert(&store->keys, key);
+    }
     return key;
 }
 
@@ -248,8 +253,8 @@ static void replace(struct tn__kv_store *store, struct tn__kv_key *key, struct t
     store->bytes_alive += alive_bytes(last) - alive_bytes(before);
 }
 
-struct tn__kv_version *tn__kv_add_version(struct tn__kv_store *store, struct tn__kv_key *key,
-                                          struct tn__kv_change change, struct tn__span value)
+static struct tn__kv_version *new_version(struct tn__kv_store *store, struct tn__kv_change change,
+                                          struct tn__span value)
 {
     tn_assert(value.count <= UINT32_MAX);
     struct tn__kv_version *version = take_block(store, sizeof(*version) + value.count);
@@ -265,8 +270,37 @@ struct tn__kv_version *tn__kv_add_version(struct tn__kv_store *store, struct tn_
         memcpy(version->value, value.at, value.count);
     }
     store->bytes += sizeof(*version) + value.count;
+    return version;
+}
+
+struct tn__kv_version *tn__kv_add_version(struct tn__kv_store *store, struct tn__kv_key *key,
+                                          struct tn__kv_change change, struct tn__span value)
+{
+    struct tn__kv_version *version = new_version(store, change, value);
     replace(store, key, version);
     return version;
+}
+
+struct tn__kv_key *tn__kv_loose_key(struct tn__kv_store *store, struct tn__span bytes,
+                                    struct tn__kv_change change, struct tn__span value)
+{
+    struct tn__kv_key *key = new_key(store, bytes);
+    key->last = new_version(store, change, value);
+    key->last->key = key;
+    return key;
+}
+
+void tn__kv_enter_key(struct tn__kv_store *store, struct tn__kv_key *loose)
+{
+    struct tn__kv_version *version = loose->last;
+    struct tn__kv_key *key = tn__kv_tree_find(&store->keys, place_of_key(loose));
+    loose->last = NULL;
+    if (key == NULL) {
+        tn__kv_tree_insert(&store->keys, loose);
+    } else {
+        free_key(store, loose);
+    }
+    replace(store, key != NULL ? key : loose, version);
 }
 
 static void begin_change(struct tn__kv_store *store)

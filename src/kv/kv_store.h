@@ -202,6 +202,13 @@ struct tn__kv_key *tn__kv_need_key(struct tn__kv_store *store, struct tn__span b
 struct tn__kv_version *tn__kv_add_version(struct tn__kv_store *store, struct tn__kv_key *key,
                                           struct tn__kv_change change, struct tn__span value);
 
+/* A key with one version that is *loose*: it is in no tree, and the store may have an equal one. */
+struct tn__kv_key *tn__kv_loose_key(struct tn__kv_store *store, struct tn__span bytes,
+                                    struct tn__kv_change change, struct tn__span value);
+
+/* Make its version the last one of the store's key. The loose key becomes that key, or is freed. */
+void tn__kv_enter_key(struct tn__kv_store *store, struct tn__kv_key *loose);
+
 /* Put or delete a key at the next revision. The lease and the key to delete exist. */
 void tn__kv_put_key(struct tn__kv_store *store, struct tn__span bytes, struct tn__span value,
                     int64_t lease);

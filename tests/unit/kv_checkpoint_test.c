@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "kv/kv_internal.h"
 #include "kv/kv_journal.h"
 #include "kv/kv_range.h"
 #include "kv/kv_store.h"
@@ -114,6 +115,61 @@ static void test_a_checkpoint_has_one_revision_while_commands_go_on(void **state
     assert_int_equal(status.bytes, status.bytes_alive);
     stage_close(&saver);
     stage_close(&twin);
+    stage_close(&loader);
+    buffer_free(&file.bytes);
+}
+
+static void assert_equal_versions(const struct tn__kv_version *one,
+                                  const struct tn__kv_version *other)
+{
+    assert_int_equal(one == NULL, other == NULL);
+    assert_true(one == NULL ||
+                (one->mod_revision == other->mod_revision && one->version == other->version));
+}
+
+/* Enough changes for several batches. Keys have long equal parts, and change several times. */
+static void test_a_long_history_is_loaded_in_the_order_of_each_key(void **state)
+{
+    (void)state;
+    struct stage saver;
+    struct stage loader;
+    stage_open(&saver);
+    stage_open(&loader);
+    fill(&saver);
+    sweep(&saver);
+    uint64_t random = 1;
+    for (uint32_t i = 0; i < 20000; i++) {
+        char key[256];
+        uint32_t number = (uint32_t)tn__random_below(&random, 4000);
+        (void)snprintf(key, sizeof(key), "%0*u/%0*u", (int)(number % 23 * 9), number % 5,
+                       (int)(number % 11), number);
+        if (i % 5 == 0) {
+            delete_range(&saver, number % 7 == 0 ? key_of(number, key) : key, "");
+        } else {
+            put_leased(&saver, number % 7 == 0 ? key_of(number, key) : key, "new",
+                       i % 3 == 0 ? 7 : 0);
+        }
+    }
+    struct tn_checkpoint file = {.room = SIZE_MAX};
+    assert_int_equal(save(&saver, &file), TN_OK);
+    assert_int_equal(load(&loader, &file), TN_OK);
+    assert_equal_stores(&saver, &loader);
+    const struct tn__kv_store *one = saver.kv->store;
+    const struct tn__kv_store *other = loader.kv->store;
+    assert_int_equal(one->bytes, other->bytes);
+    assert_int_equal(one->keys.count, other->keys.count);
+    assert_int_equal(one->attached.count, other->attached.count);
+    for (uint64_t back = 1; back < other->journal.end; back++) {
+        const struct tn__kv_version *saved =
+            tn__kv_journal_at(&one->journal, one->journal.end - back);
+        const struct tn__kv_version *loaded =
+            tn__kv_journal_at(&other->journal, other->journal.end - back);
+        assert_equal_versions(saved->before, loaded->before);
+        assert_equal_versions(saved->key->last, loaded->key->last);
+        assert_int_equal(tn__kv_journal_history(&one->journal, one->journal.end - back),
+                         tn__kv_journal_history(&other->journal, other->journal.end - back));
+    }
+    stage_close(&saver);
     stage_close(&loader);
     buffer_free(&file.bytes);
 }
@@ -272,6 +328,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_checkpoint_has_one_revision_while_commands_go_on),
+        cmocka_unit_test(test_a_long_history_is_loaded_in_the_order_of_each_key),
         cmocka_unit_test(test_a_damaged_checkpoint_changes_nothing),
         cmocka_unit_test(test_places_for_new_members_are_kept),
         cmocka_unit_test(test_a_scan_goes_on_with_the_state_that_it_has_begun_with),
