@@ -69,6 +69,7 @@ static void open_log(struct bench *bench)
         .segment_bytes = bench->segment_bytes,
         .block_bytes = BLOCK_BYTES,
         .direct = bench->direct,
+        .zeros = tn__memory_zeros(),
         .allocate = tn__memory_resize,
     };
     struct tn__wal_visitor visitor = {0};

@@ -54,8 +54,10 @@ static struct tn__wal_options options_of(struct tn__store *store,
         .value_bytes_max = TN_VALUE_BYTES_MAX,
         .segment_known = node_file->record.log_segment,
         .starts = node_file->restart_word >> 32,
+        .zeros = tn__memory_zeros(),
         .allocate = tn__memory_resize,
     };
+    _Static_assert(TN_MEMORY_ZEROS_BYTES >= TN_WAL_ZEROS_BYTES, "the log reads so many");
     memcpy(options.cluster_id, config->cluster_id, sizeof(options.cluster_id));
     memcpy(options.disk_id, node_file->record.disk_id, sizeof(options.disk_id));
     return options;

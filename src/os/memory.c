@@ -8,6 +8,7 @@
 #include "os/memory.h"
 
 #include <malloc.h>
+#include <pthread.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
@@ -95,6 +96,27 @@ void tn__memory_unmap(void *block, size_t bytes)
     if (block != NULL) {
         (void)munmap(block, bytes); /* fails only for a wrong address */
     }
+}
+
+static const uint8_t *zeros;
+
+/* The kernel maps its own huge page of zeros there, or else its small one many times. */
+static void map_zeros(void)
+{
+    uint8_t *block = mmap(NULL, TN_MEMORY_ZEROS_BYTES + HUGE_BYTES, PROT_READ,
+                          MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    if (block != MAP_FAILED) {
+        block += -(uintptr_t)block % HUGE_BYTES;
+        (void)madvise(block, TN_MEMORY_ZEROS_BYTES, MADV_HUGEPAGE); /* a wish */
+        zeros = block;
+    }
+}
+
+const void *tn__memory_zeros(void)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    pthread_once(&once, map_zeros);
+    return zeros;
 }
 
 /* ---- Giving back ----------------------------------------------------------------------------- */

@@ -22,6 +22,11 @@ void *tn__memory_resize(void *context, void *block, size_t bytes, bool aligned);
 void *tn__memory_map(size_t bytes);
 void tn__memory_unmap(void *block, size_t bytes);
 
+/* Zeros that are only read, aligned to 4096 bytes. They cost no memory, and stay until the process
+ * ends. NULL: no address space. Any thread. */
+#define TN_MEMORY_ZEROS_BYTES ((size_t)2 << 20)
+const void *tn__memory_zeros(void);
+
 /* While this is on, a page that becomes free goes back to the system at once. Otherwise the
  * allocator may keep it for as long as its neighbours are in use. For the whole process. */
 void tn__memory_be_eager(bool is_eager);

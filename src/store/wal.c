@@ -30,13 +30,16 @@ static int take_memory(struct tn__wal *wal)
         (window + TN_WAL_BLOCK_BYTES_MAX - 1) / TN_WAL_BLOCK_BYTES_MAX * TN_WAL_BLOCK_BYTES_MAX;
     wal->zeros_bytes = window;
     wal->block = memory->allocate(memory->context, NULL, wal->options.block_bytes, true);
-    wal->zeros = memory->allocate(memory->context, NULL, (size_t)window, true);
+    if (wal->options.zeros == NULL) {
+        wal->zeros = memory->allocate(memory->context, NULL, (size_t)window, true);
+        wal->options.zeros = wal->zeros != NULL ? memset(wal->zeros, 0, (size_t)window) : NULL;
+    }
     wal->readers = tn__wal_readers_new(memory, window);
     int error = tn__wal_batch_new(wal, &wal->own);
-    if (wal->block == NULL || wal->zeros == NULL || wal->readers == NULL || error != TN_OK) {
+    if (wal->block == NULL || wal->options.zeros == NULL || wal->readers == NULL ||
+        error != TN_OK) {
         return TN_ERROR_NO_MEMORY;
     }
-    memset(wal->zeros, 0, (size_t)window);
     return TN_OK;
 }
 

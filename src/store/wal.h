@@ -25,6 +25,10 @@
 
 struct tn__wal; /* Opaque. */
 
+/* Zeros written at once when a segment is made: the most that a write of the log may have to wait
+ * for, about a millisecond. */
+#define TN_WAL_ZEROS_BYTES ((uint64_t)1 << 20)
+
 struct tn__wal_options {
     struct tn__files files;
     tn__file directory;     /* open, the caller's until tn__wal_close() */
@@ -42,6 +46,8 @@ struct tn__wal_options {
      * can have given, so that none of those, should it come back, passes for one of these. 0: not
      * known. */
     uint64_t starts;
+    /* TN_WAL_ZEROS_BYTES of zeros, aligned, which are only read. NULL: the log allocates them. */
+    const void *zeros;
     /* Grow, shrink or (bytes 0) free a block; `aligned`: to block_bytes. NULL: no memory. */
     void *(*allocate)(void *context, void *block, size_t bytes, bool aligned);
     void *allocate_context;

@@ -25,10 +25,6 @@
  * restated once more, which costs a record and harms nothing. */
 #define TN_WAL_DROPS_MAX 64
 
-/* Zeros written at once when a segment is made: the most that a write of the log may have to wait
- * for, about a millisecond. */
-#define TN_WAL_ZEROS_BYTES ((uint64_t)1 << 20)
-
 /* The first segment of a run is small, so that many starts take neither time nor space. */
 #define TN_WAL_FIRST_DIVISOR 16
 
@@ -110,7 +106,7 @@ struct tn__wal {
     uint64_t turn;             /* the group that was restated last */
     struct tn__wal_batch *own; /* of the log itself: STATE, what recovery rewrites, seals */
     uint8_t *block;            /* aligned, a block */
-    uint8_t *zeros;            /* aligned */
+    uint8_t *zeros;            /* aligned; NULL: the caller has given some in `options` */
     uint64_t zeros_bytes;
 
     struct tn__wal_index index;       /* the caller's to lock */

@@ -81,7 +81,8 @@ int tn__wal_next_zero(struct tn__wal *wal, uint64_t zeros)
         uint64_t length = next->bytes - next->zeroed;
         length = length < wal->zeros_bytes ? length : wal->zeros_bytes;
         length = length < zeros ? length : zeros;
-        error = tn__file_write_all(files, next->file, next->zeroed, wal->zeros, (size_t)length);
+        error =
+            tn__file_write_all(files, next->file, next->zeroed, wal->options.zeros, (size_t)length);
         /* Synced piece by piece, or the last piece would wait for them all. */
         if (error == TN_OK && !wal->options.direct) {
             error = files->operations->data_sync(files->context, next->file);

@@ -114,6 +114,16 @@ static void nothing_is_given_back_without_harm(void **state)
     assert_null(tn__memory_resize(NULL, NULL, 0, false));
 }
 
+static void zeros_are_aligned_and_mapped_once(void **state)
+{
+    (void)state;
+    const uint8_t *zeros = tn__memory_zeros();
+    assert_non_null(zeros);
+    assert_int_equal((uintptr_t)zeros % PAGE, 0);
+    assert_true(zeros[0] == 0 && memcmp(zeros, zeros + 1, TN_MEMORY_ZEROS_BYTES - 1) == 0);
+    assert_ptr_equal(tn__memory_zeros(), zeros);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -122,6 +132,7 @@ int main(void)
         cmocka_unit_test(a_large_block_grows_where_it_is_up_to_its_pages_end),
         cmocka_unit_test(what_no_machine_has_is_refused_and_the_block_stays),
         cmocka_unit_test(nothing_is_given_back_without_harm),
+        cmocka_unit_test(zeros_are_aligned_and_mapped_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
