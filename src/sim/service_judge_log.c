@@ -323,7 +323,7 @@ static void judge_pairs(struct tn__service_judge *judge, struct tn__judged_call 
         CALL_BREAKS("linear", "these are not the pairs of revision %" PRId64, revision);
     }
     COUNT_SERVED(READ);
-    judge->world->counts.served[TN_SERVED_LONG_READ] += call->stream->parts.length > 0;
+    judge->world->counts.served[TN_SERVED_LONG_READ] += call->stream->had_parts;
 }
 
 void tn__judge_range(struct tn__service_judge *judge, struct tn__judged_call *call,

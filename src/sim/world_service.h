@@ -81,6 +81,7 @@ struct tn__world_stream {
     struct tn__world_parcel *unseen;  /* the first of them that has not arrived; NULL: none */
     struct tn__world_parcels written; /* by the service, and not yet taken by the client */
     struct tn__buffer parts;          /* of a long answer, so far */
+    bool had_parts;                   /* its answer came in parts */
     tn_time readable_at;
 };
 

@@ -299,8 +299,9 @@ static void join_parts(struct tn__etcd_call *call, const struct tn__etcd_type *t
 
 static void end_parts(struct tn__etcd_call *call, const struct tn__etcd_type *type, size_t bytes)
 {
-    const struct tn__world_stream *stream = stream_of(call);
+    struct tn__world_stream *stream = stream_of(call);
     tn_assert(bytes == (stream->options.measures ? stream->parts.length : 0));
+    stream->had_parts = true;
     join_parts(call, type);
     finish(call);
 }
