@@ -37,7 +37,7 @@ def visit(window, name, address, pattern):
     print(f"# {name}: rows after {listed - begun:.2f} s, sizes after {cluster.now() - begun:.2f} s,"
           f" {len(sizes)} requests, {sum(sizes)} bytes")
     suite.check(f"the_console_shows_{name}", found, window.text("body"))
-    suite.check("and_reads_little_for_it", len(sizes) < 1500 and sum(sizes) < 2000000)
+    suite.check("and_reads_little_for_it", len(sizes) < 400 and sum(sizes) < 1000000)
 
 
 def flood(window, member):
@@ -48,6 +48,8 @@ def flood(window, member):
     window.go("#keys?prefix=/hot/")
     suite.check("a_flood_of_changes_is_named", cluster.wait_for(is_flooded), window.text("body"))
     member.put("/hot/+last", "1")
+    suite.check("a_checkpoint_is_an_event", cluster.wait_for(lambda: is_flooded() and any(
+        event["kind"] == "checkpoint" for event in member.send("/v1/events")["events"])))
     suite.check("the_listing_is_right_after_it", window.shows("#keys", r"51 keys.*\+last"))
     for i in range(45):
         member.put("/hot/0", f"value {i}")

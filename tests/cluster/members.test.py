@@ -9,6 +9,7 @@ has more changes, with members that are killed meanwhile.
 # quiet
 # timeout: 150
 import pathlib
+import re
 import shutil
 import sys
 import tempfile
@@ -19,6 +20,7 @@ import cluster  # noqa: E402
 import growing  # noqa: E402
 import tap  # noqa: E402
 from cluster import TENURE, last_object, run, wait_for  # noqa: E402
+from etcd_servers import ask  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="members-"))
 NAMES = ["a", "b", "c"]
@@ -57,6 +59,9 @@ def grows(world):
     world.start("c")
     suite.check("three_vote", world.wait_for_voters("a", "b", "c"),
                 world.log("a") + world.log("b") + world.log("c"))
+    suite.check("a_new_member_is_an_event", wait_for(lambda: re.search(
+        r"member c votes.*member c \(id \d+\) has joined",
+        ask(f"http://{world.endpoints('a')}/v1/events")[1])), world.log("a"))
     for name in "bc":
         said = world.log(name)
         suite.check(f"{name}_says_that_it_joined_and_votes",

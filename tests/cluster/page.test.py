@@ -184,6 +184,8 @@ def other_views():
     check("shows_the_holders_at_all_members", cluster.wait_for(lambda: lock_both() and re.search(
         r"(?s)nightly\s+<b>me</b>.*n1.*w{64}\s+elsewhere.*n2", window.text("#locks"))))
     window.follow("Overview", "#tabs")
+    check("shows_locks_and_logs_in_the_overview", window.shows("#locks", "nightly")
+          and window.shows("#groups", r"key-value store\s+n\d"))
     check("shows_versions_and_lags", window.shows("#members", r"(n\d\s.*\d\.\d.*0 slots.*){3}"))
     check("filters_events", window.follow("Events", "#tabs") and window.follow("Alarms")
           and window.shows("#events tbody", r"^[^\n]*has ended(?!.*Member)"))

@@ -8,7 +8,8 @@
  * @typedef {Measure & Keys & {at: number, isStale: boolean}} KeptMeasure
  */
 
-const CHANGES_SHOWN = 15, ESTIMATE_KEPT_MS = 60000, MEASURED_BYTES_PER_MS = 50;
+const CHANGES_SHOWN = 15, SAMPLES_ON_PAGE = 60, MEASURED_AT_ONCE = 10;
+const ESTIMATE_KEPT_MS = 60000, MEASURED_BYTES_PER_MS = 50;
 
 /**
  * A folder with one key stands for that key, and one with a single folder for that folder.
@@ -108,29 +109,41 @@ class Folder {
     /**
      * The larger a folder is, the later it is measured again after a change. Until then its mean
      * for each key serves as an estimate.
+     * @param {Entry} entry
      */
+    isDue(entry) {
+        const old = this.measures.get(entry.path);
+        if (!old) return true;
+        if (!old.isStale && old.first === entry.first && old.last === entry.last) return false;
+        const keptMs = entry.count > EXACT_KEYS_MAX ? ESTIMATE_KEPT_MS
+            : Math.min(old.each * old.count / MEASURED_BYTES_PER_MS, ESTIMATE_KEPT_MS);
+        if (Date.now() >= old.at + keptMs) return true;
+        old.isExact = false;
+        return false;
+    }
+
+    /** @type {(entry: Entry, partsMax: number) => Promise<void>} */
+    async measureOne(entry, partsMax) {
+        const kept = {each: NaN, isExact: true, ...this.measures.get(entry.path), ...entry,
+            at: Date.now(), isStale: false};
+        this.measures.set(entry.path, kept);   // a change from now on makes it stale
+        try {
+            Object.assign(kept, await measure(entry, partsMax, this.visit.signal));
+        } catch (error) {
+            this.measures.delete(entry.path);
+            throw error;
+        }
+    }
+
+    /** The large folders of a page share its samples. */
     async measureAll() {
         const entries = this.listing.entries, paths = new Set(entries.map(entry => entry.path));
+        const large = entries.filter(entry => entry.count > EXACT_KEYS_MAX).length;
+        const partsMax = Math.min(Math.max(SAMPLES_ON_PAGE / large, 2), 8);
         this.measures = new Map([...this.measures].filter(([path]) => paths.has(path)));
-        for (const entry of entries) {
-            const old = this.measures.get(entry.path);
-            if (old) old.isStale ||= old.first !== entry.first || old.last !== entry.last;
-            if (old && !old.isStale) continue;
-            if (old && Date.now() < old.at + (entry.count > EXACT_KEYS_MAX ? ESTIMATE_KEPT_MS
-                : Math.min(old.each * old.count / MEASURED_BYTES_PER_MS, ESTIMATE_KEPT_MS))) {
-                old.isExact = false;
-                continue;
-            }
-            const kept = {each: NaN, isExact: true, ...old, ...entry, at: Date.now(),
-                isStale: false};
-            this.measures.set(entry.path, kept);
-            try {
-                Object.assign(kept, await measure(entry, this.visit.signal));
-            } catch (error) {
-                this.measures.delete(entry.path);
-                throw error;
-            }
-            this.show();
+        for (const due = entries.filter(entry => this.isDue(entry)); due.length > 0; this.show()) {
+            await Promise.all(due.splice(0, MEASURED_AT_ONCE).map(
+                entry => this.measureOne(entry, partsMax)));
         }
     }
 

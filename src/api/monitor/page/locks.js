@@ -2,6 +2,9 @@
 
 const LOCK_REQUESTS_MAX = 20;
 
+const LOCK_COLUMNS = [["Name", "name"], ["Held by", "roomy"], ["Member"],
+    ["Waiting", "number wide"], ["Token", "number wide"], ["Left", "number"]];
+
 /** @param {Json} lock */
 function lockRow(lock) {
     const holder = lock.holder, left = holder?.remaining_ms ?? lock.remaining_ms;
@@ -17,16 +20,16 @@ function lockRow(lock) {
  * A page of the API may be short or empty, and still have a next one.
  * @param {Fields} fields
  */
-async function getLocks({table, prefix, from}) {
+async function getLocks({table, prefix, from}, most = ROWS_ON_PAGE) {
     /** @type {Json[]} */
     const locks = [];
     let next = from, requests = 0;
     do {
         const answer = await getJson(`/v1/locks?${queryOf(
-            {table, prefix, after: next, limit: String(ROWS_ON_PAGE - locks.length), ask: "1"})}`);
+            {table, prefix, after: next, limit: String(most - locks.length), ask: "1"})}`);
         locks.push(...answer.leases);
         next = answer.next;
-    } while (next && locks.length < ROWS_ON_PAGE && ++requests < LOCK_REQUESTS_MAX);
+    } while (next && locks.length < most && ++requests < LOCK_REQUESTS_MAX);
     return {locks: locks.sort((one, other) => compare(one.name, other.name)), next};
 }
 
@@ -42,10 +45,8 @@ const locksView = {
             tables.length < 2 ? "" : choices("Tables", tables.map(name => link(shownBytes(name),
                 "locks", {prefix: fields.prefix, table: name},
                 name === (fields.table ?? tables[0])))),
-            table([["Name", "name"], ["Held by", "roomy"], ["Member"], ["Waiting", "number wide"],
-                ["Token", "number wide"], ["Left", "number"]], locks.map(lockRow),
-            next ? "None on this page." : fields.prefix ? "No lock begins like this."
-                : "No lock is known here."),
+            table(LOCK_COLUMNS, locks.map(lockRow), next ? "None on this page."
+                : fields.prefix ? "No lock begins like this." : "No lock is known here."),
             pager("locks", fields, next)));
     },
 };

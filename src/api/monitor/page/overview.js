@@ -1,6 +1,6 @@
-/* The verdict, and the view of members and logs. */
+/* The verdict, and the first view: members, charts, and the beginnings of other views. */
 
-const STORE = 65534, EVENTS_IN_OVERVIEW = 5;
+const STORE = 65534, ROWS_IN_OVERVIEW = 5;
 
 /** What the member has answered in the last round. */
 const cluster = {
@@ -117,13 +117,17 @@ const overview = {
     title: "Overview",
     open: visit => async () => {
         const events = await getEvents();
+        const {locks, next} = await getLocks({}, ROWS_IN_OVERVIEW);
         const lastLeader = events.find(event => event.kind === "leader");
-        const latest = events.filter((event, i) => i < EVENTS_IN_OVERVIEW || event === lastLeader);
+        const latest = events.filter((event, i) => i < ROWS_IN_OVERVIEW || event === lastLeader);
         visit.show(section("members", "Members",
             table(MEMBER_COLUMNS, cluster.members.map(memberRow))), [
             chartsSection(),
             section("latest", "What has happened", eventsTable(latest),
                 events.length > latest.length ? element("p", link("All events", "events")) : ""),
+            section("locks", "Locks",
+                table(LOCK_COLUMNS, locks.map(lockRow), "No lock is known here."),
+                next && locks.length > 0 ? element("p", link("All locks", "locks")) : ""),
             section("groups", "Replicated logs", table(GROUP_COLUMNS, cluster.groups.map(groupRow),
                 "None. The key-value store begins one when it is first used."), storeRemark())]);
     },

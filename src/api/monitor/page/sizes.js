@@ -7,7 +7,7 @@
 /** @typedef {{first: Bytes, last: Bytes, count: number}} Keys the keys from first to last */
 /** @typedef {{each: number, isExact: boolean}} Measure `each`: the mean bytes of a pair */
 
-const EXACT_KEYS_MAX = 500, EXACT_BYTES_MAX = 1 << 20, SAMPLE_PARTS = 6, SAMPLE_PAIRS = 4;
+const EXACT_KEYS_MAX = 500, EXACT_BYTES_MAX = 1 << 20, SAMPLE_PAIRS = 4;
 
 /** @param {Pair[]} pairs */
 const bytesOfPairs = pairs =>
@@ -43,17 +43,17 @@ async function halve({first, last}, signal) {
     const at = commonLength(first, last), low = at < first.length ? first.charCodeAt(at) : -1;
     const middle = last.slice(0, at) + String.fromCharCode((low + last.charCodeAt(at) + 1) >> 1);
     const [below, above] = await Promise.all([scan({from: first, end: middle}, LAST_KEY, signal),
-        scan(rangeOfKeys({first: middle, last, count: 0}), FIRST_KEY, signal)]);
+        scan({from: middle, end: `${last}\0`}, FIRST_KEY, signal)]);
     return [...below.pairs.map(({key}) => ({first, last: key, count: below.count})),
         ...above.pairs.map(({key}) => ({first: key, last, count: above.count}))];
 }
 
-/** @type {(keys: Keys, signal: AbortSignal) => Promise<Measure>} */
-async function measure(keys, signal) {
+/** @type {(keys: Keys, partsMax: number, signal: AbortSignal) => Promise<Measure>} */
+async function measure(keys, partsMax, signal) {
     const whole = keys.count <= EXACT_KEYS_MAX ? await measureWhole(keys, signal) : null;
     if (whole) return whole;
     const parts = [keys];
-    for (let i = 1; i < SAMPLE_PARTS && parts[0]?.count > SAMPLE_PAIRS; i++) {
+    for (let i = 1; i < partsMax && parts[0]?.count > SAMPLE_PAIRS; i++) {
         parts.splice(0, 1, ...await halve(parts[0], signal));
         parts.sort((one, other) => other.count - one.count);
     }
