@@ -10,14 +10,14 @@
 #include "os/clock.h"
 
 /* `took`: 0, or the time of a slow write. */
-static void add(struct tn_node *node, enum tn__event_kind kind, tn_time now, tn_time took,
+static void add(struct tn_node *node, enum tn__node_event_kind kind, tn_time now, tn_time took,
                 const char *text)
 {
-    struct tn__event_ring *ring = &node->events.rings[kind];
+    struct tn__node_event_ring *ring = &node->events.rings[kind];
     pthread_mutex_lock(&node->events.mutex);
     struct tn__node_event *event = &ring->events[ring->newest];
-    if (took == 0 || event->count == 0 || now >= event->at + TN_EVENTS_BURST_NS) {
-        ring->newest = (ring->newest + 1) % TN_EVENTS_OF_KIND;
+    if (took == 0 || event->count == 0 || now >= event->at + TN_NODE_EVENTS_BURST_NS) {
+        ring->newest = (ring->newest + 1) % TN_NODE_EVENTS_OF_KIND;
         event = &ring->events[ring->newest];
         *event = (struct tn__node_event){.at = now};
         (void)snprintf(event->text, sizeof(event->text), "%s", text);
@@ -27,9 +27,9 @@ static void add(struct tn_node *node, enum tn__event_kind kind, tn_time now, tn_
     pthread_mutex_unlock(&node->events.mutex);
 }
 
-void tn__node_event(struct tn_node *node, enum tn__event_kind kind, const char *format, ...)
+void tn__node_event(struct tn_node *node, enum tn__node_event_kind kind, const char *format, ...)
 {
-    char text[TN_EVENT_TEXT_BYTES];
+    char text[TN_NODE_EVENT_TEXT_BYTES];
     va_list arguments;
     va_start(arguments, format);
     (void)vsnprintf(text, sizeof(text), format, arguments);
@@ -37,7 +37,7 @@ void tn__node_event(struct tn_node *node, enum tn__event_kind kind, const char *
     add(node, kind, tn__clock_now(), 0, text);
 }
 
-void tn__node_log_event(struct tn_node *node, enum tn__event_kind kind, enum tn_level level,
+void tn__node_log_event(struct tn_node *node, enum tn__node_event_kind kind, enum tn_level level,
                         const char *format, ...)
 {
     char text[1024];
@@ -49,13 +49,13 @@ void tn__node_log_event(struct tn_node *node, enum tn__event_kind kind, enum tn_
     tn__node_log(node, level, "%s", text);
 }
 
-void tn__node_event_if_slow(struct tn_node *node, enum tn__event_kind kind, tn_time begun_at,
+void tn__node_event_if_slow(struct tn_node *node, enum tn__node_event_kind kind, tn_time begun_at,
                             tn_time now)
 {
-    if (now >= begun_at + TN_EVENTS_SLOW_NS) {
+    if (now >= begun_at + TN_NODE_EVENTS_SLOW_NS) {
         add(node, kind, now, now - begun_at,
-            kind == TN_EVENT_SLOW_DISK ? "a write to the disk was slow"
-                                       : "a write to the key-value store was slow");
+            kind == TN_NODE_EVENT_SLOW_DISK ? "a write to the disk was slow"
+                                            : "a write to the key-value store was slow");
     }
 }
 
@@ -83,13 +83,13 @@ void tn__node_events_notice(struct tn_node *node, const struct tn_notice *notice
         tn__node_member_name(node, node->events.leaders[group], former);
     }
     node->events.leaders[group] = leader;
-    tn__node_event(node, TN_EVENT_LEADER, "member %s leads %s%s%s", present,
+    tn__node_event(node, TN_NODE_EVENT_LEADER, "member %s leads %s%s%s", present,
                    tn__group_name((uint32_t)group).text, former[0] != '\0' ? " after " : "",
                    former);
 }
 
-void tn__node_events_copy(struct tn_node *node, enum tn__event_kind kind,
-                          struct tn__event_ring *ring)
+void tn__node_events_copy(struct tn_node *node, enum tn__node_event_kind kind,
+                          struct tn__node_event_ring *ring)
 {
     pthread_mutex_lock(&node->events.mutex);
     *ring = node->events.rings[kind];

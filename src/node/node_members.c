@@ -134,21 +134,21 @@ static void log_change(struct tn_node *node, const struct tn__roster *former,
         tn_node_id before = i < former->count ? former->ids[i] : 0;
         tn_node_id now = i < roster->count ? roster->ids[i] : 0;
         if (before != now && before != 0) {
-            tn__node_log_event(node, TN_EVENT_MEMBER, TN_LEVEL_INFO,
+            tn__node_log_event(node, TN_NODE_EVENT_MEMBER, TN_LEVEL_INFO,
                                "member %s (id %u) has left the cluster", former->names[i],
                                (unsigned)before);
         }
         if (before != now && now != 0) {
-            tn__node_log_event(node, TN_EVENT_MEMBER, TN_LEVEL_INFO,
+            tn__node_log_event(node, TN_NODE_EVENT_MEMBER, TN_LEVEL_INFO,
                                "member %s (id %u) has joined the cluster", roster->names[i],
                                (unsigned)now);
         }
         tn_member_set changed = (former->voters ^ roster->voters) & 1U << i;
         if (changed != 0 && i == self && (roster->voters & changed) != 0) {
             tn__node_log(node, TN_LEVEL_INFO, "votes");
-            tn__node_event(node, TN_EVENT_MEMBER, "member %s votes", roster->names[i]);
+            tn__node_event(node, TN_NODE_EVENT_MEMBER, "member %s votes", roster->names[i]);
         } else if (changed != 0 && before == now) {
-            tn__node_log_event(node, TN_EVENT_MEMBER, TN_LEVEL_INFO, "member %s %s",
+            tn__node_log_event(node, TN_NODE_EVENT_MEMBER, TN_LEVEL_INFO, "member %s %s",
                                roster->names[i],
                                (roster->voters & changed) != 0 ? "votes" : "votes no more");
         }

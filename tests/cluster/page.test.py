@@ -2,6 +2,7 @@
 """The console: its headers, and what one browser shows of a running cluster.
 
 With PICTURES=FOLDER in the environment, each view is saved there at both widths."""
+# timeout: 600
 import os
 import pathlib
 import re
@@ -183,6 +184,7 @@ def other_views():
     window.follow("Locks", "#tabs")
     check("shows_the_holders_at_all_members", cluster.wait_for(lambda: lock_both() and re.search(
         r"(?s)nightly\s+<b>me</b>.*n1.*w{64}\s+elsewhere.*n2", window.text("#locks"))))
+    check("leads_to_the_locks_of_etcd", window.shows("#locks", "etcd's API.*Leases"))
     window.follow("Overview", "#tabs")
     check("shows_locks_and_logs_in_the_overview", window.shows("#locks", "nightly")
           and window.shows("#groups", r"key-value store\s+n\d"))

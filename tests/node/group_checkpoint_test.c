@@ -49,8 +49,8 @@ static int save(uint32_t member)
 
 static void assert_last_event(uint32_t member, const char *text)
 {
-    struct tn__event_ring ring;
-    tn__node_events_copy(cluster.cluster.nodes[member].node, TN_EVENT_CHECKPOINT, &ring);
+    struct tn__node_event_ring ring;
+    tn__node_events_copy(cluster.cluster.nodes[member].node, TN_NODE_EVENT_CHECKPOINT, &ring);
     assert_non_null(strstr(ring.events[ring.newest].text, text));
 }
 

@@ -88,7 +88,7 @@ static void test_one_is_made_when_it_is_due_and_the_oldest_goes(void **state)
     }
     tn__backup_schedule_stop(&schedule);
     assert_int_equal(count_files(folder, "a-", newest), 2);
-    const struct tn__event_ring *ring = &node->events.rings[TN_EVENT_BACKUP];
+    const struct tn__node_event_ring *ring = &node->events.rings[TN_NODE_EVENT_BACKUP];
     assert_string_equal(ring->events[ring->newest].text, "a scheduled backup is written");
     assert_true(strcmp(newest, "a-2020") > 0 && strstr(newest, "Z.backup") != NULL);
     assert_int_equal(count_files(folder, "ab-", newest), 1);

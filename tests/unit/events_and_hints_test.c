@@ -40,29 +40,29 @@ static int end(void **state)
     return 0;
 }
 
-static const struct tn__node_event *event_of(enum tn__event_kind kind, uint32_t back)
+static const struct tn__node_event *event_of(enum tn__node_event_kind kind, uint32_t back)
 {
-    const struct tn__event_ring *ring = &node->events.rings[kind];
-    return &ring->events[(ring->newest + TN_EVENTS_OF_KIND - back) % TN_EVENTS_OF_KIND];
+    const struct tn__node_event_ring *ring = &node->events.rings[kind];
+    return &ring->events[(ring->newest + TN_NODE_EVENTS_OF_KIND - back) % TN_NODE_EVENTS_OF_KIND];
 }
 
 static void one_kind_does_not_push_out_another(void **state)
 {
     (void)state;
-    tn__node_event(node, TN_EVENT_MEMBER, "first");
+    tn__node_event(node, TN_NODE_EVENT_MEMBER, "first");
     for (int i = 1; i <= 100; i++) {
-        tn__node_event(node, TN_EVENT_CHECKPOINT, "%d", i);
+        tn__node_event(node, TN_NODE_EVENT_CHECKPOINT, "%d", i);
     }
-    assert_string_equal(event_of(TN_EVENT_MEMBER, 0)->text, "first");
-    assert_string_equal(event_of(TN_EVENT_CHECKPOINT, 0)->text, "100");
-    assert_string_equal(event_of(TN_EVENT_CHECKPOINT, TN_EVENTS_OF_KIND - 1)->text, "69");
+    assert_string_equal(event_of(TN_NODE_EVENT_MEMBER, 0)->text, "first");
+    assert_string_equal(event_of(TN_NODE_EVENT_CHECKPOINT, 0)->text, "100");
+    assert_string_equal(event_of(TN_NODE_EVENT_CHECKPOINT, TN_NODE_EVENTS_OF_KIND - 1)->text, "69");
 }
 
 static void a_burst_of_slow_writes_is_one_event(void **state)
 {
     (void)state;
-    const enum tn__event_kind kind = TN_EVENT_SLOW_DISK;
-    tn__node_event_if_slow(node, kind, 0, TN_EVENTS_SLOW_NS - 1);
+    const enum tn__node_event_kind kind = TN_NODE_EVENT_SLOW_DISK;
+    tn__node_event_if_slow(node, kind, 0, TN_NODE_EVENTS_SLOW_NS - 1);
     assert_int_equal(event_of(kind, 0)->count, 0);
     tn__node_event_if_slow(node, kind, 0, 2 * TN_SECOND);
     tn__node_event_if_slow(node, kind, 10 * TN_SECOND, 11 * TN_SECOND);
@@ -95,9 +95,10 @@ static void only_another_leader_is_an_event(void **state)
     learn("nightly", 1);
     learn("log/99999999999999999999", 1);
     learn("log/7x", 1);
-    assert_string_equal(event_of(TN_EVENT_LEADER, 0)->text, "member n2 leads group 7 after n1");
-    assert_string_equal(event_of(TN_EVENT_LEADER, 1)->text, "member n1 leads group 7");
-    assert_int_equal(event_of(TN_EVENT_LEADER, 2)->count, 0);
+    assert_string_equal(event_of(TN_NODE_EVENT_LEADER, 0)->text,
+                        "member n2 leads group 7 after n1");
+    assert_string_equal(event_of(TN_NODE_EVENT_LEADER, 1)->text, "member n1 leads group 7");
+    assert_int_equal(event_of(TN_NODE_EVENT_LEADER, 2)->count, 0);
 }
 
 /* Member 2 reports the holder "me" of the name "a", with the token 9. */

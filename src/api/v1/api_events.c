@@ -6,13 +6,14 @@
 
 #include "os/clock.h"
 
-static json_t *event_of(enum tn__event_kind kind, const struct tn__node_event *event, tn_time now)
+static json_t *event_of(enum tn__node_event_kind kind, const struct tn__node_event *event,
+                        tn_time now)
 {
-    static const char *const names[TN_EVENT_KINDS_END] = {
-        [TN_EVENT_LEADER] = "leader",         [TN_EVENT_MEMBER] = "member",
-        [TN_EVENT_CONNECTION] = "connection", [TN_EVENT_ALARM] = "alarm",
-        [TN_EVENT_SLOW_WRITE] = "slow_write", [TN_EVENT_SLOW_DISK] = "slow_disk",
-        [TN_EVENT_CHECKPOINT] = "checkpoint", [TN_EVENT_BACKUP] = "backup",
+    static const char *const names[TN_NODE_EVENT_KINDS_END] = {
+        [TN_NODE_EVENT_LEADER] = "leader",         [TN_NODE_EVENT_MEMBER] = "member",
+        [TN_NODE_EVENT_CONNECTION] = "connection", [TN_NODE_EVENT_ALARM] = "alarm",
+        [TN_NODE_EVENT_SLOW_WRITE] = "slow_write", [TN_NODE_EVENT_SLOW_DISK] = "slow_disk",
+        [TN_NODE_EVENT_CHECKPOINT] = "checkpoint", [TN_NODE_EVENT_BACKUP] = "backup",
     };
     json_t *shown = json_pack("{s:s, s:o, s:o}", "kind", names[kind], "ago_ms",
                               tn__api_json_milliseconds(now > event->at ? now - event->at : 0),
@@ -24,12 +25,13 @@ static json_t *event_of(enum tn__event_kind kind, const struct tn__node_event *e
     return shown;
 }
 
-/* The kind whose newest event is the newest of all. TN_EVENT_KINDS_END: all rings are empty. */
-static enum tn__event_kind find_newest(const struct tn__event_ring rings[TN_EVENT_KINDS_END])
+/* The kind with the newest event of all. TN_NODE_EVENT_KINDS_END: all rings are empty. */
+static enum tn__node_event_kind
+find_newest(const struct tn__node_event_ring rings[TN_NODE_EVENT_KINDS_END])
 {
-    enum tn__event_kind found = TN_EVENT_KINDS_END;
+    enum tn__node_event_kind found = TN_NODE_EVENT_KINDS_END;
     tn_time latest = 0;
-    for (enum tn__event_kind kind = 0; kind < TN_EVENT_KINDS_END; kind++) {
+    for (enum tn__node_event_kind kind = 0; kind < TN_NODE_EVENT_KINDS_END; kind++) {
         const struct tn__node_event *event = &rings[kind].events[rings[kind].newest];
         if (event->count > 0 && event->at >= latest) {
             found = kind;
@@ -41,17 +43,17 @@ static enum tn__event_kind find_newest(const struct tn__event_ring rings[TN_EVEN
 
 void tn__api_events(struct tn__api_call *call)
 {
-    struct tn__event_ring rings[TN_EVENT_KINDS_END];
-    for (enum tn__event_kind kind = 0; kind < TN_EVENT_KINDS_END; kind++) {
+    struct tn__node_event_ring rings[TN_NODE_EVENT_KINDS_END];
+    for (enum tn__node_event_kind kind = 0; kind < TN_NODE_EVENT_KINDS_END; kind++) {
         tn__node_events_copy(call->api->node, kind, &rings[kind]);
     }
     json_t *events = json_array();
     tn_time now = tn__clock_now();
-    for (enum tn__event_kind kind; (kind = find_newest(rings)) != TN_EVENT_KINDS_END;) {
-        struct tn__event_ring *ring = &rings[kind];
+    for (enum tn__node_event_kind kind; (kind = find_newest(rings)) != TN_NODE_EVENT_KINDS_END;) {
+        struct tn__node_event_ring *ring = &rings[kind];
         json_array_append_new(events, event_of(kind, &ring->events[ring->newest], now));
         ring->events[ring->newest].count = 0;
-        ring->newest = (ring->newest + TN_EVENTS_OF_KIND - 1) % TN_EVENTS_OF_KIND;
+        ring->newest = (ring->newest + TN_NODE_EVENTS_OF_KIND - 1) % TN_NODE_EVENTS_OF_KIND;
     }
     tn__api_charge(call->api, (uint32_t)json_array_size(events) * TN_API_COST_REQUEST);
     tn__api_answer(call->connection, 200, json_pack("{s:o}", "events", events));

@@ -89,7 +89,7 @@ static bool measure(void *context, const struct tn__kv_status *status)
     }
     if (store->was_corrupt != status->corrupt) {
         store->was_corrupt = status->corrupt;
-        tn__node_event(store->node, TN_EVENT_ALARM, "the alarm CORRUPT %s",
+        tn__node_event(store->node, TN_NODE_EVENT_ALARM, "the alarm CORRUPT %s",
                        status->corrupt ? "is raised" : "has ended");
     }
     tn__shrink_look(&store->shrink, store->group, status->bytes);
@@ -99,7 +99,7 @@ static bool measure(void *context, const struct tn__kv_status *status)
 static void report_alarm(void *context, bool is_raised)
 {
     const struct tn__etcd_store *store = context;
-    tn__node_event(store->node, TN_EVENT_ALARM, "the alarm NOSPACE %s",
+    tn__node_event(store->node, TN_NODE_EVENT_ALARM, "the alarm NOSPACE %s",
                    is_raised ? "is raised" : "has ended");
     if (is_raised) {
         tn__node_log(store->node, TN_LEVEL_ERROR,
@@ -130,7 +130,7 @@ static void give_outcome(struct tn__errand *errand)
     tn_time now = tn__clock_now();
     free(errand);
     if (over.proposal != NULL) {
-        tn__node_event_if_slow(over.node, TN_EVENT_SLOW_WRITE, over.begun_at, now);
+        tn__node_event_if_slow(over.node, TN_NODE_EVENT_SLOW_WRITE, over.begun_at, now);
     }
     tn_proposal_free(over.proposal);
     over.ask->attempt = NULL;

@@ -61,7 +61,7 @@ static void send_piece(struct tn__etcd_call *call)
     snapshot->bytes_sent += response.blob.count;
     response.remaining_bytes = goes_on ? bytes_left(snapshot) : 0;
     if (!goes_on) {
-        tn__node_event(tn__etcd_node_of(call), TN_EVENT_BACKUP,
+        tn__node_event(tn__etcd_node_of(call), TN_NODE_EVENT_BACKUP,
                        "a backup of %llu bytes is sent to a client",
                        (unsigned long long)snapshot->bytes_sent);
     }

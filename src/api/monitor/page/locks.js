@@ -47,6 +47,8 @@ const locksView = {
                 name === (fields.table ?? tables[0])))),
             table(LOCK_COLUMNS, locks.map(lockRow), next ? "None on this page."
                 : fields.prefix ? "No lock begins like this." : "No lock is known here."),
-            pager("locks", fields, next)));
+            pager("locks", fields, next),
+            remark(["Locks and elections of etcd's API are keys with leases: see ",
+                link("Leases", "leases"), "."])));
     },
 };
