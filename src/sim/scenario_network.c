@@ -37,7 +37,7 @@ static void frame_due(void *context, uint64_t serial)
     struct tn__story *story = context;
     for (uint32_t i = 0; i < story->world->frames_count; i++) {
         struct tn__world_frame *frame = story->world->frames[i];
-        if (frame->serial == serial && !frame->is_held) {
+        if (frame->serial == serial && !frame->is_held && !frame->waits) {
             carry(story, frame);
             return;
         }
@@ -229,6 +229,9 @@ void tn__story_do_settle(struct tn__story *story)
 void tn__story_do_run(struct tn__story *story)
 {
     story->steps_most = story->steps_most == UINT32_MAX ? 1 : story->steps_most;
+    for (uint32_t i = 0; i < story->world->frames_count; i++) {
+        frame_sent(story, story->world->frames[i]); /* a copy has no time of arrival yet */
+    }
     while (!story->wrong && !tn__story_stops(story)) {
         tn_time until = story->world->now + REST_NS;
         bool moves = true;
@@ -293,15 +296,11 @@ void tn__story_do_change(struct tn__story *story)
     }
 }
 
-/* split 1,2 3,4,5: a node that is not named is alone. One that is named twice is in the later
- * group. */
-void tn__story_do_split(struct tn__story *story)
+/* Each list of nodes that is left in the command becomes a group. Returns the words for them. */
+static const char *separate_groups(struct tn__story *story)
 {
     const char *groups = "";
     tn_member_set members;
-    for (uint32_t i = 0; i < story->nodes_count; i++) {
-        story->nodes[i].cut = ~(1U << i);
-    }
     while ((members = tn__story_nodes(story, NULL, 0)) != 0) {
         for (uint32_t i = 0; i < story->nodes_count; i++) {
             tn_member_set *cut = &story->nodes[i].cut;
@@ -310,7 +309,16 @@ void tn__story_do_split(struct tn__story *story)
         groups = PHRASE(groups[0] == '\0' ? "%s, with %s on one side" : "%s and %s on another",
                         groups, tn__story_names(story, members));
     }
-    NARRATE(RULE("P5", "C2"), "The network splits%s", groups);
+    return groups;
+}
+
+/* split 1,2 3,4,5: a node that is not named is alone. */
+void tn__story_do_split(struct tn__story *story)
+{
+    for (uint32_t i = 0; i < story->nodes_count; i++) {
+        story->nodes[i].cut = ~(1U << i);
+    }
+    NARRATE(RULE("P5", "C2"), "The network splits%s", separate_groups(story));
 }
 
 /* The links from=1 to=2,3, and with `both` their other directions. A missing word means all. */
@@ -339,9 +347,12 @@ void tn__story_do_cut(struct tn__story *story)
     set_links(story, true);
 }
 
+/* heal 1,2 3: all lists but the first stay cut off. */
 void tn__story_do_heal(struct tn__story *story)
 {
     set_links(story, false);
+    (void)tn__story_nodes(story, NULL, 0);
+    (void)separate_groups(story);
 }
 
 void tn__story_do_network(struct tn__story *story)

@@ -81,6 +81,7 @@ static void test_a_cut_has_a_direction(void **state)
     expect_last(ASKED "split 1 2,3\nheal from=1 to=3\ndeliver\n",
                 "1->2 prepare 1.1 lost\n3->1 promise 1.1\n");
     expect_last(ASKED "cut\nheal\ndeliver\n", "2->1 promise 1.1\n3->1 promise 1.1\n");
+    expect_last(ASKED "cut\nheal 1 3\ndeliver\n", "2->1 promise 1.1\n1->3 prepare 1.1 lost\n");
     expect_last(ASKED "cut to=4\n", "?? to=4 is not a list of nodes\n");
 }
 
@@ -97,6 +98,17 @@ static void test_a_message_to_a_paused_node_is_a_step(void **state)
     (void)state;
     expect_json(ASKED "pause node=2\ndeliver to=2\n", "Node 2 can't read a message");
     expect_json(ASKED "pause node=2\ndeliver to=2\n", "\"state\":\"waits\"");
+}
+
+static void test_latency_and_commands_move_a_message_once(void **state)
+{
+    (void)state;
+    expect_last("cluster\nnetwork latency=10ms\nacquire node=1\npause node=2\ndeliver to=2\n"
+                "advance 10ms\nresume node=2\n",
+                "2 goes on\n2->1 promise 1.1\n");
+    expect_last("cluster\nnetwork latency=10ms\nacquire node=1\nduplicate to=2\ndrop to=3\n"
+                "run\ndrop from=2 nth=2\n",
+                "2->1 promise 1.1 lost\n");
 }
 
 static void test_ballots_name_their_run_after_many_restarts(void **state)
@@ -151,6 +163,7 @@ int main(void)
         cmocka_unit_test(test_a_cut_has_a_direction),
         cmocka_unit_test(test_nth_selects_one_of_equal_messages),
         cmocka_unit_test(test_a_message_to_a_paused_node_is_a_step),
+        cmocka_unit_test(test_latency_and_commands_move_a_message_once),
         cmocka_unit_test(test_ballots_name_their_run_after_many_restarts),
         cmocka_unit_test(test_the_json_has_the_state_of_each_node),
         cmocka_unit_test(test_an_objection_names_its_step),
