@@ -137,6 +137,7 @@ def break_of(name: str) -> dict[str, str]:
     mutant = header_of(scenario_of(name), "mutant")
     patch = patch_of(mutant)
     return {**story_of(name, ""), "mutant": mutant, "patch": str(patch.relative_to(ROOT)),
+            "shows": header_of(scenario_of(name), "shows"),
             "rule": header_of(patch.read_text(), "rule").split(",")[0]}
 
 

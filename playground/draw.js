@@ -135,7 +135,7 @@ function standingOf(node) {
         lease?.owns ? ["owner", "owner"] :
         lease?.silent_ms ? ["restart wait", "paused"] :
         log && !log.votes ? ["no vote", "plain"] :
-        lease?.wanted && !log ? ["wants it", "plain"] : ["", "plain"];
+        lease?.wanted && !log ? ["wants lock", "plain"] : ["", "plain"];
 }
 
 /**

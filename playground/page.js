@@ -8,6 +8,14 @@
 const STEP_MS = 1700; // while it plays
 const HISTORY_MAX = 200; // steps that are listed
 
+/** The symbols in the texts of rules. */
+const TERMS = {
+    ...Object.fromEntries(["D_P", "D_A", "D_Q"].map(term => [term, DATA.rules[term].text])),
+    t_d: "the deadline of the owner.",
+    alpha: "the number of slots that may be in flight.",
+    ρ: "the largest error in the rate of a clock.",
+};
+
 /** @type {Story[]} */
 const OWN_RUNS = [3, 5].flatMap(nodes => [{
     name: `lock_${nodes}`, title: `A lock on ${nodes} nodes`, answer: "",
@@ -236,11 +244,8 @@ function ruleTitle(name) {
 /** @param {string} name */
 function showRule(name) {
     const {text, page} = DATA.rules[name];
-    const terms = ["D_P", "D_A", "D_Q"].filter(term => text.includes(term))
-        .map(term => `${term} is ${DATA.rules[term].text}`);
-    if (text.includes("t_d")) {
-        terms.push("t_d is the deadline of the owner.");
-    }
+    const terms = Object.entries(TERMS).filter(([term]) => text.includes(term))
+        .map(([term, meaning]) => `${term} is ${meaning}`);
     byId("rule-name").textContent = ruleTitle(name);
     byId("rule-text").textContent = text;
     byId("rule-terms").textContent = `${terms.join(" ")} From ${page}.`;
@@ -252,6 +257,7 @@ function ruleLink(id, name) {
     const link = button(id, ruleTitle(name), () => {
         seek(at => at);
         showRule(name);
+        byId("rule").onclose = () => byId(id)?.focus(); // the link has been drawn anew
     });
     return filled(link, {class: "rule"}, []);
 }
@@ -262,7 +268,8 @@ function drawJudge({whole, at, weakened}) {
     const items = objections.map(({step, node, rule, text}, i) => html("li", {},
         filled(button(`objection-${i}`, `Step ${step + 1}`, () => seek(() => step)),
             {class: "rule"}, []),
-        ` Node ${node}: `, html("strong", {title: text}, text.split(/;| \(ballot/)[0]), ". ",
+        ` Node ${node}: `, html(rule === weakened?.shows ? "strong" : "span", {title: text},
+            text.split(/;| \(ballot/)[0]), ". ",
         DATA.rules[rule] ? ruleLink(`invariant-${i}`, rule) : rule));
     byId("main").classList.toggle("broken", objections.length > 0);
     byId("judge").replaceChildren(...objections.length === 0 ? [] : [
@@ -287,7 +294,9 @@ function drawSteps(run) {
     byId("count").textContent =
         `Step ${at + 1} of ${steps.length} · ${seconds(shown.cluster?.now_ms ?? 0)}`;
     byId("sentence").textContent = steps[at].sentence;
-    byId("step-rule").replaceChildren(ruleLink("rule-link", steps[at].rule));
+    byId("step-rule").replaceChildren(ruleLink("rule-link", steps[at].rule), " ",
+        objections.some(({step}) => step === at) ?
+            html("span", {class: "objected"}, "The judge objects.") : "");
     const answer = isAtEnd(run) && !run.isChanged && objections.length === 0 && story?.answer;
     byId("answer").replaceChildren(...answer ?
         [html("strong", {}, "The answer. "), answer, " The judge has no objection."] : []);

@@ -76,5 +76,5 @@
  * @property {Record<string, {text: string, page: string}>} rules
  *
  * @typedef {{name: string, title: string, text: string, question: string, answer: string}} Story
- * @typedef {Story & {mutant: string, patch: string, rule: string}} Break
+ * @typedef {Story & {mutant: string, patch: string, shows: string, rule: string}} Break
  */

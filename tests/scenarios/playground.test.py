@@ -161,9 +161,11 @@ def breaks(window):
                     not differs and f"patch -p1 < {story['patch']}" in text, differs or text)
         window.enter("#objection-0")
         first = window.steps()[0]
+        is_told = "The judge objects" in window.text("#told")
         window.enter("#back")
         suite.check(f"{name}_marks_the_step_of_the_objection", f"Step {first} " in verdict
-                    and window.texts("#marks i") and not window.text("#verdict"), verdict)
+                    and is_told and window.texts("#marks i") and not window.text("#verdict"),
+                    verdict)
         window.visit(story=name, weakened=story["mutant"], step=99)
         window.enter("#restore")
         suite.check(f"{name}_is_safe_with_the_rule", "no objection" in window.text("#verdict")
@@ -186,6 +188,8 @@ def newcomer(window):
     window.enter("#why-rule")
     suite.check("a_rule_has_the_text_of_the_manual", "After a restart the acceptor answers no"
                 in window.text("#rule[open]") and "the restart wait" in window.text("#rule-terms"))
+    window.press(browser.ENTER)
+    cluster.wait_for(lambda: window.value("document.activeElement.id") == "why-rule")
     sources = "".join(path.read_text() for path in (SOURCE / "src/sim").glob("scenario*.c"))
     named = set(re.findall(r'"([A-Z]\d+)"', sources))
     missing = named - set(window.value("Object.keys(DATA.rules)"))
