@@ -380,7 +380,8 @@ static void invent_files(struct world *world)
         return;
     }
     for (uint32_t terms = draw(world, 5); terms > 0; terms--) {
-        tn_member_set running = draw(world, 1U << world->count) | draw(world, 1U << world->count);
+        tn_member_set running = draw(world, 1U << world->count);
+        running |= draw(world, 1U << world->count); /* three in four run */
         tn__history_run(&world->etcd, running, &world->random);
     }
 }
