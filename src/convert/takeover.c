@@ -92,7 +92,7 @@ static void advance_takeover(struct tn__takeover *takeover)
     tn_member_set prepared = prepared_for(takeover, takeover->plan.record.plan);
     if ((prepared >> self & 1U) == 0) {
         enter_takeover_state(takeover, TN_TAKEOVER_PREPARING, NULL);
-    } else if (self == source && prepared == all_voters(takeover)) { /* E6 */
+    } else if (self == source && prepared == all_voters(takeover)) { /* X6 */
         takeover->state = TN_TAKEOVER_FENCING;
     }
 }
@@ -103,7 +103,7 @@ void tn__takeover_read(struct tn__takeover *takeover, const struct tn__takeover_
     tn_assert(takeover->state == TN_TAKEOVER_READING);
     takeover->statements[takeover->options.self] = *own;
     takeover->heard |= 1U << takeover->options.self;
-    if (stored->own == hash_of_statement(own)) { /* E5 */
+    if (stored->own == hash_of_statement(own)) { /* X5 */
         enter_takeover_state(takeover, TN_TAKEOVER_PREPARED, stored->plan);
     } else {
         enter_takeover_state(takeover, TN_TAKEOVER_STATED, NULL);
@@ -152,7 +152,7 @@ static void greet_census(struct tn__takeover *takeover, const struct tn__hello *
     }
     if (takeover->state == TN_TAKEOVER_PREPARED &&
         (prepared_for(takeover, theirs->restored.backup) >> takeover->options.self & 1U) != 0) {
-        takeover->state = TN_TAKEOVER_FENCING; /* E7 */
+        takeover->state = TN_TAKEOVER_FENCING; /* X7 */
     } else {
         memcpy(takeover->other, theirs->name, sizeof(takeover->other));
     }

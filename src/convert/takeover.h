@@ -12,10 +12,10 @@
  * with the plan as the name of its backup. Each other voter prepares nothing, and later copies the
  * store as an empty member does. The *fence* is a file that keeps etcd from starting.
  *
- *   E5  A voter stores the plan with the hash of its own statement, and then sends it. The stored
+ *   X5  A voter stores the plan with the hash of its own statement, and then sends it. The stored
  *       plan is void if etcd has changed that statement.
- *   E6  The source fences when all voters have stored the plan. That decides the takeover.
- *   E7  Another voter fences when a restored member greets it with the plan that it has stored.
+ *   X6  The source fences when all voters have stored the plan. That decides the takeover.
+ *   X7  Another voter fences when a restored member greets it with the plan that it has stored.
  *
  * After DONE the node opens, and the census (replica/census.h) founds the cluster. The census waits
  * for all voters, and a voter refuses it until DONE. So no member serves before all are fenced, and

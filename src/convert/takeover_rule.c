@@ -37,7 +37,7 @@ static bool states_entry(const struct tn__takeover_statement *statement, uint64_
     return false;
 }
 
-/* E4, for the entries of one voter. A log that has an entry has all before it. So of each run, the
+/* X4, for the entries of one voter. A log that has an entry has all before it. So of each run, the
  * first entry above the top is in most logs. */
 static bool may_lose_write(const struct tn__takeover_statement *statements, uint32_t count,
                            const struct tn__takeover_statement *own, uint64_t top)
@@ -73,7 +73,7 @@ bool tn__takeover_judge(const struct tn__takeover_statement *statements, uint32_
 {
     tn_assert(count > 0);
     *source = 0;
-    for (uint32_t i = 1; i < count; i++) { /* E1 */
+    for (uint32_t i = 1; i < count; i++) { /* X1 */
         *source = statements[i].index > statements[*source].index ? i : *source;
     }
     const struct tn__takeover_statement *top = &statements[*source];
@@ -84,7 +84,7 @@ bool tn__takeover_judge(const struct tn__takeover_statement *statements, uint32_
             return false;
         }
         if (own->index == top->index &&
-            (own->revision != top->revision || own->keys_hash != top->keys_hash)) { /* E2 */
+            (own->revision != top->revision || own->keys_hash != top->keys_hash)) { /* X2 */
             tn__text_add(why,
                          "etcd's databases at %s (revision %llu) and %s (revision %llu) have the "
                          "same index, but different keys. Restore one snapshot at all members",
@@ -92,7 +92,7 @@ bool tn__takeover_judge(const struct tn__takeover_statement *statements, uint32_
                          (unsigned long long)own->revision);
             return false;
         }
-        if (own->snapshot > top->index || /* E3 */
+        if (own->snapshot > top->index || /* X3 */
             may_lose_write(statements, count, own, top->index)) {
             tn__text_add(why,
                          "etcd's log at %s may have acknowledged writes that no database file "

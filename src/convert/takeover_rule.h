@@ -3,11 +3,11 @@
  * etcd acknowledges a write when a majority has it in the log, and writes its database later. Each
  * voter makes a *statement* about both files. The *top* is the highest index of a database.
  *
- *   E1  The *source* is the first voter whose database is at the top.
- *   E2  Databases at the top have equal keys and revisions. Directories that were restored from
+ *   X1  The *source* is the first voter whose database is at the top.
+ *   X2  Databases at the top have equal keys and revisions. Directories that were restored from
  *       different snapshots have the same index, too.
- *   E3  No log names a snapshot above the top. Its state would be in neither file.
- *   E4  No entry above the top that can change data is in the logs of a majority, with the same
+ *   X3  No log names a snapshot above the top. Its state would be in neither file.
+ *   X4  No entry above the top that can change data is in the logs of a majority, with the same
  *       term. Each acknowledged entry is. One that only a minority has was never acknowledged.
  *
  * The bytes of a statement are in docs/wire_format.md. Pure. */

@@ -130,7 +130,7 @@ static void accept_link(struct world *world, uint32_t self, uint32_t other)
                                               .dialled = self > other ? other : TN_HELLO_NO_MEMBER};
     struct tn__hello_answer answer;
     tn__takeover_greet(&voter->takeover, &voter->hello, &arrival, &answer);
-    demand(world, answer.error == TN_OK && answer.member == other, "inv.E5: a voter is refused");
+    demand(world, answer.error == TN_OK && answer.member == other, "inv.X5: a voter is refused");
     if (voter->from[other].state != LINK_NONE) {
         tn__takeover_disconnected(&voter->takeover, other);
     }
@@ -152,7 +152,7 @@ static void ask_for_census(struct world *world, uint32_t self, uint32_t asking)
     struct tn__hello_answer answer;
     tn__takeover_greet(&voter->takeover, &voter->hello, &arrival, &answer);
     demand(world, answer.error != TN_OK && !answer.is_admitted,
-           "inv.E2: the census is answered before the end");
+           "inv.X2: the census is answered before the end");
 }
 
 /* The next thing that one voter gets from another. */
@@ -174,7 +174,7 @@ static void receive(struct world *world, uint32_t self, uint32_t other)
         link->first += draw(world, 8) != 0; /* else it comes again */
         bool is_valid = tn__takeover_hear(&voter->takeover, other,
                                           (struct tn__span){link->messages[at], link->counts[at]});
-        demand(world, is_valid, "inv.E5: a message is not understood");
+        demand(world, is_valid, "inv.X5: a message is not understood");
     }
 }
 
@@ -226,7 +226,7 @@ static void fence(struct world *world, struct voter *voter)
 {
     for (uint32_t i = 0; i < world->count; i++) {
         demand(world, has_stored(&world->voters[i], voter->disk.stored.plan),
-               "inv.E2: a plan is fenced that a voter has never stored");
+               "inv.X2: a plan is fenced that a voter has never stored");
     }
     voter->disk.is_fenced = true;
     world->counts->late_fences += voter->is_late;
@@ -239,7 +239,7 @@ static void remove_fences(struct world *world)
     for (uint32_t i = 0; i < world->count; i++) {
         end_process(world, i);
         if (world->voters[i].disk.is_fenced) {
-            demand(world, world->has_etcd_run, "inv.E3: a refusal, although a member is fenced");
+            demand(world, world->has_etcd_run, "inv.X3: a refusal, although a member is fenced");
             world->voters[i].disk = (struct disk){0};
             world->counts->removals++;
         }
@@ -249,7 +249,7 @@ static void remove_fences(struct world *world)
 
 static void follow_refusal(struct world *world)
 {
-    demand(world, !world->is_settled, "inv.E5: the advice of a refusal does not help");
+    demand(world, !world->is_settled, "inv.X5: the advice of a refusal does not help");
     remove_fences(world);
     tn__history_settle(&world->etcd);
     world->is_settled = true;
@@ -287,7 +287,7 @@ static void work(struct world *world, uint32_t self)
     case TN_TAKEOVER_STATED:
     case TN_TAKEOVER_PREPARED:
         if (voter->takeover.other[0] != '\0') {
-            demand(world, world->has_etcd_run, "inv.E5: a crash alone needs the operator");
+            demand(world, world->has_etcd_run, "inv.X5: a crash alone needs the operator");
             remove_fences(world);
         }
         return;
@@ -306,7 +306,7 @@ static void work(struct world *world, uint32_t self)
         voter->process = PROCESS_NODE;
         return;
     case TN_TAKEOVER_REFUSED:
-        demand(world, !voter->disk.is_fenced, "inv.E3: a member refuses behind its fence");
+        demand(world, !voter->disk.is_fenced, "inv.X3: a member refuses behind its fence");
         follow_refusal(world);
         return;
     }
@@ -327,17 +327,17 @@ static void serve_if_all_are_done(struct world *world)
         founder = founder == NULL && world->voters[i].disk.keeps ? &world->voters[i].disk : founder;
     }
     world->serves = true;
-    demand(world, founder != NULL, "inv.E5: no member has the store");
+    demand(world, founder != NULL, "inv.X5: no member has the store");
     for (uint32_t i = 0; i < world->count && founder != NULL; i++) {
         const struct disk *disk = &world->voters[i].disk;
-        demand(world, disk->is_fenced, "inv.E2: a member serves without a fence");
+        demand(world, disk->is_fenced, "inv.X2: a member serves without a fence");
         demand(world, founder->keys_hash == tn__history_keys(&world->etcd),
-               "inv.E1: the keys are not those that etcd has acknowledged");
+               "inv.X1: the keys are not those that etcd has acknowledged");
         demand(world,
                !disk->keeps ||
                    (disk->state_hash == founder->state_hash && disk->secret == founder->secret &&
                     memcmp(disk->plan, founder->plan, sizeof(disk->plan)) == 0),
-               "inv.E4: two members have different states");
+               "inv.X4: two members have different states");
         world->counts->copies += !disk->keeps;
     }
 }
@@ -401,7 +401,7 @@ bool tn__takeover_world_run(uint64_t seed, struct tn__takeover_counts *counts, s
     for (uint32_t i = 0; i < faulty + CALM_STEPS_MAX && !world->serves && why->length == 0; i++) {
         step(world, i < faulty ? rarity : 0);
     }
-    demand(world, world->serves, "inv.E5: the takeover does not end");
+    demand(world, world->serves, "inv.X5: the takeover does not end");
     free(world);
     return why->length == 0;
 }

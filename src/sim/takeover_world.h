@@ -5,11 +5,11 @@
  * come twice. The operator goes back to etcd, and follows the advice of each refusal. The census is
  * a model: restored members greet the others, and the cluster serves when all are done.
  *
- *   inv.E1  The cluster serves each write that etcd has acknowledged, and no other one.
- *   inv.E2  No member serves before all are fenced, or fences a plan that another never stored.
- *   inv.E3  A refusal fences nothing.
- *   inv.E4  All members that keep their own state have the same one, with the same secret.
- *   inv.E5  Without faults the takeover ends. It needs the operator only if etcd's files do. */
+ *   inv.X1  The cluster serves each write that etcd has acknowledged, and no other one.
+ *   inv.X2  No member serves before all are fenced, or fences a plan that another never stored.
+ *   inv.X3  A refusal fences nothing.
+ *   inv.X4  All members that keep their own state have the same one, with the same secret.
+ *   inv.X5  Without faults the takeover ends. It needs the operator only if etcd's files do. */
 #ifndef TN_SIM_TAKEOVER_WORLD_H
 #define TN_SIM_TAKEOVER_WORLD_H
 

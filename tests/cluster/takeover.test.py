@@ -225,6 +225,9 @@ def check_three_members():
         member.start("etcd", listed=members).refuses(f"etcd_refuses_{member.name}", "proxy")
     suite.check("the_files_of_etcd_are_unchanged",
                 before == [files(member.folder / "member") for member in members])
+    for path in a.folder.glob("words.*"):
+        path.unlink()
+    a.start(TENURED).refuses("a_lost_node_file_is_noticed_beside_the_fence", "is missing")
 
 
 def main():

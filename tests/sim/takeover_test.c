@@ -12,7 +12,7 @@
 
 #define SEEDS 1000U
 
-static void E1_to_E7_hold_with_crashes_and_returns_to_etcd(void **state)
+static void X1_to_X7_hold_with_crashes_and_returns_to_etcd(void **state)
 {
     (void)state;
     struct tn__takeover_counts counts = {0};
@@ -55,7 +55,7 @@ static int begin(void **state)
     return 0;
 }
 
-static void E4_a_write_of_a_minority_is_dropped(void **state)
+static void X4_a_write_of_a_minority_is_dropped(void **state)
 {
     (void)state;
     three[0].runs[three[0].runs_count++] = (struct tn__raft_run){11, 12, 2, false};
@@ -65,7 +65,7 @@ static void E4_a_write_of_a_minority_is_dropped(void **state)
     assert_non_null(strstr(refusal(), "etcd's log at b may have acknowledged writes"));
 }
 
-static void E4_runs_that_do_not_fit_count_only_above_the_top(void **state)
+static void X4_runs_that_do_not_fit_count_only_above_the_top(void **state)
 {
     (void)state;
     static struct tn__raft_run runs[TN_TAKEOVER_RUNS_MAX + 5];
@@ -127,9 +127,9 @@ static void a_greeting_names_what_differs(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(E1_to_E7_hold_with_crashes_and_returns_to_etcd),
-        cmocka_unit_test_setup(E4_a_write_of_a_minority_is_dropped, begin),
-        cmocka_unit_test_setup(E4_runs_that_do_not_fit_count_only_above_the_top, begin),
+        cmocka_unit_test(X1_to_X7_hold_with_crashes_and_returns_to_etcd),
+        cmocka_unit_test_setup(X4_a_write_of_a_minority_is_dropped, begin),
+        cmocka_unit_test_setup(X4_runs_that_do_not_fit_count_only_above_the_top, begin),
         cmocka_unit_test_setup(members_need_names_of_their_own, begin),
         cmocka_unit_test(a_greeting_names_what_differs),
     };
