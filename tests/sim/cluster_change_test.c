@@ -230,6 +230,47 @@ static void see_read(void *context, const struct tn__sight *sight)
     }
 }
 
+/* Two new addresses make two versions that the group need not follow. Then it commits a
+ * configuration of the first, as a former leader may have left it. */
+static void G2_a_configuration_that_is_committed_late_is_replaced(void **state)
+{
+    (void)state;
+    struct story story;
+    story_begin_unjudged(&story, 3, 0);
+    for (uint32_t i = 0; i < STORY_PLACES; i++) {
+        story.world->processes[i].level = story.world->processes[i].level_known = TN_FEATURE_LEVEL;
+    }
+    story_start(&story, 3);
+    story_await_voters(&story, 3);
+    story_write_at(&story, 0);
+    for (uint32_t i = 0; i < 2; i++) {
+        struct tn__members_order order = {.kind = TN_ORDER_MOVE,
+                                          .member = story.world->processes[2].id,
+                                          .address = i == 0 ? "x:1" : "y:1"};
+        assert_int_equal(tn__world_obey(story.world, 0, &order), TN_ERROR_BUSY);
+        story_pass(&story, 20 * TN_SECOND);
+    }
+    const struct tn__roster *roster = story_roster(&story);
+    struct tn_log_status status = tn__world_log_status(story.world, 0, 0);
+    uint32_t leader = (uint32_t)tn__roster_find(roster, status.leader);
+    const struct tn_log_entry late = {.value = {.kind = TN_LOG_VALUE_CONFIGURATION,
+                                                .voters = 1U << leader,
+                                                .learners = 7 & ~(1U << leader),
+                                                .version = roster->version - 1}};
+    struct tn__replica *replica = story.world->processes[leader].replica;
+    assert_true(status.configuration < late.value.version);
+    tn__world_log_event(
+        story.world, leader, 0,
+        (struct tn_log_event){.kind = TN_LOG_EVENT_PROPOSE,
+                              .number = ++tn__replica_proposals(replica, 0)->numbers,
+                              .entries = &late,
+                              .entries_count = 1});
+    story_pass(&story, 20 * TN_SECOND);
+    status = tn__world_log_status(story.world, 0, 0);
+    assert_true(status.configuration == roster->version && status.voters == 7);
+    story_end(&story);
+}
+
 /* A program proposes more than the window takes, all the time. */
 static void G2_a_log_follows_the_members_while_proposals_wait(void **state)
 {
@@ -582,6 +623,7 @@ int main(void)
         cmocka_unit_test(a_lease_outlives_every_change),
         cmocka_unit_test(E2_a_member_that_slept_through_changes_hears_of_them),
         cmocka_unit_test(E3_a_restart_has_the_newest_members),
+        cmocka_unit_test(G2_a_configuration_that_is_committed_late_is_replaced),
         cmocka_unit_test(G2_a_log_follows_the_members_while_proposals_wait),
         cmocka_unit_test(K2_a_copy_does_not_keep_the_log_for_ever),
         cmocka_unit_test(E12_who_gets_the_place_of_a_founder_is_none),
