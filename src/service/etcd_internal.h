@@ -157,6 +157,7 @@ void tn__etcd_answer_list(struct tn__etcd_call *call,
 void tn__etcd_range(struct tn__etcd_call *call);
 void tn__etcd_range_stream(struct tn__etcd_call *call);
 void tn__etcd_txn(struct tn__etcd_call *call);
+void tn__etcd_import(struct tn__etcd_call *call);
 
 void tn__etcd_lease_grant(struct tn__etcd_call *call);
 void tn__etcd_lease_keep_alive(struct tn__etcd_call *call);

@@ -115,6 +115,7 @@ struct tn__service_facts {
     uint64_t executed;     /* all slots up to this one */
     uint64_t committed;    /* the same */
     uint64_t ahead;        /* the highest slot that another member is known to have committed */
+    uint32_t level;        /* the feature level whose commands this member may propose */
     bool has_joined;       /* this member is among those of the slot behind `committed` */
     bool needs_checkpoint; /* no member has the next slots any more */
     bool has_failed;       /* the log takes no part any more: TN_LOG_STATE_STOPPED */

@@ -266,6 +266,7 @@ static void look(void *context, struct tn__service_facts *facts)
         .executed = tn__executor_executed(group->executor),
         .committed = log.committed,
         .ahead = log.ahead,
+        .level = tn__replica_level(process->replica),
         .has_joined = ((log.voters | log.learners) >> process->member & 1U) != 0 &&
                       tn__members_means(tn__world_roster(process->world, process->index),
                                         process->member, log.configuration),

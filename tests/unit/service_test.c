@@ -1,6 +1,9 @@
 /* Commands and the keeper of the service: see service_stage.h. */
 #include "service_stage.h"
 
+#include "base/feature_level.h"
+#include "kv/kv_import.h"
+
 /* A key with a lease of 2 s, from another member. */
 static void put_mortal_key(void)
 {
@@ -214,6 +217,23 @@ static void a_watcher_gets_a_put_and_the_end_of_its_lease(void **state)
     leave(&client);
 }
 
+static void an_import_waits_for_the_feature_level_and_keeps_the_quota(void **state)
+{
+    (void)state;
+    static const uint8_t bytes[2000];
+    const struct tn__kv_import part = {.bytes = {bytes, sizeof(bytes)}};
+    struct client client;
+    world.facts.level = TN_FEATURE_SNAPSHOTS - 1;
+    call(&client, "maintenance/import", &part);
+    assert_non_null(strstr(client.refusal, "upgrade all members"));
+    leave(&client);
+    world.facts.level = TN_FEATURE_SNAPSHOTS;
+    world.quota = tn__kv_quota_of(1ULL << 30, 0, sizeof(bytes) - 1);
+    call(&client, "maintenance/import", &part);
+    expect_refusal(&client, TN_ETCD_ERROR_NO_SPACE);
+    assert_null(world.ask);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -227,6 +247,7 @@ int main(void)
         OPEN(only_the_leader_ends_a_lease_and_never_early),
         OPEN(the_timer_does_not_wait_for_a_busy_store),
         OPEN(compacted_history_is_freed_in_steps),
+        OPEN(an_import_waits_for_the_feature_level_and_keeps_the_quota),
         OPEN(a_watcher_gets_a_put_and_the_end_of_its_lease),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

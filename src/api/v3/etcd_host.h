@@ -133,7 +133,6 @@ void tn__etcd_member_promote(struct tn__etcd_call *call);
 void tn__etcd_status(struct tn__etcd_call *call);
 void tn__etcd_hash(struct tn__etcd_call *call); /* and HashKV */
 void tn__etcd_snapshot(struct tn__etcd_call *call);
-void tn__etcd_import(struct tn__etcd_call *call);
 void tn__etcd_defragment(struct tn__etcd_call *call);
 void tn__etcd_move_leader(struct tn__etcd_call *call);
 void tn__etcd_health_check(struct tn__etcd_call *call);

@@ -39,6 +39,7 @@ static void look(void *context, struct tn__service_facts *facts)
         .executed = group.executed,
         .committed = log->committed,
         .ahead = log->ahead,
+        .level = tn_node_feature_level(store->node),
         .has_joined = ((log->voters | log->learners) >> config->self & 1U) != 0 &&
                       tn__members_means(&config->roster, config->self, log->configuration),
         .needs_checkpoint = log->needs_checkpoint != 0,
@@ -381,7 +382,6 @@ static void serve(void *context, struct tn__etcd_call *call)
         [TN_ETCD_HOSTED_STATUS] = tn__etcd_status,
         [TN_ETCD_HOSTED_HASH] = tn__etcd_hash,
         [TN_ETCD_HOSTED_SNAPSHOT] = tn__etcd_snapshot,
-        [TN_ETCD_HOSTED_IMPORT] = tn__etcd_import,
         [TN_ETCD_HOSTED_DEFRAGMENT] = tn__etcd_defragment,
         [TN_ETCD_HOSTED_MOVE_LEADER] = tn__etcd_move_leader,
         [TN_ETCD_HOSTED_HEALTH_CHECK] = tn__etcd_health_check,

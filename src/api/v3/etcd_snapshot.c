@@ -14,9 +14,7 @@
 #include "api/v3/etcd_grpc.h"
 #include "api/v3/etcd_host.h"
 #include "base/feature_level.h"
-#include "kv/kv_import.h"
 #include "os/clock.h"
-#include "os/entropy.h"
 
 struct snapshot {
     struct tn__backup backup;
@@ -109,34 +107,4 @@ void tn__etcd_snapshot(struct tn__etcd_call *call)
 {
     call->family = &family;
     tn__etcd_latest(call);
-}
-
-/* ---- The other direction, which etcd lacks: kv/kv_import.h ----------------------------------- */
-
-/* The usual check of the quota may take waiting parts for compacted history. */
-static bool has_room_for_part(struct tn__etcd_call *call, const struct tn__kv_import *request)
-{
-    struct tn__kv_status status;
-    tn__etcd_lock(call->service);
-    tn__kv_status(call->service->kv, &status);
-    tn__etcd_unlock(call->service);
-    return request->is_last || request->bytes.count == 0 ||
-           status.bytes + request->bytes.count <= tn__kv_quota_bytes(call->service->options.quota);
-}
-
-void tn__etcd_import(struct tn__etcd_call *call)
-{
-    struct tn__kv_import *request = call->request;
-    uint8_t *secret = tn__arena_take(&call->arena, TN_KV_SECRET_BYTES);
-    if (tn_node_feature_level(tn__etcd_node_of(call)) < TN_FEATURE_SNAPSHOTS) {
-        tn__etcd_refuse(call, TN_GRPC_UNIMPLEMENTED,
-                        "an import needs feature level 2: upgrade all members");
-    } else if (!has_room_for_part(call, request)) {
-        tn__etcd_fail(call, TN_ETCD_ERROR_NO_SPACE);
-    } else if (secret == NULL || tn__entropy_draw(secret, TN_KV_SECRET_BYTES) != TN_OK) {
-        tn__etcd_fail(call, TN_ETCD_ERROR_TOO_MANY_REQUESTS);
-    } else {
-        request->secret = (struct tn__span){secret, TN_KV_SECRET_BYTES};
-        tn__etcd_execute(call, TN_KV_IMPORT, &tn__etcd_header_response_type);
-    }
 }

@@ -1,0 +1,37 @@
+/* The call Import, which etcd lacks: one part of a database file (kv/kv_import.h). */
+#include "service/etcd_internal.h"
+
+#include "base/feature_level.h"
+#include "kv/kv_import.h"
+
+#define IMPORT_UNIMPLEMENTED 12U /* the code of gRPC */
+
+/* The usual check of the quota may take waiting parts for compacted history. */
+static bool has_room_for_import(struct tn__service *service, const struct tn__kv_import *request)
+{
+    struct tn__kv_status status;
+    tn__etcd_lock(service);
+    tn__kv_status(service->kv, &status);
+    tn__etcd_unlock(service);
+    return request->is_last || request->bytes.count == 0 ||
+           status.bytes + request->bytes.count <= tn__kv_quota_bytes(service->options.quota);
+}
+
+void tn__etcd_import(struct tn__etcd_call *call)
+{
+    struct tn__kv_import *request = call->request;
+    struct tn__service_facts facts = {0};
+    uint8_t *secret = tn__arena_take(&call->arena, TN_KV_SECRET_BYTES);
+    TN__HOST_WITH(call->service, look, &facts);
+    if (facts.level < TN_FEATURE_SNAPSHOTS) {
+        tn__etcd_refuse(call, IMPORT_UNIMPLEMENTED,
+                        "an import needs feature level 2: upgrade all members");
+    } else if (!has_room_for_import(call->service, request)) {
+        tn__etcd_fail(call, TN_ETCD_ERROR_NO_SPACE);
+    } else if (secret == NULL || !TN__HOST_WITH(call->service, draw_secret, secret)) {
+        tn__etcd_fail(call, TN_ETCD_ERROR_TOO_MANY_REQUESTS);
+    } else {
+        request->secret = (struct tn__span){secret, TN_KV_SECRET_BYTES};
+        tn__etcd_execute(call, TN_KV_IMPORT, &tn__etcd_header_response_type);
+    }
+}
