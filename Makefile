@@ -55,6 +55,7 @@ bench: build ## measure locks, logs and the store; the figures go to build/bench
 	@tools/unpack.sh etcd
 	@python3 bench/run.py
 	@python3 bench/scale.py
+	@python3 bench/swap.py
 
 sim: build ## simulate a cluster under faults: SEED=n, SECONDS=n simulated seconds
 	@build/bin/tenure-sim run --seed $(SEED) --seconds $(SECONDS)
@@ -126,10 +127,11 @@ upgrade: setup ## upgrade three hosts under load, from the last release or from 
 	@tools/setup.sh test
 	@tests/releases/upgrade.py $(OLD)
 
-swap: build ## a random store goes from etcd to tenure and back, 6 times
-	@tools/setup.sh test
+swap: build ## random stores, Patroni and Kubernetes go from etcd to tenure and back
+	@tools/setup.sh test patroni
 	@tools/unpack.sh etcd
 	@tests/cluster/snapshot.test.py 6
+	@tests/recipes/all.py swap
 
 trial: build ## upgrade to a patched build with one more feature level, and to two that ignore it
 	@tools/setup.sh test

@@ -36,23 +36,22 @@ def config_map(name, **more):
 class Bed:
     """The store, the API server, and the names of the config maps that were created."""
 
-    def __init__(self, program, folder):
-        self.folder = folder
-        # Shorter than the time between compactions: see docs/kubernetes.md.
-        self.store = Store(program, folder, ["--experimental-watch-progress-notify-interval", "1s"])
+    def __init__(self, store):
+        self.folder = store.folder
+        self.store = store
         self.port, = free_ports(1)
         self.controllers = None
         self.created = []
         self.last_name = 0
 
-    def start_api_server(self):
+    def start_api_server(self, scheme="http", more=()):
         key, public = self.folder / "accounts.key", self.folder / "accounts.pem"
         run(["openssl", "genrsa", "-out", str(key), "2048"])
         run(["openssl", "rsa", "-in", str(key), "-pubout", "-out", str(public)])
         (self.folder / "tokens.csv").write_text(f"{TOKEN},admin,admin,system:masters\n")
         with open(self.folder / "kube-apiserver.log", "a", encoding="utf-8") as log:
             start(["kube-apiserver",
-                   "--etcd-servers", ",".join(f"http://{host}" for host in self.store.hosts),
+                   "--etcd-servers", ",".join(f"{scheme}://{host}" for host in self.store.hosts),
                    "--etcd-compaction-interval", "5s", "--event-ttl", "10s",
                    "--bind-address", "127.0.0.1", "--advertise-address", "127.0.0.1",
                    "--secure-port", str(self.port), "--cert-dir", str(self.folder / "certificates"),
@@ -62,7 +61,7 @@ class Bed:
                    "--service-account-issuer", "https://kubernetes.default.svc",
                    "--service-account-key-file", str(public),
                    "--service-account-signing-key-file", str(key),
-                   "--service-cluster-ip-range", "10.0.0.0/24"],
+                   "--service-cluster-ip-range", "10.0.0.0/24", *more],
                   stdout=log, stderr=log, cwd=self.folder)
 
     def start_controllers(self):
@@ -266,7 +265,9 @@ def main():
         suite.skip("kubernetes", f"{' and '.join(missing)} not found: see docs/kubernetes.md")
         return suite.finish()
     with tempfile.TemporaryDirectory(prefix="kubernetes-") as name:
-        bed = Bed(shutil.which(sys.argv[1]), pathlib.Path(name))
+        # Shorter than the time between compactions: see docs/kubernetes.md.
+        bed = Bed(Store(shutil.which(sys.argv[1]), pathlib.Path(name),
+                        ["--experimental-watch-progress-notify-interval", "1s"]))
         try:
             play(bed)
         except RuntimeError:

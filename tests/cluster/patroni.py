@@ -43,10 +43,14 @@ class Node:
         self.user = []
         if os.geteuid() == 0:  # PostgreSQL refuses to run as root
             account = pwd.getpwnam("postgres")
-            for path in [self.folder, *self.folder.iterdir()]:
-                os.chown(path, account.pw_uid, account.pw_gid)
-            self.user = ["setpriv", f"--reuid={account.pw_uid}", f"--regid={account.pw_gid}",
-                         "--clear-groups"]
+            try:
+                for path in [self.folder, *self.folder.iterdir()]:
+                    os.chown(path, account.pw_uid, account.pw_gid)
+                self.user = ["setpriv", f"--reuid={account.pw_uid}", f"--regid={account.pw_gid}",
+                             "--clear-groups"]
+            except OSError:  # the namespace of hosts.enter() has only one user
+                self.user = ["unshare", f"--map-user={account.pw_uid}",
+                             f"--map-group={account.pw_gid}"]
         self.patroni = None
 
     def settings(self, hosts):
@@ -118,9 +122,9 @@ class Node:
 class Bed:
     """All of it, and the rows that were acknowledged."""
 
-    def __init__(self, program, folder, programs):
-        self.store = Store(program, folder)
-        self.nodes = [Node(name, folder, programs, self.store.hosts) for name in ("p1", "p2")]
+    def __init__(self, store, programs):
+        self.store = store
+        self.nodes = [Node(name, store.folder, programs, store.hosts) for name in ("p1", "p2")]
         self.rows = []
         self.last_row = 0
 
@@ -251,7 +255,7 @@ def main():
     with tempfile.TemporaryDirectory(prefix="patroni-") as name:
         folder = pathlib.Path(name)
         folder.chmod(0o711)  # the nodes run as another user
-        bed = Bed(shutil.which(sys.argv[1]), folder, programs)
+        bed = Bed(Store(shutil.which(sys.argv[1]), folder), programs)
         try:
             for index in range(3):
                 bed.store.start(index)

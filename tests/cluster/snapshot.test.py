@@ -4,8 +4,8 @@
 Usage: snapshot.test.py [ROUNDS]      `make swap` runs many, and restores three members
 
 In each round etcd changes and compacts the store, and then tenured does. So each reads what the
-other has written, and etcd works on the pages that tenured has made. Newer releases of etcd need
-etcdutl in the PATH.
+other has written, and etcd works on the pages that tenured has made. In every second round
+tenured takes over etcd's directory. Newer releases of etcd need etcdutl in the PATH.
 """
 # timeout: 200
 import base64
@@ -47,10 +47,11 @@ def must(*words):
 class Server:
     """An etcd or a tenured with the same flags, alone."""
 
-    def __init__(self, program, is_restored=True, flags=()):
-        self.port, peer = cluster.free_ports(2)
-        self.folder = pathlib.Path(tempfile.mkdtemp(dir=SCRATCH))
-        client, url = f"http://127.0.0.1:{self.port}", f"http://127.0.0.1:{peer}"
+    def __init__(self, program, is_restored=True, flags=(), former=None):
+        """`former`: a server that has stopped, and whose directory this one gets."""
+        self.port, self.peer = (former.port, former.peer) if former else cluster.free_ports(2)
+        self.folder = former.folder if former else pathlib.Path(tempfile.mkdtemp(dir=SCRATCH))
+        client, url = f"http://127.0.0.1:{self.port}", f"http://127.0.0.1:{self.peer}"
         place = ["--name", "a", "--data-dir", str(self.folder / "a")]
         member = ["--initial-advertise-peer-urls", url, "--initial-cluster", f"a={url}"]
         if is_restored and program == "etcd":
@@ -91,9 +92,8 @@ class Server:
     def save_and_stop(self):
         self.save()
         self.connection.close()
-        self.process.kill()
+        self.process.terminate()
         self.process.wait()
-        shutil.rmtree(self.folder)
 
     def events(self, first, last):
         stream, seen = etcd_pair.Connection(self.port), []
@@ -169,13 +169,13 @@ def change(server, dice, name):
     return compacted
 
 
-def move(server, program, dice, name):
+def move(former, program, dice, name, takes_over=False):
     """Change the store, and go on with the other program."""
-    compacted = change(server, dice, name)
-    before = server.contents(compacted)
-    server.save_and_stop()
+    compacted = change(former, dice, name)
+    before = former.contents(compacted)
+    former.save_and_stop()
     told = json.loads(must(ETCDUTL, "snapshot", "status", FILE, "-w", "json"))
-    server = Server(program)
+    server = Server(program, is_restored=False, former=former) if takes_over else Server(program)
     after = server.contents(compacted)
     suite.check(f"{name}: the_store_is_equal", told["revision"] == before["revision"]
                 and after == before and before["compacted"] and server.token,
@@ -246,7 +246,7 @@ def main():
     server.token = server.log_in("root")
     for seed in range(ROUNDS):
         dice = random.Random(seed)
-        server = move(server, TENURED, dice, f"seed-{seed}-to-tenure")
+        server = move(server, TENURED, dice, f"seed-{seed}-to-tenure", seed % 2 == 1)
         server = move(server, "etcd", dice, f"seed-{seed}-to-etcd")
     check_wrong_files()
     check_copied_database(server)

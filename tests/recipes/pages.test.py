@@ -15,7 +15,7 @@ import tap  # noqa: E402
 
 PAGES = {"README": pages.README, "OPERATIONS": pages.OPERATIONS,
          "COMPATIBILITY": pages.COMPATIBILITY, "PYTHON": pages.PYTHON,
-         "KUBERNETES": pages.KUBERNETES}
+         "KUBERNETES": pages.KUBERNETES, "FROM_ETCD": pages.FROM_ETCD}
 BLOCKS_WITHOUT_RECIPE = {
     "README": ["make run", "tenured --lease 1s"],  # one machine: readme.test.py
     "OPERATIONS": ["make install", "make deb"],  # tests/install
@@ -23,8 +23,9 @@ BLOCKS_WITHOUT_RECIPE = {
     "PYTHON": [],
     "KUBERNETES": [  # make kubernetes; the commands of tenure are those of operations.md
         "micromamba", "for i in 1 2 3", "openssl genrsa", "alias k=", "--keys-only", "ETCD_WATCH",
-        "external:", "imageTag", "--etcd-cafile", "tenure backup", "tenure migrate",
+        "external:", "imageTag", "--etcd-cafile", "tenure backup",
     ],
+    "FROM_ETCD": [],
 }
 TITLES_WITHOUT_RECIPE = {
     "README": [
@@ -49,6 +50,7 @@ TITLES_WITHOUT_RECIPE = {
         "On three machines", "The store", "With kubeadm", "Without kubeadm", "Backups",
         "kubeadm can also run `tenured` as its own etcd pods", "From etcd to tenure",
     ],
+    "FROM_ETCD": ["Before you switch", "To other machines"],  # no procedure
 }
 
 

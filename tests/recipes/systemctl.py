@@ -66,6 +66,12 @@ class Service:
             variables["NOTIFY_SOCKET"] = str(self.folder / "notify")
         return variables
 
+    def command(self):
+        """A word $NAME stands for the words of that variable."""
+        variables = self.environment()
+        return [part for word in shlex.split(self.last("ExecStart"))
+                for part in (variables.get(word[1:], "").split() if word[0] == "$" else [word])]
+
     def make_directories(self):
         for key, base in (("State", "/var/lib"), ("Logs", "/var/log"), ("Runtime", "/run")):
             for name in self.every(f"{key}Directory"):
@@ -92,7 +98,7 @@ class Service:
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as notify:
             notify.bind(str(self.folder / "notify"))
             notify.settimeout(0.1)
-            main = subprocess.Popen(shlex.split(self.last("ExecStart")), env=self.environment(),
+            main = subprocess.Popen(self.command(), env=self.environment(),
                                     cwd="/", umask=int(self.last("UMask", "22"), 8),
                                     start_new_session=True)
             (self.folder / "main").write_text(str(main.pid))
@@ -132,7 +138,7 @@ class Service:
         finally:
             (self.folder / "supervisor").unlink()
 
-    def start(self):
+    def start(self, waits=True):
         if self.pid("supervisor"):
             return
         self.folder.mkdir(parents=True, exist_ok=True)
@@ -148,7 +154,7 @@ class Service:
             sys.exit(0)
         os.close(writing)
         signal.alarm(START_SECONDS)
-        if os.read(reading, 1) != b"y":
+        if waits and os.read(reading, 1) != b"y":
             sys.exit(f"systemctl: {self.name} has failed to start")
         signal.alarm(0)
 
@@ -198,6 +204,9 @@ def main(*words):
             Service(unit.name).start()
     elif words[:2] == ("clean", "--what=state"):
         Service(words[2]).clean()
+    elif words[:2] == ("restart", "--no-block"):
+        Service(words[2]).stop()
+        Service(words[2]).start(waits=False)
     elif len(words) == 2 and words[0] in ("start", "stop", "restart", "reload"):
         getattr(Service(words[1]), words[0])()
     else:

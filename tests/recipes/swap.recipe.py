@@ -1,0 +1,56 @@
+#!/usr/bin/env python3
+"""Three etcd under systemd switch to tenure and back, while clients write, watch and lock."""
+import shutil
+
+from pages import FROM_ETCD
+from swap_world import SwapWorld, etcd_carries_the_store
+from world import expect, play
+
+
+@FROM_ETCD.tests("With systemd")
+def all_members_switch_after_a_refusal(world):
+    """The database of etcd 3.4 does not show that it has a lease which was granted last."""
+    world.switch(spoil=True)
+    expect(world.refusals_count > 0 or not world.version.startswith("3.4"), "a refusal came first")
+
+
+def the_backup_job_goes_on(world):
+    status = "etcdutl" if shutil.which("etcdutl") else "etcdctl"
+    world.sh(world.members[1], f"{FROM_ETCD.inline('etcdctl snapshot save')} job.db\n"
+                               f"{status} snapshot status job.db")
+
+
+def etcd_does_not_start_on_its_stale_files(world):
+    host = world.members[2]
+    world.sh(host, "systemctl stop etcd")
+    status, said = world.attempt(host, "timeout 60 etcd --data-dir /var/lib/etcd/default")
+    expect(status == 1 and "proxy" in said, "etcd ends at the fence", said)
+    world.sh(host, f"rm -r /var/lib/etcd/default/{FROM_ETCD.inline('member')}\n"
+                   "systemctl start etcd")
+    world.expect_server("tenured")
+
+
+def tenured_starts_on_what_etcdutl_has_restored(world):
+    world.stop_for_restore()
+    world.restore()
+    world.start_tenure()
+    world.expect_server("tenured")
+
+
+@FROM_ETCD.tests("Going back")
+def all_members_go_back(world):
+    world.go_back()
+
+
+def all_members_switch_again_under_load(world):
+    world.switch()
+
+
+play(SwapWorld,
+     etcd_carries_the_store,
+     all_members_switch_after_a_refusal,
+     the_backup_job_goes_on,
+     etcd_does_not_start_on_its_stale_files,
+     tenured_starts_on_what_etcdutl_has_restored,
+     all_members_go_back,
+     all_members_switch_again_under_load)

@@ -1,0 +1,139 @@
+#!/usr/bin/env python3
+"""The etcd pods of kubeadm switch to tenure and back, under an API server with a running watch.
+
+kubeadm makes the certificates and manifests. The recipe stands in for the kubelet: it runs the
+command of each manifest. The API server runs on the test's own host.
+"""
+import concurrent.futures
+import json
+import re
+import shutil
+import types
+
+from pages import FROM_ETCD
+from swap_world import SwapWorld, etcd_carries_the_store
+from world import PATIENCE, SHARED, cluster, eventually, expect, hosts, play
+
+import kubernetes  # of tests/cluster, which world has put into the path
+
+MANIFEST = "/etc/kubernetes/manifests/etcd.yaml"
+PKI = FROM_ETCD.inline("/etc/kubernetes/pki/etcd")
+ACCESS = (f"{PKI}/ca.crt", f"{PKI}/healthcheck-client.crt", f"{PKI}/healthcheck-client.key")
+
+
+class KubeadmWorld(SwapWorld):
+    scheme = "https"
+
+    def __init__(self):
+        for program in ("kubeadm", "kube-apiserver", "kubectl"):
+            if not shutil.which(program):
+                hosts.skip(f"{program} was not found: see docs/kubernetes.md")
+        super().__init__()
+        self.pods = {}
+        self.watch = None
+        self.bed = kubernetes.Bed(types.SimpleNamespace(
+            folder=SHARED, hosts=[f"{host.address}:2379" for host in self.members]))
+        self.variables.update(zip(("ETCDCTL_CACERT", "ETCDCTL_CERT", "ETCDCTL_KEY"), ACCESS))
+
+    def logs(self):
+        return f"{super().logs()}\n{self.bed.logs()}"
+
+    def kubelet(self, host):
+        if pod := self.pods.pop(host, None):
+            pod.terminate()
+            pod.wait(PATIENCE)
+        if host.path(MANIFEST).exists():
+            text = host.path(MANIFEST).read_text()
+            program = "tenured" if "/tenure/" in text else "etcd"
+            options = re.findall(r"^ +- (--.*)$", text, re.MULTILINE)
+            self.pods[host] = host.start([f"/usr/local/bin/{program}", *options],
+                                         log="/var/log/etcd.log")
+
+    def change_manifests(self, script):
+        self.everywhere(script)
+        with concurrent.futures.ThreadPoolExecutor(3) as pool:
+            list(pool.map(self.kubelet, self.members))
+
+    def found(self):
+        first, api = self.members[0], "kubeadm.k8s.io/v1beta4"
+        for host in self.members:
+            host.write("kubeadm.yaml", "\n---\n".join(map(json.dumps, (
+                {"apiVersion": api, "kind": "InitConfiguration",
+                 "localAPIEndpoint": {"advertiseAddress": host.address},
+                 "nodeRegistration": {"name": host.short, "criSocket": "unix:///run/none"}},
+                {"apiVersion": api, "kind": "ClusterConfiguration",
+                 "kubernetesVersion": self.sh(host, "kubeadm version -o short").strip(),
+                 "etcd": {"local": {"imageTag": f"{self.version}-0", "extraArgs": [
+                     {"name": "initial-cluster", "value": self.listed}]}}}))))
+        self.sh(first, "kubeadm init phase certs etcd-ca --config kubeadm.yaml")
+        for host in self.members[1:]:
+            shutil.copytree(first.path(PKI), host.path(PKI))
+        self.change_manifests("\n".join(
+            f"kubeadm init phase {phase} --config kubeadm.yaml" for phase in (
+                "certs etcd-server", "certs etcd-peer", "certs etcd-healthcheck-client",
+                "etcd local")))
+        self.use_certificate(*map(first.path, ACCESS))
+
+    def start_tenure(self):
+        self.change_manifests(FROM_ETCD.block("mv /etc/kubernetes/manifests"))
+        self.change_manifests(FROM_ETCD.block("image: "))
+
+    def is_ready(self, host):
+        """As the kubelet's probe."""
+        return self.attempt(host, "curl -sf 127.0.0.1:2381/readyz")[0] == 0
+
+    def stop_for_restore(self):
+        self.change_manifests(FROM_ETCD.block("/listen-client-urls/"))
+        self.save()
+        self.change_manifests(FROM_ETCD.inline("rm /etc/kubernetes/manifests/etcd.yaml"))
+
+    def restore(self, directory=FROM_ETCD.inline("dir=/var/lib/etcd")):
+        super().restore(directory)
+
+    def start_etcd(self):
+        self.change_manifests(
+            FROM_ETCD.inline("mv /etc/kubernetes/etcd.yaml /etc/kubernetes/manifests/"))
+
+    def judge(self):
+        """kubectl does not renew a watch that the API server ends."""
+        super().judge()
+        if self.watch:
+            bed = self.bed
+            eventually("an object is created", bed.create)
+            eventually("all are listed", lambda: set(bed.names() or []) >= set(bed.created))
+            expect(self.watch.poll() is None, "the watch goes on")
+            eventually("the watch has seen all objects", lambda: {
+                f"configmap/{name}" for name in bed.created} <= set(watched()))
+            expect(len(watched()) == len(set(watched())), "it has seen each once", watched())
+
+
+def watched():
+    return (SHARED / "watched").read_text().split()
+
+
+def an_api_server_runs_on_etcd(world):
+    """It does not compact, as the recipe compares the history."""
+    bed = world.bed
+    bed.start_api_server("https", ["--etcd-compaction-interval=0", *(
+        f"--etcd-{kind}file={world.members[0].path(path)}"
+        for kind, path in zip(("ca", "cert", "key"), ACCESS))])
+    eventually("the API server is ready", bed.is_ready)
+    with open(SHARED / "watched", "w", encoding="utf-8") as out:
+        world.watch = cluster.start(bed.command("get", "configmaps", "--watch", "-o", "name"),
+                                    stdout=out, env=cluster.environment(KUBECONFIG=""))
+
+
+@FROM_ETCD.tests("With kubeadm")
+def the_pods_switch(world):
+    world.switch()
+
+
+def the_pods_go_back(world):
+    world.go_back()
+
+
+play(KubeadmWorld,
+     etcd_carries_the_store,
+     an_api_server_runs_on_etcd,
+     the_pods_switch,
+     the_pods_go_back)

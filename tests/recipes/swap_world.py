@@ -1,0 +1,140 @@
+"""Three hosts with etcd, which switch to tenure and back as from_etcd.md teaches."""
+import concurrent.futures
+import contextlib
+import re
+import shutil
+import sys
+from typing import Any
+
+from pages import FROM_ETCD, replaced
+from world import HERE, World, cluster, eventually, expect, hosts
+
+# The settings of Debian's unit that matter here.
+UNIT = """[Service]
+Type=notify
+Environment=ETCD_DATA_DIR=/var/lib/etcd/default
+EnvironmentFile=-/etc/default/etcd
+ExecStart=/usr/local/bin/etcd $DAEMON_ARGS
+Restart=on-abnormal
+"""
+REFUSAL = "may have acknowledged writes"
+SWITCHES_MAX = 4  # a client that the recipe can't stop may write behind the operator's key
+
+
+class SwapWorld(World):
+    """With systemd. A subclass replaces the four methods that stop and start servers."""
+    scheme = "http"
+
+    def __init__(self) -> None:
+        super().__init__()
+        if not shutil.which("etcd"):
+            hosts.skip("etcd is not installed: tools/unpack.sh gets it")
+        self.version = cluster.run(["etcd", "--version"])[1].split()[2]
+        self.members = [self.add(name) for name in "abc"]
+        self.listed = ",".join(f"{host.short}={self.url(host, 2380)}" for host in self.members)
+        self.refusals_count = self.restores_count = 0
+        for host in self.members:
+            self.install(host, "etcd", shutil.which("etcd"))
+
+    def url(self, host: Any, port: int) -> str:
+        return f"{self.scheme}://{host.address}:{port}"
+
+    def everywhere(self, script: str) -> None:
+        with concurrent.futures.ThreadPoolExecutor(3) as pool:
+            list(pool.map(lambda host: self.sh(host, script), self.members))
+
+    def found(self) -> None:
+        for host in self.members:
+            host.write("/usr/local/bin/systemctl",
+                       f'#!/bin/sh\nexec {sys.executable} -S {HERE}/systemctl.py "$@"\n', 0o755)
+            host.write("/etc/systemd/system/etcd.service", UNIT)
+            host.write("/etc/default/etcd",
+                       f"ETCD_NAME={host.short}\nETCD_INITIAL_CLUSTER={self.listed}\n"
+                       f"ETCD_LISTEN_PEER_URLS={self.url(host, 2380)}\n"
+                       f"ETCD_INITIAL_ADVERTISE_PEER_URLS={self.url(host, 2380)}\n"
+                       "ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379\n"
+                       f"ETCD_ADVERTISE_CLIENT_URLS={self.url(host, 2379)}\n")
+        self.everywhere("systemctl start etcd")
+
+    def start_tenure(self) -> None:
+        """The host that comes last may end at once with a refusal."""
+        stop, *rest = FROM_ETCD.block("ExecStart=").splitlines()
+        self.everywhere(stop)
+        for host in self.members:
+            status, said = self.attempt(host, "\n".join(rest))
+            expect(status == 0 or "failed to start" in said, "the commands succeed", said)
+
+    def stop_for_restore(self) -> None:
+        self.everywhere(FROM_ETCD.block("--listen-client-urls http"))
+        self.save()
+        self.everywhere(FROM_ETCD.inline("systemctl stop etcd"))
+
+    def start_etcd(self) -> None:
+        self.everywhere(FROM_ETCD.block("rm /etc/systemd"))
+
+    def refusals_logged(self) -> int:
+        return sum(host.path("/var/log/etcd.log").read_text(errors="replace").count(REFUSAL)
+                   for host in self.members)
+
+    def is_ready(self, host: Any) -> bool:
+        return "readyz check passed" in self.attempt(
+            host, FROM_ETCD.inline("curl localhost:2379/readyz?verbose"))[1]
+
+    def await_health(self) -> None:
+        for host in self.members:
+            eventually("a member is healthy", lambda: self.sh(host, "etcdctl endpoint health"))
+
+    def expect_server(self, name: str) -> None:
+        self.await_health()
+        for host in self.members:
+            version = self.call(host, "maintenance/status")["version"]
+            expect((version == self.version) == (name == "etcd"), f"{name} serves", version)
+
+    def switch(self, spoil: bool = False) -> None:
+        """The clients stop only after a refusal. `spoil`: a lease is granted behind the key."""
+        for attempt in range(SWITCHES_MAX):
+            logged = self.refusals_logged()
+            with self.traffic.paused() if attempt or spoil else contextlib.nullcontext():
+                self.sh(self.members[0], FROM_ETCD.block("etcdctl put"))
+                if spoil and not attempt:
+                    self.sh(self.members[0], "etcdctl lease grant 7200")
+                self.start_tenure()
+            eventually("all members are ready, or one refuses", lambda: (
+                self.refusals_logged() > logged or all(map(self.is_ready, self.members))))
+            if self.refusals_logged() == logged:
+                break
+            self.refusals_count += 1
+            print("# refused once", flush=True)
+            self.start_etcd()
+            self.expect_server("etcd")
+        self.expect_server("tenured")
+
+    def save(self) -> None:
+        first, *others = self.members
+        eventually("a snapshot is saved", lambda: self.sh(first, FROM_ETCD.block("snapshot save")))
+        for host in others:
+            self.sh(first, f"scp -p saved.db {host.name}:{hosts.HOME}/")
+
+    def restore(self, directory: str = "dir=/var/lib/etcd/default") -> None:
+        self.restores_count += 1
+        script = replaced(FROM_ETCD.block("snapshot restore"), "http://", f"{self.scheme}://")
+        script = replaced(script, "token back", f"token back{self.restores_count}")
+        script = re.sub(r"^dir=\S+", directory, script)
+        if not shutil.which("etcdutl"):
+            script = replaced(script, FROM_ETCD.inline("etcdutl"), FROM_ETCD.inline("etcdctl"))
+        for host in self.members:
+            self.sh(host, replaced(replaced(script, "--name a", f"--name {host.short}"),
+                                   f"urls {self.scheme}://10.0.0.1:2380",
+                                   f"urls {self.url(host, 2380)}"))
+
+    def go_back(self) -> None:
+        self.stop_for_restore()
+        self.restore()
+        self.start_etcd()
+        self.expect_server("etcd")
+
+
+def etcd_carries_the_store(world: SwapWorld) -> None:
+    world.found()
+    world.expect_server("etcd")
+    world.fill()
