@@ -28,7 +28,8 @@ class PatroniWorld(SwapWorld):
         return f"{super().logs()}\n{self.bed.logs()}"
 
     def patronictl(self, line):
-        line = replaced(line, "/etc/patroni/15-main.yml", f"{self.bed.nodes[0].folder}/patroni.json")
+        line = replaced(line, "/etc/patroni/15-main.yml",
+                        f"{self.bed.nodes[0].folder}/patroni.json")
         status, out, err = cluster.run(line.split(), 120)
         expect(status == 0 and "Success" in out, f"this succeeds: {line}", out + err)
         return True

@@ -155,8 +155,8 @@ struct tn__backup_reader {
 
 /* Open a file, a pipe or a device; "-" is standard input. Every byte of a regular file is checked
  * at once. So is a snapshot from a pipe, which is kept in memory until the close. Errors:
- * TN_ERROR_DAMAGED, TN_ERROR_VERSION, TN_ERROR_INVALID (a terminal, a directory), those of the files. `why` gets
- * what is wrong with the file, and what to do. It must stay until the close. */
+ * TN_ERROR_DAMAGED, TN_ERROR_VERSION, TN_ERROR_INVALID (a terminal, a directory), those of the
+ * files. `why` gets what is wrong with the file, and what to do. It must stay until the close. */
 int tn__backup_open(struct tn__backup_reader *reader, const char *path,
                     const struct tn__backup_progress *progress, char *why, size_t why_size);
 
