@@ -218,6 +218,12 @@ void tn__service_judge_unsettle(struct tn__service_judge *judge)
 {
     tn_time at = judge->world->now + tn__judged_election(judge) + judge->command_ns;
     judge->steady_at = tn__larger(judge->steady_at, at);
+    for (uint32_t i = 0; i < judge->leases_count; i++) {
+        struct tn__judged_lease *lease = &judge->leases[i];
+        if (lease->learned_by + PATROL_NS >= judge->world->now) {
+            lease->learned_by = tn__larger(lease->learned_by, at);
+        }
+    }
 }
 
 static void see_commit(struct tn__service_judge *judge, const struct tn__sight *sight)

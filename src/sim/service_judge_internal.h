@@ -105,7 +105,10 @@ struct tn__judged_lease {
     bool has_expired;    /* it was not revoked */
     tn_time promised_at; /* it lasts its TTL from then on */
     tn_time touched_at;  /* the latest grant or renewal has reached a member */
-    int32_t unanswered;  /* renewals: they may take effect until the cluster is steady */
+    /* Each member has the grant then: by a heartbeat, or from the next leader. Its age counts from
+     * there, and a survey may take that age. */
+    tn_time learned_by;
+    int32_t unanswered; /* renewals: they may take effect until the cluster is steady */
 };
 
 /* A key of a Lock or Campaign, by its create_revision. */

@@ -106,11 +106,13 @@ static void judge_early(struct tn__service_judge *judge, const struct tn__judged
 
 void tn__judge_lease_granted(struct tn__service_judge *judge, int64_t id, int64_t ttl)
 {
+    tn_time heartbeat = tn__judged_stretched(judge, judge->world->options.log.heartbeat_ns);
     APPEND(judge->leases, judge->leases_count,
            (struct tn__judged_lease){.id = id,
                                      .ttl = ttl,
                                      .granted = judge->last,
                                      .promised_at = time_of(judge, judge->last),
+                                     .learned_by = time_of(judge, judge->last) + heartbeat,
                                      .touched_at = judge->world->now});
     touch_by_earlier_renewals(judge, id);
 }
@@ -161,7 +163,6 @@ void tn__judge_late_leases(struct tn__service_judge *judge)
 {
     uint32_t drift = judge->world->options.lease.drift_ppm;
     tn_time anew = anew_at(judge);
-    tn_time heartbeat = tn__judged_stretched(judge, judge->world->options.log.heartbeat_ns);
     tn_time slack = tn__judged_stretched(judge, TN_KV_GRACE_NS + LOOK_NS) + judge->command_ns;
     for (uint32_t i = 0; i < judge->leases_count; i++) {
         const struct tn__judged_lease *lease = &judge->leases[i];
@@ -169,8 +170,7 @@ void tn__judge_late_leases(struct tn__service_judge *judge)
                              ? lease->touched_at
                              : judge->calm_at + SURVEY_ELECTIONS * tn__judged_election(judge);
         begins = lease->unanswered > 0 ? tn__larger(begins, judge->steady_at) : begins;
-        /* A follower may learn of the grant only by a heartbeat, and a survey takes its age. */
-        begins = tn__larger(begins, time_of(judge, lease->granted) + heartbeat);
+        begins = tn__larger(begins, lease->learned_by);
         tn_time ttl = (tn_time)lease->ttl * (TN_SECOND / MILLION) * (MILLION + drift);
         tn_time due = tn__larger(begins, anew) + tn__judged_stretched(judge, ttl);
         if (lease->ended == 0 && judge->world->now > tn__larger(due, judge->steady_at) + slack) {
