@@ -9,7 +9,9 @@
 
 #include <tenure/error.h>
 
+#include "base/numbers.h"
 #include "check/growing_array.h"
+#include "lease/lease_machine.h"
 #include "sim/scenario_internal.h"
 
 /* ---- Steps ----------------------------------------------------------------------------------- */
@@ -100,6 +102,52 @@ bool tn__story_step(struct tn__story *story)
 static const char *lock_of(const struct tn__story *story)
 {
     return story->has_log ? "the lease of the log" : "the lock";
+}
+
+struct tn__lease_acceptor tn__story_acceptor(const struct tn__story *story)
+{
+    const struct tn_lease *lease = story->world->processes[story->node].lease;
+    const struct tn__lease_table *table = tn__lease_table_at(lease, 0);
+    uint32_t slot = tn__lease_table_find(
+        table, tn__lease_table_key(table, story->name, (uint32_t)strlen(story->name)));
+    return slot == TN__SLOT_NONE ? (struct tn__lease_acceptor){.promised = lease->floor}
+                                 : tn__lease_table_name(table, slot)->acceptor;
+}
+
+/* The real time at which the grant of story->node runs out. TN_TIME_NEVER: it has none. */
+static tn_time end_of_grant(const struct tn__story *story)
+{
+    if (!story->has_leases || !tn__world_runs(story->world, story->node)) {
+        return TN_TIME_NEVER;
+    }
+    const struct tn__lease_acceptor acceptor = tn__story_acceptor(story);
+    tn_time now = tn__world_local(story->world, story->node);
+    return tn__lease_acceptor_is_live(&acceptor, now)
+               ? story->world->now + tn__larger(acceptor.deadline - now, 1)
+               : TN_TIME_NEVER;
+}
+
+bool tn__story_next_instant(struct tn__story *story, tn_time until)
+{
+    uint32_t node = story->node;
+    tn_time stop = until;
+    tn_member_set granting = 0;
+    for (story->node = 0; story->node < story->nodes_count; story->node++) {
+        stop = tn__smaller(stop, end_of_grant(story));
+        granting |= end_of_grant(story) != TN_TIME_NEVER ? 1U << story->node : 0;
+    }
+    story->node = node;
+    if (tn__world_step(story->world, stop)) {
+        return true;
+    }
+    for (story->node = 0; story->node < story->nodes_count; story->node++) {
+        if ((granting >> story->node & 1U) != 0 && end_of_grant(story) == TN_TIME_NEVER) {
+            EXPLAIN(DETAIL, "A2", "count~ down to the end of the timer, and may grant %s again",
+                    lock_of(story));
+        }
+    }
+    story->node = node;
+    return stop < until;
 }
 
 static void explain_lease_message(struct tn__story *story, const struct tn__world_frame *frame)

@@ -12,6 +12,7 @@
 #ifndef TN_SIM_SCENARIO_INTERNAL_H
 #define TN_SIM_SCENARIO_INTERNAL_H
 
+#include "lease/lease_acceptor.h"
 #include "sim/lease_judge.h"
 #include "sim/log_judge.h"
 #include "sim/scenario.h"
@@ -228,6 +229,10 @@ void tn__story_explain(struct tn__story *story, enum tn__story_weight weight, co
                        tn_member_set nodes, const char *text);
 /* Offer the sentence for what has happened at story->node. */
 void tn__story_explain_sight(struct tn__story *story, const struct tn__sight *sight);
+/* What story->node has promised and granted for the story's name. It is up, and has leases. */
+struct tn__lease_acceptor tn__story_acceptor(const struct tn__story *story);
+/* As tn__world_step(). The end of a grant is no event of the world, but it stops there, too. */
+bool tn__story_next_instant(struct tn__story *story, tn_time until);
 /* "node 1", "nodes 1, 2 and 4" */
 const char *tn__story_names(struct tn__story *story, tn_member_set nodes);
 /* End the step under way. False: nothing has happened in it, so it goes on. */

@@ -2,7 +2,6 @@
  * nodes and messages at its end. playground/types.js describes the fields. */
 #include <string.h>
 
-#include "lease/lease_machine.h"
 #include "sim/scenario_internal.h"
 
 #define SLOTS_SHOWN 16U /* the last ones of a log */
@@ -67,21 +66,11 @@ static void add_span(struct tn__growing_text *json, const char *key, tn_time now
 
 /* ---- Nodes ----------------------------------------------------------------------------------- */
 
-static struct tn__lease_acceptor acceptor_of(const struct tn__story *story,
-                                             const struct tn_lease *lease)
-{
-    const struct tn__lease_table *table = tn__lease_table_at(lease, 0);
-    uint32_t slot = tn__lease_table_find(
-        table, tn__lease_table_key(table, story->name, (uint32_t)strlen(story->name)));
-    return slot == TN__SLOT_NONE ? (struct tn__lease_acceptor){.promised = lease->floor}
-                                 : tn__lease_table_name(table, slot)->acceptor;
-}
-
 static void add_lease(struct tn__story *story, struct tn__growing_text *json)
 {
     const struct tn_lease *lease = story->world->processes[story->node].lease;
     tn_time now = tn__world_local(story->world, story->node);
-    struct tn__lease_acceptor acceptor = acceptor_of(story, lease);
+    struct tn__lease_acceptor acceptor = tn__story_acceptor(story);
     bool is_live = tn__lease_acceptor_is_live(&acceptor, now);
     struct tn_lease_view view;
     struct tn_lease_status status;

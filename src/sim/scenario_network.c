@@ -96,7 +96,7 @@ void tn__story_pass_in_steps(struct tn__story *story, tn_time span)
     tn_time until = end_of(story, span);
     tn_time told = story->world->now;
     for (uint32_t i = 1; !story->wrong && !tn__story_stops(story); i++) {
-        if (!tn__world_step(story->world, until)) {
+        if (!tn__story_next_instant(story, until)) {
             if (until - told >= TN_MILLISECOND) {
                 NARRATE(RULE("T1", "N1"), "Time passes until %s s", SECONDS(until - story->zero));
             }
@@ -241,7 +241,7 @@ void tn__story_do_run(struct tn__story *story)
                 return;
             }
             moves = (story->latency == 0 && with_each(story, &ALL, deliver)) ||
-                    tn__world_step(story->world, until);
+                    tn__story_next_instant(story, until);
             tn__story_pass(story, 0);
         }
         if (!moves) {

@@ -142,7 +142,8 @@ static void test_an_objection_names_its_step(void **state)
     char *json = tn__scenario_json(
         "cluster lease=4s acceptor=2s restart_wait=4s renew=3900ms unchecked\nacquire node=1\n"
         "settle\nadvance 2500ms\nacquire node=2\nsettle from=2,3 to=2,3\n");
-    expect_in(json, "{\"step\":12,\"node\":2,\"rule\":\"inv.L1\"");
+    expect_in(json, "Nodes 1, 2 and 3 count down to the end of the timer");
+    expect_in(json, "{\"step\":13,\"node\":2,\"rule\":\"inv.L1\"");
     free(json);
 }
 

@@ -90,16 +90,23 @@ class Leases {
         return section("leases", "Leases",
             remark(this.ids.length > 0 ? plural(this.ids.length, "lease") : ""),
             table([["Lease"], ["Keys"], ["Granted for", "number wide"], ["Left", "number"]], rows,
-                "There are none."),
+                this.isCut() ? "None was found." : "There are none."),
             pager("leases", fields, rest[ROWS_ON_PAGE]?.toString()));
+    }
+
+    /** The user has more keys than were looked at. */
+    isCut() {
+        return !readsAllKeys() && this.listed > OWN_KEYS_MAX;
     }
 
     async look() {
         const id = leaseOf(this.visit.fields.id);
         const shown = await (id === undefined ? this.lookAtAll() : this.lookAtOne(id));
-        const which = this.listed > OWN_KEYS_MAX ? `first ${number(OWN_KEYS_MAX)} keys` : "keys";
+        const limit = `Only the first ${number(OWN_KEYS_MAX)} of your keys were searched for ` +
+            "leases. The view of a key links to its lease.";
         this.visit.show([shown,
-            remark(readsAllKeys() ? "" : `This view has only the ${which} that you may read.`)]);
+            remark(readsAllKeys() ? "" : this.isCut() ? limit
+                : "This view has only the keys that you may read.")]);
     }
 }
 

@@ -147,7 +147,7 @@ async function logIn() {
     say($("refusal"), "");
     try {
         const {token} = await call("auth/authenticate", {name, password});
-        $("password").value = "";
+        $("name").value = $("password").value = "";
         $("password").blur();
         changeUser(name, token, false);
     } catch (error) {
