@@ -234,7 +234,8 @@ void tn__kv_copy_end(struct tn__kv *kv, struct tn__kv_copy *copy)
 struct loader {
     const struct tn__kv_source *from;
     struct tn__kv_store *store;
-    struct tn__buffer bytes; /* the key and the value of a record */
+    struct tn__buffer bytes; /* the users and roles; then records, which are read ahead */
+    size_t taken;            /* of those records' bytes */
     tn_time now;
 };
 
@@ -323,6 +324,31 @@ static int load_seats(struct loader *loader, uint64_t count)
     return TN_OK;
 }
 
+/* The next bytes of the records. They are valid until the next call. */
+static int take_ahead(struct loader *loader, size_t count, const uint8_t **at)
+{
+    struct tn__buffer *bytes = &loader->bytes;
+    if (bytes->length - loader->taken < count) {
+        bool room = tn__buffer_make_room(bytes, loader->store->memory, count + PART_BYTES);
+        tn_assert(room);
+        bytes->length -= loader->taken;
+        memmove(bytes->bytes, bytes->bytes + loader->taken, bytes->length);
+        loader->taken = 0;
+    }
+    while (bytes->length < count) {
+        size_t done = 0;
+        int error = loader->from->read(loader->from->context, bytes->bytes + bytes->length,
+                                       count + PART_BYTES - bytes->length, &done);
+        if (error != TN_OK || done == 0) {
+            return error != TN_OK ? error : TN_ERROR_DAMAGED;
+        }
+        bytes->length += done;
+    }
+    *at = bytes->bytes + loader->taken;
+    loader->taken += count;
+    return TN_OK;
+}
+
 /* The key and the value are valid until the next record is read. */
 struct loaded_record {
     struct tn__kv_change change; /* mod_revision 0: a record of zeros */
@@ -332,8 +358,8 @@ struct loaded_record {
 
 static int load_record(struct loader *loader, struct loaded_record *record)
 {
-    uint8_t head[VERSION_RECORD_BYTES];
-    int error = read_whole(loader->from, head, sizeof(head));
+    const uint8_t *head = NULL;
+    int error = take_ahead(loader, VERSION_RECORD_BYTES, &head);
     if (error != TN_OK) {
         return error;
     }
@@ -349,15 +375,15 @@ static int load_record(struct loader *loader, struct loaded_record *record)
     if (record->change.mod_revision == 0) {
         return TN_OK;
     }
-    if (key_count + value_count > TN_VALUE_BYTES_MAX) {
+    if ((uint64_t)key_count + value_count > TN_VALUE_BYTES_MAX) {
         return TN_ERROR_DAMAGED;
     }
-    bool room =
-        tn__buffer_make_room(&loader->bytes, loader->store->memory, key_count + value_count);
-    tn_assert(room);
-    record->key = (struct tn__span){loader->bytes.bytes, key_count};
-    record->value = (struct tn__span){loader->bytes.bytes + key_count, value_count};
-    return read_whole(loader->from, loader->bytes.bytes, key_count + value_count);
+    error = take_ahead(loader, key_count + value_count, &record->key.at);
+    if (error == TN_OK) {
+        record->key.count = key_count;
+        record->value = (struct tn__span){record->key.at + key_count, value_count};
+    }
+    return error;
 }
 
 static int load_keys(struct loader *loader)
@@ -447,6 +473,7 @@ static int load_all(struct loader *loader)
         return error;
     }
     uint32_t hash = tn__kv_journal_hash(&store->journal, store->journal.end);
+    more += loader->bytes.length - loader->taken;
     return more == 0 && hash == head[HEAD_HASH] && leases_exist(store) ? TN_OK : TN_ERROR_DAMAGED;
 }
 

@@ -216,7 +216,7 @@ struct tn__kv_key *tn__kv_need_key(struct tn__kv_store *store, struct tn__span b
     struct tn__kv_key *key = tn__kv_tree_find(&store->keys, tn__kv_key_place(bytes));
     if (key == NULL) {
         key = new_key(store, bytes);
-        tn__kv_tree_insert(&store->keys, key);
+        tn__kv_tree_insert_missed(&store->keys, key);
     }
     return key;
 }
@@ -296,7 +296,7 @@ void tn__kv_enter_key(struct tn__kv_store *store, struct tn__kv_key *loose)
     struct tn__kv_key *key = tn__kv_tree_find(&store->keys, place_of_key(loose));
     loose->last = NULL;
     if (key == NULL) {
-        tn__kv_tree_insert(&store->keys, loose);
+        tn__kv_tree_insert_missed(&store->keys, loose);
     } else {
         free_key(store, loose);
     }

@@ -258,7 +258,9 @@ static struct tn__kv_node *add_item(const struct tn__kv_tree *tree, struct tn__k
             at -= kept;
         }
     }
-    copy(node, at + 1, node, at, node->count - at);
+    if (at < node->count) {
+        copy(node, at + 1, node, at, node->count - at);
+    }
     node->count += 1;
     set_item(tree, node, at, item);
     node->marks[at] = 0;
@@ -288,7 +290,7 @@ bool tn__kv_tree_follows(const struct tn__kv_tree *tree, struct tn__kv_place pla
 {
     const struct tn__kv_walk *gap = &tree->gap;
     void *next;
-    return gap->levels > 0 && compare_at(tree, gap->nodes[0], gap->at[0] - 1, place) < 0 &&
+    return gap->levels > 0 && compare_item(tree, gap->nodes[0]->items[gap->at[0] - 1], place) < 0 &&
            compare_behind_gap(tree, place, &next) > 0;
 }
 
@@ -326,11 +328,10 @@ static struct tn__kv_node *insert_below(struct tn__kv_tree *tree, struct tn__kv_
     return add_item(tree, node, at + 1, right->items[0], right);
 }
 
-void tn__kv_tree_insert(struct tn__kv_tree *tree, void *item)
+void tn__kv_tree_insert_missed(struct tn__kv_tree *tree, void *item)
 {
     struct tn__kv_walk *gap = &tree->gap;
-    struct tn__kv_place place = tree->place_of(item);
-    if (gap->levels > 0 && gap->nodes[0]->count < ITEMS_MAX && tn__kv_tree_follows(tree, place)) {
+    if (gap->levels > 0 && gap->nodes[0]->count < ITEMS_MAX) {
         (void)add_item(tree, gap->nodes[0], gap->at[0], item, NULL);
         gap->at[0] += 1;
         tree->count += 1;
@@ -340,7 +341,7 @@ void tn__kv_tree_insert(struct tn__kv_tree *tree, void *item)
         tree->root = new_node(tree, 0);
     }
     struct tn__kv_node *left = tree->root;
-    struct tn__kv_node *right = insert_below(tree, left, place, item);
+    struct tn__kv_node *right = insert_below(tree, left, tree->place_of(item), item);
     if (right != NULL) {
         tn_assert(left->level + 1 < TN_KV_TREE_LEVELS_MAX);
         tree->root = new_node(tree, left->level + 1);
@@ -348,6 +349,14 @@ void tn__kv_tree_insert(struct tn__kv_tree *tree, void *item)
         (void)add_item(tree, tree->root, 1, right->items[0], right);
     }
     tree->count += 1;
+}
+
+void tn__kv_tree_insert(struct tn__kv_tree *tree, void *item)
+{
+    if (!tn__kv_tree_follows(tree, tree->place_of(item))) {
+        tree->gap.levels = 0;
+    }
+    tn__kv_tree_insert_missed(tree, item);
 }
 
 /* ---- Marking --------------------------------------------------------------------------------- */

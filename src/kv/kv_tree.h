@@ -57,12 +57,16 @@ struct tn__kv_tree {
 /* Is the place in the gap? Then no item has it. */
 bool tn__kv_tree_follows(const struct tn__kv_tree *tree, struct tn__kv_place place);
 
-/* The item at a place. NULL: there is none, and to insert one needs no second search. */
+/* The item at a place. NULL: there is none. */
 void *tn__kv_tree_find(struct tn__kv_tree *tree, struct tn__kv_place place);
 
 /* Items with equal places are kept in the order in which they were inserted. The item is not live,
  * since revision 0. */
 void tn__kv_tree_insert(struct tn__kv_tree *tree, void *item);
+
+/* The same, without a second search: the last call for the tree was tn__kv_tree_find() with the
+ * item's place, and has returned NULL. */
+void tn__kv_tree_insert_missed(struct tn__kv_tree *tree, void *item);
 
 /* The item is live from this revision on, or no longer. It is in the tree, and no other has its
  * place. */

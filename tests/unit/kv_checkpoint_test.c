@@ -193,6 +193,10 @@ static void test_a_damaged_checkpoint_changes_nothing(void **state)
     for (file.bytes.length = 0; file.bytes.length < length; file.bytes.length++) {
         assert_int_equal(load(&loader, &file), TN_ERROR_DAMAGED);
     }
+    assert_true(tn__buffer_make_room(&file.bytes, &memory, 1));
+    file.bytes.bytes[file.bytes.length++] = 0;
+    assert_int_equal(load(&loader, &file), TN_ERROR_DAMAGED); /* a byte too many */
+    file.bytes.length = length;
     /* A change in the journal, behind its old keys. */
     file.bytes.bytes[length - 1] ^= 1;
     assert_int_equal(load(&loader, &file), TN_ERROR_DAMAGED);

@@ -150,11 +150,11 @@ static void test_a_new_item_takes_one_search(void **state)
         items[i].number = i * 7919 % NUMBERS;
         assert_null(tn__kv_tree_find(&tree, place_of(&items[i])));
         looks = 0;
-        tn__kv_tree_insert(&tree, &items[i]);
+        tn__kv_tree_insert_missed(&tree, &items[i]);
         tn__kv_tree_mark(&tree, &items[i], true, i);
         looks_after += looks;
     }
-    assert_in_range(looks_after, NUMBERS, 7 * NUMBERS); /* a second search would make it 9 */
+    assert_in_range(looks_after, NUMBERS, 5 * NUMBERS); /* the item, and hints after splits */
     tn__kv_tree_clear(&tree);
     free(items);
 }
@@ -245,7 +245,7 @@ static void test_places_with_equal_beginnings_are_found(void **state)
                          in[at] ? &texts[at] : NULL);
         bool grows = step / (4 * count) % 2 == 0;
         if (grows && !in[at]) {
-            tn__kv_tree_insert(&tree, &texts[at]);
+            tn__kv_tree_insert_missed(&tree, &texts[at]);
         } else if (!grows && in[at]) {
             tn__kv_tree_remove(&tree, &texts[at]);
         }
