@@ -2,6 +2,7 @@
 import json
 import pathlib
 import shutil
+import signal
 import sys
 import time
 from collections.abc import Callable
@@ -52,6 +53,10 @@ class Servers:
             self.store.kill(i)
 
     def remove(self) -> None:
+        for name, process in zip(self.store.names, self.processes):
+            if process.poll() not in (None, -signal.SIGKILL):
+                print(f"{self.store.program} has ended with status {process.returncode}:",
+                      (self.folder / f"{name}.log").read_text()[-2000:], file=sys.stderr)
         self.kill()
         shutil.rmtree(self.folder)
 
