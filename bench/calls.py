@@ -1,13 +1,14 @@
 """A small client of etcd's gRPC API, which sends many calls at once and needs no library.
 
 A message is bytes. The numbers of the fields are those of src/etcd/messages.c. The client does not
-decode headers, so a call has failed if it ends without a message.
+decode headers, so a call has failed if it ends without a message. It stays at a server that asks it
+to go away.
 """
 import socket
 import struct
 from collections.abc import Iterable, Iterator
 
-DATA, HEADERS, RESET, SETTINGS, PING, GO_AWAY, WINDOW = 0, 1, 3, 4, 6, 7, 8
+DATA, HEADERS, RESET, SETTINGS, PING, WINDOW = 0, 1, 3, 4, 6, 8
 END = ACK = 1
 FRAME_BYTES = 16384
 WINDOW_BYTES = 1 << 30
@@ -91,7 +92,7 @@ class Connection:
     def take_frame(self) -> None:
         self.flush()
         head = self.reader.read(9)
-        if len(head) < 9 or head[3] == GO_AWAY:
+        if len(head) < 9:
             raise ConnectionError("the server has ended the connection")
         word, flags, stream = struct.unpack(">IBI", head)
         kind, payload = word & 255, self.reader.read(word >> 8)
