@@ -433,8 +433,10 @@ def carries(table: Table, program: str, factor: float) -> bool:
 
 
 def largest_factor(table: Table, program: str, first: float) -> float:
-    """Tries the first factor, then halves the list of those that are left. 0: none is carried."""
-    largest, left, factor = 0.0, list(FACTORS), first
+    """Tries the factor next to `first`, then halves the list. 0: none is carried."""
+    left: list[float] = sorted(table.options.factors)
+    largest = 0.0
+    factor = min(left, key=lambda one: abs(one - first))
     while left:
         if carries(table, program, factor):
             largest, left = factor, [one for one in left if one > factor]
@@ -463,6 +465,8 @@ def main() -> int:
                         help="of " + ", ".join(ROWS))
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--size", type=float, default=1, help="multiplies all sizes, for a trial")
+    parser.add_argument("--factors", nargs="+", type=float, default=FACTORS, metavar="FACTOR",
+                        help="of `bench kubernetes`, among which the largest is searched")
     parser.add_argument("--before", default=BEFORE, help=f"a build folder of {BEFORE}")
     parser.add_argument("--folder", help="where the members keep their data")
     options = parser.parse_args()
