@@ -30,6 +30,7 @@ BLOCKS_WITHOUT_RECIPE = {
 TITLES_WITHOUT_RECIPE = {
     "README": [
         "Try it", "Install it",  # readme.test.py, tests/install
+        "Play with Paxos",  # make playground
         "Beside etcd", "Limits", "Documentation", "Licence",  # no procedure
     ],
     "OPERATIONS": [
