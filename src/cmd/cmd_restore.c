@@ -18,6 +18,7 @@
 #include "os/clock.h"
 #include "os/entropy.h"
 #include "os/file_posix.h"
+#include "store/name_file.h"
 #include "replica/checkpoints.h"
 
 #define UNFINISHED "restored.new"
@@ -196,7 +197,8 @@ static bool look_at(void *visitor, const char *name)
     struct names *names = visitor;
     names->is_used =
         names->is_used || (strcmp(name, "lock") != 0 && strcmp(name, UNFINISHED) != 0 &&
-                           strcmp(name, "lost+found") != 0 && strcmp(name, "fixtures") != 0);
+                           strcmp(name, "lost+found") != 0 && strcmp(name, "fixtures") != 0 &&
+                           strcmp(name, TN_NAME_FILE) != 0);
     return true;
 }
 

@@ -8,6 +8,8 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "net/peers_name.h"
+#include "wire/refusal_name.h"
 
 /* How long a refusal may take to leave. */
 #define REFUSAL_LINGER_MS 1000
@@ -73,7 +75,8 @@ static void tell_of_second(struct peer *peer, const struct link *link, const cha
     }
 }
 
-bool tn__link_refuse(struct link *link, int error, const char *why)
+/* `name`: of the cluster, for a newcomer; "": none. */
+static bool refuse_with_name(struct link *link, int error, const char *why, const char *name)
 {
     struct tn__peers *peers = link->peers;
     struct tn__frame_header header = {0}; /* without this node's id: it may be a stranger */
@@ -85,7 +88,7 @@ bool tn__link_refuse(struct link *link, int error, const char *why)
     }
     uint8_t bytes[TN_FRAME_GREETING_BYTES_MAX];
     uint32_t length = tn__refusal_write(bytes, &header, error, why);
-    tn__stream_write(link->stream, bytes, length);
+    tn__stream_write(link->stream, bytes, tn__refusal_add_name(bytes, length, name));
     peers->counters->refusals += 1;
     if (link->member == TN_HELLO_NO_MEMBER && error != TN_ERROR_BUSY) { /* else it comes again */
         tn__peers_stranger_log(peers, link, why);
@@ -96,6 +99,22 @@ bool tn__link_refuse(struct link *link, int error, const char *why)
     tn__link_forget(link, TN_MEMBER_REFUSED, error, why);
     tn__stream_finish(stream, REFUSAL_LINGER_MS);
     return false;
+}
+
+bool tn__link_refuse(struct link *link, int error, const char *why)
+{
+    return refuse_with_name(link, error, why, "");
+}
+
+void tn__peers_offer_name(struct tn__peers *peers, const char *name)
+{
+    snprintf(peers->cluster_name, sizeof(peers->cluster_name), "%s", name);
+}
+
+const char *tn__peers_offered_name(const struct tn__peers *peers, uint32_t member)
+{
+    tn_assert(member < peers->members_count);
+    return peers->peers[member].offered_name;
 }
 
 static void end_link(struct link *link, enum tn_member_state state)
@@ -153,7 +172,10 @@ void tn__link_refused(struct link *link, const uint8_t *bytes,
                       const struct tn__frame_header *header)
 {
     struct tn__refusal refusal;
-    if (tn__refusal_read(bytes, header, &refusal) != 0) {
+    struct tn__frame_header without_name = *header;
+    char name[TN_NAME_BYTES_MAX + 1];
+    if (tn__refusal_cut_name(bytes, &without_name, name) != 0 ||
+        tn__refusal_read(bytes, &without_name, &refusal) != 0) {
         tn__link_fault(link, TN_FRAME_FAULT_ITEM);
         return;
     }
@@ -174,6 +196,9 @@ void tn__link_refused(struct link *link, const uint8_t *bytes,
         tn__peers_stranger_log(peers, link, why);
     }
     uint32_t member = tn__link_is_unproved(link) ? TN_HELLO_NO_MEMBER : link->member;
+    if (member != TN_HELLO_NO_MEMBER) {
+        memcpy(peers->peers[member].offered_name, name, sizeof(name));
+    }
     struct tn__stream *stream = link->stream;
     tn__link_forget(link, TN_MEMBER_REFUSED, refusal.error, why);
     tn__stream_close(stream);
@@ -251,6 +276,14 @@ static bool answer_call_back(struct link *link, const struct tn__hello *theirs)
     return tn__link_refuse(link, TN_ERROR_BUSY, why);
 }
 
+/* Is it a newcomer that is refused for the name of its cluster, and that can read the right one? */
+static bool lacks_name(const struct tn__hello *ours, const struct tn__hello *theirs, int error)
+{
+    return error == TN_ERROR_WRONG_CLUSTER && theirs->node == TN_HELLO_NEWCOMER &&
+           theirs->version_max >= TN_PROTOCOL_VERSION_LEVELS &&
+           memcmp(ours->cluster_id, theirs->cluster_id, sizeof(ours->cluster_id)) != 0;
+}
+
 /* Give the HELLO to the owner. Until the sender's certificate has shown that it may speak for a
  * member, it is a stranger, and nothing is noted of that member. False: the link is gone. */
 static bool ask_owner(struct link *link, const struct tn__hello *theirs)
@@ -287,7 +320,8 @@ static bool ask_owner(struct link *link, const struct tn__hello *theirs)
         link->connection = theirs->connection;
     }
     link->accepted = answer.accepted;
-    return answer.error == 0 || tn__link_refuse(link, answer.error, answer.why);
+    const char *name = lacks_name(&peers->hello, theirs, answer.error) ? peers->cluster_name : "";
+    return answer.error == 0 || refuse_with_name(link, answer.error, answer.why, name);
 }
 
 /* Both sides have accepted. False: the link is gone. */

@@ -70,6 +70,7 @@ struct peer {
     int error;
     char why[TN_WHY_BYTES_MAX + 1];
     char client_url[TN_CLIENT_URL_BYTES_MAX + 1];
+    char offered_name[TN_NAME_BYTES_MAX + 1]; /* tn__peers_offered_name() */
 };
 
 /* One for each name of a list, and one for each reserved place. */
@@ -98,6 +99,7 @@ struct tn__peers {
     struct tn__client_port client_port;
     bool client_port_hidden; /* a member cannot be told where it is, and that was logged */
     uint64_t cluster_tag;
+    char cluster_name[TN_NAME_BYTES_MAX + 1]; /* tn__peers_offer_name() */
     uint64_t random;
     struct tn_node_counters *counters;
     struct tn__listener *listener;

@@ -10,6 +10,7 @@
  * time: those leases run out by themselves; the messages about it are sent; connections end when
  * their output has left, or after TN_STOP_FLUSH_NS. */
 #define _GNU_SOURCE
+#include "net/peers_name.h"
 #include "node/node_found.h"
 #include "node/node_internal.h"
 #include "node/node_lobby.h"
@@ -271,6 +272,9 @@ static int open_peers(struct tn_node *node, char *why, size_t why_size)
     };
     int error = tn__peers_open(&node->peers, node->net, &options);
     tn__cluster_key_forget(&key);
+    if (error == 0) {
+        tn__peers_offer_name(node->peers, node->config.cluster);
+    }
     if (error == 0 && node->greeting.out_of_date) {
         tn__node_greeting_silence(node);
     }

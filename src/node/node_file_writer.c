@@ -8,7 +8,7 @@
  *
  * What this node knows of the members is written in between. No message waits for it. */
 #define _GNU_SOURCE
-#include "node/node_internal.h"
+#include "node/node_lobby.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -157,9 +157,8 @@ static int enter(struct tn_node *node, uint32_t random, const uint8_t disk_id[TN
     return error;
 }
 
-/* The directory is empty, and the start does not found a cluster: join one. */
-static int join(struct tn_node *node, uint32_t random, uint8_t disk_id[TN_DISK_ID_BYTES], char *why,
-                size_t why_size)
+int tn__node_keep_disk_id(const struct tn_node *node, uint8_t disk_id[TN_DISK_ID_BYTES], char *why,
+                          size_t why_size)
 {
     const struct tn__node_config *config = &node->config;
     const struct tn__files files = tn__file_posix();
@@ -172,9 +171,16 @@ static int join(struct tn_node *node, uint32_t random, uint8_t disk_id[TN_DISK_I
     files.operations->close(files.context, directory);
     if (error != 0) {
         tn__node_why(why, why_size, tn_strerror(error));
-        return error;
     }
-    return enter(node, random, disk_id, NULL, why, why_size);
+    return error;
+}
+
+/* The directory is empty, and the start does not found a cluster: join one. */
+static int join(struct tn_node *node, uint32_t random, uint8_t disk_id[TN_DISK_ID_BYTES], char *why,
+                size_t why_size)
+{
+    int error = tn__node_keep_disk_id(node, disk_id, why, why_size);
+    return error == 0 ? enter(node, random, disk_id, NULL, why, why_size) : error;
 }
 
 int tn__node_file_writer_open(struct tn_node *node, char *why, size_t why_size)

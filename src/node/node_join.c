@@ -29,6 +29,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "net/peers_name.h"
 #include "node/node_lobby.h"
 #include "os/entropy.h"
 #include "replica/census.h"
@@ -50,6 +51,7 @@ struct joining {
     struct tn__roster *admitted;            /* count 0: not yet */
     tn_node_id node;
     uint32_t level; /* the feature level of the cluster that has admitted it */
+    char *offered;  /* as in tn__node_apply() */
 };
 
 /* ---- Events of the peers --------------------------------------------------------------------- */
@@ -266,9 +268,8 @@ static void say_restored(const struct joining *joining, struct tn__text *why)
 }
 
 /* What an operator has to do. */
-static void say_missing(void *owner, struct tn__text *why)
+static void say_missing(const struct joining *joining, struct tn__text *why)
 {
-    const struct joining *joining = owner;
     const struct tn__node_config *config = &joining->lobby.node->config;
     const struct tn__census *census = &joining->census;
     if (joining->restored != NULL) {
@@ -294,6 +295,41 @@ static void say_missing(void *owner, struct tn__text *why)
     add_reasons(joining, 0, why);
 }
 
+/* Note the name that the members give to their cluster; none if they differ. An address may lead
+ * to another cluster by mistake, so the wait ends early only if no other member may still admit
+ * this node: each has given a name, or can't be reached. */
+static void note_offered_name(struct joining *joining)
+{
+    const char *common = "";
+    bool is_final = true;
+    joining->offered[0] = '\0';
+    for (uint32_t i = 0; i + 1 < joining->hello.members.count; i++) {
+        struct tn_node_member_status status;
+        tn__peers_status(joining->lobby.peers, i, &status);
+        const char *name = tn__peers_offered_name(joining->lobby.peers, i);
+        if (name[0] == '\0') {
+            is_final &= weight_of(&status) == 1;
+        } else if (common[0] == '\0') {
+            common = name;
+        } else if (strcmp(common, name) != 0) {
+            return;
+        }
+    }
+    snprintf(joining->offered, TN_NAME_BYTES_MAX + 1, "%s", common);
+    if (common[0] != '\0' && is_final) {
+        joining->lobby.waited_ms = JOIN_MS; /* the lobby's next look at the time ends the wait */
+    }
+}
+
+static void on_turn(void *owner, struct tn__text *why)
+{
+    struct joining *joining = owner;
+    if (joining->offered != NULL) {
+        note_offered_name(joining);
+    }
+    say_missing(joining, why);
+}
+
 /* ---- Rounds ---------------------------------------------------------------------------------- */
 
 /* Where this node listens while it asks; NULL: no other node will dial it. */
@@ -315,7 +351,7 @@ static int ask(struct joining *joining, struct tn__text *why)
         .members = joining->members,
         .self = joining->hello.members.count - 1U,
         .listens = listen_address(joining),
-        .on_turn = say_missing,
+        .on_turn = on_turn,
         .ms_max = joining->hello.members.count == 1 ? ALONE_MS : JOIN_MS,
     };
     int error = tn__lobby_wait(&joining->lobby, &wait, why);
@@ -373,9 +409,9 @@ static int ask_all(struct joining *joining, struct tn__text *why)
     return error;
 }
 
-int tn__node_join(struct tn_node *node, const uint8_t disk_id[TN_DISK_ID_BYTES],
-                  const struct tn__node_record *restored, struct tn__roster *admitted,
-                  tn_node_id *id, uint32_t *level, char *why, size_t why_size)
+static int join(struct tn_node *node, const uint8_t disk_id[TN_DISK_ID_BYTES],
+                const struct tn__node_record *restored, struct tn__roster *admitted, tn_node_id *id,
+                uint32_t *level, char *offered, char *why, size_t why_size)
 {
     struct joining *joining = calloc(1, sizeof(*joining));
     struct tn__text text;
@@ -384,6 +420,7 @@ int tn__node_join(struct tn_node *node, const uint8_t disk_id[TN_DISK_ID_BYTES],
     *admitted = (struct tn__roster){0};
     if (error == 0) {
         joining->admitted = admitted;
+        joining->offered = offered;
         fill_hello(joining, node);
         memcpy(joining->hello.disk_id, disk_id, sizeof(joining->hello.disk_id));
         joining->by_list = node->config.listed_count > 1;
@@ -402,4 +439,25 @@ int tn__node_join(struct tn_node *node, const uint8_t disk_id[TN_DISK_ID_BYTES],
     }
     free(joining);
     return error;
+}
+
+int tn__node_join(struct tn_node *node, const uint8_t disk_id[TN_DISK_ID_BYTES],
+                  const struct tn__node_record *restored, struct tn__roster *admitted,
+                  tn_node_id *id, uint32_t *level, char *why, size_t why_size)
+{
+    return join(node, disk_id, restored, admitted, id, level, NULL, why, why_size);
+}
+
+int tn__node_apply(struct tn_node *node, char offered[TN_NAME_BYTES_MAX + 1], char *why,
+                   size_t why_size)
+{
+    uint8_t disk_id[TN_DISK_ID_BYTES];
+    struct tn__roster admitted;
+    tn_node_id id;
+    uint32_t level;
+    atomic_store(&node->level, TN_FEATURE_LEVEL_FIRST);
+    int error = tn__entropy_draw(disk_id, sizeof(disk_id));
+    error = error == 0 ? tn__node_keep_disk_id(node, disk_id, why, why_size) : error;
+    return error == 0 ? join(node, disk_id, NULL, &admitted, &id, &level, offered, why, why_size)
+                      : error;
 }

@@ -59,6 +59,19 @@ int tn__node_begin(struct tn_node **node, const struct tn_node_options *options,
                    tn__node_front_open *open_front, struct tn__ports *ports, char *why,
                    size_t why_size);
 
+/* Ask for admission with such a node, as its opening would. The directory is empty and stays so.
+ * After TN_OK the members know its disk id, so they admit the opening at once. Errors, with `why`:
+ * those of tn__node_join(). With TN_ERROR_NOT_MEMBER, `offered` is the name that members have given
+ * as that of their cluster, or "". `offered` NULL: no such name ends the wait. In node_join.c. */
+int tn__node_apply(struct tn_node *node, char offered[TN_NAME_BYTES_MAX + 1], char *why,
+                   size_t why_size);
+
+/* Make the directory if it is missing, and keep `disk_id` in it. If it has an id, `disk_id` becomes
+ * that one. Errors: those of the files; `why` stays if the directory can't be made. In
+ * node_file_writer.c. */
+int tn__node_keep_disk_id(const struct tn_node *node, uint8_t disk_id[TN_DISK_ID_BYTES], char *why,
+                          size_t why_size);
+
 /* Free such a node. */
 void tn__node_discard(struct tn_node *node);
 

@@ -8,6 +8,7 @@
 #include "base/crc32c.h"
 #include "base/numbers.h"
 #include "base/text.h"
+#include "store/name_file.h"
 
 static const char *const slot_names[2] = {"words.0", "words.1"};
 static const char *const fresh_names[2] = {"words.0.new", "words.1.new"};
@@ -341,7 +342,8 @@ static bool visit_used_name(void *visitor, const char *name)
     seen->has_own |= is_own_name(name);
     seen->has_other |= strcmp(name, lock_name) != 0 && strcmp(name, "lost+found") != 0 &&
                        strcmp(name, "fixtures") != 0 && /* self-signed certificates come first */
-                       strcmp(name, fresh_names[0]) != 0 && strcmp(name, fresh_names[1]) != 0;
+                       strcmp(name, TN_NAME_FILE) != 0 && strcmp(name, fresh_names[0]) != 0 &&
+                       strcmp(name, fresh_names[1]) != 0;
     return true;
 }
 

@@ -12,6 +12,7 @@ import tap  # noqa: E402
 from cluster import TENURE, TENURED, last_object, run, wait_for  # noqa: E402
 
 suite = tap.Suite()
+TOKEN = 'tkn@prod:"1 2"'
 
 
 class Members:
@@ -23,7 +24,7 @@ class Members:
         self.peers = [f"http://127.0.0.1:{port}" for port in ports[:4]]
         self.clients = [f"127.0.0.1:{port}" for port in ports[4:]]
 
-    def start(self, index, count, state):
+    def start(self, index, count, state, token=TOKEN):
         listed = ", ".join(f"n{i + 1}={self.peers[i]}" for i in range(count))
         with open(self.folder / f"n{index + 1}.log", "a", encoding="utf-8") as log:
             return cluster.start(
@@ -33,7 +34,8 @@ class Members:
                  "--advertise-client-urls", f"http://{self.clients[index]}",
                  "--listen-peer-urls", self.peers[index].replace("127.0.0.1", "localhost"),
                  "--initial-advertise-peer-urls", self.peers[index],
-                 "--initial-cluster-token", "tkn@prod:\"1 2\"", "--initial-cluster", listed,
+                 *(["--initial-cluster-token", token] if token else []),
+                 "--initial-cluster", listed,
                  "--initial-cluster-state", state, "--snapshot-count", "10000", "--logger=zap",
                  "--cert-file=", "--auto-tls=false"],
                 stdout=log, stderr=log, env=cluster.environment(ETCD_ELECTION_TIMEOUT="1500"))
@@ -132,6 +134,31 @@ def unix_sockets_with_certificates(folder):
     suite.check("unixs_needs_a_certificate", not put("unixs://127.0.0.1:1", *files[:2]))
 
 
+def join_without_a_token(members):
+    """`etcdctl member add` prints no token. A token that is given counts, also the default one."""
+    log, kept = members.folder / "n4.log", members.folder / "n4" / "cluster"
+    newcomer = members.start(3, 4, "existing", "tenure")
+    suite.check("a_wrong_token_is_refused", wait_for(
+        lambda: "give all members the same cluster" in log.read_text()) and not kept.exists(),
+        members.logs())
+    newcomer.kill()
+    newcomer.wait()
+    kept.write_text("the name of another cluster, which a crash has left\n")
+    newcomer = members.start(3, 4, "existing", None)
+    suite.check("a_member_joins_an_existing_cluster_without_its_token", wait_for(
+        lambda: "n4" in members.names(0) and "n4" in members.names(3)), members.logs())
+    suite.check("it_keeps_and_logs_the_name", kept.read_text() == TOKEN + "\n" and
+                f"takes that of the members: {TOKEN}" in log.read_text(), log.read_text())
+    newcomer.kill()
+    newcomer.wait()
+    status = members.start(3, 4, "existing", "other").wait(cluster.PATIENCE)
+    suite.check("a_given_token_counts_before_the_kept_one",
+                status == 1 and "belongs to another cluster" in log.read_text(), log.read_text())
+    members.start(3, 4, "existing", None)
+    suite.check("it_starts_again_without_the_token",
+                wait_for(lambda: "n4" in members.names(3)), members.logs())
+
+
 def main():
     with tempfile.TemporaryDirectory(dir=os.environ.get("TMPDIR")) as folder:
         members = Members(folder)
@@ -157,9 +184,7 @@ def main():
             process.wait()
         for index in range(3):
             members.start(index, 4, "existing")
-        members.start(3, 4, "existing")
-        suite.check("a_member_joins_an_existing_cluster", wait_for(
-            lambda: "n4" in members.names(0)), members.logs())
+        join_without_a_token(members)
         known = [m["address"] for m in members.tenure(0, "members").get("members", [])]
         suite.check("it_is_known_by_the_address_that_it_advertises",
                     members.peers[3].removeprefix("http://") in known, known)

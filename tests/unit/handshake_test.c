@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "support/hello.h"
+#include "wire/refusal_name.h"
 
 static uint32_t write_hello(uint8_t *bytes, const struct tn__hello *hello,
                             struct tn__frame_header *header)
@@ -211,6 +212,37 @@ static void the_second_part_of_the_roster_is_behind_what_the_first_level_reads(v
     assert_memory_equal(&read.members, &hello.members, sizeof(read.members));
 }
 
+static void a_refusal_may_end_with_the_name_of_the_cluster(void **state)
+{
+    (void)state;
+    uint8_t bytes[TN_FRAME_GREETING_BYTES_MAX];
+    char name[TN_NAME_BYTES_MAX + 1];
+    const struct tn__frame_expected anything = {0};
+    struct tn__frame_header header = {0};
+    struct tn__refusal refusal;
+    uint32_t plain = tn__refusal_write(bytes, &header, TN_ERROR_WRONG_CLUSTER, "no");
+    assert_int_equal(tn__refusal_add_name(bytes, plain, ""), plain);
+    assert_int_equal(tn__refusal_add_name(bytes, plain, "a\nb"), plain);
+    uint32_t length = tn__refusal_add_name(bytes, plain, "gr\xc3\xbcn 1");
+    assert_int_equal(tn__frame_open(bytes, length, &anything, &header), 0);
+    assert_int_equal(tn__refusal_cut_name(bytes, &header, name), 0);
+    assert_string_equal(name, "gr\xc3\xbcn 1");
+    assert_int_equal(tn__refusal_read(bytes, &header, &refusal), 0);
+    assert_string_equal(refusal.text, "no");
+    assert_int_equal(tn__refusal_cut_name(bytes, &header, name), 0);
+    assert_string_equal(name, "");
+
+    memset(bytes + plain + 1, 'x', TN_NAME_BYTES_MAX + 1);
+    for (uint32_t count = 0; count <= TN_NAME_BYTES_MAX + 1; count++) {
+        header.length = plain + 1 + count;
+        assert_int_equal(tn__refusal_cut_name(bytes, &header, name),
+                         count >= 1 && count <= TN_NAME_BYTES_MAX ? TN_OK : TN_ERROR_MALFORMED);
+    }
+    bytes[plain + 2] = 0x1b;
+    header.length = length;
+    assert_int_equal(tn__refusal_cut_name(bytes, &header, name), TN_ERROR_MALFORMED);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -222,6 +254,7 @@ int main(void)
         cmocka_unit_test(a_newcomer_states_what_it_was_restored_from),
         cmocka_unit_test(a_later_version_may_append_and_is_still_read),
         cmocka_unit_test(a_refusal_comes_back_printable_and_cut_to_its_limit),
+        cmocka_unit_test(a_refusal_may_end_with_the_name_of_the_cluster),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

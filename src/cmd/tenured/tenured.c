@@ -29,6 +29,7 @@
 #include "api/port/api_open.h"
 #include "api/v3/backup_schedule.h"
 #include "cmd/tenured/daemon_init.h"
+#include "cmd/tenured/daemon_name.h"
 #include "cmd/tenured/daemon_shortage.h"
 #include "cmd/tenured/daemon_takeover.h"
 #include "flags/messages.h"
@@ -56,6 +57,7 @@ struct daemon {
     struct tn__node_flags read;
     struct tn_node_options options;
     struct tn__daemon_takeover takeover;
+    struct tn__daemon_name found;
     struct tn_node *node;
 };
 
@@ -131,6 +133,7 @@ static bool want_names(struct daemon *daemon)
 static void announce(struct daemon *daemon)
 {
     const struct tn_node_options *options = &daemon->options;
+    const char *cluster = daemon->found.name[0] != '\0' ? daemon->found.name : options->cluster;
     const char *clients = options->listen_client;
     const char *where = "listening for clients at"; /* no address that leads here is known */
     struct tn_node_status *status = calloc(1, sizeof(*status));
@@ -143,7 +146,7 @@ static void announce(struct daemon *daemon)
         }
     }
     tn__message(TN_LEVEL_INFO, "tenured %s: member %s of cluster %s; %s %s; %s%s", tn_version(),
-                options->name, options->cluster, where, clients,
+                options->name, cluster, where, clients,
                 options->data_dir == NULL ? "no data directory: no fencing tokens"
                                           : "data directory ",
                 options->data_dir == NULL ? "" : options->data_dir);
@@ -278,9 +281,15 @@ static bool may_pass(int error, uint32_t tries)
 static int try_to_open(struct daemon *daemon, struct tn__ports *ports, char *why, size_t why_size)
 {
     struct tn_node_options options = daemon->options;
-    daemon->takeover.wal_dir = tn__flag_text(&daemon->read.flags, "wal-dir");
+    const struct tn__flags *flags = &daemon->read.flags;
+    daemon->takeover.wal_dir = tn__flag_text(flags, "wal-dir");
     daemon->takeover.on_wait = notify_started;
     int error = tn__daemon_take_over(&daemon->takeover, &options, ports, why, why_size);
+    if (error == TN_OK && !tn__flag_given(flags, "cluster")) {
+        daemon->found.is_existing =
+            strcmp(tn__flag_text(flags, "initial-cluster-state"), "existing") == 0;
+        error = tn__daemon_find_name(&daemon->found, &options, ports, why, why_size);
+    }
     return error == TN_OK ? tn__api_open(&daemon->node, &options, ports, why, why_size) : error;
 }
 

@@ -1,0 +1,61 @@
+/* See refusal_name.h. */
+#include "wire/refusal_name.h"
+
+#include <string.h>
+
+#include "base/assert.h"
+
+/* The text follows the number of the error. */
+#define REFUSAL_TEXT_AT (TN_FRAME_HEADER_BYTES + 4U)
+
+_Static_assert(REFUSAL_TEXT_AT + TN_REFUSAL_TEXT_BYTES_MAX + 1 + TN_NAME_BYTES_MAX <=
+                   TN_FRAME_GREETING_BYTES_MAX,
+               "the largest REFUSAL with a name fits");
+
+static bool is_refusal_name(const uint8_t *name, size_t length)
+{
+    for (size_t i = 0; i < length; i++) {
+        if (name[i] < ' ' || name[i] == 0x7f) {
+            return false;
+        }
+    }
+    return length >= 1 && length <= TN_NAME_BYTES_MAX;
+}
+
+uint32_t tn__refusal_add_name(uint8_t *bytes, uint32_t length, const char *name)
+{
+    size_t name_bytes = strlen(name);
+    if (!is_refusal_name((const uint8_t *)name, name_bytes)) {
+        return length;
+    }
+    const struct tn__frame_expected anything = {0};
+    struct tn__frame_header header;
+    enum tn__frame_fault fault = tn__frame_open(bytes, length, &anything, &header);
+    tn_assert(fault == TN_FRAME_FAULT_NONE && header.kind == TN_FRAME_REFUSAL);
+    bytes[length] = 0;
+    memcpy(bytes + length + 1, name, name_bytes);
+    header.length += 1 + (uint32_t)name_bytes;
+    tn__frame_seal(bytes, &header);
+    return header.length;
+}
+
+int tn__refusal_cut_name(const uint8_t *bytes, struct tn__frame_header *header,
+                         char name[TN_NAME_BYTES_MAX + 1])
+{
+    tn_assert(header->kind == TN_FRAME_REFUSAL);
+    memset(name, 0, TN_NAME_BYTES_MAX + 1);
+    uint32_t zero_at = REFUSAL_TEXT_AT;
+    while (zero_at < header->length && bytes[zero_at] != 0) {
+        zero_at++;
+    }
+    if (zero_at >= header->length) {
+        return TN_OK;
+    }
+    uint32_t name_bytes = header->length - zero_at - 1;
+    if (!is_refusal_name(bytes + zero_at + 1, name_bytes)) {
+        return TN_ERROR_MALFORMED;
+    }
+    memcpy(name, bytes + zero_at + 1, name_bytes);
+    header->length = zero_at;
+    return TN_OK;
+}

@@ -1,0 +1,19 @@
+/* The cluster's name at the end of a REFUSAL (handshake.h): a zero byte, then the name.
+ *
+ * A member appends it for a newcomer of protocol version 5 or more whose HELLO has the digest of
+ * another name. Programs of version 4 would call such a frame malformed. */
+#ifndef TN_WIRE_REFUSAL_NAME_H
+#define TN_WIRE_REFUSAL_NAME_H
+
+#include "wire/handshake.h"
+
+/* Append `name` to the frame that tn__refusal_write() has made, and return the new length. A name
+ * with control characters is left out. */
+uint32_t tn__refusal_add_name(uint8_t *bytes, uint32_t length, const char *name);
+
+/* Take the name off an opened REFUSAL: `header` then ends before it, for tn__refusal_read().
+ * `name` "": there is none. Errors: TN_ERROR_MALFORMED (empty, too long, control characters). */
+int tn__refusal_cut_name(const uint8_t *bytes, struct tn__frame_header *header,
+                         char name[TN_NAME_BYTES_MAX + 1]);
+
+#endif
