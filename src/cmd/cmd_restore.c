@@ -18,8 +18,8 @@
 #include "os/clock.h"
 #include "os/entropy.h"
 #include "os/file_posix.h"
-#include "store/name_file.h"
 #include "replica/checkpoints.h"
+#include "store/name_file.h"
 
 #define UNFINISHED "restored.new"
 

@@ -228,6 +228,12 @@ bool tn__peers_ping(struct tn__peers *peers, uint32_t member, uint64_t word);
  * that have something at most so many. */
 void tn__peers_flush(struct tn__peers *peers, uint32_t bulk_most);
 
+/* From now on, a newcomer that is refused for another cluster name gets this one. It is copied. */
+void tn__peers_offer_name(struct tn__peers *peers, const char *name);
+
+/* The cluster name in the last refusal by this member; "": none. */
+const char *tn__peers_offered_name(const struct tn__peers *peers, uint32_t member);
+
 /* Fill in what the connection knows of a member: all fields. */
 void tn__peers_status(const struct tn__peers *peers, uint32_t member,
                       struct tn_node_member_status *status);

@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "net/peers_name.h"
 #include "wire/refusal_name.h"
 
 /* How long a refusal may take to leave. */

@@ -10,7 +10,6 @@
  * time: those leases run out by themselves; the messages about it are sent; connections end when
  * their output has left, or after TN_STOP_FLUSH_NS. */
 #define _GNU_SOURCE
-#include "net/peers_name.h"
 #include "node/node_found.h"
 #include "node/node_internal.h"
 #include "node/node_lobby.h"

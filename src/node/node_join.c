@@ -29,7 +29,6 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "net/peers_name.h"
 #include "node/node_lobby.h"
 #include "os/entropy.h"
 #include "replica/census.h"

@@ -29,7 +29,8 @@
  * A sender whose highest version is above ours may append; what it appends is not looked at. So
  * members of different versions can read enough of each other to refuse in a sentence.
  *
- * REFUSAL body: the error number (4 bytes, two's complement), then the text to the frame's end. */
+ * REFUSAL body: the error number (4 bytes, two's complement), then the text to the frame's end.
+ * The cluster's name may follow it (refusal_name.h). */
 #ifndef TN_WIRE_HANDSHAKE_H
 #define TN_WIRE_HANDSHAKE_H
 

@@ -200,8 +200,8 @@ static int compare_texts(const void *one, const void *other)
                                 : tn__span_compare(a.bytes, b.bytes);
 }
 
-/* Each place begins with a part of an earlier one. Many end with zeros, as hints do. Returns how many
- * differ: these are sorted. */
+/* Each place begins with a part of an earlier one. Many end with zeros, as hints do.
+ * Returns how many differ: these are sorted. */
 static uint32_t make_texts(struct text_item *texts, uint64_t *random)
 {
     for (uint32_t i = 1; i < TEXTS; i++) {
