@@ -37,7 +37,7 @@ _tenure() {
     bench) options+=" --clients --connections --watchers --factor --rate --count --key-size --value-size --duration" ;;
     backup) options+=" --user --data-dir --verify --yes" ;;
     init) options="--name --data-dir --cluster --initial-cluster-token --json --help --version" ;;
-    restore) options="--name --data-dir --cluster --initial-cluster-token --bump-revision --json --help --version" ;;
+    restore) options="--name --data-dir --cluster --initial-cluster-token --bump-revision --skip-hash-check --json --help --version" ;;
     migrate)
         options="--from --to --timeout --json --ca --cert --key --from-ca --from-cert --from-key"
         options+=" --from-user --to-user"

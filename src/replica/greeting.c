@@ -48,8 +48,8 @@ static int compare_clusters(const struct tn__hello *ours, const struct tn__hello
     tn__text_add_hex(why, theirs->cluster_id, TAG_BYTES_SHOWN);
     tn__text_add(why, "..., this node to that of ");
     tn__text_add_hex(why, ours->cluster_id, TAG_BYTES_SHOWN);
-    tn__text_add(why, "...: give all members the same cluster (--initial-cluster-token), or check "
-                      "the addresses");
+    tn__text_add(why,
+                 "...: give all members the same cluster, or check the addresses of the peers");
     return TN_ERROR_WRONG_CLUSTER;
 }
 
