@@ -365,10 +365,11 @@ static bool draw_secret(void *context, uint8_t secret[TN_KV_SECRET_BYTES])
 
 /* ---- Calls ----------------------------------------------------------------------------------- */
 
+/* A look counts as a microsecond: in a large store it misses the cache two or three times. */
 static void charge(void *context, uint32_t looks_count)
 {
     const struct tn__etcd_store *store = context;
-    tn__api_charge(store->api, looks_count / TN_API_LOOKED_PER_COST);
+    tn__api_charge(store->api, looks_count);
 }
 
 static void serve(void *context, struct tn__etcd_call *call)
