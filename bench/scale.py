@@ -284,7 +284,8 @@ def stalls(table: Table) -> None:
     add(f"{what} a put that compares all", both, "txn",
         {**guard, "success": [{"request_put": {"key": "eA=="}}]})
     add(f"{what} a deletion of all", both, "deleterange", whole)
-    add(f"{what} their compaction", both, "compaction", {"revision": servers.put()})
+    add(f"{what} their compaction", both, "compaction",
+        {"revision": servers.put(), "physical": True})
 
 
 def slow_follower(table: Table) -> None:
