@@ -218,12 +218,6 @@ void tn__service_judge_unsettle(struct tn__service_judge *judge)
 {
     tn_time at = judge->world->now + tn__judged_election(judge) + judge->command_ns;
     judge->steady_at = tn__larger(judge->steady_at, at);
-    for (uint32_t i = 0; i < judge->leases_count; i++) {
-        struct tn__judged_lease *lease = &judge->leases[i];
-        if (lease->learned_by + PATROL_NS >= judge->world->now) {
-            lease->learned_by = tn__larger(lease->learned_by, at);
-        }
-    }
 }
 
 static void see_commit(struct tn__service_judge *judge, const struct tn__sight *sight)
@@ -231,6 +225,9 @@ static void see_commit(struct tn__service_judge *judge, const struct tn__sight *
     while (judge->slots_count <= sight->entries[sight->entries_count - 1].slot) {
         APPEND(judge->committed_at, judge->slots_count, sight->real);
     }
+    uint64_t first =
+        tn__larger(sight->entries[0].slot, judge->members[sight->process].opens_at + 1);
+    tn__judge_grants_learned(judge, first, sight->entries[sight->entries_count - 1].slot);
 }
 
 static void see_members(struct tn__service_judge *judge, const struct tn__sight *sight)

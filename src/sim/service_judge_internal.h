@@ -105,8 +105,8 @@ struct tn__judged_lease {
     bool has_expired;    /* it was not revoked */
     tn_time promised_at; /* it lasts its TTL from then on */
     tn_time touched_at;  /* the latest grant or renewal has reached a member */
-    /* Each member has the grant then: by a heartbeat, or from the next leader. Its age counts from
-     * there, and a survey may take that age. */
+    /* The last member has got the grant, or a heartbeat has passed. That member counts the age from
+     * there, and a survey may take its age. */
     tn_time learned_by;
     int32_t unanswered; /* renewals: they may take effect until the cluster is steady */
 };
@@ -211,6 +211,8 @@ tn__judge_debt tn__judge_owes_observation;
 
 /* The newest state has granted a lease, or ended one. */
 void tn__judge_lease_granted(struct tn__service_judge *judge, int64_t id, int64_t ttl);
+/* A member commits these slots, and has not had them before its start. */
+void tn__judge_grants_learned(struct tn__service_judge *judge, uint64_t first, uint64_t last);
 void tn__judge_lease_ended(struct tn__service_judge *judge, int64_t id, bool has_expired);
 /* A client sends a renewal. */
 void tn__judge_renewal_sent(struct tn__service_judge *judge, struct tn__judged_call *call,

@@ -117,6 +117,17 @@ void tn__judge_lease_granted(struct tn__service_judge *judge, int64_t id, int64_
     touch_by_earlier_renewals(judge, id);
 }
 
+void tn__judge_grants_learned(struct tn__service_judge *judge, uint64_t first, uint64_t last)
+{
+    for (uint32_t i = 0; i < judge->leases_count; i++) {
+        struct tn__judged_lease *lease = &judge->leases[i];
+        uint64_t slot = judge->states[lease->granted].slot;
+        if (first <= slot && slot <= last) {
+            lease->learned_by = tn__larger(lease->learned_by, judge->world->now);
+        }
+    }
+}
+
 void tn__judge_lease_ended(struct tn__service_judge *judge, int64_t id, bool has_expired)
 {
     struct tn__judged_lease *lease = find_lease(judge, id, judge->last, judge->last);

@@ -184,7 +184,8 @@ class Folder {
             table([["Name"], ["Keys", "number"], ["Size", "number"], ["Revision", "number wide"]],
                 entries.map(entry => this.row(entry)),
                 !readsAllKeys() ? "There is no key here that you may read."
-                    : this.prefix ? "No key begins like this. Type it from its start." : "The store has no keys."),
+                    : this.prefix ? "No key begins like this. Type it from its start."
+                    : "The store has no keys."),
             pager("keys", fields, next),
             remark([count > 0 ? "Sizes are those of keys and values, without history." : "",
                 hasEstimates ? " \u2248 marks an estimate from a sample." : ""]));
