@@ -53,7 +53,7 @@ static void check_keys(struct play *play, const int64_t *leases, struct tn__aren
     struct tn__etcd_txn_response read;
     assert_int_equal(read_txn(play->stage.kv, &txn, 1000, arena, &read), NONE);
     assert_int_equal(read.succeeded, leases[any] == MISSING);
-    assert_true(read.header != NULL && read.responses.at != NULL);
+    assert_int_equal(read.responses.count, 2);
     assert_int_equal(read.header->revision, revision_of(&play->stage));
     const struct tn__etcd_range_response *found = read.responses.at[0].response_range;
     size_t at = 0;
