@@ -16,7 +16,7 @@ _tenure_sim() {
             --quiet --json --help --version"
         ;;
     *:play)
-        options="--rewrite --svg --json --help --version"
+        options="--rewrite --svg --explain --json --help --version"
         ;;
     *)
         return
