@@ -18,7 +18,8 @@ MAKEFLAGS += --no-print-directory
 CONFIGURE := --log-level=WARNING $(if $(CI),-DTN_WERROR=ON)
 TEST := python3 tools/test.py $(if $(ONLY),--compile --only '$(ONLY)')
 # Without the unit tests that take minutes under ASan: `make asan` runs them.
-RUNTIME_TESTS := node/* cluster/* unit/* ^log_random_test ^node_file_test ^wal_crash_test
+RUNTIME_TESTS := node/* cluster/* unit/* sim/takeover_test \
+    ^log_random_test ^node_file_test ^wal_crash_test
 # What packaging/install.cmake installs, without tests, benchmarks and examples.
 INSTALLED := program_tenured program_tenure program_tenure_sim tenure_shared tenure_static
 
