@@ -3,10 +3,10 @@
  *     head | users and roles | leases | alarms | places of new members
  *          | keys older than the journal, then a record of zeros | changes
  *
- * A copy fixes the revision when it begins, and takes what is not versioned. Its pin keeps all
- * versions from the compacted revision on, so the rest is found in the store later, a part at a
- * time with the lock. Loading builds a new state beside the present one. Scans that have begun go
- * on with the old one.
+ * A copy fixes the revision when it begins, and takes users, alarms and places. A listing keeps the
+ * leases, and a pin keeps all versions from the compacted revision on. So these are taken later, a
+ * part at a time with the lock. Loading builds a new state beside the present one. Scans that have
+ * begun go on with the old one.
  *
  * Checkpoints of the log and backups hold the same bytes. */
 #include <tenure/error.h>
@@ -17,6 +17,7 @@
 #include "base/bytes.h"
 #include "kv/kv_batch.h"
 #include "kv/kv_internal.h"
+#include "kv/kv_listing.h"
 #include "kv/kv_pause.h"
 #include "kv/kv_range.h"
 
@@ -43,7 +44,11 @@ enum head {
     HEAD_WORDS
 };
 
+/* What the next part has. */
+enum copy_state { COPIES_HEAD, COPIES_LEASES, COPIES_KEYS, COPIES_CHANGES, COPY_ENDS };
+
 struct tn__kv_copy {
+    enum copy_state state;
     struct tn__kv_store *store;
     struct tn__kv_pin pin; /* its revision is the compacted one */
     int64_t revision;      /* of the copy */
@@ -52,9 +57,11 @@ struct tn__kv_copy {
     struct tn__buffer part;               /* what is to be written next */
     struct tn__buffer key;                /* the next key to look at */
     const struct tn__kv_version *version; /* of that key, to go on with; NULL: its last one */
-    bool has_begun;                       /* the head was given out */
-    bool has_keys;                        /* there may be more of them */
-    bool has_changes;
+    struct tn__kv_listing *leases;
+    uint32_t alarms_count;
+    struct tn__kv_alarm alarms[TN_KV_ALARMS_MAX];
+    uint32_t seats_count;
+    struct tn__kv_seat seats[TN_MEMBERS_MAX];
 };
 
 /* ---- Writing --------------------------------------------------------------------------------- */
@@ -110,20 +117,6 @@ static void append_head(struct tn__kv_copy *copy)
         memcpy(append_bytes(copy, store->auth.bytes.count), store->auth.bytes.at,
                store->auth.bytes.count);
     }
-    struct tn__kv_walk walk;
-    tn__kv_tree_seek(&store->leases, (struct tn__kv_place){0}, &walk);
-    for (const struct tn__kv_lease *lease; (lease = tn__kv_tree_next(&walk)) != NULL;) {
-        uint64_t words[] = {(uint64_t)lease->id, (uint64_t)lease->ttl, lease->renewal};
-        append_words(copy, words, 3);
-    }
-    for (uint32_t i = 0; i < store->alarms_count; i++) {
-        uint64_t words[] = {store->alarms[i].member_id, store->alarms[i].alarm};
-        append_words(copy, words, 2);
-    }
-    size_t seats_bytes = store->seats_count * sizeof(store->seats[0]);
-    if (seats_bytes > 0) {
-        memcpy(append_bytes(copy, seats_bytes), store->seats, seats_bytes);
-    }
 }
 
 struct tn__kv_copy *tn__kv_copy_begin(struct tn__kv *kv)
@@ -136,13 +129,46 @@ struct tn__kv_copy *tn__kv_copy_begin(struct tn__kv *kv)
         .revision = store->revision,
         .changes_next = tn__kv_journal_find(&store->journal, store->compacted),
         .changes_end = store->journal.end,
-        .has_keys = true,
-        .has_changes = true,
+        .leases = tn__kv_listing_begin_copy(kv),
+        .alarms_count = store->alarms_count,
+        .seats_count = store->seats_count,
     };
+    memcpy(copy->alarms, store->alarms, sizeof(copy->alarms));
+    memcpy(copy->seats, store->seats, sizeof(copy->seats));
     tn__kv_pin(store, &copy->pin, store->compacted);
     append_head(copy);
     kv->host.unlock(kv->host.context);
     return copy;
+}
+
+static void append_alarms_and_seats(struct tn__kv_copy *copy)
+{
+    for (uint32_t i = 0; i < copy->alarms_count; i++) {
+        uint64_t words[] = {copy->alarms[i].member_id, copy->alarms[i].alarm};
+        append_words(copy, words, 2);
+    }
+    size_t seats_bytes = copy->seats_count * sizeof(copy->seats[0]);
+    if (seats_bytes > 0) {
+        memcpy(append_bytes(copy, seats_bytes), copy->seats, seats_bytes);
+    }
+}
+
+/* The parts are empty until all leases are gathered. Returns false at their end. */
+static bool append_leases(struct tn__kv_copy *copy)
+{
+    if (tn__kv_listing_gather(copy->leases, PART_LOOKS)) {
+        return true;
+    }
+    for (uint32_t i = 0; i < PART_LOOKS; i++) {
+        const struct tn__kv_listed_lease *lease = tn__kv_listing_next_lease(copy->leases);
+        if (lease == NULL) {
+            append_alarms_and_seats(copy);
+            return false;
+        }
+        uint64_t words[] = {(uint64_t)lease->id, (uint64_t)lease->ttl, lease->renewal};
+        append_words(copy, words, 3);
+    }
+    return true;
 }
 
 /* Append keys whose version at the compacted revision is older than that. Returns false at the end
@@ -198,20 +224,19 @@ int64_t tn__kv_copy_revision(const struct tn__kv_copy *copy)
 
 bool tn__kv_copy_next(struct tn__kv *kv, struct tn__kv_copy *copy, struct tn__span *bytes)
 {
-    if (copy->has_begun && !copy->has_changes) {
+    bool has_more = false;
+    if (copy->state == COPY_ENDS) {
         return false;
     }
-    if (copy->has_begun) {
+    if (copy->state != COPIES_HEAD) {
         copy->part.length = 0;
         tn__kv_lock_in_turn(&kv->host);
-        if (copy->has_keys) {
-            copy->has_keys = append_keys(copy);
-        } else {
-            copy->has_changes = append_changes(copy);
-        }
+        has_more = copy->state == COPIES_LEASES ? append_leases(copy)
+                   : copy->state == COPIES_KEYS ? append_keys(copy)
+                                                : append_changes(copy);
         kv->host.unlock(kv->host.context);
     }
-    copy->has_begun = true;
+    copy->state = has_more ? copy->state : copy->state + 1;
     *bytes = (struct tn__span){copy->part.bytes, copy->part.length};
     return true;
 }
@@ -219,6 +244,7 @@ bool tn__kv_copy_next(struct tn__kv *kv, struct tn__kv_copy *copy, struct tn__sp
 void tn__kv_copy_end(struct tn__kv *kv, struct tn__kv_copy *copy)
 {
     const struct tn__kv_host *host = &kv->host;
+    tn__kv_listing_free(copy->leases);
     host->lock(host->context);
     tn__kv_unpin(copy->store, &copy->pin);
     host->unlock(host->context);
@@ -279,6 +305,7 @@ static int load_leases(struct loader *loader, uint64_t count)
             return error;
         }
         if (words[0] == 0 || words[1] > INT64_MAX / TN_SECOND ||
+            words[2] > loader->store->renewals_count ||
             tn__kv_find_lease(loader->store, (int64_t)words[0]) != NULL) {
             return TN_ERROR_DAMAGED;
         }

@@ -20,16 +20,12 @@
 
 enum listing_state { LISTS_LEASES, LISTS_KEYS, LISTS_CHANGES, LISTING_GIVES };
 
-/* A lease, as it was found. */
-struct listed_lease {
-    tn_time due;
-    int64_t id;
-};
-
 struct tn__kv_listing {
+    const struct tn__kv_host *host;
     struct tn__kv_store *store;
     struct tn__kv_pin pin; /* at the revision of the beginning */
     int64_t lease;
+    bool is_by_id; /* else leases are listed by their due times */
     enum listing_state state;
     struct tn__kv_listing *next; /* in store->listings */
     uint64_t renewals_count;     /* the store's at the beginning */
@@ -37,7 +33,7 @@ struct tn__kv_listing {
     struct tn__span next_key;    /* KEYS: the same. The pin keeps its bytes */
     uint64_t changes_first;      /* places in the journal: what CHANGES has still to look at */
     uint64_t changes_end;
-    struct tn__arena arena;   /* has each struct listed_lease */
+    struct tn__arena arena;   /* has each struct tn__kv_listed_lease */
     struct tn__kv_tree items; /* of those, or of struct tn__kv_key */
     struct tn__kv_walk walk;  /* GIVES: the next item */
     uint64_t given_count;
@@ -45,8 +41,8 @@ struct tn__kv_listing {
 
 static struct tn__kv_place place_of_listed(const void *item)
 {
-    const struct listed_lease *lease = item;
-    return (struct tn__kv_place){lease->due, {(const uint8_t *)&lease->id, sizeof(lease->id)}};
+    const struct tn__kv_listed_lease *lease = item;
+    return (struct tn__kv_place){lease->order, {(const uint8_t *)&lease->id, sizeof(lease->id)}};
 }
 
 struct tn__kv_listing *tn__kv_listing_begin(struct tn__kv *kv, int64_t lease)
@@ -55,6 +51,7 @@ struct tn__kv_listing *tn__kv_listing_begin(struct tn__kv *kv, int64_t lease)
     const struct tn__memory *memory = store->memory;
     struct tn__kv_listing *listing = memory->allocate(memory->context, NULL, sizeof(*listing));
     *listing = (struct tn__kv_listing){
+        .host = &kv->host,
         .store = store,
         .next = store->listings,
         .renewals_count = store->renewals_count,
@@ -70,25 +67,36 @@ struct tn__kv_listing *tn__kv_listing_begin(struct tn__kv *kv, int64_t lease)
     return listing;
 }
 
+struct tn__kv_listing *tn__kv_listing_begin_copy(struct tn__kv *kv)
+{
+    struct tn__kv_listing *listing = tn__kv_listing_begin(kv, 0);
+    listing->is_by_id = true;
+    return listing;
+}
+
 void tn__kv_listing_free(struct tn__kv_listing *listing)
 {
-    const struct tn__memory *memory = listing->store->memory;
+    const struct tn__kv_host *host = listing->host;
+    host->lock(host->context);
     struct tn__kv_listing **link = &listing->store->listings;
     while (*link != listing) {
         link = &(*link)->next;
     }
     *link = listing->next;
     tn__kv_unpin(listing->store, &listing->pin);
+    host->unlock(host->context);
     tn__kv_tree_clear(&listing->items);
     tn__arena_clear(&listing->arena);
-    (void)memory->allocate(memory->context, listing, 0);
+    (void)host->memory->allocate(host->memory->context, listing, 0);
 }
 
 static void list_lease(struct tn__kv_listing *listing, const struct tn__kv_lease *lease)
 {
     if (lease->renewal <= listing->renewals_count) {
-        struct listed_lease *listed = tn__kv_take(&listing->arena, sizeof(*listed));
-        *listed = (struct listed_lease){lease->due, lease->id};
+        struct tn__kv_listed_lease *listed = tn__kv_take(&listing->arena, sizeof(*listed));
+        *listed =
+            (struct tn__kv_listed_lease){lease->id, lease->ttl, lease->renewal,
+                                         listing->is_by_id ? (uint64_t)lease->id : lease->due};
         tn__kv_tree_insert(&listing->items, listed);
     }
 }
@@ -191,7 +199,8 @@ bool tn__kv_listing_next(struct tn__kv_listing *listing, uint32_t items_max, siz
     for (; taken < count && part->bytes < bytes_max; taken++) {
         const void *item = tn__kv_tree_next(&listing->walk);
         if (listing->lease == 0) {
-            part->leases.at[part->leases.count++].id = ((const struct listed_lease *)item)->id;
+            part->leases.at[part->leases.count++].id =
+                ((const struct tn__kv_listed_lease *)item)->id;
         } else {
             part->keys.at[part->keys.count++] = tn__kv_key_span(item);
             part->bytes += tn__kv_key_span(item).count;
@@ -202,4 +211,16 @@ bool tn__kv_listing_next(struct tn__kv_listing *listing, uint32_t items_max, siz
     bool goes_on = listing->given_count + taken < listing->items.count;
     listing->given_count = goes_on ? listing->given_count + taken : 0;
     return goes_on;
+}
+
+const struct tn__kv_listed_lease *tn__kv_listing_next_lease(struct tn__kv_listing *listing)
+{
+    tn_assert(listing->state == LISTING_GIVES && listing->lease == 0);
+    if (listing->given_count == 0) {
+        tn__kv_tree_seek(&listing->items, (struct tn__kv_place){0}, &listing->walk);
+    }
+    const struct tn__kv_listed_lease *lease = tn__kv_tree_next(&listing->walk);
+    listing->given_count = lease != NULL ? listing->given_count + 1 : 0;
+    listing->store->counters.looks += 1;
+    return lease;
 }

@@ -26,8 +26,8 @@ struct tn__kv_snapshot_options {
     uint64_t ceiling; /* F1: the fencing tokens so far are below it */
     uint8_t salt[16]; /* random, so the secret that a restore derives from the file is unknown */
     bool only_users;  /* the file is that of a new store with these users and roles */
-    /* The seconds that are left of a lease. It is called by tn__kv_snapshot_begin(), with the lock.
-     * NULL: the time of each lease begins anew. */
+    /* The seconds that are left of a lease. The steps call it twice for each, with the lock, and
+     * need the same answer. NULL: the time of each lease begins anew. */
     int64_t (*time_left)(void *context, int64_t lease);
     void *context;
 };

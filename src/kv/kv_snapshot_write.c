@@ -2,8 +2,8 @@
  *
  *     SORTS --> COUNTS: all buckets, for the layout --> WRITES: all buckets again --> ENDS
  *
- * As a copy (kv_checkpoint.c), a snapshot takes what is not versioned when it begins, and pins the
- * rest. The file has all records in the order of revisions. The journal has that order, but the
+ * As a copy (kv_checkpoint.c), a snapshot takes users and alarms when it begins, lists the leases,
+ * and pins the rest. The file has all records in the order of revisions. The journal has that order, but the
  * keys that are older than the journal must be sorted first. That takes a pointer for each of
  * them. */
 #include "kv/kv_snapshot.h"
@@ -14,6 +14,7 @@
 #include "etcd/buckets.h"
 #include "etcd/protobuf.h"
 #include "kv/kv_internal.h"
+#include "kv/kv_listing.h"
 #include "kv/kv_pause.h"
 #include "kv/kv_range.h"
 
@@ -36,7 +37,7 @@ struct snapshot_alarm {
 /* Where a pass is. */
 struct snapshot_pass {
     uint32_t bucket;
-    uint64_t done;                   /* leases, or changes of the journal, in this bucket */
+    uint64_t done;                   /* changes of the journal, in the bucket of keys */
     struct tn__kv_walk old;          /* the next of the old keys */
     struct tn__bucket_revision last; /* of the last record */
 };
@@ -50,8 +51,7 @@ struct tn__kv_snapshot {
     uint64_t changes_first; /* places in the journal */
     uint64_t changes_end;
     struct tn__kv_auth auth;
-    struct tn__arena arena; /* has the leases */
-    TN__ETCD_LIST(struct tn__bucket_lease) leases;
+    struct tn__kv_listing *leases; /* NULL: the file has only users */
     uint32_t alarms_count;
     struct snapshot_alarm alarms[TN_KV_ALARMS_MAX]; /* sorted */
 
@@ -71,22 +71,6 @@ static struct tn__kv_place place_of_old(const void *item)
 {
     const struct tn__kv_version *version = item;
     return (struct tn__kv_place){.number = (uint64_t)version->mod_revision};
-}
-
-static void take_leases(struct tn__kv_snapshot *snapshot)
-{
-    const struct tn__kv_snapshot_options *options = &snapshot->options;
-    const struct tn__kv_tree *leases = &snapshot->store->leases;
-    struct tn__kv_walk walk;
-    snapshot->leases.at =
-        tn__kv_take(&snapshot->arena, (size_t)leases->count * sizeof(snapshot->leases.at[0]) + 1);
-    tn__kv_tree_seek(leases, (struct tn__kv_place){0}, &walk);
-    for (const struct tn__kv_lease *lease; (lease = tn__kv_tree_next(&walk)) != NULL;) {
-        int64_t left =
-            options->time_left != NULL ? options->time_left(options->context, lease->id) : 0;
-        snapshot->leases.at[snapshot->leases.count++] =
-            (struct tn__bucket_lease){lease->id, lease->ttl, left};
-    }
 }
 
 static struct tn__span key_of_alarm(const struct snapshot_alarm *alarm)
@@ -123,7 +107,6 @@ struct tn__kv_snapshot *tn__kv_snapshot_begin(struct tn__kv *kv,
         .compacted = -1,
         .old = {.memory = memory, .place_of = place_of_old},
     };
-    tn__arena_init(&snapshot->arena, memory, SIZE_MAX);
     tn__kv_auth_init(&snapshot->auth, memory);
     kv->host.lock(kv->host.context);
     struct tn__kv_store *store = kv->store;
@@ -137,7 +120,7 @@ struct tn__kv_snapshot *tn__kv_snapshot_begin(struct tn__kv *kv,
         snapshot->compacted = store->compacted;
         snapshot->changes_first = tn__kv_journal_find(&store->journal, store->compacted);
         snapshot->changes_end = store->journal.end;
-        take_leases(snapshot);
+        snapshot->leases = tn__kv_listing_begin_copy(kv);
         take_alarms(snapshot);
     }
     kv->host.unlock(kv->host.context);
@@ -278,14 +261,26 @@ static bool save_keys(struct tn__kv_snapshot *snapshot)
 
 static bool save_leases(struct tn__kv_snapshot *snapshot)
 {
-    uint64_t *done = &snapshot->pass.done;
-    for (uint32_t i = 0; i < SNAPSHOT_STEP_RECORDS && *done < snapshot->leases.count; i++) {
-        const struct tn__bucket_lease *lease = &snapshot->leases.at[(*done)++];
+    const struct tn__kv_snapshot_options *options = &snapshot->options;
+    if (snapshot->leases == NULL) {
+        return false;
+    }
+    if (tn__kv_listing_gather(snapshot->leases, SNAPSHOT_STEP_RECORDS)) {
+        return true;
+    }
+    for (uint32_t i = 0; i < SNAPSHOT_STEP_RECORDS; i++) {
+        const struct tn__kv_listed_lease *lease = tn__kv_listing_next_lease(snapshot->leases);
+        if (lease == NULL) {
+            return false;
+        }
+        int64_t left =
+            options->time_left != NULL ? options->time_left(options->context, lease->id) : 0;
+        const struct tn__bucket_lease record = {lease->id, lease->ttl, left};
         uint8_t id[8];
         tn__bucket_put_number(id, (uint64_t)lease->id);
-        save_message(snapshot, (struct tn__span){id, sizeof(id)}, &tn__bucket_lease_type, lease);
+        save_message(snapshot, (struct tn__span){id, sizeof(id)}, &tn__bucket_lease_type, &record);
     }
-    return *done < snapshot->leases.count;
+    return true;
 }
 
 /* The revision is that of the last record, or the compacted one after tn__kv_raise(). */
@@ -390,12 +385,14 @@ void tn__kv_snapshot_end(struct tn__kv_snapshot *snapshot)
 {
     const struct tn__kv_host *host = &snapshot->kv->host;
     tn__kv_tree_clear(&snapshot->old);
+    if (snapshot->leases != NULL) {
+        tn__kv_listing_free(snapshot->leases);
+    }
     host->lock(host->context);
     tn__kv_unpin(snapshot->store, &snapshot->pin);
     host->unlock(host->context);
     tn__bolt_free(&snapshot->writer);
     tn__kv_auth_clear(&snapshot->auth);
-    tn__arena_clear(&snapshot->arena);
     if (snapshot->next_key.bytes != NULL) {
         (void)host->memory->allocate(host->memory->context, snapshot->next_key.bytes, 0);
     }

@@ -85,9 +85,7 @@ static void end_list(struct tn__etcd_call *call)
 {
     struct list_answer *list = call->detail;
     tn__arena_clear(&list->arena);
-    tn__etcd_lock(call->service);
     tn__kv_listing_free(list->listing);
-    tn__etcd_unlock(call->service);
 }
 
 void tn__etcd_answer_list(struct tn__etcd_call *call,

@@ -485,11 +485,81 @@ static void test_watchers_follow_the_imported_state(void **state)
     stage_close(&to);
 }
 
+#define MANY_LEASES 10000
+
+struct churn {
+    struct stage stage; /* the first member */
+    uint64_t random;    /* 0: nothing changes */
+    uint64_t looks;     /* at the last release of the lock */
+    uint32_t steps_count;
+};
+
+/* Between two steps leases end, begin anew with another TTL, and are renewed. */
+static void churn_leases(struct stage *stage)
+{
+    struct churn *churn = (struct churn *)stage;
+    assert_in_range(tn__kv_looks(stage->kv) - churn->looks, 0, 2048);
+    churn->steps_count += 1;
+    for (int i = 0; churn->random != 0 && i < 300; i++) {
+        int64_t id = (int64_t)tn__random_below(&churn->random, MANY_LEASES + 9) - MANY_LEASES / 2;
+        const struct tn__kv_renewals renewals = {
+            {&(struct tn__etcd_lease_keep_alive_request){id}, 1}};
+        const struct tn__etcd_lease_grant_request grant = {.ttl = 5, .id = id};
+        const struct tn__etcd_lease_revoke_request revoke = {id};
+        const struct tn__etcd_alarm_request alarm = {TN_ETCD_ALARM_ACTIVATE, 1, 7};
+        const enum tn__kv_command commands[] = {TN_KV_LEASE_RENEW, TN_KV_LEASE_GRANT,
+                                                TN_KV_LEASE_REVOKE, TN_KV_ALARM};
+        stage->command.length = 0;
+        tn__kv_command(commands[i % 4], (const void *[]){&renewals, &grant, &revoke, &alarm}[i % 4],
+                       &memory, &stage->command);
+        stage_execute(stage, stage->command.bytes, stage->command.length);
+    }
+    churn->looks = tn__kv_looks(stage->kv);
+}
+
+/* A checksum of the checkpoint or the file of a store with many leases. */
+static uint32_t save_many_leases(bool is_checkpoint, uint64_t random)
+{
+    struct churn churn = {.random = random};
+    struct stage *stage = &churn.stage;
+    struct tn_checkpoint file = {.room = SIZE_MAX};
+    stage_open(stage);
+    for (int64_t i = 0; i < MANY_LEASES; i++) {
+        int64_t id = i * 7919 % MANY_LEASES - MANY_LEASES / 2;
+        grant(stage, id != 0 ? id : INT64_MIN, 10 + i % 100);
+    }
+    churn.looks = tn__kv_looks(stage->kv);
+    stage->released = churn_leases;
+    if (is_checkpoint) {
+        void *pinned = stage->machine.pin(stage->kv, 0);
+        assert_int_equal(stage->machine.save(stage->kv, pinned, &file), TN_OK);
+        stage->machine.unpin(stage->kv, pinned);
+    } else {
+        file.bytes = save(stage, NULL);
+    }
+    uint32_t sum = tn__crc32c(0, file.bytes.bytes, file.bytes.length);
+    assert_true(churn.steps_count > MANY_LEASES / 1024);
+    buffer_free(&file.bytes);
+    stage_close(stage);
+    return sum;
+}
+
+/* The checksums pin the formats, with the order of the ids. */
+static void test_many_leases_are_saved_in_steps_as_they_were_at_the_beginning(void **state)
+{
+    (void)state;
+    for (uint64_t random = 0; random < 2; random++) {
+        assert_int_equal(save_many_leases(true, random), 0x2447dd0a);
+        assert_int_equal(save_many_leases(false, random), 0x8e86c7f7);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_watchers_follow_the_imported_state),
         cmocka_unit_test(test_a_file_has_the_state_of_its_beginning_while_commands_go_on),
+        cmocka_unit_test(test_many_leases_are_saved_in_steps_as_they_were_at_the_beginning),
         cmocka_unit_test(test_each_branch_has_two_children),
         cmocka_unit_test(test_hostile_pages_are_refused_with_a_reason),
         cmocka_unit_test(test_the_oddities_of_etcd_give_a_sound_state),
