@@ -205,6 +205,7 @@ static void sweep_for(struct tn__kv_store *store, uint64_t bytes_before)
 
 /* A committed command, understood. */
 struct committed_command {
+    uint64_t slot;
     struct tn__kv_client client;
     bool has_client;
     uint32_t code;
@@ -248,6 +249,7 @@ static void run_committed(struct tn__kv *kv, const struct committed_command *com
     void *response = committed->request != NULL ? tn__kv_take(arena, type->bytes) : NULL;
     struct tn__kv_store *store = tn__kv_begin_command(kv);
     uint64_t bytes_before = store->bytes;
+    store->slot = committed->slot;
     if (committed->request != NULL) {
         error = run_request(kv, committed->has_client ? &committed->client : NULL, committed->code,
                             committed->request, arena, response);
@@ -269,7 +271,7 @@ static void run_committed(struct tn__kv *kv, const struct committed_command *com
 static bool run_bytes(struct tn__kv *kv, const struct tn_execution *execution,
                       struct tn__buffer *result)
 {
-    struct committed_command committed = {0};
+    struct committed_command committed = {.slot = execution->slot};
     struct tn__arena arena;
     tn__arena_init(&arena, kv->host.memory, SIZE_MAX);
     bool is_known = read_committed(execution, &arena, &committed);

@@ -415,8 +415,9 @@ bool tn__kv_is_marked(const struct tn__kv *kv, int64_t id, uint64_t version);
 /* Y5: 0 if there is no such lease. */
 tn_time tn__kv_age(const struct tn__kv *kv, int64_t id);
 
-/* Y6: set the age, unless the lease was touched since the last tn__kv_begin_survey(). */
-void tn__kv_begin_survey(struct tn__kv *kv);
+/* Y6: set the age, unless the lease was touched since the last tn__kv_begin_survey(), or was
+ * granted behind its `slot`. */
+void tn__kv_begin_survey(struct tn__kv *kv, uint64_t slot);
 void tn__kv_set_age(struct tn__kv *kv, int64_t id, tn_time age);
 
 /* The next lease in a fixed order, which begins behind 0. Returns 0 at its end. */

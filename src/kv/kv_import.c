@@ -150,6 +150,7 @@ static bool finish_import(struct tn__kv *kv, const struct tn__kv_import *request
     kv->host.unlock(kv->host.context);
     struct tn__kv_store *store = tn__kv_store_new(kv->host.memory);
     store->renewals_count = former->renewals_count; /* an expiry on its way ends no new lease */
+    store->slot = former->slot;
     bool is_read = read_imported(kv, &imported, store);
     kv->host.lock(kv->host.context);
     tn__kv_unpin(former, &imported.pin);

@@ -166,15 +166,17 @@ tn_time tn__kv_age(const struct tn__kv *kv, int64_t id)
     return lease != NULL ? tn__kv_lease_age(kv->store, lease, now_of(kv)) : 0;
 }
 
-void tn__kv_begin_survey(struct tn__kv *kv)
+void tn__kv_begin_survey(struct tn__kv *kv, uint64_t slot)
 {
     kv->store->surveys_count += 1;
+    kv->store->survey_slot = slot;
 }
 
 void tn__kv_set_age(struct tn__kv *kv, int64_t id, tn_time age)
 {
     struct tn__kv_lease *lease = tn__kv_find_lease(kv->store, id);
-    if (lease != NULL && lease->survey != kv->store->surveys_count) {
+    if (lease != NULL && lease->survey != kv->store->surveys_count &&
+        lease->slot <= kv->store->survey_slot) {
         tn__kv_age_lease(kv->store, lease, age, now_of(kv));
     }
 }

@@ -455,8 +455,11 @@ void tn__kv_add_lease(struct tn__kv_store *store, int64_t id, int64_t ttl, int64
                       uint64_t renewal, tn_time now)
 {
     struct tn__kv_lease *lease = take_block(store, sizeof(*lease));
-    *lease = (struct tn__kv_lease){
-        .id = id, .ttl = ttl, .renewal = renewal, .survey = store->surveys_count};
+    *lease = (struct tn__kv_lease){.id = id,
+                                   .ttl = ttl,
+                                   .renewal = renewal,
+                                   .survey = store->surveys_count,
+                                   .slot = store->slot};
     lease->due = due_by_age(store, lease, (tn_time)(ttl - left) * TN_SECOND, now);
     tn__kv_tree_insert(&store->leases, lease);
     tn__kv_tree_insert(&store->dues, lease);

@@ -62,6 +62,7 @@ struct tn__kv_lease {
     /* The rest is this member's own. */
     tn_time due;      /* by its clock: the TTL and the drift after the last touch */
     uint64_t survey;  /* store->surveys_count at that touch */
+    uint64_t slot;    /* that has granted or imported it; 0: it was loaded */
     uint64_t mark;    /* the version in which it has proposed the end; 0: none */
     tn_time asked_at; /* when this member last proposed a renewal that was executed; 0: never */
 };
@@ -125,7 +126,9 @@ struct tn__kv_store {
     int64_t compacted; /* -1: never */
     bool changing;     /* the command that runs has made the next revision */
     uint64_t renewals_count;
+    uint64_t slot;          /* of the last command; 0: there was none since the loading */
     uint64_t surveys_count; /* of this member */
+    uint64_t survey_slot;   /* the last survey counts as begun behind it */
     uint32_t drift_ppm;
     uint64_t keys_count; /* that are not deleted */
     uint64_t bytes;

@@ -126,7 +126,9 @@ static void finish_survey(struct tn__service *service)
     tn__etcd_member_surveyed(service);
 }
 
-/* Y7. Before the level all renewals were in the log, so the leader of that time knows them. */
+/* Y7. Before the level all renewals were in the log, so the leader of that time knows them. The
+ * survey begins with the version, even if the service finds that later: no former leader has known
+ * a lease that was granted since. */
 static void begin_to_lead(struct tn__service *service)
 {
     const struct tn__standing *standing = &service->renewals.standing;
@@ -134,7 +136,7 @@ static void begin_to_lead(struct tn__service *service)
         finish_survey(service);
         return;
     }
-    tn__kv_begin_survey(service->kv);
+    tn__kv_begin_survey(service->kv, standing->version);
     enter_survey_state(service, TN_ETCD_SURVEY_ASKS_VOTERS);
 }
 
@@ -178,7 +180,7 @@ static void on_caught_up(struct tn__etcd_ask *ask, enum tn__etcd_error error)
         tn__etcd_lock(service);
         tn__etcd_look_at_standing(service);
         if (survey->state == TN_ETCD_SURVEY_CATCHES_UP) { /* Y8: no replay touches any more */
-            tn__kv_begin_survey(service->kv);
+            tn__kv_begin_survey(service->kv, service->renewals.standing.committed);
             enter_survey_state(service, TN_ETCD_SURVEY_ASKS_LEADER);
         }
         if (early.length > 0) {

@@ -219,6 +219,7 @@ static void execute_command(struct member *member, const struct entry *entry)
 {
     bool had_lease = has_lease(place_of(member));
     member->stage.level = member->standing.level;
+    member->stage.slot = member->standing.executed - 1;
     stage_execute(&member->stage, entry->command.bytes, entry->command.length);
     if (had_lease && !has_lease(place_of(member)) && place_of(member) == world.owner &&
         member->standing.executed == world.committed) {

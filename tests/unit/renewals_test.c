@@ -496,6 +496,29 @@ static void Y6_a_touch_outlasts_the_result(void **state)
     expect_end_in_time();
 }
 
+/* A executes its record and the grant before its service looks, and no voter is sure. */
+static void Y6_a_grant_of_the_same_version_outlasts_the_result(void **state)
+{
+    (void)state;
+    revoke_lease();
+    commit(TN_KV_LEASE_GRANT, &(struct tn__etcd_lease_grant_request){.id = LEASE + 1, .ttl = TTL});
+    for (uint32_t i = 0; i < MEMBERS; i++) {
+        stop(i);
+    }
+    for (uint32_t i = 0; i < MEMBERS; i++) {
+        restart(i);
+    }
+    a->upto = world.committed;
+    lead(A);
+    commit(TN_KV_LEASE_GRANT,
+           &(struct tn__etcd_lease_grant_request){.id = LEASE, .ttl = TTL, .remaining_ttl = HALF});
+    a->upto = UINT64_MAX;
+    execute_next(a);
+    execute_next(a);
+    pass_ms(500);
+    assert_int_equal(time_to_live(B), HALF - 1);
+}
+
 static void Y7_only_sure_voters_tell(void **state)
 {
     (void)state;
@@ -681,6 +704,7 @@ int main(void)
         STORY(Y5_an_answer_is_for_one_run),
         STORY(Y5_an_answer_waits_for_the_slot),
         STORY(Y6_a_touch_outlasts_the_result),
+        STORY(Y6_a_grant_of_the_same_version_outlasts_the_result),
         STORY(Y7_only_sure_voters_tell),
         STORY(Y8_members_survey_after_a_start_and_each_change),
         STORY(Y8_a_member_catches_up_first),
