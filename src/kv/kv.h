@@ -54,7 +54,9 @@ struct tn__kv_host {
         void *context); /* as `lock`, but a thread that waits goes first; NULL: `lock` */
     void (*changed)(void *context); /* a command has succeeded, or a checkpoint was loaded; it is
                                        called without the lock */
-    uint32_t txn_ops_max;           /* operations in one list of a transaction. [128] */
+    void (*stepped)(
+        void *context);     /* a long command has taken a step; without the lock; NULL: no call */
+    uint32_t txn_ops_max;   /* operations in one list of a transaction. [128] */
     uint32_t lease_ttl_min; /* seconds: shorter leases get this; equal at all members. [2] */
     uint32_t drift_ppm;     /* a clock may gain so much, so a lease lasts so much longer on it */
 };

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "etcd/buckets.h"
+#include "kv/kv_pause.h"
 #include "kv/kv_range.h"
 #include "kv/kv_snapshot_internal.h"
 
@@ -14,6 +15,7 @@
 
 /* The file of a last part. The pin keeps its parts, which never change. */
 struct imported {
+    const struct tn__kv_host *host;
     const struct tn__kv_import *request;
     struct tn__span *parts; /* request->part + 1 */
     struct tn__kv_pin pin;
@@ -79,6 +81,7 @@ static int read_parts(void *context, uint64_t at, void *bytes, size_t count)
 {
     const struct imported *imported = context;
     uint64_t part_bytes = imported->parts[0].count;
+    tn__kv_report_step(imported->host);
     for (uint8_t *to = bytes; count > 0;) {
         uint64_t part = at / part_bytes;
         part = part < imported->request->part ? part : imported->request->part;
@@ -107,6 +110,7 @@ static bool read_imported(const struct tn__kv *kv, struct imported *imported,
     for (uint64_t i = 0; i <= request->part; i++) {
         checksum = tn__crc32c(checksum, imported->parts[i].at, imported->parts[i].count);
         source.bytes += imported->parts[i].count;
+        tn__kv_report_step(imported->host);
     }
     tn__text_init(&why, reason, sizeof(reason));
     return checksum == request->checksum &&
@@ -142,7 +146,8 @@ static bool finish_import(struct tn__kv *kv, const struct tn__kv_import *request
                           struct tn__arena *arena)
 {
     struct tn__kv_store *former = kv->store;
-    struct imported imported = {.request = request, .parts = find_parts(former, request, arena)};
+    struct imported imported = {
+        .host = &kv->host, .request = request, .parts = find_parts(former, request, arena)};
     if (imported.parts == NULL || request->secret.count != TN_KV_SECRET_BYTES) {
         return false;
     }

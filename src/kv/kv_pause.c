@@ -9,6 +9,13 @@ void tn__kv_lock_in_turn(const struct tn__kv_host *host)
     (host->lock_in_turn != NULL ? host->lock_in_turn : host->lock)(host->context);
 }
 
+void tn__kv_report_step(const struct tn__kv_host *host)
+{
+    if (host->stepped != NULL) {
+        host->stepped(host->context);
+    }
+}
+
 struct tn__kv_store *tn__kv_begin_command(struct tn__kv *kv)
 {
     kv->host.lock(kv->host.context);
@@ -70,6 +77,7 @@ bool tn__kv_pause(struct tn__kv_store *store)
 
 void tn__kv_resume(struct tn__kv_store *store)
 {
+    tn__kv_report_step(store->command.host);
     tn__kv_lock_in_turn(store->command.host);
     tn_assert(store->command.state == TN_KV_PAUSES && !store->changing);
     store->command.state = TN_KV_RUNS;

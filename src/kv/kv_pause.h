@@ -39,6 +39,9 @@
 /* Take the lock for a further step of long work. */
 void tn__kv_lock_in_turn(const struct tn__kv_host *host);
 
+/* Report a step of the command to the host. Without the lock. */
+void tn__kv_report_step(const struct tn__kv_host *host);
+
 /* These take and release the lock. Returns the store. */
 struct tn__kv_store *tn__kv_begin_command(struct tn__kv *kv);
 void tn__kv_end_command(struct tn__kv_store *store);

@@ -10,6 +10,9 @@
  * may have got it and died. All attempts have the same once-only id, so the command is executed
  * once.
  *
+ * While the member is busy with a long command (etcd_member.c), the time of a client's ask does not
+ * count. An attempt to propose is long then, since each one puts the command into the log again.
+ *
  * The group takes a limited number of commands. Further ones wait in the *backlog*, in their order.
  * That wait does not count as their time while the commands before them succeed.
  *
@@ -24,6 +27,9 @@
 
 /* The longest ask, besides two election timeouts. */
 #define ASK_NS_MAX (5 * TN_SECOND)
+
+/* An attempt to propose while the member is busy. It is cancelled when that ends. */
+#define BUSY_ATTEMPT_NS (60 * TN_SECOND)
 
 /* Commands wait while so many bytes are under way, or as many commands as ids are kept. */
 #define PROPOSED_BYTES_MAX (32U << 20)
@@ -98,7 +104,7 @@ static bool may_try_again(const struct tn__etcd_ask *ask, int error)
     switch (error) {
     case TN_ERROR_EVICTED:
         return !ask->may_happen && tn__etcd_has_patience(ask->service, ask->begun_at);
-    case TN_ERROR_CANCELLED: /* tn__service_led() */
+    case TN_ERROR_CANCELLED: /* tn__etcd_cancel_attempts() */
         return true;
     case TN_ERROR_UNKNOWN:
     case TN_ERROR_NO_QUORUM:
@@ -137,14 +143,19 @@ static void delist(struct tn__etcd_ask *ask)
     }
 }
 
+void tn__etcd_cancel_attempts(struct tn__service *service)
+{
+    for (struct tn__etcd_ask *ask = service->proposed; ask != NULL; ask = ask->after) {
+        TN__HOST_WITH(service, cancel, ask);
+    }
+}
+
 /* The new leader may not have what was sent to the former one: propose all commands again. */
 void tn__service_led(struct tn__service *service, tn_time now)
 {
     tn__etcd_event_begin(service, now);
     service->member.has_had_leader = service->is_open;
-    for (struct tn__etcd_ask *ask = service->proposed; ask != NULL; ask = ask->after) {
-        TN__HOST_WITH(service, cancel, ask);
-    }
+    tn__etcd_cancel_attempts(service);
     tn__etcd_renewals_hasten(service);
     tn__etcd_event_end(service);
 }
@@ -159,7 +170,10 @@ static void attempt_command(struct tn__etcd_ask *ask)
     }
     ask->state = ask->client == 0 ? TN_ETCD_ASK_REGISTERS : TN_ETCD_ASK_PROPOSES;
     enlist(ask);
-    TN__HOST_WITH(service, propose, ask, tn__etcd_hold(service->options.election_ns));
+    /* A renewal in the log is repeated instead, as the leader may be done (etcd_lease.c). */
+    bool is_long = service->member.is_busy && ask != &service->renewals.line.ask;
+    TN__HOST_WITH(service, propose, ask,
+                  is_long ? BUSY_ATTEMPT_NS : tn__etcd_hold(service->options.election_ns));
 }
 
 /* The first read of an attempt goes to the host, and has the others behind it. A host that has

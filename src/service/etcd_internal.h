@@ -57,6 +57,9 @@ bool tn__etcd_read(struct tn__etcd_ask *ask);
 /* May what was begun then still wait for the group? Without a leader it ends sooner. */
 bool tn__etcd_has_patience(const struct tn__service *service, tn_time begun_at);
 
+/* End the attempts of the clients' commands soon. Further attempts follow. */
+void tn__etcd_cancel_attempts(struct tn__service *service);
+
 /* Free what the ask holds. It is not under way. */
 void tn__etcd_ask_clear(struct tn__etcd_ask *ask);
 
@@ -123,6 +126,8 @@ void tn__etcd_renewals_end(struct tn__service *service);
 void tn__etcd_take_own_notes(struct tn__service *service);
 /* The store has opened, or the group has another leader: ask again at once. */
 void tn__etcd_renewals_hasten(struct tn__service *service);
+/* Once a second while the member is busy with a long command. */
+void tn__etcd_renewals_wait(struct tn__service *service);
 tn_time tn__etcd_renewals_deadline(const struct tn__service *service);
 void tn__etcd_renewals_timer(struct tn__service *service);
 void tn__etcd_renewals_check(const struct tn__service *service);

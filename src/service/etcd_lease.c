@@ -219,10 +219,13 @@ static void end_request(struct tn__service *service, const struct tn__note *answ
 
 void tn__etcd_take_renewed(struct tn__service *service, const struct tn__note *note)
 {
-    const struct tn__etcd_line *line = &service->renewals.line;
+    struct tn__etcd_line *line = &service->renewals.line;
     if (line->request.length > 0 && line->ask.state == TN_ETCD_ASK_IDLE) {
         const struct tn__note request = tn__note_of(&line->request);
-        if (tn__note_id_equal(request.id, note->id) && request.count == note->count) {
+        bool is_for_it = tn__note_id_equal(request.id, note->id);
+        if (is_for_it && note->kind == TN_NOTE_BUSY) {
+            line->asked_at = service->now; /* Y11 */
+        } else if (is_for_it && request.count == note->count) {
             end_request(service, note, TN_ETCD_ERROR_NONE);
         }
     }
@@ -236,6 +239,11 @@ static void on_renewed(struct tn__etcd_ask *ask, enum tn__etcd_error error)
     const struct tn__note answer = tn__note_of(&line->request);
     struct tn__kv_renewed renewed = {0};
     struct tn__arena arena;
+    if (error == TN_ETCD_ERROR_TIMEOUT && tn__etcd_has_patience(service, line->asked_at)) {
+        tn__etcd_ask_clear(ask); /* Y11: a new command renews at a leader that is done already */
+        propose_request(service);
+        return;
+    }
     tn__etcd_arena_init(service, &arena);
     if (error == TN_ETCD_ERROR_NONE) {
         error = tn__kv_result(TN_KV_LEASE_RENEW, ask->result.bytes.bytes, ask->result.bytes.length,

@@ -14,8 +14,8 @@
  * Fitness. Once a second the service finds out whether the member is
  *
  *   LEADERLESS  it has known no leader for three election timeouts;
- *   BEHIND      its log has failed, or for as long and two seconds it has executed nothing of what
- *               is committed: its disk is full or hangs, or it waits for a checkpoint;
+ *   BEHIND      its log has failed, or for as long and two seconds it has executed no slot and no
+ *               step of what is committed: its disk is full or hangs, or it waits for a checkpoint;
  *   HALTED      its store executes nothing until the next start.
  *
  * Then clients are sent elsewhere, and the calls end that would wait in silence:
@@ -25,7 +25,9 @@
  *   BEHIND      the same, if it follows        ends                            go on
  *   HALTED      "server stopped"               the same                        the same
  *
- * Commands and reads of the latest state end by their own time (etcd_ask.c). */
+ * Commands and reads of the latest state end by their own time (etcd_ask.c). That time does not
+ * count while the member is *busy*: it knows a leader, a command has taken steps since the last
+ * look, and a slot that was committed then is still not executed. */
 #include "service/etcd_internal.h"
 
 #include "base/assert.h"
@@ -41,7 +43,7 @@
 /* Election timeouts without a leader, or without progress. */
 #define ELECTIONS_MAX 3U
 
-/* One command or one write may take so much longer. */
+/* One step or one write may take so much longer. */
 #define SLOW_COMMAND_NS (2 * TN_SECOND)
 
 static struct tn__service_facts facts_of(const struct tn__service *service)
@@ -169,6 +171,17 @@ static tn_time patience_of(const struct tn__service *service)
     return ELECTIONS_MAX * service->options.election_ns;
 }
 
+static void set_busy(struct tn__service *service, bool is_busy)
+{
+    bool was_busy = service->member.is_busy;
+    service->member.is_busy = is_busy;
+    if (is_busy) {
+        tn__etcd_renewals_wait(service);
+    } else if (was_busy) {
+        tn__etcd_cancel_attempts(service); /* they are long */
+    }
+}
+
 /* The wait for a slot counts from the first look that finds it, as the process itself may have
  * stood still. */
 void tn__etcd_find_fitness(struct tn__service *service)
@@ -178,12 +191,17 @@ void tn__etcd_find_fitness(struct tn__service *service)
     tn_assert(service->is_open && member->led_at <= now && member->kept_up_at <= now);
     const struct tn__service_facts facts = facts_of(service);
     bool lacks = facts.executed < facts.committed || facts.executed < facts.ahead;
-    if (tn__etcd_is_led(service)) {
+    bool has_stepped = facts.steps != member->steps;
+    bool is_led = tn__etcd_is_led(service);
+    if (is_led) {
         member->led_at = now;
     }
-    if (!lacks || facts.executed + 1 != member->lacked_slot) {
+    if (!lacks || facts.executed + 1 != member->lacked_slot || has_stepped) {
         member->kept_up_at = now;
     }
+    set_busy(service, is_led && has_stepped && facts.executed < member->committed);
+    member->steps = facts.steps;
+    member->committed = facts.committed;
     member->lacked_slot = lacks ? facts.executed + 1 : 0;
     bool is_behind =
         facts.has_failed || now >= member->kept_up_at + patience_of(service) + SLOW_COMMAND_NS;

@@ -29,6 +29,7 @@ enum tn__note_kind {
     TN_NOTE_ASK_LEADER, /* Y8, with a slot */
     TN_NOTE_AGES,       /* Y5. Values: nanoseconds */
     TN_NOTE_UNSURE,     /* instead of AGES, without items */
+    TN_NOTE_BUSY,       /* Y11, before RENEWED, without items */
     TN_NOTE_KINDS_END,
 };
 

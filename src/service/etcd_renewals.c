@@ -125,7 +125,7 @@ static void take_note(struct tn__service *service, tn_node_id from, const struct
         [TN_NOTE_ASK_LEADER] = tn__etcd_take_ask, [TN_NOTE_AGES] = tn__etcd_take_ages,
         [TN_NOTE_UNSURE] = tn__etcd_take_ages,
     };
-    if (note->kind == TN_NOTE_RENEWED) {
+    if (note->kind == TN_NOTE_RENEWED || note->kind == TN_NOTE_BUSY) {
         tn__etcd_take_renewed(service, note);
         return;
     }
@@ -173,6 +173,14 @@ void tn__etcd_renewals_hasten(struct tn__service *service)
     if (service->renewals.line.again_at != TN_TIME_NEVER) {
         tn__etcd_line_again(service);
     }
+}
+
+/* The command may end just before the next tick. A client that has given up then has a tick's time
+ * to come again, also to a member that has only just begun to lead. */
+void tn__etcd_renewals_wait(struct tn__service *service)
+{
+    service->renewals.line.asked_at = service->now;                       /* Y11 */
+    service->renewals.no_end_before = service->now + 2 * TN_ETCD_TICK_NS; /* Y10 */
 }
 
 tn_time tn__etcd_renewals_deadline(const struct tn__service *service)

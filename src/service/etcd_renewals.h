@@ -1,6 +1,6 @@
 /* Renewals of leases, from the feature level TN_FEATURE_HELD_RENEWALS on. A renewal is written to
  * no disk. A majority holds it in memory, and each new leader asks a majority what it holds.
- * docs/renewals.md has the rules Y1 to Y9.
+ * docs/renewals.md has the rules Y1 to Y11.
  *
  *   client --> line (etcd_lease.c) --RENEW--> round (etcd_rounds.c) --HOLD--> voters
  *          <--                    <-RENEWED-- at the leader         <-HELD--
@@ -61,6 +61,7 @@ bool tn__etcd_is_majority(const struct tn__service *service, uint32_t count);
 /* ---- etcd_lease.c: without the lock ---------------------------------------------------------- */
 
 void tn__etcd_line_init(struct tn__service *service);
+/* RENEWED or BUSY. */
 void tn__etcd_take_renewed(struct tn__service *service, const struct tn__note *note);
 /* Its time has come, or there is another leader. */
 void tn__etcd_line_again(struct tn__service *service);

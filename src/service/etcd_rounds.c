@@ -9,7 +9,8 @@
  * All rounds are dropped when the leader's version or the voters change.
  *
  * Behind a long command, renewals wait in their round, and further ones in the lines. That wait
- * must end no lease. So the keeper holds still until they have had time to come. */
+ * must end no lease. So the keeper holds still until they have had time to come. Another
+ * member may be done with the command, so the leader answers each of its RENEWs with BUSY. */
 #include "service/etcd_renewals.h"
 
 #include "base/assert.h"
@@ -109,7 +110,8 @@ void tn__etcd_begin_rounds(struct tn__service *service)
     for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
         struct tn__etcd_round *round = &renewals->rounds[i];
         if (round->state == TN_ETCD_ROUND_WAITS && service->now - round->came_at > LONG_WAIT_NS) {
-            renewals->no_end_before = service->now + TN_KV_GRACE_NS;
+            renewals->no_end_before =
+                tn__larger(renewals->no_end_before, service->now + TN_KV_GRACE_NS);
         }
         if (round->state == TN_ETCD_ROUND_WAITS && round->slot <= renewals->standing.executed) {
             begin_holding(service, round);
@@ -137,6 +139,9 @@ void tn__etcd_take_renew(struct tn__service *service, tn_node_id from, const str
 {
     const struct tn__standing *standing = &service->renewals.standing;
     struct tn__etcd_round *round = round_of(service, from);
+    if (service->member.is_busy && from != standing->self) { /* Y11 */
+        tn__etcd_answer_note(service, from, TN_NOTE_BUSY, note->id);
+    }
     if (standing->version == 0 || round == NULL) { /* Y1 */
         return;
     }

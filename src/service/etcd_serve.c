@@ -431,6 +431,9 @@ void tn__etcd_tick(struct tn__etcd_call *call)
     if (!tn__etcd_is_open(call) || call->route == NULL) {
         return;
     }
+    if (service->member.is_busy && (call->route->traits & TN_ETCD_PROBE) == 0) {
+        call->ask.begun_at = service->now; /* it waits as long as its client does */
+    }
     enum tn__etcd_error obstacle = tn__etcd_obstacle(call, call->state == TN_ETCD_NEW);
     if (service->now >= call->deadline) {
         tn__etcd_refuse(call, CODE_DEADLINE_EXCEEDED, "context deadline exceeded");

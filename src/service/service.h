@@ -90,8 +90,8 @@ struct tn__etcd_ask {
     struct tn__kv_long_result result; /* of a command */
     uint64_t client;                  /* its once-only id; 0: none */
     uint64_t sequence;
-    uint64_t leader_version; /* the group executes it only under that leader; 0: under any */
-    tn_time begun_at;
+    uint64_t leader_version;     /* the group executes it only under that leader; 0: under any */
+    tn_time begun_at;            /* its patience counts from here; waits may move it */
     bool may_happen;             /* an attempt ended with TN_ERROR_UNKNOWN */
     void *attempt;               /* the host's */
     struct tn__etcd_ask *before; /* in service->proposed, or in its backlog */
@@ -116,6 +116,7 @@ struct tn__service_facts {
     uint64_t committed;    /* the same */
     uint64_t ahead;        /* the highest slot that another member is known to have committed */
     uint32_t level;        /* the feature level whose commands this member may propose */
+    uint32_t steps;        /* calls of tn__kv_host.stepped; the count wraps */
     bool has_joined;       /* this member is among those of the slot behind `committed` */
     bool needs_checkpoint; /* no member has the next slots any more */
     bool has_failed;       /* the log takes no part any more: TN_LOG_STATE_STOPPED */
@@ -294,7 +295,7 @@ struct tn__etcd_renewals {
     struct tn__etcd_round rounds[TN_MEMBERS_MAX]; /* by the place of the member that has asked */
     tn_time rounds_at;                            /* then those that wait are looked at */
     tn_member_set spared;                         /* the last round has not needed these places */
-    tn_time no_end_before;                        /* one has waited long */
+    tn_time no_end_before;                        /* renewals have waited long */
 };
 
 /* The parts of one look of the keeper, in their order. */
@@ -343,8 +344,11 @@ struct tn__etcd_own_state {
     enum tn__etcd_fitness fitness; /* at the last look */
     bool has_had_leader;           /* tn__service_led() was given since the opening */
     tn_time led_at;                /* the last look that has found a leader */
-    tn_time kept_up_at;            /* the last one that has found no wait, or a new one */
+    tn_time kept_up_at;            /* the last one that has found no wait, or progress */
     uint64_t lacked_slot; /* the next to execute, if it was committed at the last look; else 0 */
+    uint64_t committed;   /* at the last look */
+    uint32_t steps;       /* the same */
+    bool is_busy;         /* with a long command, at the last look */
 };
 
 /* What the feed is telling its followers (etcd_feed.h). */

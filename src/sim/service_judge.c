@@ -127,6 +127,16 @@ static void see_asked(struct tn__service_judge *judge, const struct tn__sight *s
 
 /* ---- What clients get ------------------------------------------------------------------------ */
 
+/* Does a member take steps in a long command? There is no fault meanwhile. */
+static bool has_long_command(const struct tn__service_judge *judge)
+{
+    bool has = false;
+    for (uint32_t i = 0; i < judge->world->nodes_count && !has; i++) {
+        has = tn__world_is_up(judge->world, i) && tn__world_service(judge->world, i)->takes_steps;
+    }
+    return has;
+}
+
 static void judge_error(struct tn__service_judge *judge, const struct tn__judged_call *call,
                         const struct tn__world_parcel *parcel)
 {
@@ -141,6 +151,9 @@ static void judge_error(struct tn__service_judge *judge, const struct tn__judged
     bool is_away = error == TN_ETCD_ERROR_NO_LEADER || error == TN_ETCD_ERROR_STOPPED;
     if (is_away && call->sent_at >= tn__time_after(judge->steady_at, 2 * TICK_NS)) {
         CALL_BREAKS("silent", "\"%s\" in a steady cluster", parcel->text);
+    }
+    if ((is_away || error == TN_ETCD_ERROR_TIMEOUT) && has_long_command(judge)) {
+        CALL_BREAKS("silent", "\"%s\" while a command takes its steps", parcel->text);
     }
     tn_time timeout = call->stream->options.timeout_ns;
     tn_time step = judge->world->processes[0].clock.granularity;
@@ -337,7 +350,7 @@ static void patrol_members(struct tn__service_judge *judge)
         }
         uint64_t executed = tn__executor_executed(executor);
         bool is_stuck = executed == member->executed && executed < tn__executor_committed(executor);
-        member->stuck = is_stuck ? member->stuck + PATROL_NS : 0;
+        member->stuck = is_stuck && !has_long_command(judge) ? member->stuck + PATROL_NS : 0;
         member->executed = executed;
         if (world->now >= tn__time_after(judge->steady_at, 2 * TICK_NS) &&
             tn__world_is_member(world, i) &&
@@ -375,7 +388,7 @@ static void patrol(void *context, uint64_t word)
         if (call->stream->is_over || call->stream->call == NULL) {
             continue;
         }
-        if (tn__world_runs(world, call->stream->options.process)) {
+        if (tn__world_runs(world, call->stream->options.process) && !has_long_command(judge)) {
             patrol_call(judge, call);
         } else {
             call->waited = 0;

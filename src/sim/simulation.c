@@ -389,6 +389,36 @@ static void hinder(struct tn__simulation *simulation, uint32_t process)
     tn__service_judge_calm(simulation->service, true);
 }
 
+static void set_stepping(struct tn__world *world, uint32_t process, bool takes_steps)
+{
+    if (tn__world_is_up(world, process)) {
+        struct tn__world_service *host = tn__world_service(world, process);
+        host->is_stalled = host->takes_steps = takes_steps;
+    }
+}
+
+/* The judge sees to it that all clients may wait. */
+static void execute_slowly(struct tn__simulation *simulation, uint32_t process)
+{
+    struct tn__world *world = simulation->world;
+    tn_time span = stretched(simulation, 2 * table_of(simulation)->proposer_ns + 8 * TN_SECOND);
+    tn__service_judge_calm(simulation->service, false);
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        set_stepping(world, i, true);
+    }
+    run_for(simulation, 2 * TN_SECOND);
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        set_stepping(world, i, i == process);
+    }
+    run_for(simulation, TN_SECOND);
+    tn__service_clients_rest(simulation->callers, true);
+    run_for(simulation, span);
+    set_stepping(world, process, false);
+    await_equality(simulation, is_whole, "converged");
+    run_for(simulation, stretched(simulation, 3 * TN_SECOND)); /* Y10 */
+    tn__service_judge_calm(simulation->service, true);
+}
+
 static void compare_stores(struct tn__simulation *simulation, const char *rule)
 {
     tn__service_clients_rest(simulation->callers, true);
@@ -415,7 +445,13 @@ static void run_trial(struct tn__simulation *simulation)
     if (has_failed(simulation)) {
         return;
     }
-    (simulation->swarm.trial <= TN_TRIAL_HAND_OVER ? change_leader : hinder)(simulation, process);
+    if (simulation->swarm.trial == TN_TRIAL_LONG) {
+        execute_slowly(simulation, process);
+    } else if (simulation->swarm.trial <= TN_TRIAL_HAND_OVER) {
+        change_leader(simulation, process);
+    } else {
+        hinder(simulation, process);
+    }
     await(simulation, PATIENCE_NS, is_settled, "liveness", "etcd's clients still wait");
     tn__service_judge_calm(simulation->service, false);
     compare_stores(simulation, "converged");

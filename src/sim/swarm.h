@@ -26,6 +26,7 @@ enum tn__trial {
     TN_TRIAL_ALONE, /* all members but one stand still */
     TN_TRIAL_STALL, /* a member executes nothing */
     TN_TRIAL_COLD,  /* both, and that member has just restarted */
+    TN_TRIAL_LONG,  /* a command takes long, and longer at one member */
 };
 
 struct tn__swarm {

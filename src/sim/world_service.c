@@ -267,6 +267,7 @@ static void look(void *context, struct tn__service_facts *facts)
         .committed = log.committed,
         .ahead = log.ahead,
         .level = tn__replica_level(process->replica),
+        .steps = group->service->steps,
         .has_joined = ((log.voters | log.learners) >> process->member & 1U) != 0 &&
                       tn__members_means(tn__world_roster(process->world, process->index),
                                         process->member, log.configuration),
@@ -537,6 +538,7 @@ void tn__sim_service_run(struct tn__world_service *host)
     if (service->member.opening == TN_ETCD_OPENING_CLOSED) {
         tn__service_opened(service, now_of(host));
     }
+    host->steps += host->takes_steps;
     tn_time due = run_errands(host, world->now);
     uint32_t calls_count = count_calls(host);
     if (host->has_new_leader) {

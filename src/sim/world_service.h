@@ -130,6 +130,8 @@ struct tn__world_service {
     bool is_started;                  /* the replica has the group */
     bool is_stopped;                  /* the process ends */
     bool is_stalled;                  /* the store executes nothing; the simulation sets this */
+    bool takes_steps;                 /* meanwhile, as in a long command; likewise */
+    uint32_t steps;                   /* of such commands; all others take no time */
     bool needs_turn;                  /* the replica has got an event in this job */
     bool has_changed;                 /* tn__service_changed() is due */
     bool has_new_leader;              /* tn__service_led() is due */

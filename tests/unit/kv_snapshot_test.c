@@ -478,6 +478,7 @@ static void test_watchers_follow_the_imported_state(void **state)
     };
     struct tn__etcd_header_response response;
     assert_int_equal(stage_run(&to, TN_KV_IMPORT, &request, &response), NONE);
+    assert_true(to.steps > 2); /* each page is progress */
     assert_int_equal(tn__kv_cursor_look(to.kv, &news), TN_KV_CURSOR_JUMPED);
     tn__kv_cursor_end(to.kv);
     buffer_free(&file);

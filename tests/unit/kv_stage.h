@@ -85,6 +85,7 @@ struct stage {
     tn_time now;
     uint32_t locks;
     uint32_t changes;
+    uint32_t steps;
     uint32_t level; /* of the group; 0: the highest */
     uint64_t slot;
     struct tn__buffer command;
@@ -126,6 +127,11 @@ static inline void stage_changed(void *context)
     stage->changes += 1;
 }
 
+static inline void stage_stepped(void *context)
+{
+    ((struct stage *)context)->steps += 1;
+}
+
 /* The stage must not move: the store points to it. */
 static inline void stage_open_with(struct stage *stage, uint32_t drift_ppm)
 {
@@ -137,6 +143,7 @@ static inline void stage_open_with(struct stage *stage, uint32_t drift_ppm)
         .lock = stage_lock,
         .unlock = stage_unlock,
         .changed = stage_changed,
+        .stepped = stage_stepped,
         .txn_ops_max = 128,
         .lease_ttl_min = 2,
         .drift_ppm = drift_ppm,

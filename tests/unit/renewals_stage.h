@@ -33,8 +33,9 @@ struct member {
     struct tn__service service;
     struct tn__standing standing;
     tn_member_set voters;
-    uint64_t record; /* the last leader record that it has executed */
-    uint64_t upto;   /* it executes no later slot */
+    uint64_t record;  /* the last leader record that it has executed */
+    uint64_t upto;    /* it executes no later slot */
+    bool takes_steps; /* in the command behind `upto` */
     bool is_up;
     bool gains; /* its clock, by DRIFT_PPM */
     struct tn__etcd_ask *reads[4];
@@ -86,7 +87,8 @@ static void host_report_open(void *context)
 static void host_look(void *context, struct tn__service_facts *facts)
 {
     facts->executed = ((struct member *)context)->standing.executed;
-    facts->committed = facts->executed;
+    facts->committed = ((struct member *)context)->takes_steps ? world.committed : facts->executed;
+    facts->steps = ((struct member *)context)->stage.steps;
 }
 
 static bool host_try_hold(void *context)
@@ -341,6 +343,7 @@ static void pass_ms(uint32_t milliseconds)
         for (uint32_t i = 0; i < MEMBERS; i++) {
             world.members[i].stage.now +=
                 10 * (TN_MILLISECOND + world.members[i].gains * DRIFT_PPM);
+            world.members[i].stage.steps += world.members[i].takes_steps;
         }
         settle();
     }
@@ -351,18 +354,18 @@ static void pass(uint32_t seconds)
     pass_ms(seconds * 1000);
 }
 
-static void deliver(uint32_t from, uint32_t to)
+static inline void deliver(uint32_t from, uint32_t to)
 {
     assert_true(deliver_one(from, to, false));
     settle();
 }
 
-static void link_both(uint32_t one, uint32_t other, enum link link)
+static inline void link_both(uint32_t one, uint32_t other, enum link link)
 {
     world.links[one][other] = world.links[other][one] = link;
 }
 
-static void isolate(uint32_t one, enum link link)
+static inline void isolate(uint32_t one, enum link link)
 {
     for (uint32_t other = 0; other < MEMBERS; other++) {
         link_both(one, other, link);
@@ -391,7 +394,7 @@ static void grant_lease(void)
     world.promised_until = world.now + TTL * TN_SECOND;
 }
 
-static void revoke_lease(void)
+static inline void revoke_lease(void)
 {
     world.promised_until = 0;
     commit(TN_KV_LEASE_REVOKE, &(struct tn__etcd_lease_revoke_request){.id = LEASE});
@@ -448,7 +451,7 @@ static void stop(uint32_t at)
     world.owner = world.owner == at ? NOBODY : world.owner;
 }
 
-static void restart(uint32_t at)
+static inline void restart(uint32_t at)
 {
     stop(at);
     start(at, UINT64_MAX);
@@ -606,7 +609,7 @@ static void expect_end_in_time(void)
 }
 
 /* Its time has begun anew. */
-static void expect_end(void)
+static inline void expect_end(void)
 {
     pass(2 * TTL);
     assert_false(has_lease(world.owner));

@@ -1,6 +1,8 @@
 /* When the service opens the store, and what it does at a member that can't serve. */
 #include "service_stage.h"
 
+#include <stdio.h>
+
 static struct tn__etcd_watch_create_request key_k = {.key = {(const uint8_t *)"k", 1}};
 static const struct tn__etcd_watch_request watch_k = {.which = 1, .create_request = &key_k};
 static const struct tn__etcd_range_request own_k = {.key = {(const uint8_t *)"k", 1},
@@ -217,6 +219,138 @@ static void a_watch_goes_on_behind_the_last_request(void **state)
     leave(&client);
 }
 
+/* ---- Long commands --------------------------------------------------------------------------- */
+
+static void take_slow_step(struct stage *stage)
+{
+    (void)stage;
+    pass(3 * TN_SECOND);
+    assert_false(is_sent_away());
+}
+
+static void a_deletion_that_takes_its_steps_sends_no_client_away(void **state)
+{
+    (void)state;
+    struct client client;
+    for (uint32_t i = 0; i < 3000; i++) {
+        char key[16];
+        snprintf(key, sizeof(key), "d%u", i);
+        (void)put(&world.stage, key, "");
+    }
+    const struct tn__etcd_delete_range_request all = {.key = text("d"), .range_end = text("e")};
+    struct tn__buffer command = {0};
+    tn_time begun_at = world.stage.now;
+    tn__kv_command(TN_KV_DELETE_RANGE, &all, &memory, &command);
+    call_as(&client, "watch", &watch_k, true);
+    world.facts.committed += 1;
+    world.stage.released = take_slow_step;
+    stage_execute(&world.stage, command.bytes, command.length);
+    world.stage.released = NULL;
+    buffer_free(&command);
+    assert_true(world.stage.now > begun_at + 20 * TN_SECOND && client.refusal == NULL);
+    pass(5 * TN_SECOND); /* the slot is still not executed, and there are no steps */
+    assert_true(is_sent_away());
+    expect_refusal(&client, TN_ETCD_ERROR_NO_LEADER);
+}
+
+/* A committed slot is not executed. Each attempt ends with `error` when its time is over, or when
+ * it is cancelled. Returns how many have. */
+static uint32_t lack_slot(uint32_t seconds, bool takes_steps, int error)
+{
+    uint32_t attempts_count = 0;
+    world.facts.committed = world.facts.executed + 1;
+    for (uint32_t i = 0; i < 2 * seconds; i++) {
+        world.stage.steps += takes_steps;
+        pass(TN_SECOND / 2);
+        if (world.ask != NULL && (world.is_cancelled || world.stage.now >= world.ends_at)) {
+            attempts_count += 1;
+            end_attempt(error);
+        }
+    }
+    return attempts_count;
+}
+
+static void a_read_waits_for_a_long_command_within_its_deadline(void **state)
+{
+    (void)state;
+    const struct tn__etcd_range_request latest_k = {.key = text("k")};
+    struct client client;
+    call(&client, "kv/range", &latest_k);
+    (void)lack_slot(30, true, TN_ERROR_TIMEOUT);
+    assert_null(client.refusal);
+    end_attempt(TN_OK);
+    assert_int_equal(client.answers_count, 1);
+    leave(&client);
+
+    call(&client, "kv/range", &latest_k);
+    client.call.deadline = world.stage.now + 20 * TN_SECOND;
+    (void)lack_slot(21, true, TN_ERROR_TIMEOUT);
+    assert_string_equal(client.refusal, "context deadline exceeded");
+    tn__service_gone(&client.call, world.stage.now);
+    (void)lack_slot(9, true, TN_ERROR_TIMEOUT);
+    assert_true(client.is_freed);
+}
+
+static void a_write_waits_for_a_long_command_without_filling_the_log(void **state)
+{
+    (void)state;
+    struct client client;
+    call_put(&client);
+    end_attempt(TN_OK); /* it has an id */
+    assert_in_range(lack_slot(50, true, TN_ERROR_UNKNOWN), 1, 2);
+    assert_null(client.refusal);
+    commit();
+    assert_int_equal(client.answers_count, 1);
+    leave(&client);
+}
+
+static void a_write_ends_when_the_steps_or_the_leader_do(void **state)
+{
+    (void)state;
+    struct client client;
+    call_put(&client);
+    end_attempt(TN_OK);
+    (void)lack_slot(20, true, TN_ERROR_UNKNOWN);
+    assert_null(client.refusal);
+    (void)lack_slot(10, false, TN_ERROR_UNKNOWN);
+    expect_refusal(&client, TN_ETCD_ERROR_TIMEOUT);
+
+    call_put(&client);
+    (void)lack_slot(20, true, TN_ERROR_UNKNOWN);
+    world.leader = 0;
+    (void)lack_slot(3, true, TN_ERROR_UNKNOWN);
+    expect_refusal(&client, TN_ETCD_ERROR_TIMEOUT);
+}
+
+/* The leader may be done with the long command, so each of the commands counts. */
+static void a_renewal_in_the_log_waits_and_is_repeated(void **state)
+{
+    (void)state;
+    struct client client;
+    (void)grant(&world.stage, 5, 600);
+    call(&client, "lease/keepalive", &(struct tn__etcd_lease_keep_alive_request){.id = 5});
+    end_attempt(TN_OK);
+    (void)lack_slot(30, true, TN_ERROR_UNKNOWN);
+    assert_true(client.refusal == NULL && world.ask->sequence >= 4);
+    commit();
+    assert_int_equal(client.answers_count, 1);
+    leave(&client);
+}
+
+/* Each command is executed within a second, so the write does not wait for one of them. */
+static void steps_of_short_commands_prolong_no_wait(void **state)
+{
+    (void)state;
+    struct client client;
+    call_put(&client);
+    end_attempt(TN_OK);
+    for (uint32_t i = 0; i < 9; i++) {
+        world.facts.executed += 1;
+        (void)lack_slot(1, true, TN_ERROR_UNKNOWN);
+    }
+    expect_refusal(&client, TN_ETCD_ERROR_TIMEOUT);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -230,6 +364,12 @@ int main(void)
         OPEN(a_store_that_halts_ends_all_calls),
         OPEN(a_tick_goes_through_many_calls_in_steps),
         OPEN(a_watch_goes_on_behind_the_last_request),
+        OPEN(a_deletion_that_takes_its_steps_sends_no_client_away),
+        OPEN(a_read_waits_for_a_long_command_within_its_deadline),
+        OPEN(a_write_waits_for_a_long_command_without_filling_the_log),
+        OPEN(a_write_ends_when_the_steps_or_the_leader_do),
+        OPEN(a_renewal_in_the_log_waits_and_is_repeated),
+        OPEN(steps_of_short_commands_prolong_no_wait),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

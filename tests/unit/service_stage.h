@@ -29,6 +29,7 @@ static struct {
     bool is_followed;
     bool is_busy;             /* a long command holds the store */
     struct tn__etcd_ask *ask; /* the attempt under way; the stories have one at a time */
+    tn_time ends_at;          /* of that attempt */
     bool is_cancelled;
     uint64_t charged_count; /* units of work */
 } world;
@@ -50,6 +51,7 @@ static void host_look(void *context, struct tn__service_facts *facts)
 {
     (void)context;
     *facts = world.facts;
+    facts->steps = world.stage.steps;
 }
 
 static bool host_has_halted(void *context)
@@ -100,6 +102,7 @@ static void host_attempt(void *context, struct tn__etcd_ask *ask, tn_time timeou
     (void)context;
     assert_true(world.ask == NULL && timeout >= HOLD);
     world.ask = ask;
+    world.ends_at = world.stage.now + timeout;
     world.is_cancelled = false;
 }
 

@@ -60,6 +60,11 @@ static void on_changed(void *context)
     }
 }
 
+static void on_stepped(void *context)
+{
+    atomic_fetch_add_explicit(&((struct tn__etcd_store *)context)->steps, 1, memory_order_relaxed);
+}
+
 static void on_leader(struct tn_group *group, const struct tn_leader_change *change, void *data)
 {
     struct tn__etcd_store *store = data;
@@ -245,6 +250,7 @@ struct tn__etcd_store *tn__etcd_store_new(struct tn__api *api)
         .unlock = unlock,
         .lock_in_turn = lock_in_turn,
         .changed = on_changed,
+        .stepped = on_stepped,
         .txn_ops_max = node->config.store_txn_ops_max,
         .lease_ttl_min = (uint32_t)((tn__etcd_hold(election_ns) + TN_SECOND - 1) / TN_SECOND),
         .drift_ppm = lease->drift_ppm,

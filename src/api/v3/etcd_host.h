@@ -61,6 +61,7 @@ struct tn__etcd_store {
     _Atomic bool is_told;           /* `changed` is on its way to the loop */
     _Atomic bool is_led_told;       /* the same of `led` */
     _Atomic uint64_t leaders_count; /* that the applier has seen, from the opening on */
+    _Atomic uint32_t steps;         /* of long commands */
 
     /* Loop. */
     bool had_log;                 /* at the start: the store may have been used before */

@@ -40,6 +40,7 @@ static void look(void *context, struct tn__service_facts *facts)
         .committed = log->committed,
         .ahead = log->ahead,
         .level = tn_node_feature_level(store->node),
+        .steps = atomic_load_explicit(&store->steps, memory_order_relaxed),
         .has_joined = ((log->voters | log->learners) >> config->self & 1U) != 0 &&
                       tn__members_means(&config->roster, config->self, log->configuration),
         .needs_checkpoint = log->needs_checkpoint != 0,
