@@ -76,6 +76,8 @@ const char *tn__probe_fault(const struct tn__facts *facts, uint32_t probes, uint
 void tn__probe_list(const struct tn__facts *facts, uint32_t checks, uint32_t excluded,
                     struct tn__text *text)
 {
+    const char *joining = facts->reasons[TN_FACT_JOINING]; /* it is long, and fails all checks */
+    const char *first = NULL;                              /* the check whose line has it */
     for (uint32_t check = 1; check <= TN_PROBE_CHECKS; check <<= 1) {
         const char *fault = tn__probe_fault(facts, check, excluded);
         if ((check & checks & ~excluded) == 0) {
@@ -83,8 +85,11 @@ void tn__probe_list(const struct tn__facts *facts, uint32_t checks, uint32_t exc
         }
         if (fault == NULL) {
             tn__text_add(text, "[+]%s ok\n", tn__probe_name(check));
+        } else if (fault == joining && first != NULL) {
+            tn__text_add(text, "[-]%s failed: see %s\n", tn__probe_name(check), first);
         } else {
             tn__text_add(text, "[-]%s failed: %.700s\n", tn__probe_name(check), fault);
+            first = fault == joining ? tn__probe_name(check) : first;
         }
     }
 }

@@ -126,6 +126,14 @@ static void the_list_has_the_first_reason_of_each_check(void **state)
     tn__text_init(&text, bytes, sizeof(bytes));
     tn__probe_list(&facts, checks, TN_CHECK_VOTE, &text);
     assert_string_equal(bytes, "[+]node ok\n[-]store failed: a\n[-]linearizable_read failed: b\n");
+    facts.reasons[TN_FACT_JOINING] = "c";
+    tn__text_init(&text, bytes, sizeof(bytes));
+    tn__probe_list(&facts, checks, TN_CHECK_VOTE, &text);
+    assert_string_equal(bytes, "[-]node failed: c\n[-]store failed: see node\n"
+                               "[-]linearizable_read failed: see node\n");
+    tn__text_init(&text, bytes, sizeof(bytes));
+    tn__probe_list(&facts, TN_CHECK_STORE, 0, &text);
+    assert_string_equal(bytes, "[-]store failed: c\n");
     memset(reason, 'x', sizeof(reason) - 1);
     facts.reasons[TN_FACT_JOINING] = reason;
     tn__text_init(&text, bytes, sizeof(bytes));
