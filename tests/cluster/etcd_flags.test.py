@@ -18,13 +18,13 @@ TOKEN = 'tkn@prod:"1 2"'
 class Members:
     """Up to four members; each has a list of those that exist at its first start."""
 
-    def __init__(self, folder):
+    def __init__(self, folder, scheme="http"):
         self.folder = pathlib.Path(folder)
         ports = cluster.free_ports(8)
-        self.peers = [f"http://127.0.0.1:{port}" for port in ports[:4]]
+        self.peers = [f"{scheme}://127.0.0.1:{port}" for port in ports[:4]]
         self.clients = [f"127.0.0.1:{port}" for port in ports[4:]]
 
-    def start(self, index, count, state, token=TOKEN):
+    def start(self, index, count, state, token=TOKEN, more=()):
         listed = ", ".join(f"n{i + 1}={self.peers[i]}" for i in range(count))
         with open(self.folder / f"n{index + 1}.log", "a", encoding="utf-8") as log:
             return cluster.start(
@@ -37,7 +37,7 @@ class Members:
                  *(["--initial-cluster-token", token] if token else []),
                  "--initial-cluster", listed,
                  "--initial-cluster-state", state, "--snapshot-count", "10000", "--logger=zap",
-                 "--cert-file=", "--auto-tls=false"],
+                 "--cert-file=", "--auto-tls=false", *more],
                 stdout=log, stderr=log, env=cluster.environment(ETCD_ELECTION_TIMEOUT="1500"))
 
     def second(self, index):
@@ -159,6 +159,43 @@ def join_without_a_token(members):
                 wait_for(lambda: "n4" in members.names(3)), members.logs())
 
 
+def join_over_tls(folder, kind, own, strange=None):
+    """`own`: the flags of the members. `strange`: those of a node that they don't trust."""
+    (folder / kind).mkdir()
+    members = Members(folder / kind, "https")
+    log, kept = members.folder / "n2.log", members.folder / "n2" / "cluster"
+    founder = members.start(0, 1, "new", more=own)
+    wait_for(lambda: members.names(0) == ["n1"])
+    if strange:
+        stranger = members.start(1, 2, "existing", None, strange)
+        is_refused = wait_for(lambda: "certificate of stranger is refused" in members.logs())
+        stranger.kill()
+        stranger.wait()
+        suite.check("a_node_without_a_trusted_certificate_learns_no_name",
+                    is_refused and TOKEN not in log.read_text() and not kept.exists(),
+                    members.logs())
+    newcomer = members.start(1, 2, "existing", None, own)
+    suite.check(f"a_member_learns_the_name_with_{kind}",
+                wait_for(lambda: f"member n2 of cluster {TOKEN}" in log.read_text() and
+                         "): connected" in log.read_text()) and
+                kept.read_text() == TOKEN + "\n", members.logs())
+    for process in (newcomer, founder):
+        process.kill()
+        process.wait()
+
+
+def join_with_certificates(folder):
+    def flags(name):
+        return [f"--peer-cert-file={folder}/{name}.pem", f"--peer-key-file={folder}/{name}.key",
+                f"--peer-trusted-ca-file={folder}/ca.pem", "--peer-client-cert-auth"]
+
+    join_over_tls(folder, "peer_auto_tls", ["--peer-auto-tls"])
+    if (folder / "node.pem").exists():
+        join_over_tls(folder, "certificates", flags("node"), flags("stranger"))
+    else:
+        suite.skip("a_member_learns_the_name_with_certificates", "openssl has made none")
+
+
 def main():
     with tempfile.TemporaryDirectory(dir=os.environ.get("TMPDIR")) as folder:
         members = Members(folder)
@@ -190,6 +227,7 @@ def main():
                     members.peers[3].removeprefix("http://") in known, known)
         unix_sockets(members.folder)
         unix_sockets_with_certificates(members.folder)
+        join_with_certificates(members.folder)
         cluster.stop_all()
     suite.finish()
 
