@@ -3,9 +3,9 @@
  *     SORTS --> COUNTS: all buckets, for the layout --> WRITES: all buckets again --> ENDS
  *
  * As a copy (kv_checkpoint.c), a snapshot takes users and alarms when it begins, lists the leases,
- * and pins the rest. The file has all records in the order of revisions. The journal has that order, but the
- * keys that are older than the journal must be sorted first. That takes a pointer for each of
- * them. */
+ * and pins the rest. The file has all records in the order of revisions. The journal has that
+ * order, but the keys that are older than the journal must be sorted first. That takes a pointer
+ * for each of them. */
 #include "kv/kv_snapshot.h"
 
 #include <tenure/error.h>

@@ -1,5 +1,7 @@
 /* The store as etcd's database file: written, read, and imported through the log. etcd itself
  * judges the files in tests/cluster/snapshot.test.py. */
+#include "support/ending_asserts.h"
+
 #include "kv_stage.h"
 
 #include <stdio.h>
