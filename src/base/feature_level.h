@@ -62,4 +62,7 @@
 /* Members that start on etcd's data directories compare them (convert/takeover.h). */
 #define TN_FEATURE_TAKEOVER 2U
 
+/* The ranges of a transaction that can write may have any length. */
+#define TN_FEATURE_LONG_ANSWERS 2U
+
 #endif

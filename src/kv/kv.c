@@ -1,6 +1,9 @@
 /* The store as a state machine: each command takes the lock, runs, and writes its result without
  * the lock. The response points only to versions that are not compacted, and these stay until a
- * later command (inv.K4). */
+ * later command (inv.K4).
+ *
+ * A result is made whole only if the reply can have it. Otherwise the command stops adding pairs to
+ * its response. The member whose client waits reads them later, in steps (kv_reading.h). */
 #include "kv/kv.h"
 
 #include <string.h>
@@ -205,11 +208,11 @@ static void sweep_for(struct tn__kv_store *store, uint64_t bytes_before)
 
 /* A committed command, understood. */
 struct committed_command {
-    uint64_t slot;
     struct tn__kv_client client;
     bool has_client;
     uint32_t code;
     struct tn__kv_command_types types;
+    struct tn__span message;
     void *request; /* NULL: the bytes are no message */
 };
 
@@ -230,8 +233,9 @@ static bool read_committed(const struct tn_execution *execution, struct tn__aren
         return committed->code == 0 && !is_strict;
     }
     void *request = tn__kv_take(arena, committed->types.request->bytes);
-    bool is_read = tn__protobuf_read_noting(committed->types.request, command.at + 1,
-                                            command.count - 1, arena, request, &unknown);
+    committed->message = (struct tn__span){command.at + 1, command.count - 1};
+    bool is_read = tn__protobuf_read_noting(committed->types.request, committed->message.at,
+                                            committed->message.count, arena, request, &unknown);
     committed->request = is_read ? request : NULL;
     if (committed->code == TN_KV_LEASE_EXPIRE &&
         execution->feature_level >= TN_FEATURE_HELD_RENEWALS) {
@@ -240,16 +244,23 @@ static bool read_committed(const struct tn_execution *execution, struct tn__aren
     return !unknown.field && !(is_strict && unknown.value);
 }
 
-/* Run a command and write its result. */
-static void run_committed(struct tn__kv *kv, const struct committed_command *committed,
-                          struct tn__arena *arena, struct tn__buffer *result)
+/* Run a command and write its result. That stays empty if it is known to be too long. */
+static void run_committed(struct tn__kv *kv, const struct tn_execution *execution,
+                          const struct committed_command *committed, struct tn__arena *arena,
+                          struct tn__buffer *result)
 {
     enum tn__etcd_error error = TN_ETCD_ERROR_CORRUPT;
     const struct tn__etcd_type *type = committed->types.response;
     void *response = committed->request != NULL ? tn__kv_take(arena, type->bytes) : NULL;
+    struct tn__kv_long_result *to = execution->context;
+    bool is_wanted_whole = to != NULL && to->whole_bytes_max == 0;
     struct tn__kv_store *store = tn__kv_begin_command(kv);
+    const struct tn__kv_executed executed = {committed->code, committed->message, response,
+                                             store->revision, store->journal.end};
     uint64_t bytes_before = store->bytes;
-    store->slot = committed->slot;
+    store->slot = execution->slot;
+    store->command.level = execution->feature_level;
+    store->command.bytes_left = is_wanted_whole ? INT64_MAX : TN_RESULT_BYTES_MAX;
     if (committed->request != NULL) {
         error = run_request(kv, committed->has_client ? &committed->client : NULL, committed->code,
                             committed->request, arena, response);
@@ -257,13 +268,20 @@ static void run_committed(struct tn__kv *kv, const struct committed_command *com
         (void)tn__kv_end_change(store);
         sweep_for(store, bytes_before);
     }
+    bool is_whole = store->command.bytes_left >= 0;
     tn__kv_end_command(store);
-    if (error == TN_ETCD_ERROR_NONE) {
-        tn__kv_write(TN_ETCD_ERROR_NONE, type, response, kv->host.memory, result);
-    } else {
+    if (error != TN_ETCD_ERROR_NONE) {
         bool room = tn__buffer_make_room(result, kv->host.memory, 1);
         tn_assert(room);
         result->bytes[result->length++] = (uint8_t)error;
+        return;
+    }
+    if (is_whole) {
+        tn__kv_write(TN_ETCD_ERROR_NONE, type, response, kv->host.memory, result);
+    }
+    if (to != NULL && !is_wanted_whole && (!is_whole || result->length > to->whole_bytes_max)) {
+        tn_assert(to->reading == NULL);
+        to->reading = tn__kv_reading_of(kv, &executed);
     }
 }
 
@@ -271,12 +289,12 @@ static void run_committed(struct tn__kv *kv, const struct committed_command *com
 static bool run_bytes(struct tn__kv *kv, const struct tn_execution *execution,
                       struct tn__buffer *result)
 {
-    struct committed_command committed = {.slot = execution->slot};
+    struct committed_command committed = {0};
     struct tn__arena arena;
     tn__arena_init(&arena, kv->host.memory, SIZE_MAX);
     bool is_known = read_committed(execution, &arena, &committed);
     if (is_known) {
-        run_committed(kv, &committed, &arena, result);
+        run_committed(kv, execution, &committed, &arena, result);
     }
     tn__arena_clear(&arena);
     return is_known;
@@ -317,17 +335,19 @@ static int execute_command(void *data, const struct tn_execution *execution)
     if (!run_bytes(kv, execution, &result)) {
         return TN_EXECUTE_UNKNOWN;
     }
-    bool changed = result.bytes[0] == TN_ETCD_ERROR_NONE;
-    if (result.length <= TN_RESULT_BYTES_MAX) {
+    struct tn__kv_long_result *to = execution->context;
+    bool changed = result.length == 0 || result.bytes[0] == TN_ETCD_ERROR_NONE;
+    if (result.length > 0 && result.length <= TN_RESULT_BYTES_MAX) {
         (void)tn_execution_reply(execution, result.bytes, result.length);
-    } else if (execution->context != NULL) {
-        struct tn__kv_long_result *to = execution->context;
+    } else if (to != NULL && to->reading == NULL) {
         bool room = tn__buffer_make_room(&to->bytes, to->memory, result.length);
         tn_assert(room);
         memcpy(to->bytes.bytes + to->bytes.length, result.bytes, result.length);
         to->bytes.length += result.length;
     }
-    (void)kv->host.memory->allocate(kv->host.memory->context, result.bytes, 0);
+    if (result.bytes != NULL) {
+        (void)kv->host.memory->allocate(kv->host.memory->context, result.bytes, 0);
+    }
     if (changed) {
         kv->host.changed(kv->host.context);
     }

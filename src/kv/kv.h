@@ -38,7 +38,7 @@
 
 #define TN__KV_MACHINE 1U /* the machine's id in its group */
 
-/* Bytes of all pairs that the ranges of a transaction return, if it is a command. */
+/* Below TN_FEATURE_LONG_ANSWERS: bytes of all pairs that the ranges of a command return. */
 #define TN_KV_TXN_BYTES_MAX ((size_t)64 << 20)
 
 struct tn__kv; /* Opaque. */
@@ -63,7 +63,7 @@ struct tn__kv_host {
 
 struct tn__kv *tn__kv_new(const struct tn__kv_host *host);
 
-/* All scans were freed before. */
+/* All scans and readings were freed before. */
 void tn__kv_free(struct tn__kv *kv);
 
 /* The state machine to register with a group. Its functions take the lock by themselves. */
@@ -161,11 +161,18 @@ struct tn__kv_reservation {
     uint64_t member;  /* the id of the member that has taken the place; 0: the place is free */
 };
 
-/* The context of a proposal (struct tn_propose_options) may be one of these: it gets a result that
- * is too long for tn_execution_reply(). Then the reply is empty. */
+struct tn__kv_reading; /* kv_reading.h */
+
+/* A result that is too long for tn_execution_reply() leaves the reply empty, and members stop
+ * making it. But the context of a proposal (struct tn_propose_options) may be one of these. It gets
+ * such a result in `bytes` or as a `reading`. */
 struct tn__kv_long_result {
     const struct tn__memory *memory;
     struct tn__buffer bytes;
+    /* Only of a put, a deletion or a transaction: a longer result becomes a reading, whether the
+     * reply has it or not. 0: none does. At most TN_RESULT_BYTES_MAX. */
+    size_t whole_bytes_max;
+    struct tn__kv_reading *reading; /* the context's owner ends it; NULL: there is none */
 };
 
 /* ---- Reading: with the lock ------------------------------------------------------------------ */

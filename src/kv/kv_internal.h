@@ -83,6 +83,19 @@ bool tn__kv_txn_puts(const struct tn__etcd_txn_request *request);
 /* Does a compare or an operation look at a range of keys? */
 bool tn__kv_txn_has_range(const struct tn__etcd_txn_request *request);
 
+/* A put, a deletion or a transaction that has just succeeded. */
+struct tn__kv_executed {
+    uint32_t command;
+    struct tn__span message; /* its request, which tn__kv_check() has accepted */
+    void *response;          /* it may lack pairs */
+    int64_t revision;        /* of the store before it */
+    uint64_t place;          /* the end of the journal before it */
+};
+
+/* Its response as a reading, which borrows nothing of `executed` (kv_reading.c). Without the lock,
+ * and before the next command. */
+struct tn__kv_reading *tn__kv_reading_of(struct tn__kv *kv, const struct tn__kv_executed *executed);
+
 /* ---- Leases: kv_lease.c ---------------------------------------------------------------------- */
 
 enum tn__etcd_error tn__kv_run_lease(struct tn__kv *kv, uint32_t command, const void *request,

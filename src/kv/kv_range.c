@@ -4,6 +4,9 @@
 
 #include "base/assert.h"
 
+/* To compare a key with so many ranges is as much work as one look. */
+#define CHANGED_PER_LOOK 8U
+
 static bool is_open_range(struct tn__kv_range range)
 {
     return range.end.count == 1 && range.end.at[0] == 0;
@@ -28,10 +31,27 @@ void tn__kv_range_begin(const struct tn__kv_store *store, struct tn__kv_range ra
 {
     walk->range = range;
     walk->revision = revision;
+    walk->changed = NULL;
     walk->versions_count = 0;
     walk->versions_max = UINT64_MAX;
     walk->cut = NULL;
     tn__kv_tree_seek(&store->keys, tn__kv_key_place(from), &walk->walk);
+}
+
+/* The revision at which the walk reads the key that it has found. */
+static int64_t revision_of_key(struct tn__kv_range_walk *walk)
+{
+    const struct tn__kv_changed *changed = walk->changed;
+    if (changed == NULL || walk->key->last->mod_revision <= walk->revision) {
+        return walk->revision;
+    }
+    uint32_t count = 0;
+    while (changed != NULL && !tn__kv_range_has(changed->range, tn__kv_key_span(walk->key))) {
+        changed = changed->before;
+        count += 1;
+    }
+    walk->versions_count += count / CHANGED_PER_LOOK;
+    return walk->revision + (changed != NULL ? 1 : 0);
 }
 
 /* As tn__kv_version_at(), but it counts. */
@@ -39,16 +59,16 @@ static void find_walk_version(struct tn__kv_range_walk *walk)
 {
     bool goes_on = walk->cut != NULL && walk->cut->key == walk->key;
     const struct tn__kv_version *version = goes_on ? walk->cut : walk->key->last;
+    int64_t revision = revision_of_key(walk);
     walk->cut = NULL;
     walk->versions_count += 1;
-    while (version->mod_revision > walk->revision && version->before != NULL && walk->cut == NULL) {
+    while (version->mod_revision > revision && version->before != NULL && walk->cut == NULL) {
         version = version->before;
         walk->versions_count += 1;
-        bool is_later = version->mod_revision > walk->revision;
+        bool is_later = version->mod_revision > revision;
         walk->cut = is_later && walk->versions_count >= walk->versions_max ? version : NULL;
     }
-    walk->version =
-        version->mod_revision <= walk->revision && version->version > 0 ? version : NULL;
+    walk->version = version->mod_revision <= revision && version->version > 0 ? version : NULL;
 }
 
 bool tn__kv_range_next(struct tn__kv_range_walk *walk)

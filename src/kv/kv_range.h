@@ -19,10 +19,19 @@ struct tn__kv_range {
 
 bool tn__kv_range_has(struct tn__kv_range range, struct tn__span key);
 
+/* The ranges that a transaction has put or deleted so far, the last one first. It changes no key
+ * twice (kv_check.c). So its revision is whole for the keys in these, and has not begun for all
+ * other keys. */
+struct tn__kv_changed {
+    struct tn__kv_range range;
+    const struct tn__kv_changed *before;
+};
+
 /* A walk over a range at one revision. It skips the keys that were deleted by then. */
 struct tn__kv_range_walk {
     struct tn__kv_range range;
     int64_t revision;
+    const struct tn__kv_changed *changed; /* these keys are read at the next revision; NULL: none */
     struct tn__kv_walk walk;
     const struct tn__kv_key *key;         /* that was found last */
     const struct tn__kv_version *version; /* its version; NULL: it has none at the revision */
@@ -72,11 +81,32 @@ void *tn__kv_take(struct tn__arena *arena, size_t bytes);
 struct tn__kv_scan *tn__kv_scan_new(struct tn__kv_store *store,
                                     const struct tn__etcd_range_request *request, int64_t present);
 
-/* Read a range whole. Its revision can be read. A command pauses while it reads a long one. */
+/* The scan has taken no step, and reads the revision of a transaction. Let it see only these of its
+ * changes. The caller keeps them, and pins the revision before. */
+void tn__kv_scan_within(struct tn__kv_scan *scan, const struct tn__kv_changed *changed);
+
+/* No pair takes fewer bytes in a response, beside its key and value. */
+#define TN_KV_PAIR_BYTES_MIN 6
+
+/* Count a pair of a command's response against store->command.bytes_left. */
+static inline void tn__kv_count_pair(struct tn__kv_store *store, const struct tn__etcd_pair *pair)
+{
+    store->command.bytes_left -=
+        TN_KV_PAIR_BYTES_MIN + (int64_t)pair->key.count + (int64_t)pair->value.count;
+}
+
+/* Would so many more pairs make the response too long, however short they are? */
+static inline bool tn__kv_are_too_many(const struct tn__kv_store *store, size_t pairs_count)
+{
+    return (int64_t)pairs_count * TN_KV_PAIR_BYTES_MIN > store->command.bytes_left;
+}
+
+/* Read a range whole for a command, unless its response becomes too long. The revision can be read.
+ * The command pauses while it reads a long range. */
 void tn__kv_read_range(struct tn__kv_store *store, const struct tn__etcd_range_request *request,
                        struct tn__arena *arena, struct tn__etcd_range_response *response);
 
-/* As above, but return only the bytes that the pairs would take in memory. */
+/* Read all of it, but return only the bytes that the pairs would take in memory. */
 uint64_t tn__kv_measure_range(struct tn__kv_store *store,
                               const struct tn__etcd_range_request *request);
 

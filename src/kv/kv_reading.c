@@ -2,7 +2,11 @@
  * keeps all revisions that could be read at the beginning. */
 #include "kv/kv_reading.h"
 
+#include <string.h>
+
 #include "base/assert.h"
+#include "base/numbers.h"
+#include "etcd/protobuf.h"
 #include "kv/kv_internal.h"
 #include "kv/kv_range.h"
 
@@ -10,7 +14,8 @@ struct tn__kv_reading {
     struct tn__kv_store *store;
     struct tn__kv_pin pin;
     struct tn__arena *arena; /* has the pieces, and the answers of transactions */
-    int64_t present;         /* the store's revision at the beginning */
+    struct tn__arena own;    /* of a command: that arena, which also has this struct */
+    int64_t present;         /* the store's revision at the beginning, or behind the command */
     int64_t lowest;          /* that a range reads */
     bool is_corrupt;
     bool is_decided;
@@ -20,6 +25,7 @@ struct tn__kv_reading {
     struct tn__kv_piece first;
     struct tn__kv_piece *at;  /* that is decided or read next */
     struct tn__kv_scan *scan; /* of its compare or range; NULL: it has not begun */
+    uint64_t given_count;     /* of its changes */
 
     /* While the compares of `at` are decided. */
     size_t held_count;                      /* of them */
@@ -54,7 +60,13 @@ static void take_branch(struct tn__kv_reading *reading, bool succeeded)
     for (size_t i = count; i-- > 0;) {
         struct tn__kv_piece *piece = tn__kv_take(reading->arena, sizeof(*piece));
         *piece = (struct tn__kv_piece){
-            outer->next, outer, outer->depth + 1, &ops[i], &response->responses.at[i], 0};
+            .next = outer->next,
+            .outer = outer,
+            .depth = outer->depth + 1,
+            .op = &ops[i],
+            .answer = &response->responses.at[i],
+            .revision = reading->present,
+        };
         piece->answer->which = ops[i].which;
         outer->next = piece;
     }
@@ -86,13 +98,18 @@ static bool go_on_comparing(struct tn__kv_reading *reading, const struct tn__etc
     return holds;
 }
 
+static void note_lowest(struct tn__kv_reading *reading, int64_t revision)
+{
+    reading->lowest = revision > 0 && revision < reading->lowest ? revision : reading->lowest;
+}
+
 static enum tn__etcd_error decide_piece(struct tn__kv_reading *reading, uint32_t looks_max,
                                         struct tn__arena *arena)
 {
     const struct tn__etcd_request_op *op = reading->at->op;
     if (op->which == TN_ETCD_OP_RANGE) {
         int64_t revision = op->request_range->revision;
-        reading->lowest = revision > 0 && revision < reading->lowest ? revision : reading->lowest;
+        note_lowest(reading, revision);
         reading->store->counters.ranges += 1;
         reading->at = reading->at->next;
         return tn__kv_check_txn_revision(revision, reading->pin.revision, reading->present);
@@ -110,6 +127,80 @@ static enum tn__etcd_error decide_piece(struct tn__kv_reading *reading, uint32_t
 
 /* ---- Reading --------------------------------------------------------------------------------- */
 
+static void give_range(struct tn__kv_reading *reading, uint32_t looks_max, size_t bytes_max,
+                       struct tn__arena *arena, struct tn__kv_stretch *stretch)
+{
+    const struct tn__kv_piece *piece = reading->at;
+    const struct tn__etcd_range_request *request = piece->op->request_range;
+    struct tn__etcd_range_response *part = tn__kv_take(arena, sizeof(*part));
+    bool begins = reading->scan == NULL;
+    if (begins) {
+        reading->scan = tn__kv_scan_new(reading->store, request, piece->revision);
+    }
+    if (begins && piece->changed != NULL && request->revision <= 0) {
+        tn__kv_scan_within(reading->scan, piece->changed);
+    }
+    stretch->is_open = tn__kv_scan_next(reading->scan, looks_max, bytes_max, arena, part);
+    stretch->bytes += tn__kv_pairs_bytes(part);
+    part->header = begins ? part->header : NULL;
+    piece->answer->response_range = part;
+}
+
+/* What a change of the piece has replaced; NULL: there was no such key. */
+static const struct tn__kv_version *replaced_by(const struct tn__kv_reading *reading, uint64_t at)
+{
+    const struct tn__kv_version *before =
+        tn__kv_journal_at(&reading->store->journal, reading->at->place + at)->before;
+    return before != NULL && before->version > 0 ? before : NULL;
+}
+
+static size_t replaced_bytes(const struct tn__kv_version *version)
+{
+    return sizeof(struct tn__etcd_pair) + version->key->count + version->value_count;
+}
+
+static void give_put(const struct tn__kv_reading *reading, struct tn__arena *arena,
+                     struct tn__kv_stretch *stretch)
+{
+    const struct tn__kv_piece *piece = reading->at;
+    const struct tn__kv_version *before = replaced_by(reading, 0);
+    struct tn__etcd_put_response *response = tn__kv_take(arena, sizeof(*response));
+    response->header = tn__kv_new_header(arena, piece->revision);
+    if (piece->op->request_put->prev_kv && before != NULL) {
+        response->prev_kv = tn__kv_new_pair(arena, before);
+        stretch->bytes += replaced_bytes(before);
+    }
+    piece->answer->response_put = response;
+}
+
+static void give_deletion(struct tn__kv_reading *reading, uint32_t looks_max, size_t bytes_max,
+                          struct tn__arena *arena, struct tn__kv_stretch *stretch)
+{
+    const struct tn__kv_piece *piece = reading->at;
+    uint64_t given = reading->given_count;
+    uint64_t left = piece->op->request_delete_range->prev_kv ? piece->changes_count - given : 0;
+    struct tn__etcd_delete_range_response *part = tn__kv_take(arena, sizeof(*part));
+    if (given == 0) {
+        part->header = tn__kv_new_header(arena, piece->revision);
+        part->deleted = (int64_t)piece->changes_count;
+    }
+    size_t count = 0;
+    size_t bytes = 0;
+    for (; count < tn__smaller(left, looks_max) && bytes < bytes_max; count++) {
+        bytes += replaced_bytes(replaced_by(reading, given + count));
+    }
+    part->prev_kvs.at = count > 0 ? tn__kv_take(arena, count * sizeof(part->prev_kvs.at[0])) : NULL;
+    part->prev_kvs.count = count;
+    for (size_t i = 0; i < count; i++) {
+        part->prev_kvs.at[i] = tn__kv_pair(replaced_by(reading, given + i));
+    }
+    reading->store->counters.looks += count;
+    stretch->bytes += bytes;
+    stretch->is_open = count < left;
+    reading->given_count = stretch->is_open ? given + count : 0;
+    piece->answer->response_delete_range = part;
+}
+
 static void give_next_piece(struct tn__kv_reading *reading, uint32_t looks_max, size_t bytes_max,
                             struct tn__arena *arena, struct tn__kv_stretch *stretch)
 {
@@ -117,16 +208,11 @@ static void give_next_piece(struct tn__kv_reading *reading, uint32_t looks_max, 
     stretch->first = stretch->first != NULL ? stretch->first : piece;
     stretch->last = piece;
     if (piece->op->which == TN_ETCD_OP_RANGE) {
-        struct tn__etcd_range_response *part = tn__kv_take(arena, sizeof(*part));
-        bool begins = reading->scan == NULL;
-        if (begins) {
-            reading->scan =
-                tn__kv_scan_new(reading->store, piece->op->request_range, reading->present);
-        }
-        stretch->is_open = tn__kv_scan_next(reading->scan, looks_max, bytes_max, arena, part);
-        stretch->bytes += tn__kv_pairs_bytes(part);
-        part->header = begins ? part->header : NULL;
-        piece->answer->response_range = part;
+        give_range(reading, looks_max, bytes_max, arena, stretch);
+    } else if (piece->op->which == TN_ETCD_OP_PUT) {
+        give_put(reading, arena, stretch);
+    } else if (piece->op->which == TN_ETCD_OP_DELETE_RANGE) {
+        give_deletion(reading, looks_max, bytes_max, arena, stretch);
     }
     stretch->bytes += sizeof(struct tn__etcd_header);
     if (!stretch->is_open) {
@@ -188,4 +274,103 @@ void tn__kv_reading_end(struct tn__kv_reading *reading)
 {
     end_piece_scan(reading);
     tn__kv_unpin(reading->store, &reading->pin);
+    struct tn__arena own = reading->own;
+    tn__arena_clear(&own);
+}
+
+/* ---- Commands -------------------------------------------------------------------------------- */
+
+/* How far a command had come before an operation. */
+struct command_progress {
+    int64_t revision;
+    uint64_t place;
+    const struct tn__kv_changed *changed;
+};
+
+/* The piece at `at` was executed with this response. Go behind it and its inner pieces. */
+static void take_executed(struct tn__kv_reading *reading, struct command_progress *progress,
+                          const struct tn__etcd_response_op *done)
+{
+    struct tn__kv_piece *piece = reading->at;
+    const struct tn__etcd_request_op *op = piece->op;
+    struct tn__kv_range range = {0};
+    if (op->which == TN_ETCD_OP_TXN) {
+        take_branch(reading, done->response_txn->succeeded);
+        for (size_t i = 0; i < done->response_txn->responses.count; i++) {
+            take_executed(reading, progress, &done->response_txn->responses.at[i]);
+        }
+        return;
+    }
+    if (op->which == TN_ETCD_OP_RANGE) {
+        note_lowest(reading, op->request_range->revision);
+    } else if (op->which == TN_ETCD_OP_PUT) {
+        range.key = op->request_put->key;
+        piece->changes_count = 1;
+    } else {
+        range = (struct tn__kv_range){op->request_delete_range->key,
+                                      op->request_delete_range->range_end};
+        piece->changes_count = (uint64_t)done->response_delete_range->deleted;
+    }
+    piece->changed = progress->changed;
+    piece->place = progress->place;
+    if (piece->changes_count > 0) {
+        struct tn__kv_changed *changed = tn__kv_take(reading->arena, sizeof(*changed));
+        *changed = (struct tn__kv_changed){range, progress->changed};
+        *progress = (struct command_progress){reading->present,
+                                              progress->place + piece->changes_count, changed};
+    }
+    piece->revision = progress->revision;
+    reading->at = piece->next;
+}
+
+/* The request of the command, in the reading's own memory. */
+static struct tn__etcd_request_op copy_request(struct tn__arena *arena,
+                                               const struct tn__kv_executed *executed)
+{
+    const struct tn__etcd_type *type = tn__kv_command_types(executed->command).request;
+    struct tn__span message = executed->message;
+    void *request = tn__kv_take(arena, type->bytes);
+    uint8_t *bytes = memcpy(tn__kv_take(arena, message.count + 1), message.at, message.count);
+    bool is_read = tn__protobuf_read(type, bytes, message.count, arena, request);
+    tn_assert(is_read); /* as before the execution */
+    switch (executed->command) {
+    case TN_KV_PUT:
+        return (struct tn__etcd_request_op){TN_ETCD_OP_PUT, .request_put = request};
+    case TN_KV_DELETE_RANGE:
+        return (struct tn__etcd_request_op){TN_ETCD_OP_DELETE_RANGE,
+                                            .request_delete_range = request};
+    default:
+        tn_assert(executed->command == TN_KV_TXN);
+        return (struct tn__etcd_request_op){TN_ETCD_OP_TXN, .request_txn = request};
+    }
+}
+
+/* No sweep frees what the command could read, until a later command compacts it. So the pin may
+ * come last, and the pieces are made without the lock. */
+struct tn__kv_reading *tn__kv_reading_of(struct tn__kv *kv, const struct tn__kv_executed *executed)
+{
+    struct tn__arena arena;
+    tn__arena_init(&arena, kv->host.memory, SIZE_MAX);
+    struct tn__kv_reading *reading = tn__kv_take(&arena, sizeof(*reading));
+    *reading = (struct tn__kv_reading){
+        .store = kv->store,
+        .arena = &reading->own,
+        .own = arena,
+        .present = (*(struct tn__etcd_header *const *)executed->response)->revision,
+        .lowest = executed->revision,
+        .is_decided = true,
+        .first = {.op = &reading->op, .answer = &reading->answer},
+        .at = &reading->first,
+    };
+    reading->op = copy_request(reading->arena, executed);
+    reading->answer.which = reading->op.which;
+    const struct tn__etcd_response_op done = {.response_delete_range = executed->response,
+                                              .response_txn = executed->response};
+    take_executed(reading, &(struct command_progress){executed->revision, executed->place, NULL},
+                  &done);
+    reading->at = &reading->first;
+    kv->host.lock(kv->host.context);
+    tn__kv_pin(reading->store, &reading->pin, reading->lowest);
+    kv->host.unlock(kv->host.context);
+    return reading;
 }

@@ -28,8 +28,9 @@ struct tn__kv_scan {
     struct tn__kv_store *store;
     struct tn__kv_pin pin;
     const struct tn__etcd_range_request *request;
-    int64_t revision; /* that is read */
-    int64_t present;  /* the store's when the scan began */
+    int64_t revision;                     /* that is read */
+    int64_t present;                      /* the store's when the scan began */
+    const struct tn__kv_changed *changed; /* see struct tn__kv_range_walk */
     enum scan_state state;
     bool sorts;
     struct tn__buffer next; /* WALK, COUNT: the key to go on with; empty: the range's first */
@@ -200,6 +201,7 @@ static void begin_walk(const struct tn__kv_scan *scan, const struct scan_step *s
     tn__kv_range_begin(scan->store, range, next.count > 0 ? next : range.key, scan->revision, walk);
     walk->versions_max = step->looks_end - scan->looks;
     walk->cut = scan->cut;
+    walk->changed = scan->changed;
 }
 
 static bool is_spent(const struct tn__kv_scan *scan, const struct tn__kv_range_walk *walk,
@@ -373,15 +375,17 @@ bool tn__kv_scan_next(struct tn__kv_scan *scan, uint32_t keys_max, size_t bytes_
 
 /* ---- Whole reads and steps ------------------------------------------------------------------- */
 
-/* Bring a scan to GIVE. Returns true if the command has paused for that (inv.K7). */
+/* Bring a scan to GIVE. If it `may_stop`, it does so when it has found too many pairs. Returns true
+ * if the command has paused for that (inv.K7). */
 static bool begin_whole_scan(struct tn__kv_scan *scan, struct tn__kv_store *store,
-                             const struct tn__etcd_range_request *request)
+                             const struct tn__etcd_range_request *request, bool may_stop)
 {
     begin_scan(scan, store, request, tn__kv_present(store));
     take_scan_step(scan, (struct scan_step){TN_KV_STEP_LOOKS, SIZE_MAX});
     bool pauses = scan->state != GIVE && tn__kv_pause(store);
-    take_scan_step(scan, (struct scan_step){UINT64_MAX, SIZE_MAX});
-    tn_assert(scan->state == GIVE);
+    while (scan->state != GIVE && !(may_stop && tn__kv_are_too_many(store, scan->found_count))) {
+        take_scan_step(scan, (struct scan_step){scan->looks + TN_KV_STEP_LOOKS, SIZE_MAX});
+    }
     return pauses;
 }
 
@@ -400,13 +404,23 @@ void tn__kv_read_range(struct tn__kv_store *store, const struct tn__etcd_range_r
                        struct tn__arena *arena, struct tn__etcd_range_response *response)
 {
     struct tn__kv_scan scan;
-    bool pauses = begin_whole_scan(&scan, store, request);
+    if (store->command.bytes_left < 0) {
+        return;
+    }
+    bool pauses = begin_whole_scan(&scan, store, request, true);
     *response = (struct tn__etcd_range_response){
         .header = tn__kv_new_header(arena, scan.present),
         .count = scan.count,
         .more = has_more(&scan),
     };
-    give(&scan, SIZE_MAX, arena, response);
+    if (scan.state == GIVE) {
+        give(&scan, SIZE_MAX, arena, response);
+    } else {
+        store->command.bytes_left = -1;
+    }
+    for (size_t i = 0; i < response->kvs.count; i++) {
+        tn__kv_count_pair(store, &response->kvs.at[i]);
+    }
     end_whole_scan(&scan, pauses);
 }
 
@@ -414,7 +428,7 @@ uint64_t tn__kv_measure_range(struct tn__kv_store *store,
                               const struct tn__etcd_range_request *request)
 {
     struct tn__kv_scan scan;
-    bool pauses = begin_whole_scan(&scan, store, request);
+    bool pauses = begin_whole_scan(&scan, store, request, false);
     uint64_t bytes = 0;
     for (size_t i = 0; i < scan.found_count; i++) {
         bytes += sizeof(struct tn__etcd_pair) + pair_bytes(&scan, scan.found[i]) - PAIR_BYTES;
@@ -430,6 +444,12 @@ struct tn__kv_scan *tn__kv_scan_new(struct tn__kv_store *store,
     begin_scan(scan, store, request, present);
     tn__kv_pin(store, &scan->pin, scan->revision);
     return scan;
+}
+
+void tn__kv_scan_within(struct tn__kv_scan *scan, const struct tn__kv_changed *changed)
+{
+    scan->revision -= 1;
+    scan->changed = changed;
 }
 
 enum tn__etcd_error tn__kv_scan_begin(struct tn__kv *kv,

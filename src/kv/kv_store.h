@@ -104,7 +104,9 @@ struct tn__kv_totals {
 struct tn__kv_execution {
     enum { TN_KV_IDLE, TN_KV_RUNS, TN_KV_PAUSES } state;
     const struct tn__kv_host *host;
-    uint64_t looks; /* since it has taken the lock */
+    uint64_t looks;     /* since it has taken the lock */
+    uint32_t level;     /* the feature level of the group */
+    int64_t bytes_left; /* of its response; below 0: that is too long, and gets no further pairs */
     /* From the first change of a revision to its end: */
     struct tn__kv_totals other; /* RUNS: those before the revision; PAUSES: those with it */
     uint64_t listed_end; /* `detached` has what the changes before this place have replaced */

@@ -5,7 +5,9 @@
  *   check()   all operations of the taken branches must be possible, or nothing is changed;
  *   run()     the operations in their order; later ones see what earlier ones have changed.
  *
- * As a command, it may pause after each key and each operation (kv_pause.h). */
+ * As a command, it may pause after each key and each operation (kv_pause.h). A response that has
+ * become too long gets no further pairs (kv.c), but the changes are the same. */
+#include "base/feature_level.h"
 #include "base/numbers.h"
 #include "kv/kv_internal.h"
 #include "kv/kv_pause.h"
@@ -39,6 +41,7 @@ static void put_key(struct tn__kv_store *store, const struct tn__etcd_put_reques
     const struct tn__kv_version *last = needs_last ? tn__kv_find(store, request->key) : NULL;
     if (request->prev_kv && last != NULL) {
         response->prev_kv = tn__kv_new_pair(arena, last);
+        tn__kv_count_pair(store, response->prev_kv);
     }
     struct tn__span value = request->value;
     if (request->ignore_value && last != NULL) {
@@ -81,15 +84,20 @@ static void list_deleted(struct tn__kv_store *store, uint64_t first, struct tn__
                          struct tn__etcd_delete_range_response *response)
 {
     size_t count = (size_t)response->deleted;
+    if (tn__kv_are_too_many(store, count)) {
+        store->command.bytes_left = -1;
+        return;
+    }
     bool pauses = count > TN_KV_STEP_LOOKS && tn__kv_pause(store); /* the memory is zeroed */
     response->prev_kvs.at = tn__kv_take(arena, count * sizeof(response->prev_kvs.at[0]));
     if (pauses) {
         tn__kv_resume(store);
     }
     response->prev_kvs.count = count;
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < count && store->command.bytes_left >= 0; i++) {
         response->prev_kvs.at[i] =
             tn__kv_pair(tn__kv_journal_at(&store->journal, first + i)->before);
+        tn__kv_count_pair(store, &response->prev_kvs.at[i]);
         tn__kv_step(store, 1);
     }
 }
@@ -221,15 +229,15 @@ enum tn__etcd_error tn__kv_check_txn_revision(int64_t revision, int64_t compacte
     return revision != 0 && revision < compacted ? TN_ETCD_ERROR_COMPACTED : TN_ETCD_ERROR_NONE;
 }
 
-/* A small request can ask for the whole store many times, and all members make the response. So
- * read the range once before anything is changed, and count its bytes. */
+/* Release afc5a8d9 refuses long ranges, and so do groups of its level: read the range once before
+ * anything is changed, and count its bytes. */
 static enum tn__etcd_error check_range(struct tn__kv_store *store,
                                        const struct tn__etcd_range_request *request,
                                        size_t *bytes_left)
 {
     enum tn__etcd_error error =
         tn__kv_check_txn_revision(request->revision, store->compacted, store->revision);
-    if (error != TN_ETCD_ERROR_NONE) {
+    if (error != TN_ETCD_ERROR_NONE || store->command.level >= TN_FEATURE_LONG_ANSWERS) {
         return error;
     }
     uint64_t bytes = tn__kv_measure_range(store, request);

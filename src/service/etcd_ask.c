@@ -24,6 +24,7 @@
 
 #include "base/assert.h"
 #include "base/numbers.h"
+#include "kv/kv_reading.h"
 
 /* The longest ask, besides two election timeouts. */
 #define ASK_NS_MAX (5 * TN_SECOND)
@@ -288,7 +289,7 @@ static void end_command_attempt(struct tn__etcd_ask *ask, int error, uint64_t sl
         ask->client = has_registered ? slot : 0;
         ask->sequence = 1;
     } else if (error == TN_OK) { /* it was executed, but its result may be lost */
-        ask->may_happen = ask->result.bytes.length == 0;
+        ask->may_happen = ask->result.bytes.length == 0 && ask->result.reading == NULL;
         error = ask->may_happen ? TN_ERROR_DAMAGED : TN_OK;
     } else {
         ask->may_happen = ask->may_happen || error == TN_ERROR_UNKNOWN;
@@ -389,7 +390,12 @@ void tn__etcd_ask_clear(struct tn__etcd_ask *ask)
     tn_assert(ask->state == TN_ETCD_ASK_IDLE);
     tn__etcd_free(ask->service->options.memory, ask->command.bytes);
     tn__etcd_free(ask->service->options.heap, ask->result.bytes.bytes);
+    if (ask->result.reading != NULL) {
+        tn__etcd_lock(ask->service);
+        tn__kv_reading_end(ask->result.reading);
+        tn__etcd_unlock(ask->service);
+    }
     ask->leader_version = 0;
     ask->command = (struct tn__buffer){0};
-    ask->result.bytes = (struct tn__buffer){0};
+    ask->result = (struct tn__kv_long_result){0};
 }

@@ -5,7 +5,7 @@
  *   etcd_member.c   the opening of the store, and whether this member can serve
  *   etcd_keeper.c   what is done without a call: ends of leases, compaction
  *   etcd_kv.c       ranges
- *   etcd_txn.c      transactions
+ *   etcd_txn.c      transactions, and long answers of commands
  *   etcd_lease.c    leases; etcd_renewals.h has what the members do for them
  *   etcd_lists.c    the list of leases, and the keys of one
  *   etcd_feed.c     wakes watchers when the store changes; etcd_index.c finds them
@@ -81,15 +81,18 @@ enum tn__etcd_input {
     TN_ETCD_INPUT_GONE, /* the message was wrong, which is answered, or the client has gone */
 };
 
-/* A part of the long answer to a transaction: the beginning of a transaction, which may be an inner
- * one, or a part of a range. */
+/* A part of the long answer to a transaction or a deletion. It is the response of a transaction
+ * without those of its operations, that of a put, or a part of that of a range or a deletion. The
+ * pairs are spread over the parts, and the other fields stand where they are in the whole. */
 struct tn__etcd_txn_part {
-    const struct tn__etcd_txn_response *head;    /* without its responses; NULL: it is a range */
-    const struct tn__etcd_range_response *range; /* see tn__etcd_range_part() */
-    size_t bytes;   /* of that whole transaction or range, if the form has `part_bytes` */
+    uint32_t which; /* enum tn__etcd_op */
+    const struct tn__etcd_type *type;
+    const void *message;
+    bool begins;    /* it is the first part of that response, and so has the header */
+    size_t bytes;   /* of that whole response, if the form has `part_bytes` */
     uint32_t depth; /* how many transactions are around it */
     bool is_first;  /* it is the first operation of its transaction */
-    /* How many end with this part: its own transaction or range, then those around it. More than
+    /* How many end with this part: its own response, then the transactions around it. More than
      * `depth`: the answer ends. */
     uint32_t ends_count;
 };
@@ -158,6 +161,8 @@ struct tn__etcd_family {
     void (*tick)(struct tn__etcd_call *call);
     /* The call is OVER: free what `detail` holds. */
     void (*end)(struct tn__etcd_call *call);
+    /* It only writes the answer of a command. No error may state that the command had no effect. */
+    bool is_executed;
 };
 
 /* What a call waits for. */

@@ -157,6 +157,11 @@ void tn__etcd_drop_watchers(struct tn__service *service);
 void tn__etcd_answer_list(struct tn__etcd_call *call,
                           const struct tn__etcd_lease_time_to_live_response *lease);
 
+/* ---- etcd_txn.c ------------------------------------------------------------------------------ */
+
+/* Answer with call->ask.result.reading. The call gets another family. */
+void tn__etcd_answer_reading(struct tn__etcd_call *call);
+
 /* ---- Where the families begin ---------------------------------------------------------------- */
 
 void tn__etcd_range(struct tn__etcd_call *call);

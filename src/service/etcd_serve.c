@@ -162,10 +162,19 @@ void tn__etcd_call_check(const struct tn__etcd_call *call)
 /* The command was executed. Its response begins with the header, like all of them. */
 static void answer_command(struct tn__etcd_call *call)
 {
+    static const struct tn__etcd_family waits = {.make_more = answer_command, .is_executed = true};
+    const struct tn__buffer *result = &call->ask.result.bytes;
     struct tn__etcd_header header;
     call->arena.bytes_max = SIZE_MAX; /* the length of the result bounds what is taken */
+    if (call->ask.result.reading != NULL) {
+        tn__etcd_answer_reading(call);
+        return;
+    }
+    if (call->ask.result.whole_bytes_max > 0 && !tn__etcd_await_room(call, result->length)) {
+        call->family = &waits;
+        return;
+    }
     struct tn__etcd_header **place = tn__arena_take(&call->arena, call->response->bytes);
-    const struct tn__buffer *result = &call->ask.result.bytes;
     enum tn__etcd_error error = place == NULL ? TN_ETCD_ERROR_TIMEOUT
                                               : tn__kv_result(call->command, result->bytes,
                                                               result->length, &call->arena, place);
@@ -200,6 +209,7 @@ static void raise_no_space(struct tn__etcd_call *call)
     };
     call->ask.command.length = 0;
     tn__kv_command(TN_KV_ALARM, &alarm, call->service->options.memory, &call->ask.command);
+    call->ask.result.whole_bytes_max = 0;
     call->state = TN_ETCD_RAISES_ALARM;
 }
 
@@ -298,6 +308,11 @@ void tn__etcd_execute(struct tn__etcd_call *call, enum tn__kv_command command,
     tn_assert(command != 0 && response != NULL);
     enum tn__etcd_error error =
         tn__kv_check(call->service->options.kv_host, command, call->request);
+    bool has_pairs = command == TN_KV_PUT || command == TN_KV_DELETE_RANGE || command == TN_KV_TXN;
+    if (has_pairs && call->family->take_response == NULL) {
+        tn_assert(call->detail == NULL); /* the answer may need a family of its own */
+        call->ask.result.whole_bytes_max = call->service->options.whole_bytes_max;
+    }
     call->command = command;
     call->response = response;
     if (error == TN_ETCD_ERROR_NONE) {
@@ -437,7 +452,7 @@ void tn__etcd_tick(struct tn__etcd_call *call)
     enum tn__etcd_error obstacle = tn__etcd_obstacle(call, call->state == TN_ETCD_NEW);
     if (service->now >= call->deadline) {
         tn__etcd_refuse(call, CODE_DEADLINE_EXCEEDED, "context deadline exceeded");
-    } else if (obstacle != TN_ETCD_ERROR_NONE) {
+    } else if (obstacle != TN_ETCD_ERROR_NONE && !call->family->is_executed) {
         tn__etcd_fail(call, obstacle);
     } else if (call->state == TN_ETCD_PARKED && service->is_open) { /* no survey is worth more */
         if (service->now >= call->begun_at + service->options.election_ns) {
@@ -545,7 +560,8 @@ void tn__service_refuse(struct tn__etcd_call *call, uint32_t code, const char *m
 void tn__service_stop(struct tn__etcd_call *call, tn_time now)
 {
     struct tn__service *service = begin_call_event(call, now);
-    bool may_happen = call->state == TN_ETCD_PROPOSES || call->state == TN_ETCD_RAISES_ALARM;
+    bool may_happen = call->state == TN_ETCD_PROPOSES || call->state == TN_ETCD_RAISES_ALARM ||
+                      call->family->is_executed;
     tn__etcd_fail(call, may_happen ? TN_ETCD_ERROR_TIMEOUT : TN_ETCD_ERROR_STOPPED);
     tn__etcd_event_end(service);
 }

@@ -24,6 +24,8 @@ void tn__service_init(struct tn__service *service, const struct tn__service_opti
     service->options = *options;
     service->options.step_looks_max =
         options->step_looks_max != 0 ? options->step_looks_max : STEP_LOOKS_MAX;
+    service->options.whole_bytes_max =
+        options->whole_bytes_max != 0 ? options->whole_bytes_max : TN_ETCD_STEP_BYTES;
     service->options.reads_max = options->reads_max != 0 ? options->reads_max : READS_MAX;
     service->kv = options->kv;
     service->tick_at = TN_TIME_NEVER;

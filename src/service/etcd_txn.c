@@ -2,7 +2,10 @@
  * (kv/kv_reading.h), as a range does in etcd_kv.c:
  *
  *     compares --> a step that finds all pieces --> answer
- *         '--> MEASURE: only if the form must know the lengths first --> WRITE: part after part */
+ *         '--> MEASURE: only if the form must know the lengths first --> WRITE: part after part
+ *
+ * The long answer of a put, a deletion or a transaction that was executed goes the same way, from
+ * behind the compares. Its reading belongs to the ask until the outcome, then to this family. */
 #include "service/etcd_internal.h"
 
 #include "base/assert.h"
@@ -32,48 +35,68 @@ static size_t write_op_lead(uint32_t which, size_t length, uint8_t *bytes)
     return outer + inner;
 }
 
-static size_t write_txn_fields(const struct tn__etcd_txn_part *part, uint8_t *bytes)
-{
-    const struct tn__etcd_type *type =
-        part->head != NULL ? &tn__etcd_txn_response_type : &tn__etcd_range_response_type;
-    const void *message = part->head != NULL ? (const void *)part->head : part->range;
-    return bytes != NULL ? (size_t)(tn__protobuf_write(type, message, bytes) - bytes)
-                         : tn__protobuf_size(type, message);
-}
-
 size_t tn__etcd_txn_part_write(const struct tn__etcd_txn_part *part, uint8_t *bytes)
 {
-    uint32_t which = part->head != NULL ? TN_ETCD_OP_TXN : TN_ETCD_OP_RANGE;
-    bool has_lead = part->depth > 0 && (part->head != NULL || part->range->header != NULL);
-    size_t lead = has_lead ? write_op_lead(which, part->bytes, bytes) : 0;
-    return lead + write_txn_fields(part, bytes != NULL ? bytes + lead : NULL);
+    bool has_lead = part->depth > 0 && part->begins;
+    size_t lead = has_lead ? write_op_lead(part->which, part->bytes, bytes) : 0;
+    return bytes != NULL
+               ? (size_t)(tn__protobuf_write(part->type, part->message, bytes + lead) - bytes)
+               : lead + tn__protobuf_size(part->type, part->message);
 }
 
 /* ---- Steps: with the lock -------------------------------------------------------------------- */
 
 static void measure_piece(struct tn__kv_piece *piece, const struct tn__etcd_txn_part *part)
 {
-    piece->bytes += write_txn_fields(part, NULL);
+    piece->bytes += tn__protobuf_size(part->type, part->message);
     for (uint32_t i = 0; i < part->ends_count && piece->outer != NULL; i++) {
         piece->outer->bytes += write_op_lead(piece->op->which, piece->bytes, NULL) + piece->bytes;
         piece = piece->outer;
     }
 }
 
-static void take_txn_piece(struct tn__etcd_call *call, struct tn__kv_piece *piece)
+/* The response that the last step has given the piece. The outermost one gets the whole header. */
+static struct tn__etcd_txn_part part_of_piece(struct txn_answer *txn,
+                                              const struct tn__kv_piece *piece)
 {
-    struct txn_answer *txn = call->detail;
-    struct tn__etcd_txn_response head = {0};
-    struct tn__etcd_txn_part part = {
-        .range = piece->answer->response_range,
+    const struct tn__etcd_response_op *answer = piece->answer;
+    const struct tn__etcd_type *type = &tn__etcd_txn_response_type;
+    void *message = answer->response_txn;
+    if (answer->which == TN_ETCD_OP_RANGE) {
+        type = &tn__etcd_range_response_type;
+        message = answer->response_range;
+    } else if (answer->which == TN_ETCD_OP_PUT) {
+        type = &tn__etcd_put_response_type;
+        message = answer->response_put;
+    } else if (answer->which == TN_ETCD_OP_DELETE_RANGE) {
+        type = &tn__etcd_delete_range_response_type;
+        message = answer->response_delete_range;
+    }
+    struct tn__etcd_header **header = message; /* each response begins with it */
+    if (piece->depth == 0 && *header != NULL) {
+        txn->header.revision = (*header)->revision;
+        *header = &txn->header;
+    }
+    return (struct tn__etcd_txn_part){
+        .which = answer->which,
+        .type = type,
+        .message = message,
+        .begins = *header != NULL,
         .bytes = piece->bytes,
         .depth = piece->depth,
         .is_first = piece->outer != NULL && piece->outer->next == piece,
     };
-    if (piece->op->which == TN_ETCD_OP_TXN) {
-        head.header = piece->depth == 0 ? &txn->header : piece->answer->response_txn->header;
-        head.succeeded = piece->answer->response_txn->succeeded;
-        part.head = &head;
+}
+
+static void take_txn_piece(struct tn__etcd_call *call, struct tn__kv_piece *piece)
+{
+    struct txn_answer *txn = call->detail;
+    struct tn__etcd_txn_part part = part_of_piece(txn, piece);
+    struct tn__etcd_txn_response head;
+    if (part.which == TN_ETCD_OP_TXN) {
+        head = *piece->answer->response_txn;
+        head.responses.count = 0;
+        part.message = &head;
     }
     if (piece != txn->stretch.last || !txn->stretch.is_open) {
         part.ends_count = piece->depth + 1 - (piece->next != NULL ? piece->next->depth : 0);
@@ -90,14 +113,13 @@ static bool take_stretch(struct tn__etcd_call *call)
 {
     struct txn_answer *txn = call->detail;
     const struct tn__kv_stretch *stretch = &txn->stretch;
-    bool is_whole = stretch->first->depth == 0 && stretch->is_end;
+    const struct tn__etcd_txn_part first = part_of_piece(txn, stretch->first);
+    bool is_whole = first.depth == 0 && first.begins && stretch->is_end;
     if ((is_whole || !txn->measures) && !tn__etcd_await_room(call, stretch->bytes)) {
         return false;
     }
     if (is_whole) {
-        struct tn__etcd_txn_response whole = *stretch->first->answer->response_txn;
-        whole.header = &txn->header;
-        tn__etcd_answer(call, &tn__etcd_txn_response_type, &whole);
+        tn__etcd_answer(call, first.type, first.message);
         return true;
     }
     for (struct tn__kv_piece *at = stretch->first; at != stretch->last->next; at = at->next) {
@@ -161,6 +183,31 @@ static void end_txn(struct tn__etcd_call *call)
     }
 }
 
+static void enter_txn_family(struct tn__etcd_call *call, const struct tn__etcd_family *family,
+                             struct txn_answer *txn)
+{
+    tn__etcd_arena_init(call->service, &txn->arena);
+    txn->measures = call->form->part_bytes != NULL;
+    call->family = family;
+    call->detail = txn;
+}
+
+void tn__etcd_answer_reading(struct tn__etcd_call *call)
+{
+    static const struct tn__etcd_family family = {
+        .make_more = go_on_txn, .end = end_txn, .is_executed = true};
+    struct txn_answer *txn = tn__arena_take(&call->arena, sizeof(*txn));
+    tn_assert(txn != NULL); /* the caller has lifted the arena's bound */
+    enter_txn_family(call, &family, txn);
+    txn->reading = call->ask.result.reading;
+    call->ask.result.reading = NULL;
+    tn__etcd_ask_clear(&call->ask);
+    tn__etcd_lock(call->service);
+    tn__etcd_header(call->service, &txn->header);
+    take_txn_step(call);
+    tn__etcd_unlock(call->service);
+}
+
 void tn__etcd_txn(struct tn__etcd_call *call)
 {
     static const struct tn__etcd_family family = {
@@ -176,9 +223,6 @@ void tn__etcd_txn(struct tn__etcd_call *call)
         tn__etcd_fail(call, txn != NULL ? error : TN_ETCD_ERROR_TOO_LARGE);
         return;
     }
-    tn__etcd_arena_init(call->service, &txn->arena);
-    txn->measures = call->form->part_bytes != NULL;
-    call->family = &family;
-    call->detail = txn;
+    enter_txn_family(call, &family, txn);
     tn__etcd_latest(call);
 }

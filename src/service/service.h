@@ -30,7 +30,7 @@
  *   3. The group commits the command, and the store executes it. The host puts the result into the
  *      ask, and gives tn__service_outcome().
  *   4. The service writes the response to the form. The form sends it, and gives
- *      tn__service_gone().
+ *      tn__service_gone(). A long response is read from the store in steps (etcd_txn.c).
  *
  * A restart. The service begins closed, and keeps nothing on a disk. The first call makes it ask
  * host.open, and is PARKED. The host opens the group, and gives tn__service_opened(). The service
@@ -223,6 +223,7 @@ struct tn__service_options {
     tn_time notify_ns;          /* between two messages of progress */
     uint32_t request_bytes_max; /* of a command, and of a fragment of events */
     uint32_t step_looks_max;    /* units of work in one step of a long read; 0: 1000 */
+    uint32_t whole_bytes_max;   /* a longer answer of a command goes in steps; 0: 16 KiB */
     uint32_t reads_max;         /* attempts to read that are under way at a time; 0: 1024 */
 };
 

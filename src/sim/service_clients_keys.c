@@ -70,8 +70,9 @@ static void read_keys(const struct writer *writer)
                     NULL);
 }
 
-/* If a key was changed lately: put it and another one. Else: delete keys, and read. One that only
- * reads has an inner transaction, which compares all keys. */
+/* If a key was changed lately: put it and another one. Else: delete keys, and read. Half of them
+ * also read between their changes. One that only reads has an inner transaction, which compares all
+ * keys. */
 static void run_txn(const struct writer *writer, bool only_reads)
 {
     uint32_t place = below(writer, KEYS);
@@ -90,7 +91,12 @@ static void run_txn(const struct writer *writer, bool only_reads)
         {TN_ETCD_OP_DELETE_RANGE, .request_delete_range = &deletion},
         {TN_ETCD_OP_RANGE, .request_range = &range},
     };
-    const struct tn__etcd_txn_request writing = {{&compare, 1}, {ops, 2}, {&ops[2], 2}};
+    struct tn__etcd_request_op puts[] = {ops[0], ops[3], ops[1]};
+    struct tn__etcd_request_op deletions[] = {ops[3], ops[2], ops[3]};
+    const struct tn__etcd_txn_request writing =
+        below(writer, 2) == 0
+            ? (struct tn__etcd_txn_request){{&compare, 1}, {ops, 2}, {&ops[2], 2}}
+            : (struct tn__etcd_txn_request){{&compare, 1}, {puts, 3}, {deletions, 3}};
     struct tn__etcd_compare of_all = compare;
     of_all.key = key_at(writer, 0);
     of_all.range_end = key_at(writer, KEYS);

@@ -35,6 +35,7 @@
 #define TN_SERVED_TABLE(X)                                                                         \
     X(WRITE, "a write is answered")                                                                \
     X(READ, "a read is answered")                                                                  \
+    X(LONG_WRITE, "the answer of a write comes in parts")                                          \
     X(LONG_READ, "a range comes in parts")                                                         \
     X(NO_LEADER, "a call ends with \"no leader\"")                                                 \
     X(TIMEOUT, "a call ends with \"timed out\"")                                                   \

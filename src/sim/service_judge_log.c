@@ -269,6 +269,7 @@ void tn__judge_change(struct tn__service_judge *judge, struct tn__judged_call *c
             is_result(judge, state->result, error, parcel->type, response)) {
             state->is_claimed = true;
             COUNT_SERVED(WRITE);
+            judge->world->counts.served[TN_SERVED_LONG_WRITE] += call->stream->had_parts;
             if (response != NULL) {
                 tn__judge_allowed(judge, call, call->need, i - 1, i - 1);
             }

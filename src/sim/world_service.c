@@ -23,6 +23,7 @@
 
 /* Half of the processes have so short steps that a few keys take several, and share their reads. */
 #define SHORT_STEP_LOOKS 4U
+#define SHORT_WHOLE_BYTES 16U /* so each answer of a command that has a pair is read in steps */
 
 /* A step may pass its bound by the nodes of its last searches, and the way through a heap. */
 #define STEP_SLACK_LOOKS 4U
@@ -204,6 +205,7 @@ static void propose(void *context, struct tn__etcd_ask *ask, tn_time timeout)
                          registers ? TN_MACHINE_SYSTEM : TN__KV_MACHINE, &proposal, bytes, &value);
     memcpy(value, ask->command.bytes, bytes);
     errand->proposal->ended = on_proposed;
+    errand->proposal->context = registers ? NULL : &ask->result;
     errand->link = &((struct attempt_call *)(void *)errand->proposal)->errand;
     *errand->link = errand;
     tn__replica_propose(replica_of(host), 0, errand->proposal);
@@ -610,6 +612,7 @@ void tn__sim_service_new(struct tn__world_group *group)
         .notify_ns = world->service.notify_ns,
         .request_bytes_max = world->service.request_bytes_max,
         .step_looks_max = is_short ? SHORT_STEP_LOOKS : 0,
+        .whole_bytes_max = is_short ? SHORT_WHOLE_BYTES : 0,
         .reads_max = is_short ? 1 : 0,
     };
     tn__service_init(&host->service, &options);
@@ -627,6 +630,9 @@ void tn__sim_service_stop(struct tn__world_service *host, bool is_orderly)
     for (struct tn__world_errand *errand = host->errands; errand != NULL; errand = errand->next) {
         if (errand->link != NULL) {
             *errand->link = NULL;
+        }
+        if (errand->link != NULL && errand->proposal != NULL) {
+            errand->proposal->context = NULL; /* the ask ends before the call of the replica */
         }
     }
     tn__sim_streams_end(host, is_orderly);

@@ -340,10 +340,8 @@ static void write_txn_part(struct tn__etcd_call *call, const struct tn__etcd_txn
     struct tn__etcd_txn_part fields = *part;
     fields.depth = 0;
     tn_assert(part->depth < OPEN_MESSAGES_MAX);
-    if (part->head != NULL || part->range->header != NULL) {
-        open[part->depth] =
-            (struct open_message){stream->parts.length, part->bytes,
-                                  part->head != NULL ? TN_ETCD_OP_TXN : TN_ETCD_OP_RANGE};
+    if (part->begins) {
+        open[part->depth] = (struct open_message){stream->parts.length, part->bytes, part->which};
     }
     (void)tn__etcd_txn_part_write(&fields, add_part(call, tn__etcd_txn_part_write(&fields, NULL)));
     for (uint32_t i = 0; i < part->ends_count && i < part->depth; i++) {
@@ -353,7 +351,8 @@ static void write_txn_part(struct tn__etcd_call *call, const struct tn__etcd_txn
         nest_part(call, ended->start, RESPONSES_NUMBER);
     }
     if (part->ends_count > part->depth) {
-        end_parts(call, &tn__etcd_txn_response_type, open[0].bytes);
+        bool is_txn = open[0].which == TN_ETCD_OP_TXN;
+        end_parts(call, is_txn ? &tn__etcd_txn_response_type : part->type, open[0].bytes);
     }
 }
 

@@ -358,13 +358,6 @@ static void a_transaction_that_only_reads_has_an_answer_of_any_length(void **sta
     }
     assert_int_equal(grpc_await_status(&client, stream), 0);
     grpc_end(&client, stream);
-    struct tn__etcd_put_request change = {.key = span_of("a")};
-    ops[0] = (struct tn__etcd_request_op){.which = TN_ETCD_OP_PUT, .request_put = &change};
-    stream = grpc_begin(&client, KV "Txn", NULL, NULL);
-    grpc_send(&client, stream, &tn__etcd_txn_request_type,
-              &(struct tn__etcd_txn_request){.success = {ops, COUNT}}, true);
-    assert_int_equal(grpc_await_status(&client, stream), 3);
-    assert_non_null(strstr(stream->message, "an answer of more than 64 MiB"));
     tn__arena_clear(&arena);
     grpc_close(&client);
 }

@@ -285,7 +285,7 @@ static void test_commands_hold_the_lock_for_one_step(void **state)
     assert_int_equal(stage_run(stage, TN_KV_TXN, &txn, &response), NONE);
     assert_true(play->pauses_count > KEYS / TN_KV_STEP_LOOKS);
 
-    /* A long range is measured and read without the lock. A page needs no pause. */
+    /* A long range is read without the lock. A page needs no pause. */
     struct tn__etcd_range_request all = {.key = text("k"), .range_end = text("l"), .limit = 5};
     struct tn__etcd_request_op op = {TN_ETCD_OP_RANGE, .request_range = &all};
     txn = (struct tn__etcd_txn_request){.success = {&op, 1}};
@@ -293,7 +293,7 @@ static void test_commands_hold_the_lock_for_one_step(void **state)
         all.sort_target = sorts ? TN_ETCD_SORT_VALUE : TN_ETCD_SORT_KEY;
         measure_steps(play, UINT64_MAX);
         assert_int_equal(stage_run(stage, TN_KV_TXN, &txn, &response), NONE);
-        assert_int_equal(play->pauses_count, 1 + 2 * sorts);
+        assert_int_equal(play->pauses_count, 1 + sorts);
     }
 
     measure_steps(play, TN_KV_STEP_LOOKS + 9);

@@ -2,7 +2,8 @@
  *
  * Two stores get the same commands. They free what is compacted at different times, and the second
  * one is replaced now and then by a checkpoint of the first, as at a member that was behind. So
- * equal results and hashes also show that nothing depends on either.
+ * equal results and hashes also show that nothing depends on either. The second one also gives
+ * results as readings, which are read some steps later.
  *
  * `kv_random_test SEED` plays one sequence. */
 #include "kv_stage.h"
@@ -15,6 +16,7 @@
 #define SEEDS 24U
 #define STEPS 3000U
 #define WATCHERS 4U
+#define ANSWERS 16U
 #define PAIRS_MAX 64U
 
 struct watcher {
@@ -29,6 +31,12 @@ struct scan {
     struct tn__etcd_range_response found;
 };
 
+/* A result as a reading, and as the reply had it. */
+struct answer {
+    struct tn__kv_reading *reading; /* NULL: there is none */
+    struct tn__span expected;
+};
+
 struct play {
     uint64_t random;
     struct stage stages[2];
@@ -36,6 +44,7 @@ struct play {
     struct tn__arena arena; /* requests and responses */
     struct watcher watchers[WATCHERS];
     struct scan scan;
+    struct answer answers[ANSWERS];
     uint32_t successes; /* of the requests that can fail */
 };
 
@@ -74,6 +83,35 @@ static void assert_equal(struct play *play, const struct tn__etcd_type *type, co
     assert_memory_equal(a.at, b.at, a.count);
 }
 
+static void end_answer(struct play *play, struct answer *answer)
+{
+    struct tn__etcd_response_op op = {0};
+    if (answer->reading == NULL) {
+        return;
+    }
+    assert_int_equal(read_pieces(answer->reading, 1 + below(play, 8), &play->arena, &op), NONE);
+    struct tn__span found =
+        op.which == TN_ETCD_OP_PUT ? bytes_of(play, &tn__etcd_put_response_type, op.response_put)
+        : op.which == TN_ETCD_OP_TXN
+            ? bytes_of(play, &tn__etcd_txn_response_type, op.response_txn)
+            : bytes_of(play, &tn__etcd_delete_range_response_type, op.response_delete_range);
+    assert_int_equal(found.count, answer->expected.count);
+    assert_memory_equal(found.at, answer->expected.at, found.count);
+    tn__kv_reading_end(answer->reading);
+    answer->reading = NULL;
+}
+
+/* The reading takes the place of an earlier one. */
+static void keep_answer(struct play *play, struct tn__kv_reading *reading)
+{
+    const struct tn__buffer *result = &play->stages[1].result;
+    struct answer *answer = &play->answers[below(play, ANSWERS)];
+    size_t count = result->length - 1;
+    end_answer(play, answer);
+    *answer =
+        (struct answer){reading, {memcpy(take(play, count), result->bytes + 1, count), count}};
+}
+
 /* Run a command at both stores; their results are equal. */
 static enum tn__etcd_error run(struct play *play, enum tn__kv_command command, const void *request,
                                void *response)
@@ -82,7 +120,15 @@ static enum tn__etcd_error run(struct play *play, enum tn__kv_command command, c
     play->stages[1].command.length = 0;
     if (error != TN_ETCD_ERROR_DUPLICATE_KEY) {
         struct tn__buffer *first = &play->stages[0].command;
+        struct tn__kv_long_result to = {.whole_bytes_max = 1};
+        bool has_pairs = command <= TN_KV_TXN;
+        play->stages[1].long_result = has_pairs ? &to : NULL;
         stage_execute(&play->stages[1], first->bytes, first->length);
+        play->stages[1].long_result = NULL;
+        assert_int_equal(to.reading != NULL, has_pairs && error == NONE);
+        if (to.reading != NULL) {
+            keep_answer(play, to.reading);
+        }
         assert_int_equal(play->stages[0].result.length, play->stages[1].result.length);
         assert_memory_equal(play->stages[0].result.bytes, play->stages[1].result.bytes,
                             play->stages[0].result.length);
@@ -468,6 +514,9 @@ static void close_play(struct play *play)
 {
     if (play->scan.scan != NULL) {
         tn__kv_scan_free(play->scan.scan);
+    }
+    for (uint32_t i = 0; i < ANSWERS; i++) {
+        end_answer(play, &play->answers[i]);
     }
     stage_close(&play->stages[0]);
     stage_close(&play->stages[1]);

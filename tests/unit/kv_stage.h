@@ -323,36 +323,76 @@ static inline enum tn__etcd_error range(struct stage *stage,
     return error;
 }
 
-/* Join the parts of a transaction that only reads, in steps of so many looks. The reading ends,
- * so the response is valid until the store is swept. */
+static inline struct tn__etcd_pair *join_pairs(struct tn__arena *arena,
+                                               const struct tn__etcd_pair *first,
+                                               size_t first_count, const struct tn__etcd_pair *more,
+                                               size_t more_count)
+{
+    struct tn__etcd_pair *all =
+        tn__arena_take(arena, (first_count + more_count + 1) * sizeof(*all));
+    for (size_t i = 0; i < first_count + more_count; i++) {
+        all[i] = i < first_count ? first[i] : more[i - first_count];
+    }
+    return all;
+}
+
+/* Put what the steps before have given of a range or a deletion in front of its next part. */
+static inline void join_parts(struct tn__arena *arena, const struct tn__etcd_response_op *open,
+                              const struct tn__etcd_response_op *next)
+{
+    if (open->which == TN_ETCD_OP_RANGE) {
+        const struct tn__etcd_range_response *given = open->response_range;
+        struct tn__etcd_range_response *part = next->response_range;
+        assert_null(part->header);
+        part->header = given->header;
+        part->kvs.at =
+            join_pairs(arena, given->kvs.at, given->kvs.count, part->kvs.at, part->kvs.count);
+        part->kvs.count += given->kvs.count;
+    } else {
+        const struct tn__etcd_delete_range_response *given = open->response_delete_range;
+        struct tn__etcd_delete_range_response *part = next->response_delete_range;
+        assert_true(part->header == NULL && part->deleted == 0);
+        part->header = given->header;
+        part->deleted = given->deleted;
+        part->prev_kvs.at = join_pairs(arena, given->prev_kvs.at, given->prev_kvs.count,
+                                       part->prev_kvs.at, part->prev_kvs.count);
+        part->prev_kvs.count += given->prev_kvs.count;
+    }
+}
+
+/* Join all pieces, in steps of so many looks. The answer is valid as long as the reading. */
+static inline enum tn__etcd_error read_pieces(struct tn__kv_reading *reading, uint32_t looks_max,
+                                              struct tn__arena *arena,
+                                              struct tn__etcd_response_op *answer)
+{
+    struct tn__kv_stretch stretch = {0};
+    struct tn__etcd_response_op open = {0};
+    enum tn__etcd_error error = NONE;
+    while (error == NONE && !stretch.is_end) {
+        error = tn__kv_reading_next(reading, looks_max, SIZE_MAX, arena, &stretch);
+        if (stretch.first != NULL && stretch.first->depth == 0) {
+            *answer = *stretch.first->answer;
+        }
+        if (open.which != 0 && stretch.first != NULL) {
+            join_parts(arena, &open, stretch.first->answer);
+        }
+        open = stretch.is_open ? *stretch.last->answer : (struct tn__etcd_response_op){0};
+    }
+    return error;
+}
+
+/* The same of a transaction that only reads. The reading ends, so the response is valid until the
+ * store is swept. */
 static inline enum tn__etcd_error read_txn(struct tn__kv *kv,
                                            const struct tn__etcd_txn_request *request,
                                            uint32_t looks_max, struct tn__arena *arena,
                                            struct tn__etcd_txn_response *response)
 {
     struct tn__kv_reading *reading = tn__kv_reading_begin(kv, request, arena);
-    struct tn__kv_stretch stretch = {0};
-    struct tn__etcd_range_response *open = NULL;
-    *response = (struct tn__etcd_txn_response){0};
-    enum tn__etcd_error error = NONE;
-    while (error == NONE && !stretch.is_end) {
-        error = tn__kv_reading_next(reading, looks_max, SIZE_MAX, arena, &stretch);
-        if (stretch.first != NULL && stretch.first->depth == 0) {
-            *response = *stretch.first->answer->response_txn;
-        }
-        if (open != NULL && stretch.first != NULL) {
-            struct tn__etcd_range_response *part = stretch.first->answer->response_range;
-            size_t count = open->kvs.count + part->kvs.count;
-            struct tn__etcd_pair *all = tn__arena_take(arena, (count + 1) * sizeof(*all));
-            for (size_t i = 0; i < count; i++) {
-                all[i] = i < open->kvs.count ? open->kvs.at[i] : part->kvs.at[i - open->kvs.count];
-            }
-            assert_null(part->header);
-            *part = (struct tn__etcd_range_response){
-                open->header, {all, count}, part->more, part->count};
-        }
-        open = stretch.is_open ? stretch.last->answer->response_range : NULL;
-    }
+    struct tn__etcd_response_op answer = {0};
+    enum tn__etcd_error error = read_pieces(reading, looks_max, arena, &answer);
+    *response =
+        answer.response_txn != NULL ? *answer.response_txn : (struct tn__etcd_txn_response){0};
     tn__kv_reading_end(reading);
     return error;
 }

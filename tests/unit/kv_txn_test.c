@@ -1,6 +1,8 @@
 /* Transactions: compares, the order of the operations, and what is refused before anything runs. */
 #include "kv_stage.h"
 
+#include <stdio.h>
+
 #define SPAN(characters)                                                                           \
     {                                                                                              \
         (const uint8_t *)(characters), sizeof(characters) - 1                                      \
@@ -315,7 +317,7 @@ static void test_a_command_that_looks_at_single_keys_only_is_brief(void **state)
     stage_close(&stage);
 }
 
-static void test_the_ranges_of_a_command_are_bounded_together(void **state)
+static void test_the_ranges_of_a_command_are_bounded_at_the_first_level_only(void **state)
 {
     (void)state;
     struct stage stage;
@@ -333,8 +335,61 @@ static void test_the_ranges_of_a_command_are_bounded_together(void **state)
     struct tn__etcd_txn_request request = {.success = {ops, 8}};
     struct tn__etcd_txn_response response;
     assert_int_equal(read_txn(stage.kv, &request, 1000, &stage.arena, &response), NONE);
+    stage.level = 1;
     assert_int_equal(run_ops(&stage, 9, ops, &response), TN_ETCD_ERROR_TOO_LARGE);
     assert_int_equal(revision_of(&stage), 2);
+    stage.level = 2;
+    assert_int_equal(run_ops(&stage, 9, ops, &response), TN_ETCD_ERROR_TIMEOUT); /* no reply */
+    assert_int_equal(revision_of(&stage), 3);
+    stage_close(&stage);
+}
+
+/* Pairs are counted roughly at first. That must drop no result which fits, not by one byte. */
+static void test_the_reply_has_each_result_that_fits(void **state)
+{
+    (void)state;
+    struct stage stage;
+    stage_open(&stage);
+    struct tn__etcd_put_request large = {
+        .key = text("a"), .value = {tn__arena_take(&stage.arena, TN_RESULT_BYTES_MAX), 1000000}};
+    struct tn__etcd_request_op ops[] = {{TN_ETCD_OP_PUT, .request_put = &large},
+                                        range_op(&stage, "a", 0)};
+    struct tn__etcd_txn_response response;
+    assert_int_equal(run_ops(&stage, 2, ops, &response), NONE);
+    large.value.count += TN_RESULT_BYTES_MAX - stage.result.length;
+    assert_int_equal(run_ops(&stage, 2, ops, &response), NONE);
+    assert_int_equal(stage.result.length, TN_RESULT_BYTES_MAX);
+    large.value.count += 1;
+    assert_int_equal(run_ops(&stage, 2, ops, &response), TN_ETCD_ERROR_TIMEOUT);
+    assert_true(stage.result.length == 0 && stage.changes == 3);
+    stage_close(&stage);
+}
+
+static void test_a_member_without_the_client_reads_no_long_answer(void **state)
+{
+    (void)state;
+    enum { KEYS = 250000 };
+    struct stage stage;
+    stage_open(&stage);
+    struct tn__etcd_request_op ops[125];
+    struct tn__etcd_txn_response response;
+    for (uint32_t i = 0; i < KEYS; i++) {
+        char *key = tn__arena_take(&stage.arena, 16);
+        snprintf(key, 16, "k%06u", i);
+        ops[i % COUNT(ops)] = put_op(&stage, key, "");
+        if ((i + 1) % COUNT(ops) == 0) {
+            assert_int_equal(run_ops(&stage, COUNT(ops), ops, &response), NONE);
+        }
+    }
+    for (size_t i = 1; i < COUNT(ops); i++) {
+        ops[i] = range_op(&stage, "k", 0);
+        ops[i].request_range->range_end = text("l");
+    }
+    uint64_t looks = tn__kv_looks(stage.kv);
+    int64_t revision = revision_of(&stage);
+    assert_int_equal(run_ops(&stage, COUNT(ops), ops, &response), TN_ETCD_ERROR_TIMEOUT);
+    assert_in_range(tn__kv_looks(stage.kv) - looks, 1, KEYS);
+    assert_int_equal(revision_of(&stage), revision + 1);
     stage_close(&stage);
 }
 
@@ -446,7 +501,9 @@ int main(void)
         cmocka_unit_test(test_of_several_errors_the_one_that_etcd_finds_first_is_reported),
         cmocka_unit_test(test_only_ranges_in_all_branches_are_a_read),
         cmocka_unit_test(test_a_command_that_looks_at_single_keys_only_is_brief),
-        cmocka_unit_test(test_the_ranges_of_a_command_are_bounded_together),
+        cmocka_unit_test(test_the_ranges_of_a_command_are_bounded_at_the_first_level_only),
+        cmocka_unit_test(test_the_reply_has_each_result_that_fits),
+        cmocka_unit_test(test_a_member_without_the_client_reads_no_long_answer),
         cmocka_unit_test(test_too_many_operations_are_refused),
         cmocka_unit_test(test_operations_are_checked_in_both_branches),
         cmocka_unit_test(test_a_key_is_changed_once_in_a_branch),

@@ -216,10 +216,15 @@ static inline void commit(void)
         end_attempt(TN_OK);
     }
     struct tn__kv_long_result *result = &world.ask->result;
+    const struct tn__buffer *reply = &world.stage.result;
+    world.stage.long_result = result;
     stage_execute(&world.stage, world.ask->command.bytes, world.ask->command.length);
-    assert_true(tn__buffer_make_room(&result->bytes, result->memory, world.stage.result.length));
-    memcpy(result->bytes.bytes, world.stage.result.bytes, world.stage.result.length);
-    result->bytes.length = world.stage.result.length;
+    world.stage.long_result = NULL;
+    if (reply->length > 0) {
+        assert_true(tn__buffer_make_room(&result->bytes, result->memory, reply->length));
+        memcpy(result->bytes.bytes, reply->bytes, reply->length);
+        result->bytes.length = reply->length;
+    }
     end_attempt(TN_OK);
     tell_change();
 }

@@ -125,6 +125,125 @@ static void a_long_chain_of_versions_is_walked_in_steps(void **state)
     assert_true(range->count == 1 && is_text(range->kvs.at[0].value, "first"));
 }
 
+/* ---- Answers of commands --------------------------------------------------------------------- */
+
+/* The command is executed, and its call waits for room. */
+static void execute_without_room(struct client *client, const char *path, const void *request)
+{
+    call(client, path, request);
+    client->lacks_room = true;
+    commit();
+    for (end_turn(); client->call.has_more; end_turn()) {
+        tn__service_room(&client->call, world.stage.now);
+    }
+    assert_true(tn__etcd_is_open(&client->call) && client->answers_count == 0);
+}
+
+static void give_room(struct client *client)
+{
+    client->lacks_room = false;
+    client->call.has_more = true;
+    for (uint32_t turn = 0; client->call.has_more; end_turn()) {
+        change_keys(turn++);
+        tn__service_room(&client->call, world.stage.now);
+    }
+}
+
+static struct tn__etcd_delete_range_request deletion_of_all(void)
+{
+    return (struct tn__etcd_delete_range_request){text("n/"), text("n0"), .prev_kv = true};
+}
+
+static void a_deletion_gives_its_pairs_in_steps_when_there_is_room(void **state)
+{
+    (void)state;
+    struct client client;
+    const struct tn__etcd_delete_range_request deletion = deletion_of_all();
+    struct tn__etcd_delete_range_response response = {0};
+    put_keys(0);
+    execute_without_room(&client, "kv/deleterange", &deletion);
+    give_room(&client);
+    read_answer(&client, &tn__etcd_delete_range_response_type, &response);
+    assert_true(response.header->revision == 2 + KEYS && response.header->raft_term == 7);
+    assert_true(response.deleted == KEYS && response.prev_kvs.count == KEYS);
+    for (uint32_t i = 0; i < KEYS; i++) {
+        assert_int_equal(response.prev_kvs.at[i].mod_revision, 1 + KEYS - i);
+    }
+}
+
+static void the_ranges_of_a_command_see_the_changes_before_them(void **state)
+{
+    (void)state;
+    struct client client;
+    put_keys(0);
+    struct tn__etcd_range_request all = {.key = text("n/"), .range_end = text("n0")};
+    struct tn__etcd_delete_range_request some = {key_of(10), key_of(110), .prev_kv = false};
+    struct tn__etcd_put_request first = {.key = key_of(0), .value = text("w"), .prev_kv = true};
+    const struct tn__etcd_request_op read = {TN_ETCD_OP_RANGE, .request_range = &all};
+    struct tn__etcd_request_op ops[] = {read,
+                                        {TN_ETCD_OP_DELETE_RANGE, .request_delete_range = &some},
+                                        read,
+                                        {TN_ETCD_OP_PUT, .request_put = &first},
+                                        read};
+    execute_without_room(&client, "kv/txn", &(struct tn__etcd_txn_request){.success = {ops, 5}});
+    give_room(&client);
+    struct tn__etcd_txn_response response = {0};
+    read_answer(&client, &tn__etcd_txn_response_type, &response);
+    assert_int_equal(response.responses.at[1].response_delete_range->deleted, 100);
+    assert_true(is_text(response.responses.at[3].response_put->prev_kv->value, "v"));
+    for (uint32_t i = 0; i < 5; i += 2) {
+        const struct tn__etcd_range_response *range = response.responses.at[i].response_range;
+        assert_int_equal(range->header->revision, 1 + KEYS + (i > 0));
+        assert_int_equal(range->kvs.count, i > 0 ? KEYS - 100 : KEYS);
+        assert_true(is_text(range->kvs.at[0].value, i == 4 ? "w" : "v"));
+    }
+}
+
+static void a_short_answer_of_a_command_waits_for_room(void **state)
+{
+    (void)state;
+    struct client client;
+    put(&world.stage, "k", memset(tn__arena_take(&world.stage.arena, 5001), 'v', 5000));
+    execute_without_room(&client, "kv/put",
+                         &(struct tn__etcd_put_request){.key = text("k"), .prev_kv = true});
+    give_room(&client);
+    assert_true(client.answers_count == 1 && client.header.revision == 3);
+    leave(&client);
+}
+
+/* A client would repeat a command that has ended with "stopped". */
+static void no_error_denies_a_command_whose_answer_is_under_way(void **state)
+{
+    (void)state;
+    struct client client;
+    const struct tn__etcd_delete_range_request deletion = deletion_of_all();
+    put_keys(0);
+    execute_without_room(&client, "kv/deleterange", &deletion);
+    world.has_halted = true;
+    pass(2 * TN_SECOND);
+    assert_true(tn__etcd_is_open(&client.call));
+    tn__service_stop(&client.call, world.stage.now);
+    expect_refusal(&client, TN_ETCD_ERROR_TIMEOUT);
+}
+
+static void the_answer_of_a_client_that_has_gone_keeps_no_history(void **state)
+{
+    (void)state;
+    struct client client;
+    struct tn__kv_status status;
+    const struct tn__etcd_delete_range_request deletion = deletion_of_all();
+    put_keys(0);
+    call(&client, "kv/deleterange", &deletion);
+    end_attempt(TN_OK); /* the registration */
+    tn__service_gone(&client.call, world.stage.now);
+    commit();
+    assert_true(client.is_freed);
+    assert_int_equal(compact(&world.stage, revision_of(&world.stage)), NONE);
+    sweep(&world.stage);
+    tn__kv_status(world.stage.kv, &status);
+    assert_int_equal(status.bytes, 0);
+}
+
 /* ---- Lists ----------------------------------------------------------------------------------- */
 
 static void the_keys_of_a_lease_are_those_of_one_revision(void **state)
@@ -230,6 +349,11 @@ int main(void)
     const struct CMUnitTest tests[] = {
         OPEN(a_transaction_compares_sorts_and_filters_in_steps),
         OPEN(a_long_chain_of_versions_is_walked_in_steps),
+        OPEN(a_deletion_gives_its_pairs_in_steps_when_there_is_room),
+        OPEN(the_ranges_of_a_command_see_the_changes_before_them),
+        OPEN(a_short_answer_of_a_command_waits_for_room),
+        OPEN(no_error_denies_a_command_whose_answer_is_under_way),
+        OPEN(the_answer_of_a_client_that_has_gone_keeps_no_history),
         OPEN(the_keys_of_a_lease_are_those_of_one_revision),
         OPEN(the_leases_of_one_moment_are_listed_by_their_ends),
         OPEN(a_bid_notices_that_the_key_before_has_gone_during_its_search),

@@ -77,11 +77,6 @@ static void unqueue(struct tn__grpc_call *own)
     }
 }
 
-static void queue(struct tn__etcd_call *call)
-{
-    wake(grpc_of(call));
-}
-
 static void end_command(struct tn__grpc_call *own)
 {
     struct tn__grpc *grpc = own->grpc;
@@ -90,6 +85,20 @@ static void end_command(struct tn__grpc_call *own)
         tn__api_queue(grpc->connection);
     }
     own->is_command = false;
+}
+
+/* A command whose answer has to wait holds the connection back no longer: only what the client
+ * sends can make room. */
+static void queue(struct tn__etcd_call *call)
+{
+    end_command(grpc_of(call));
+    wake(grpc_of(call));
+}
+
+static bool await_room(struct tn__etcd_call *call, size_t bytes)
+{
+    end_command(grpc_of(call));
+    return tn__etcd_form_await_room(call, bytes);
 }
 
 void tn__grpc_take_turn(struct tn__grpc *grpc)
@@ -301,8 +310,11 @@ static void end_message(struct tn__etcd_call *call, size_t from, bool is_last)
 static bool fits_message(struct tn__etcd_call *call, size_t bytes)
 {
     if (bytes > UINT32_MAX) {
-        tn__etcd_refuse(call, TN_GRPC_RESOURCE_EXHAUSTED,
-                        "grpc: the answer is longer than 4 GiB: read it in pages, with a limit");
+        tn__etcd_refuse(
+            call, TN_GRPC_RESOURCE_EXHAUSTED,
+            call->command != 0
+                ? "grpc: the request was executed, but its answer is longer than 4 GiB"
+                : "grpc: the answer is longer than 4 GiB: read it in pages, with a limit");
     }
     return bytes <= UINT32_MAX;
 }
@@ -402,7 +414,7 @@ static void write_events(struct tn__etcd_call *call, const struct tn__etcd_watch
 static void write_txn_part(struct tn__etcd_call *call, const struct tn__etcd_txn_part *part)
 {
     size_t from = call->out.length;
-    size_t prefix_bytes = part->depth == 0 ? TN__GRPC_PREFIX_BYTES : 0;
+    size_t prefix_bytes = part->depth == 0 && part->begins ? TN__GRPC_PREFIX_BYTES : 0;
     size_t length = prefix_bytes + tn__etcd_txn_part_write(part, NULL);
     if (fits_message(call, part->bytes) && make_room(call, &call->out, length + 1)) {
         if (prefix_bytes > 0) {
@@ -464,7 +476,7 @@ static const struct tn__etcd_form form = {
     .refuse = refuse,
     .queue = queue,
     .keep = keep,
-    .await_room = tn__etcd_form_await_room,
+    .await_room = await_room,
     .leave = leave,
     .free = free_call,
 };

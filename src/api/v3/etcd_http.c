@@ -198,29 +198,57 @@ static void write_message(struct tn__etcd_call *call, const struct tn__etcd_type
     end_message(call, is_last);
 }
 
-static void add_part(struct tn__etcd_call *call, const struct tn__etcd_range_response *part,
-                     bool is_last)
+/* Go on with a list of pairs. `lead` stands before its first item. */
+static void add_pairs(struct tn__etcd_call *call, const char *lead,
+                      const struct tn__etcd_pair *pairs, size_t count, bool is_last)
 {
     struct http_call *http = http_of(call);
-    if (part->header != NULL) {
-        add_text(call, "{\"header\":");
-        add_json(call, &tn__etcd_header_type, part->header);
-    }
-    for (size_t i = 0; i < part->kvs.count; i++) {
-        add_text(call, http->pairs_count == 0 ? ",\"kvs\":[" : ",");
-        add_json(call, &tn__etcd_pair_type, &part->kvs.at[i]);
+    for (size_t i = 0; i < count; i++) {
+        add_text(call, http->pairs_count == 0 ? lead : ",");
+        add_json(call, &tn__etcd_pair_type, &pairs[i]);
         http->pairs_count++;
     }
     if (is_last) {
-        char count[40] = "";
-        if (part->count > 0) {
-            snprintf(count, sizeof(count), ",\"count\":\"%lld\"", (long long)part->count);
-        }
         add_text(call, http->pairs_count > 0 ? "]" : "");
-        add_text(call, part->more ? ",\"more\":true" : "");
-        add_text(call, count);
-        add_text(call, "}");
         http->pairs_count = 0;
+    }
+}
+
+static void add_header(struct tn__etcd_call *call, const struct tn__etcd_header *header)
+{
+    if (header != NULL) {
+        add_text(call, "{\"header\":");
+        add_json(call, &tn__etcd_header_type, header);
+    }
+}
+
+static void add_count(struct tn__etcd_call *call, const char *name, int64_t count)
+{
+    char text[48];
+    if (count > 0) {
+        snprintf(text, sizeof(text), ",\"%s\":\"%" PRId64 "\"", name, count);
+        add_text(call, text);
+    }
+}
+
+static void add_deletion(struct tn__etcd_call *call,
+                         const struct tn__etcd_delete_range_response *part, bool is_last)
+{
+    add_header(call, part->header);
+    add_count(call, "deleted", part->deleted);
+    add_pairs(call, ",\"prev_kvs\":[", part->prev_kvs.at, part->prev_kvs.count, is_last);
+    add_text(call, is_last ? "}" : "");
+}
+
+static void add_part(struct tn__etcd_call *call, const struct tn__etcd_range_response *part,
+                     bool is_last)
+{
+    add_header(call, part->header);
+    add_pairs(call, ",\"kvs\":[", part->kvs.at, part->kvs.count, is_last);
+    if (is_last) {
+        add_text(call, part->more ? ",\"more\":true" : "");
+        add_count(call, "count", part->count);
+        add_text(call, "}");
     }
 }
 
@@ -278,18 +306,28 @@ static void write_part(struct tn__etcd_call *call, const struct tn__etcd_range_r
 
 static void write_txn_part(struct tn__etcd_call *call, const struct tn__etcd_txn_part *part)
 {
+    static const char *const leads[] = {
+        [TN_ETCD_OP_RANGE] = "{\"response_range\":",
+        [TN_ETCD_OP_PUT] = "{\"response_put\":",
+        [TN_ETCD_OP_DELETE_RANGE] = "{\"response_delete_range\":",
+        [TN_ETCD_OP_TXN] = "{\"response_txn\":",
+    };
     begin_message(call);
-    if (part->depth > 0 && (part->head != NULL || part->range->header != NULL)) {
+    if (part->depth > 0 && part->begins) {
         add_text(call, part->is_first ? ",\"responses\":[" : ",");
-        add_text(call, part->head != NULL ? "{\"response_txn\":" : "{\"response_range\":");
+        add_text(call, leads[part->which]);
     }
-    if (part->head != NULL) {
-        add_text(call, "{\"header\":");
-        add_json(call, &tn__etcd_header_type, part->head->header);
-        add_text(call, part->head->succeeded ? ",\"succeeded\":true" : "");
+    if (part->which == TN_ETCD_OP_TXN) {
+        const struct tn__etcd_txn_response *head = part->message;
+        add_header(call, head->header);
+        add_text(call, head->succeeded ? ",\"succeeded\":true" : "");
         add_text(call, part->ends_count > 0 ? "}" : "");
+    } else if (part->which == TN_ETCD_OP_RANGE) {
+        add_part(call, part->message, part->ends_count > 0);
+    } else if (part->which == TN_ETCD_OP_DELETE_RANGE) {
+        add_deletion(call, part->message, part->ends_count > 0);
     } else {
-        add_part(call, part->range, part->ends_count > 0);
+        add_json(call, part->type, part->message);
     }
     for (uint32_t i = 0; i < part->ends_count; i++) {
         add_text(call, i > 0 ? "]}" : "");          /* a transaction around it */
