@@ -576,6 +576,7 @@ struct tn_node {
     /* The timer. */
     int timer_file;
     uv_poll_t timer;
+    uv_idle_t at_once;    /* active: something is due, so the next poll does not wait */
     tn_time timer_armed;  /* TN_TIME_NEVER: not */
     tn_time timer_ran_at; /* the last time the machine was given TIMER */
     tn_time slack;
@@ -626,6 +627,8 @@ void tn__node_timer_close(struct tn_node *node);
 /* Give TIMER while it is due, within the slack; arm the timer for what is next. */
 tn_time tn__node_timer_run(struct tn_node *node); /* the clock after it */
 void tn__node_timer_arm(struct tn_node *node);
+/* Was something due already when the last turn ended? */
+bool tn__node_timer_is_due(const struct tn_node *node);
 /* Was the machine suspended since the last look, or was the loop, which should have come by `due`,
  * not here for so long that it was stopped? Then every lease is lost. */
 void tn__node_self_check(struct tn_node *node, tn_time now, tn_time due);

@@ -61,6 +61,7 @@ int tn__node_timer_init(struct tn_node *node, char *why, size_t why_size)
         return TN_ERROR_IO;
     }
     node->timer.data = node;
+    uv_idle_init(&node->loop, &node->at_once); /* it only fills in the handle */
     uv_poll_start(&node->timer, UV_READABLE, on_timer);
     atomic_store(&node->suspended_ns, tn__node_suspended(0));
     return 0;
@@ -84,6 +85,7 @@ void tn__node_timer_close(struct tn_node *node)
     if (node->timer_file >= 0) {
         uv_poll_stop(&node->timer);
         uv_close((uv_handle_t *)&node->timer, NULL);
+        uv_close((uv_handle_t *)&node->at_once, NULL);
         close(node->timer_file);
         node->timer_file = -1;
     }
@@ -126,6 +128,17 @@ tn_time tn__node_timer_run(struct tn_node *node)
     return node->now;
 }
 
+bool tn__node_timer_is_due(const struct tn_node *node)
+{
+    return node->timer_file >= 0 && uv_is_active((const uv_handle_t *)&node->at_once);
+}
+
+/* The handle only keeps the poll from waiting. The next turn begins behind the poll. */
+static void on_idle(uv_idle_t *idle)
+{
+    (void)idle;
+}
+
 void tn__node_timer_arm(struct tn_node *node)
 {
     tn_time due = machine_due(node);
@@ -135,11 +148,17 @@ void tn__node_timer_arm(struct tn_node *node)
         tn_time front_due = node->front.deadline(node->front.context);
         due = front_due < due ? front_due : due;
     }
-    if (due >= node->timer_armed || node->timer_file < 0) {
+    if (node->timer_file < 0) {
+        return;
+    }
+    if (due <= node->now) { /* the timer would cost two system calls and an interrupt */
+        uv_idle_start(&node->at_once, on_idle);
+        return;
+    }
+    uv_idle_stop(&node->at_once);
+    if (due >= node->timer_armed) {
         return; /* it fires before, finds nothing due, and is armed for what is */
     }
-    /* Not into the past: the self-check takes this for the time at which the loop should come. */
-    due = due < node->now ? node->now : due;
     struct itimerspec when;
     memset(&when, 0, sizeof(when));
     when.it_value.tv_sec = (time_t)(due / TN_SECOND);

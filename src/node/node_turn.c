@@ -403,9 +403,10 @@ const struct tn__peers_events tn__node_peers_events = {
 void tn__node_turn_begin(struct tn_node *node)
 {
     if (!node->turn_begun) {
+        tn_time due = tn__node_timer_is_due(node) ? node->now : node->timer_armed;
         node->turn_begun = true;
         node->turn_began_at = node->now = tn__clock_now();
-        tn__node_self_check(node, node->turn_began_at, node->timer_armed);
+        tn__node_self_check(node, node->turn_began_at, due);
     }
 }
 
@@ -436,6 +437,9 @@ void tn__node_turn_end(struct tn_node *node)
 
 static void on_check(uv_check_t *check)
 {
+    if (tn__node_timer_is_due(check->data)) {
+        tn__node_turn_begin(check->data);
+    }
     tn__node_turn_end(check->data);
 }
 
