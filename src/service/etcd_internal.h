@@ -8,7 +8,7 @@
 #define TN_ETCD_TICK_NS TN_SECOND
 
 /* What one step of a long answer takes. Its looks are bounded by options.step_looks_max. */
-#define TN_ETCD_STEP_BYTES (16U << 10)
+#define TN_ETCD_STEP_BYTES (48U << 10)
 
 /* Call a function of the host's table. */
 #define TN__HOST(service, function) (service)->options.host->function((service)->options.context)

@@ -94,9 +94,10 @@ static void read_part(struct tn__etcd_call *call)
 {
     struct range_answer *range = call->detail;
     struct tn__kv_scan *scan = range->measured != NULL ? range->measured : range->scan;
+    size_t bytes_max = range->measured != NULL ? SIZE_MAX : TN_ETCD_STEP_BYTES; /* none is copied */
     tn_assert(call->service->is_held && scan != NULL);
-    range->is_last = !tn__kv_scan_next(scan, call->service->options.step_looks_max,
-                                       TN_ETCD_STEP_BYTES, &range->arena, &range->part);
+    range->is_last = !tn__kv_scan_next(scan, call->service->options.step_looks_max, bytes_max,
+                                       &range->arena, &range->part);
     range->header.revision = range->part.header->revision; /* clients watch from the next one on */
     if (!range->is_last && !range->has_begun && range->bytes == 0) {
         choose_way(call, &range->part);

@@ -93,7 +93,8 @@
 #define TN_API_COST_METRICS 200U
 #define TN_API_COST_SHOWN 20U      /* a lease or a group as JSON */
 #define TN_API_LOOKED_PER_COST 10U /* names looked at */
-#define TN_API_BYTES_PER_COST 10U  /* of requests */
+#define TN_API_BYTES_PER_COST 10U  /* of HTTP/1 and JSON */
+#define TN_API_GRPC_BYTES_PER_COST 100U
 
 /* Clients that wait for their turn are spread over so many queues. */
 #define TN_API_QUEUES 256U

@@ -399,7 +399,7 @@ void tn__grpc_take(struct tn__connection *connection, const uint8_t *bytes, size
         tn__stream_cut(connection->stream, TN_ERROR_MALFORMED, nghttp2_strerror((int)taken));
         return;
     }
-    tn__api_charge(api, 1 + (uint32_t)(length / TN_API_BYTES_PER_COST));
+    tn__api_charge(api, 1 + (uint32_t)(length / TN_API_GRPC_BYTES_PER_COST));
     /* No other connection waits: serve the calls at once. */
     while (grpc->first != NULL && api->budget > 0 && api->queued_count == connection->queued) {
         tn__grpc_take_turn(grpc);
