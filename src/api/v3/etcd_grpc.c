@@ -198,7 +198,8 @@ static enum tn__etcd_input next(struct tn__etcd_call *call, const struct tn__etc
     own->in_at += length;
     call->service->counters.received_bytes += length;
     (void)nghttp2_session_consume_stream(own->grpc->session, own->id, length);
-    tn__api_charge(tn__etcd_connection(call)->api, 1 + (uint32_t)(length / TN_API_GRPC_BYTES_PER_COST));
+    tn__api_charge(tn__etcd_connection(call)->api,
+                   1 + (uint32_t)(length / TN_API_GRPC_BYTES_PER_COST));
     struct tn__protobuf_unknown unknown;
     if (!tn__protobuf_read_noting(type, bytes, prefix.length, arena, message, &unknown)) {
         tn__etcd_refuse(call, unknown.depth ? TN_GRPC_INVALID_ARGUMENT : TN_GRPC_INTERNAL,

@@ -95,18 +95,20 @@ static void count_useless(struct tn__grpc *grpc)
     }
 }
 
+/* The streams of a connection send in rotation. By default nghttp2 prefers the oldest one. */
 static int on_begin(nghttp2_session *session, const nghttp2_frame *frame, void *data)
 {
-    (void)session;
-    (void)frame;
+    static const nghttp2_extpri rotating = {.urgency = NGHTTP2_EXTPRI_DEFAULT_URGENCY, .inc = 1};
     struct tn__grpc *grpc = data;
+    int error = nghttp2_session_change_extpri_stream_priority(session, frame->hd.stream_id,
+                                                              &rotating, true);
     tn__api_charge(grpc->connection->api, STREAM_COST);
     grpc->head.length = 0;
     grpc->head_bytes = 0;
     grpc->has_path = false;
     grpc->is_post = false;
     grpc->is_grpc = false;
-    return 0;
+    return error == 0 ? 0 : NGHTTP2_ERR_CALLBACK_FAILURE;
 }
 
 static bool is_text(struct tn__span span, const char *text)
