@@ -161,16 +161,20 @@ bool tn__kv_is_raised(const struct tn__kv_store *store, uint32_t alarm)
 void tn__kv_pin(struct tn__kv_store *store, struct tn__kv_pin *pin, int64_t revision)
 {
     *pin = (struct tn__kv_pin){.revision = revision, .next = store->pins};
+    if (pin->next != NULL) {
+        pin->next->previous = pin;
+    }
     store->pins = pin;
 }
 
 void tn__kv_unpin(struct tn__kv_store *store, const struct tn__kv_pin *pin)
 {
-    struct tn__kv_pin **link = &store->pins;
-    while (*link != pin) {
-        link = &(*link)->next;
-    }
+    struct tn__kv_pin **link = pin->previous != NULL ? &pin->previous->next : &store->pins;
+    tn_assert(*link == pin);
     *link = pin->next;
+    if (pin->next != NULL) {
+        pin->next->previous = pin->previous;
+    }
 }
 
 /* ---- Keys ------------------------------------------------------------------------------------ */

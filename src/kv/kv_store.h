@@ -71,6 +71,7 @@ struct tn__kv_lease {
 struct tn__kv_pin {
     int64_t revision;
     struct tn__kv_pin *next;
+    struct tn__kv_pin *previous; /* each range under way has a pin, so there may be thousands */
 };
 
 /* One member in the list of alarms. */
