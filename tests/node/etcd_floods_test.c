@@ -432,19 +432,22 @@ static void answers_beyond_the_share_wait_until_the_client_reads(void **state)
     http2_close(&client);
 }
 
-/* More than the group takes at once. */
-static void a_burst_of_puts_is_served(void **state)
+/* More calls than the group takes at once, and than the client's share of memory holds. Each has
+ * the key "b". Returns how many are answered with a message. */
+static uint32_t send_burst(const char *path)
 {
-    (void)state;
     enum { CLIENTS = 3, COUNT = 6720 };
-    static const uint8_t put[] = {0, 0, 0, 0, 3, 0x0a, 1, 'b'};
+    static const uint8_t request[] = {0, 0, 0, 0, 3, 0x0a, 1, 'b'};
     static struct http2_client clients[CLIENTS];
+    uint32_t served_count = 0;
     for (struct http2_client *client = clients; client < clients + CLIENTS; client++) {
         connect_with(client, INT32_MAX);
-        for (uint32_t i = 0; i < COUNT; i++) {
-            http2_begin_method(client, "/etcdserverpb.KV/Put");
-            http2_frame(client, NGHTTP2_DATA, NGHTTP2_FLAG_END_STREAM, client->stream, put,
-                        sizeof(put));
+    }
+    for (uint32_t i = 0; i < COUNT; i++) {
+        for (struct http2_client *client = clients; client < clients + CLIENTS; client++) {
+            http2_begin_method(client, path);
+            http2_frame(client, NGHTTP2_DATA, NGHTTP2_FLAG_END_STREAM, client->stream, request,
+                        sizeof(request));
             assert_true(i % 64 != 63 || (http2_flush(client) && http2_receive(client, false)));
         }
     }
@@ -452,11 +455,20 @@ static void a_burst_of_puts_is_served(void **state)
         while (client->overs < COUNT) {
             assert_true(http2_receive(client, true));
         }
+        served_count += client->heads;
         http2_close(client);
     }
+    return served_count;
+}
+
+static void a_burst_of_puts_or_reads_is_served(void **state)
+{
+    (void)state;
+    assert_int_equal(send_burst("/etcdserverpb.KV/Put"), 20160);
     struct http_answer answer = client_port_call(0, "/v3/kv/range", "{\"key\":\"Yg==\"}");
     assert_non_null(strstr(answer.text, "\"version\":\"20160\""));
     http_answer_free(&answer);
+    assert_int_equal(send_burst("/etcdserverpb.KV/Range"), 20160);
 }
 
 struct future {
@@ -521,7 +533,7 @@ int main(void)
         cmocka_unit_test(data_dribble),
         cmocka_unit_test(slow_reads),
         cmocka_unit_test(answers_beyond_the_share_wait_until_the_client_reads),
-        cmocka_unit_test(a_burst_of_puts_is_served),
+        cmocka_unit_test(a_burst_of_puts_or_reads_is_served),
     };
     return cmocka_run_group_tests(tests, start, client_port_end);
 }

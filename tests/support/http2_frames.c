@@ -146,6 +146,7 @@ static void take_frame(struct http2_client *client, const uint8_t *frame)
         client->overs++ == 0) {
         client->first_over = number_at(frame + 5, 4);
     }
+    client->heads += frame[3] == NGHTTP2_HEADERS && (frame[4] & NGHTTP2_FLAG_END_STREAM) == 0;
     switch (frame[3]) {
     case NGHTTP2_DATA:
         client->data_bytes += number_at(frame, 3);

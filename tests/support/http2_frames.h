@@ -21,6 +21,7 @@ struct http2_client {
     uint32_t resets;     /* RST_STREAM frames of the server */
     uint32_t acks;       /* answered pings */
     uint32_t first_over; /* the stream whose answer was over first; 0: none was */
+    uint32_t heads;      /* answers that have begun, and are no mere error */
     uint32_t overs;      /* answers that are over */
     uint64_t data_bytes; /* of all answers */
 };

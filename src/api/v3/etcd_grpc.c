@@ -87,7 +87,7 @@ static void end_command(struct tn__grpc_call *own)
     own->is_command = false;
 }
 
-/* A command whose answer has to wait holds the connection back no longer: only what the client
+/* A call whose answer has to wait holds the connection back no longer: only what the client
  * sends can make room. */
 static void queue(struct tn__etcd_call *call)
 {
@@ -99,6 +99,15 @@ static bool await_room(struct tn__etcd_call *call, size_t bytes)
 {
     end_command(grpc_of(call));
     return tn__etcd_form_await_room(call, bytes);
+}
+
+/* Does the call wait for a command or a read of the latest state, and get its answer then? */
+static bool ends_with_ask(const struct tn__etcd_call *call)
+{
+    if (call->ask.state == TN_ETCD_ASK_READS) {
+        return (call->route->traits & (TN_ETCD_STREAMS | TN_ETCD_FOLLOWS)) == 0;
+    }
+    return call->state == TN_ETCD_PROPOSES && call->family->take_response == NULL;
 }
 
 void tn__grpc_take_turn(struct tn__grpc *grpc)
@@ -117,8 +126,7 @@ void tn__grpc_take_turn(struct tn__grpc *grpc)
         api->counters.requests++;
         tn__api_charge(api, TN_API_COST_REQUEST);
         tn__service_call(call, tn__clock_now());
-        own->is_command = call->state == TN_ETCD_PROPOSES && tn__etcd_is_open(call) &&
-                          call->family->take_response == NULL;
+        own->is_command = tn__etcd_is_open(call) && ends_with_ask(call);
         grpc->commands_count += own->is_command;
     } else if (own->has_news) {
         own->has_news = false;

@@ -387,7 +387,7 @@ bool tn__grpc_takes_more(struct tn__connection *connection)
     struct tn__grpc *grpc = connection->grpc;
     const struct tn__shares *blocks = &connection->api->blocks;
     grpc->is_held_back =
-        grpc->commands_count > 0 &&
+        (grpc->commands_count > 0 || grpc->first != NULL) &&
         2 * tn__shares_held(blocks, connection->client_key) >= blocks->places - blocks->used;
     return !grpc->is_held_back;
 }
