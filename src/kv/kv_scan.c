@@ -4,6 +4,7 @@
  *   WALK --> COUNT --> GIVE      in the order of keys: each step gives what it has found
  *   WALK --> COUNT --> COUNT --> WALK --> SORT --> GIVE       the last keys, in descending order
  *
+ * Before these, SEARCH asks kv_bids.h for one key of a lock. If that has the answer, GIVE follows.
  * WALK looks at each key, until the response has all its pairs. COUNT takes the number of the other
  * keys from the tree, and looks only at those that were created or deleted after the revision. So a
  * page costs its own keys. For the last keys of a range, a second COUNT passes all before them.
@@ -15,6 +16,7 @@
 
 #include "base/assert.h"
 #include "base/numbers.h"
+#include "kv/kv_bids.h"
 #include "kv/kv_internal.h"
 #include "kv/kv_pause.h"
 #include "kv/kv_range.h"
@@ -22,7 +24,7 @@
 /* What a pair costs in a response, beside its key and value, about. */
 #define PAIR_BYTES 48U
 
-enum scan_state { WALK, COUNT, SORT, GIVE };
+enum scan_state { SEARCH, WALK, COUNT, SORT, GIVE };
 
 struct tn__kv_scan {
     struct tn__kv_store *store;
@@ -234,6 +236,21 @@ static bool is_page(const struct tn__kv_scan *scan)
             (request->sort_target == TN_ETCD_SORT_KEY && !filters));
 }
 
+static void search_bids(struct tn__kv_scan *scan)
+{
+    struct tn__kv_found_bid bid;
+    bool is_known = tn__kv_bids_find(scan->store, scan->request, scan->revision, &bid);
+    scan->looks += bid.looks;
+    scan->state = is_known ? GIVE : WALK;
+    if (is_known && bid.version != NULL) {
+        keep(scan, bid.version);
+    }
+    if (is_known) {
+        scan->count = (int64_t)bid.count;
+        scan->matches = (int64_t)bid.matches;
+    }
+}
+
 static void walk_keys(struct tn__kv_scan *scan, struct scan_step *step)
 {
     struct tn__kv_range_walk walk;
@@ -320,7 +337,9 @@ static void sort(struct tn__kv_scan *scan, const struct scan_step *step)
 static void take_scan_step(struct tn__kv_scan *scan, struct scan_step step)
 {
     while (scan->state != GIVE && scan->looks < step.looks_end && step.bytes > 0) {
-        if (scan->state == WALK) {
+        if (scan->state == SEARCH) {
+            search_bids(scan);
+        } else if (scan->state == WALK) {
             walk_keys(scan, &step);
         } else if (scan->state == COUNT) {
             count_keys(scan, &step);

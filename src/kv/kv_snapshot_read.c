@@ -8,6 +8,7 @@
 
 #include "etcd/buckets.h"
 #include "etcd/protobuf.h"
+#include "kv/kv_bids.h"
 
 struct filling {
     const struct tn__bolt_reader *file;
@@ -153,6 +154,7 @@ static uint64_t detach_orphans(struct tn__kv_store *store)
         int64_t lease = key->last->lease;
         if (tn__kv_find_lease(store, lease) == NULL) {
             tn__kv_tree_remove(&store->attached, key);
+            tn__kv_bids_remove(store, key->last);
             key->last->lease = 0;
             count += 1;
             tn__kv_tree_seek(&store->attached, tn__kv_lease_place(lease), &walk);

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/numbers.h"
+#include "kv/kv_bids.h"
 #include "kv/kv_pause.h"
 
 static void *take_block(const struct tn__kv_store *store, size_t bytes)
@@ -56,6 +57,7 @@ struct tn__kv_store *tn__kv_store_new(const struct tn__memory *memory)
         .keys = {.memory = memory, .place_of = place_of_key},
         .attached = {.memory = memory, .place_of = place_of_attached},
         .detached = {.memory = memory, .place_of = place_of_detached},
+        .bids = {.memory = memory, .place_of = tn__kv_bid_place},
         .leases = {.memory = memory, .place_of = place_of_lease},
         .dues = {.memory = memory, .place_of = place_of_due},
         .journal = {.memory = memory},
@@ -107,6 +109,9 @@ void tn__kv_store_free(struct tn__kv_store *store)
     for (struct tn__kv_lease *lease; (lease = tn__kv_tree_next(&walk)) != NULL;) {
         give_back(store, lease);
     }
+    for (void *bid; (bid = tn__kv_tree_dismantle(&store->bids)) != NULL;) {
+        give_back(store, bid);
+    }
     tn__kv_tree_clear(&store->keys);
     tn__kv_tree_clear(&store->attached);
     tn__kv_tree_clear(&store->leases);
@@ -128,6 +133,7 @@ static bool free_one_item(struct tn__kv_store *store)
     struct tn__kv_key *key = tn__kv_tree_dismantle(&store->keys);
     store->loose = key != NULL ? key->last : NULL;
     void *item = key != NULL ? key : tn__kv_tree_dismantle(&store->leases);
+    item = item != NULL ? item : tn__kv_tree_dismantle(&store->bids);
     if (item != NULL) {
         give_back(store, item);
     }
@@ -250,6 +256,12 @@ static void replace(struct tn__kv_store *store, struct tn__kv_key *key, struct t
         tn__kv_tree_insert(&store->attached, key);
     }
     bool is_live = last->version > 0;
+    if (lease != 0) {
+        tn__kv_bids_remove(store, before);
+    }
+    if (last->lease != 0) {
+        tn__kv_bids_add(store, last);
+    }
     if (is_live != (before != NULL && before->version > 0)) {
         tn__kv_tree_mark(&store->keys, key, is_live, last->mod_revision); /* inv.K9 */
         store->keys_count = is_live ? store->keys_count + 1 : store->keys_count - 1;

@@ -118,7 +118,8 @@ struct tn__kv_store {
     struct tn__kv_tree keys;     /* struct tn__kv_key, by their bytes */
     struct tn__kv_tree attached; /* those with a lease, by lease, then by their bytes */
     struct tn__kv_tree
-        detached; /* versions with a lease that the next revision replaces; same order */
+        detached;            /* versions with a lease that the next revision replaces; same order */
+    struct tn__kv_tree bids; /* keys of locks and elections: see kv_bids.h */
     struct tn__kv_tree leases; /* struct tn__kv_lease, by id */
     struct tn__kv_tree dues;   /* the same, by due time */
     struct tn__kv_journal journal;

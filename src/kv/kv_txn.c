@@ -9,6 +9,7 @@
  * become too long gets no further pairs (kv.c), but the changes are the same. */
 #include "base/feature_level.h"
 #include "base/numbers.h"
+#include "kv/kv_bids.h"
 #include "kv/kv_internal.h"
 #include "kv/kv_pause.h"
 #include "kv/kv_range.h"
@@ -171,9 +172,29 @@ static bool holds_for(const struct tn__etcd_compare *compare, const struct tn__k
     return tn__kv_holds_for(compare, version != NULL ? &pair : NULL);
 }
 
+/* All keys of a lock are younger than a revision if its oldest one is. False: it is not known. */
+static bool find_oldest_bid(struct tn__kv_store *store, const struct tn__etcd_compare *compare,
+                            struct tn__kv_found_bid *oldest)
+{
+    if (compare->target != TN_ETCD_COMPARE_CREATE || compare->result != TN_ETCD_GREATER) {
+        return false;
+    }
+    const struct tn__etcd_range_request request = {.key = compare->key,
+                                                   .range_end = compare->range_end,
+                                                   .limit = 1,
+                                                   .sort_target = TN_ETCD_SORT_CREATE};
+    bool is_known = tn__kv_bids_find(store, &request, tn__kv_present(store), oldest);
+    tn__kv_step(store, oldest->looks);
+    return is_known;
+}
+
 /* A compare of a range holds if it holds for each key in it. */
 static bool holds(struct tn__kv_store *store, const struct tn__etcd_compare *compare)
 {
+    struct tn__kv_found_bid oldest;
+    if (find_oldest_bid(store, compare, &oldest)) {
+        return holds_for(compare, oldest.version);
+    }
     struct tn__kv_range_walk walk;
     struct tn__kv_range range = {compare->key, compare->range_end};
     tn__kv_range_begin(store, range, range.key, tn__kv_present(store), &walk);

@@ -11,6 +11,7 @@
 #include "etcd/buckets.h"
 #include "etcd/protobuf.h"
 #include "kv/kv_import.h"
+#include "kv/kv_internal.h"
 #include "kv/kv_snapshot.h"
 
 static const uint8_t secret[TN_KV_SECRET_BYTES] = "thirty-two bytes of the secret.";
@@ -343,7 +344,7 @@ static void add_oddities(struct tn__bolt_writer *writer, uint32_t compacted)
         {.key = text("b")}, {.key = text("a")}, {TN_ETCD_PERMISSION_WRITE, text("b"), text("")}};
     const struct tn__etcd_pair pairs[] = {{text("a"), 2, 2, 1, text("1"), 0},
                                           {text("a"), 2, 3, 2, text("2"), 0},
-                                          {text("b"), 4, 4, 1, text("3"), 77}};
+                                          {text("b/4d"), 4, 4, 1, text("3"), 0x4d}};
     add_message(writer, text("app"), &tn__bucket_role_type,
                 &(struct tn__bucket_role){text("app"), {permissions, 3}});
     tn__bolt_end_bucket(writer, TN_BUCKET_ROLES);
@@ -379,6 +380,7 @@ static void test_the_oddities_of_etcd_give_a_sound_state(void **state)
         stage_open(&stage);
         assert_int_equal(load(&stage, &file, &found), TN_OK);
         assert_true(found.orphans == 1 && found.ceiling == 0);
+        assert_int_equal(stage.kv->store->bids.count, 0); /* inv.K10 */
         through_a_checkpoint(&stage);
         assert_int_equal(revision_of(&stage), compacted);
         assert_int_equal(range(&stage, &all, &pairs), NONE);

@@ -1,0 +1,166 @@
+/* See kv_bids.h. */
+#include "kv/kv_bids.h"
+
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/bytes.h"
+
+struct indexed_bid {
+    const struct tn__kv_key *key;
+    uint32_t count;
+    uint8_t bytes[]; /* NAME/, then the create_revision with its highest byte first */
+};
+
+/* The length comes first, so no longer name lies between two bids of one name. */
+struct tn__kv_place tn__kv_bid_place(const void *item)
+{
+    const struct indexed_bid *bid = item;
+    return (struct tn__kv_place){bid->count, {bid->bytes, bid->count}};
+}
+
+static void set_bid_revision(struct indexed_bid *bid, uint64_t revision)
+{
+    tn__put_u64(bid->bytes + bid->count - sizeof(revision), __builtin_bswap64(revision));
+}
+
+static struct indexed_bid *new_bid(const struct tn__kv_store *store, struct tn__span name,
+                                   int64_t revision)
+{
+    size_t count = name.count + sizeof(revision);
+    struct indexed_bid *bid =
+        store->memory->allocate(store->memory->context, NULL, sizeof(*bid) + count);
+    *bid = (struct indexed_bid){.count = (uint32_t)count};
+    memcpy(bid->bytes, name.at, name.count);
+    set_bid_revision(bid, (uint64_t)revision);
+    return bid;
+}
+
+static void free_bid(const struct tn__kv_store *store, struct indexed_bid *bid)
+{
+    (void)store->memory->allocate(store->memory->context, bid, 0);
+}
+
+/* ---- Changes --------------------------------------------------------------------------------- */
+
+/* The item of a version. NULL: it is no bid, which the last byte of most keys shows. */
+static struct indexed_bid *make_bid(const struct tn__kv_store *store,
+                                    const struct tn__kv_version *version)
+{
+    if (version->lease == 0 || version->version <= 0 || version->create_revision <= 0) {
+        return NULL;
+    }
+    struct tn__span name = tn__kv_key_span(version->key);
+    uint64_t digits = version->lease < 0 ? 0 - (uint64_t)version->lease : (uint64_t)version->lease;
+    for (; digits != 0; digits /= 16) {
+        if (name.count == 0 || name.at[--name.count] != (uint8_t) "0123456789abcdef"[digits % 16]) {
+            return NULL;
+        }
+    }
+    name.count -= version->lease < 0 && name.count > 0 && name.at[name.count - 1] == '-' ? 1 : 0;
+    if (name.count == 0 || name.at[name.count - 1] != '/') {
+        return NULL;
+    }
+    struct indexed_bid *bid = new_bid(store, name, version->create_revision);
+    bid->key = version->key;
+    return bid;
+}
+
+void tn__kv_bids_add(struct tn__kv_store *store, const struct tn__kv_version *version)
+{
+    struct indexed_bid *bid = make_bid(store, version);
+    if (bid == NULL) {
+        return;
+    }
+    if (tn__kv_tree_find(&store->bids, tn__kv_bid_place(bid)) != NULL) {
+        free_bid(store, bid); /* inv.K10: one transaction has created both */
+        return;
+    }
+    tn__kv_tree_insert_missed(&store->bids, bid);
+    tn__kv_tree_mark(&store->bids, bid, true, 0);
+}
+
+void tn__kv_bids_remove(struct tn__kv_store *store, const struct tn__kv_version *version)
+{
+    struct indexed_bid *wanted = make_bid(store, version);
+    if (wanted == NULL) {
+        return;
+    }
+    struct indexed_bid *bid = tn__kv_tree_find(&store->bids, tn__kv_bid_place(wanted));
+    free_bid(store, wanted);
+    if (bid != NULL && bid->key == version->key) {
+        tn__kv_tree_mark(&store->bids, bid, false, 0);
+        tn__kv_tree_remove(&store->bids, bid);
+        free_bid(store, bid);
+    }
+}
+
+/* ---- Searches -------------------------------------------------------------------------------- */
+
+/* Does it ask for one key with the prefix NAME/, by create_revision? */
+static bool asks_for_bid(const struct tn__etcd_range_request *request)
+{
+    struct tn__span name = request->key;
+    struct tn__span end = request->range_end;
+    return request->sort_target == TN_ETCD_SORT_CREATE && request->limit == 1 &&
+           !request->count_only && request->min_mod_revision == 0 &&
+           request->max_mod_revision == 0 && request->min_create_revision == 0 &&
+           request->max_create_revision >= 0 && name.count > 0 && end.count == name.count &&
+           name.at[name.count - 1] == '/' && end.at[end.count - 1] == '/' + 1 &&
+           memcmp(name.at, end.at, name.count - 1) == 0;
+}
+
+/* The live items from `first` to before a place. UINT64_MAX: one was marked after the revision. */
+static uint64_t count_before(const struct tn__kv_tree *tree, const struct tn__kv_walk *first,
+                             struct tn__kv_place place, int64_t revision, uint64_t *looks)
+{
+    struct tn__kv_walk walk = *first;
+    struct tn__kv_walk end;
+    uint64_t left = UINT64_MAX;
+    tn__kv_tree_seek(tree, place, &end);
+    bool is_settled = tn__kv_tree_pass(&walk, &end, revision, &left) == NULL;
+    *looks += end.entered + walk.entered - first->entered;
+    return is_settled ? UINT64_MAX - left : UINT64_MAX;
+}
+
+/* The range has found->count keys. `probe` has the name, and revision 0. */
+static bool select_bid(const struct tn__kv_tree *bids, const struct tn__etcd_range_request *request,
+                       struct indexed_bid *probe, struct tn__kv_found_bid *found)
+{
+    struct tn__kv_walk walk;
+    tn__kv_tree_seek(bids, tn__kv_bid_place(probe), &walk);
+    set_bid_revision(probe, UINT64_MAX);
+    found->matches = count_before(bids, &walk, tn__kv_bid_place(probe), 0, &found->looks);
+    bool has_all = found->matches == found->count;
+    if (has_all && request->max_create_revision > 0) {
+        set_bid_revision(probe, (uint64_t)request->max_create_revision + 1);
+        found->matches = count_before(bids, &walk, tn__kv_bid_place(probe), 0, &found->looks);
+    }
+    if (has_all && found->matches > 0) {
+        uint64_t passed = request->sort_order == TN_ETCD_SORT_DESCEND ? found->matches - 1 : 0;
+        const struct indexed_bid *bid = tn__kv_tree_pass(&walk, NULL, 0, &passed);
+        tn_assert(bid != NULL && passed == 0);
+        found->version = bid->key->last;
+    }
+    found->looks += walk.entered;
+    return has_all;
+}
+
+bool tn__kv_bids_find(const struct tn__kv_store *store,
+                      const struct tn__etcd_range_request *request, int64_t revision,
+                      struct tn__kv_found_bid *found)
+{
+    *found = (struct tn__kv_found_bid){0};
+    if (!asks_for_bid(request)) {
+        return false;
+    }
+    struct tn__kv_walk first;
+    tn__kv_tree_seek(&store->keys, tn__kv_key_place(request->key), &first);
+    found->looks = first.entered;
+    found->count = count_before(&store->keys, &first, tn__kv_key_place(request->range_end),
+                                revision, &found->looks);
+    struct indexed_bid *probe = new_bid(store, request->key, 0);
+    bool is_known = select_bid(&store->bids, request, probe, found);
+    free_bid(store, probe);
+    return is_known && (found->version == NULL || found->version->mod_revision <= revision);
+}
