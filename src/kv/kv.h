@@ -55,10 +55,11 @@ struct tn__kv_host {
     void (*changed)(void *context); /* a command has succeeded, or a checkpoint was loaded; it is
                                        called without the lock */
     void (*stepped)(
-        void *context);     /* a long command has taken a step; without the lock; NULL: no call */
-    uint32_t txn_ops_max;   /* operations in one list of a transaction. [128] */
-    uint32_t lease_ttl_min; /* seconds: shorter leases get this; equal at all members. [2] */
-    uint32_t drift_ppm;     /* a clock may gain so much, so a lease lasts so much longer on it */
+        void *context);      /* a long command has taken a step; without the lock; NULL: no call */
+    uint32_t txn_ops_max;    /* operations in one list of a transaction. [128] */
+    uint32_t lease_ttl_min;  /* seconds: shorter leases get this; equal at all members. [2] */
+    uint32_t drift_ppm;      /* a clock may gain so much, so a lease lasts so much longer on it */
+    uint32_t step_looks_max; /* units of work in one step of a command or a copy; 0: the default */
 };
 
 struct tn__kv *tn__kv_new(const struct tn__kv_host *host);
@@ -189,6 +190,8 @@ struct tn__kv_counters {
     uint64_t leases_ended; /* revoked by clients, or over */
     uint64_t leases_expired;
     uint64_t looks; /* units of work: nodes and versions that were looked at, and operations */
+    uint64_t looks_in_pauses; /* those of them that a command has made without the lock */
+    uint64_t swept;           /* changes that the sweep has looked at */
 };
 
 struct tn__kv_status {

@@ -15,6 +15,7 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "base/numbers.h"
 #include "kv/kv_batch.h"
 #include "kv/kv_internal.h"
 #include "kv/kv_listing.h"
@@ -154,12 +155,12 @@ static void append_alarms_and_seats(struct tn__kv_copy *copy)
 }
 
 /* The parts are empty until all leases are gathered. Returns false at their end. */
-static bool append_leases(struct tn__kv_copy *copy)
+static bool append_leases(struct tn__kv_copy *copy, uint32_t looks_max)
 {
-    if (tn__kv_listing_gather(copy->leases, PART_LOOKS)) {
+    if (tn__kv_listing_gather(copy->leases, looks_max)) {
         return true;
     }
-    for (uint32_t i = 0; i < PART_LOOKS; i++) {
+    for (uint32_t i = 0; i < looks_max; i++) {
         const struct tn__kv_listed_lease *lease = tn__kv_listing_next_lease(copy->leases);
         if (lease == NULL) {
             append_alarms_and_seats(copy);
@@ -173,14 +174,14 @@ static bool append_leases(struct tn__kv_copy *copy)
 
 /* Append keys whose version at the compacted revision is older than that. Returns false at the end
  * of the keys. A key with a long history takes several parts. The pin keeps its later versions. */
-static bool append_keys(struct tn__kv_copy *copy)
+static bool append_keys(struct tn__kv_copy *copy, uint32_t looks_max)
 {
     struct tn__kv_walk walk;
     struct tn__span next = {copy->key.bytes, copy->key.length};
     tn__kv_tree_seek(&copy->store->keys, tn__kv_key_place(next), &walk);
     const struct tn__kv_key *key = tn__kv_tree_next(&walk);
     uint32_t looks = 0;
-    for (; looks < PART_LOOKS && copy->part.length < PART_BYTES && key != NULL; looks++) {
+    for (; looks < looks_max && copy->part.length < PART_BYTES && key != NULL; looks++) {
         const struct tn__kv_version *version = copy->version != NULL ? copy->version : key->last;
         const struct tn__kv_version *before = version->before;
         bool is_later = version->mod_revision > copy->pin.revision;
@@ -208,11 +209,13 @@ static bool append_keys(struct tn__kv_copy *copy)
     return true;
 }
 
-static bool append_changes(struct tn__kv_copy *copy)
+static bool append_changes(struct tn__kv_copy *copy, uint32_t looks_max)
 {
-    while (copy->changes_next < copy->changes_end && copy->part.length < PART_BYTES) {
+    uint64_t end = tn__smaller(copy->changes_end, copy->changes_next + looks_max);
+    while (copy->changes_next < end && copy->part.length < PART_BYTES) {
         append_record(copy, tn__kv_journal_at(&copy->store->journal, copy->changes_next));
         copy->changes_next += 1;
+        copy->store->counters.looks += 1;
     }
     return copy->changes_next < copy->changes_end;
 }
@@ -224,6 +227,7 @@ int64_t tn__kv_copy_revision(const struct tn__kv_copy *copy)
 
 bool tn__kv_copy_next(struct tn__kv *kv, struct tn__kv_copy *copy, struct tn__span *bytes)
 {
+    uint32_t looks_max = tn__kv_step_looks(&kv->host, PART_LOOKS);
     bool has_more = false;
     if (copy->state == COPY_ENDS) {
         return false;
@@ -231,9 +235,9 @@ bool tn__kv_copy_next(struct tn__kv *kv, struct tn__kv_copy *copy, struct tn__sp
     if (copy->state != COPIES_HEAD) {
         copy->part.length = 0;
         tn__kv_lock_in_turn(&kv->host);
-        has_more = copy->state == COPIES_LEASES ? append_leases(copy)
-                   : copy->state == COPIES_KEYS ? append_keys(copy)
-                                                : append_changes(copy);
+        has_more = copy->state == COPIES_LEASES ? append_leases(copy, looks_max)
+                   : copy->state == COPIES_KEYS ? append_keys(copy, looks_max)
+                                                : append_changes(copy, looks_max);
         kv->host.unlock(kv->host.context);
     }
     copy->state = has_more ? copy->state : copy->state + 1;

@@ -24,6 +24,7 @@ struct tn__kv_store *tn__kv_begin_command(struct tn__kv *kv)
     store->command.state = TN_KV_RUNS;
     store->command.host = &kv->host;
     store->command.looks = 0;
+    store->command.looks_max = tn__kv_step_looks(&kv->host, TN_KV_STEP_LOOKS);
     return store;
 }
 
@@ -91,7 +92,7 @@ void tn__kv_step(struct tn__kv_store *store, uint64_t looks)
 {
     store->counters.looks += looks;
     store->command.looks += looks;
-    if (store->command.looks >= TN_KV_STEP_LOOKS && tn__kv_pause(store)) {
+    if (store->command.looks >= store->command.looks_max && tn__kv_pause(store)) {
         tn__kv_resume(store);
     }
 }

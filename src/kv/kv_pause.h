@@ -36,6 +36,12 @@
 /* Looks between two pauses: some tens of microseconds. */
 #define TN_KV_STEP_LOOKS 256U
 
+/* The host's bound on one step, or else the usual one for this work. */
+static inline uint32_t tn__kv_step_looks(const struct tn__kv_host *host, uint32_t usual)
+{
+    return host->step_looks_max != 0 ? host->step_looks_max : usual;
+}
+
 /* Take the lock for a further step of long work. */
 void tn__kv_lock_in_turn(const struct tn__kv_host *host);
 

@@ -400,7 +400,10 @@ static bool begin_whole_scan(struct tn__kv_scan *scan, struct tn__kv_store *stor
                              const struct tn__etcd_range_request *request, bool may_stop)
 {
     begin_scan(scan, store, request, tn__kv_present(store));
-    take_scan_step(scan, (struct scan_step){TN_KV_STEP_LOOKS, SIZE_MAX});
+    take_scan_step(scan, (struct scan_step){store->command.looks_max, SIZE_MAX});
+    store->counters.looks += scan->looks;
+    store->command.looks += scan->looks;
+    scan->looks = 0;
     bool pauses = scan->state != GIVE && tn__kv_pause(store);
     while (scan->state != GIVE && !(may_stop && tn__kv_are_too_many(store, scan->found_count))) {
         take_scan_step(scan, (struct scan_step){scan->looks + TN_KV_STEP_LOOKS, SIZE_MAX});
@@ -414,6 +417,7 @@ static void end_whole_scan(struct tn__kv_scan *scan, bool pauses)
     if (pauses) {
         tn__kv_resume(scan->store);
         scan->store->counters.looks += scan->looks;
+        scan->store->counters.looks_in_pauses += scan->looks;
     } else {
         tn__kv_step(scan->store, scan->looks);
     }

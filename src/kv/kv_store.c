@@ -423,6 +423,7 @@ bool tn__kv_store_sweep(struct tn__kv_store *store, uint32_t changes_max)
         if (version == NULL) {
             return false;
         }
+        store->counters.swept += 1;
         if (version->mod_revision == revision) {
             /* A version of the same revision is in the journal, too, so it stays (inv.K1). */
             if (version->before != NULL && version->before->mod_revision < revision) {

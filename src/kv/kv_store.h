@@ -106,6 +106,7 @@ struct tn__kv_execution {
     enum { TN_KV_IDLE, TN_KV_RUNS, TN_KV_PAUSES } state;
     const struct tn__kv_host *host;
     uint64_t looks;     /* since it has taken the lock */
+    uint32_t looks_max; /* of one step */
     uint32_t level;     /* the feature level of the group */
     int64_t bytes_left; /* of its response; below 0: that is too long, and gets no further pairs */
     /* From the first change of a revision to its end: */

@@ -5,9 +5,8 @@
 #include "base/numbers.h"
 #include "etcd/protobuf.h"
 
-/* Bytes of events in one part, and changes that are looked at for it. */
+/* Bytes of events in one part. */
 #define PART_EVENTS_BYTES (48U << 10)
-#define PART_CHANGES_MAX 1000U
 
 /* In protobuf, at most: the header and the other fields of a response; the tag and the length of an
  * event. */
@@ -128,7 +127,7 @@ bool tn__etcd_go_on_long(struct tn__etcd_call *call, struct tn__etcd_long_answer
     bool has_room = true;
     tn_assert(service->is_held && answer->events != NULL);
     tn__etcd_arena_init(service, &arena);
-    uint32_t looks_count = tn__kv_events_look(answer->events, PART_CHANGES_MAX,
+    uint32_t looks_count = tn__kv_events_look(answer->events, service->options.step_looks_max,
                                               tn__etcd_events_bytes(service), &arena, &part);
     service->feed.looks_count += looks_count;
     if (!answer->is_measured) {

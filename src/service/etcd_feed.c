@@ -3,12 +3,6 @@
 
 #include "base/assert.h"
 
-/* Changes and followers that one step looks at. */
-#define FEED_LOOKS_MAX 1000U
-
-/* Changes that a follower looks at in one turn. */
-#define FOLLOWER_LOOKS_MAX 1000U
-
 /* A follower that has so many events waiting is BEHIND. */
 #define FOLLOWER_EVENTS_MAX 1000U
 
@@ -124,8 +118,8 @@ enum tn__kv_watch_outcome tn__etcd_find_news(struct tn__service *service,
     if (!is_behind && moved->first == moved->end) {
         return TN_KV_WATCH_SYNCED;
     }
-    enum tn__kv_watch_outcome outcome =
-        tn__kv_watch_next(service->kv, moved, FOLLOWER_LOOKS_MAX, bytes_max, arena, response);
+    enum tn__kv_watch_outcome outcome = tn__kv_watch_next(
+        service->kv, moved, service->options.step_looks_max, bytes_max, arena, response);
     service->feed.looks_count += moved->looks_count;
     return outcome;
 }
@@ -207,7 +201,8 @@ bool tn__etcd_feed_step(struct tn__service *service)
 {
     struct tn__etcd_feed *feed = &service->feed;
     struct tn__kv_news news;
-    uint64_t looks_end = feed->looks_count + FEED_LOOKS_MAX;
+    uint64_t looks_begin = feed->looks_count;
+    uint64_t looks_end = looks_begin + service->options.step_looks_max;
     tn_assert(service->is_held && service->events_count > 0);
     if (feed->followers_count == 0) {
         return true;
@@ -225,6 +220,7 @@ bool tn__etcd_feed_step(struct tn__service *service)
         }
         feed->telling = feed->next != NULL ? feed->telling : TN_ETCD_TELLS_NOTHING;
     }
+    feed->told_count += feed->looks_count - looks_begin;
     if (feed->telling != TN_ETCD_TELLS_NOTHING) {
         tn__etcd_feed_soon(service);
     }

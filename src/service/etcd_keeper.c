@@ -13,6 +13,7 @@
 #include "service/etcd_renewals.h"
 
 #include "base/assert.h"
+#include "base/numbers.h"
 
 /* The pause between two looks. */
 #define KEEPER_LOOK_NS (250 * TN_MILLISECOND)
@@ -196,7 +197,8 @@ static void take_sweep_step(struct tn__service *service)
 {
     bool has_more = true;
     if (tn__etcd_try_lock(service)) {
-        has_more = tn__kv_sweep(service->kv, SWEPT_MAX);
+        uint32_t swept_max = (uint32_t)tn__smaller(SWEPT_MAX, service->options.step_looks_max);
+        has_more = tn__kv_sweep(service->kv, swept_max);
         tn__etcd_unlock(service);
     }
     service->keeper.sweep_at = has_more ? service->now + KEEPER_PAUSE_NS : TN_TIME_NEVER;

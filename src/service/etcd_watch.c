@@ -25,7 +25,7 @@
  * at together. */
 #define REQUESTS_AT_ONCE 256U
 #define WATCHERS_AT_ONCE 64U
-#define STREAM_LOOKS_MAX 4000U
+#define STREAM_STEPS_MAX 4U /* of options.step_looks_max */
 
 /* Bytes of events in one answer to a watcher that takes fragments. */
 #define FRAGMENTED_BYTES (12U << 20)
@@ -540,7 +540,8 @@ static bool serve_line(struct tn__etcd_call *call)
         return true;
     }
     tn__etcd_header(call->service, &header);
-    uint64_t looks_end = feed->looks_count + STREAM_LOOKS_MAX;
+    uint64_t looks_end =
+        feed->looks_count + (uint64_t)STREAM_STEPS_MAX * call->service->options.step_looks_max;
     size_t out_end = tn__etcd_events_bytes(call->service);
     for (uint32_t i = 0; i < WATCHERS_AT_ONCE && watch->answer.events == NULL; i++) {
         watcher = first_of_ring(&watch->line);

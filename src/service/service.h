@@ -222,7 +222,7 @@ struct tn__service_options {
     tn_time election_ns;        /* the lease time of the group's leader */
     tn_time notify_ns;          /* between two messages of progress */
     uint32_t request_bytes_max; /* of a command, and of a fragment of events */
-    uint32_t step_looks_max;    /* units of work in one step of a long read; 0: 1000 */
+    uint32_t step_looks_max;    /* units of work in one step of a read or the feed; 0: 1000 */
     uint32_t whole_bytes_max;   /* a longer answer of a command goes in steps; 0: 16 KiB */
     uint32_t reads_max;         /* attempts to read that are under way at a time; 0: 1024 */
 };
@@ -365,6 +365,7 @@ struct tn__etcd_feed {
     uint64_t followers_count;
     uint64_t woken_count; /* of these: WOKEN or BEHIND */
     uint64_t looks_count; /* changes and followers that were looked at, since the start */
+    uint64_t told_count;  /* those of them that its own steps have looked at */
     tn_time step_at;      /* of the timer's next step; TN_TIME_NEVER: none is needed */
 
     /* While there are followers. */

@@ -25,9 +25,6 @@
 #define SHORT_STEP_LOOKS 4U
 #define SHORT_WHOLE_BYTES 16U /* so each answer of a command that has a pair is read in steps */
 
-/* A step may pass its bound by the nodes of its last searches, and the way through a heap. */
-#define STEP_SLACK_LOOKS 4U
-
 struct tn__world_errand {
     struct tn__world_errand *next;
     struct tn__world_service *host;
@@ -284,7 +281,7 @@ static bool awaits_first_leader(void *context, tn_time begun_at)
     return false;
 }
 
-/* The simulation has one thread, and the group is open from the start. */
+/* The group is open from the start. */
 static void do_nothing(void *context)
 {
     (void)context;
@@ -293,6 +290,15 @@ static void do_nothing(void *context)
 static bool is_free(void *context)
 {
     return next_random(context) % BUSY_ONE_IN != 0;
+}
+
+static bool try_hold(void *context)
+{
+    if (!is_free(context)) {
+        return false;
+    }
+    tn__sim_service_hold(context);
+    return true;
 }
 
 static void follow(void *context, bool follows)
@@ -483,14 +489,6 @@ static void charge(void *context, uint32_t looks_count)
     ((struct tn__world_service *)context)->looks += looks_count;
 }
 
-/* A list gathers and gives in one step. */
-void tn__sim_service_turned(struct tn__world_service *host, uint32_t calls_count)
-{
-    uint64_t step = 2 * (uint64_t)host->service.options.step_looks_max + STEP_SLACK_LOOKS;
-    tn_assert(host->looks <= calls_count * step);
-    host->looks = 0;
-}
-
 /* Members, maintenance and health need a node. */
 static void serve(void *context, struct tn__etcd_call *call)
 {
@@ -504,9 +502,9 @@ static const struct tn__service_host host_table = {
     .look = look,
     .awaits_first_leader = awaits_first_leader,
     .has_halted = has_halted,
-    .hold = do_nothing,
-    .release = do_nothing,
-    .try_hold = is_free,
+    .hold = tn__sim_service_hold,
+    .release = tn__sim_service_release,
+    .try_hold = try_hold,
     .follow = follow,
     .measure = measure,
     .report_alarm = report_alarm,
@@ -583,22 +581,23 @@ void tn__sim_service_new(struct tn__world_group *group)
     host->quota = (struct tn__kv_quota){.quota_bytes = world->service.quota_bytes,
                                         .safe_bytes = world->service.quota_bytes / 4 * 3,
                                         .bound_bytes = TN_KV_NO_BOUND};
+    bool is_short = next_random(host) % 2 == 0;
     host->kv_host = (struct tn__kv_host){
         .context = host,
         .memory = &host->memory,
         .now = now_of,
-        .lock = do_nothing,
-        .unlock = do_nothing,
+        .lock = tn__sim_service_hold,
+        .unlock = tn__sim_service_release,
         .changed = on_changed,
         .txn_ops_max = 128,
         .lease_ttl_min = (uint32_t)((tn__etcd_hold(election_ns) + TN_SECOND - 1) / TN_SECOND),
         .drift_ppm = world->lease.drift_ppm,
+        .step_looks_max = is_short ? SHORT_STEP_LOOKS : 0,
     };
     host->kv = tn__kv_new(&host->kv_host);
     tn__kv_machine(host->kv, &host->machine);
     group->machine = host->machine;
     group->machine.execute = execute;
-    bool is_short = next_random(host) % 2 == 0;
     const struct tn__service_options options = {
         .host = &host_table,
         .context = host,

@@ -116,6 +116,14 @@ struct tn__world_stored {
 
 struct tn__world_errand; /* Of world_service.c. */
 
+/* Units of work of a process, since its start. */
+struct tn__world_work {
+    uint64_t looks; /* of the store, with the lock */
+    uint64_t swept;
+    uint64_t told;     /* changes and followers that the feed has looked at */
+    uint64_t followed; /* changes that followers have looked at */
+};
+
 struct tn__world_service {
     struct tn__world_process *process;
     struct tn__kv *kv;
@@ -127,6 +135,8 @@ struct tn__world_service {
     struct tn__world_stream *streams;
     struct tn__world_errand *errands; /* under way or due, the oldest first */
     uint64_t looks;                   /* that were charged in the present turn */
+    struct tn__world_work held_work;  /* when the store's lock was taken */
+    bool is_held;                     /* that lock */
     bool is_started;                  /* the replica has the group */
     bool is_stopped;                  /* the process ends */
     bool is_stalled;                  /* the store executes nothing; the simulation sets this */
@@ -147,12 +157,15 @@ static inline struct tn__world_service *tn__world_service(const struct tn__world
     return world->processes[process].groups[0].service;
 }
 
-/* ---- Between world_service.c and world_streams.c --------------------------------------------- */
+/* ---- Between world_service.c, world_streams.c and world_work.c ------------------------------- */
 
 /* Have TN_JOB_SERVE run at this real time, or earlier. */
 void tn__sim_service_wake(struct tn__world_service *host, tn_time at);
 /* The service has had an event that served up to so many calls. Assert that each took one step. */
 void tn__sim_service_turned(struct tn__world_service *host, uint32_t calls_count);
+/* The store's lock. The release asserts that the work since the hold was bounded. */
+void tn__sim_service_hold(void *context);
+void tn__sim_service_release(void *context);
 /* Give the service what has arrived, and the clients what they take. Returns the next time. */
 tn_time tn__sim_streams_run(struct tn__world_service *host);
 /* The process ends. */

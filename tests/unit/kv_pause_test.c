@@ -327,7 +327,7 @@ static void test_a_long_history_of_one_key_is_saved_in_steps(void **state)
     void *pinned = stage->machine.pin(stage->machine.data, 1);
     assert_int_equal(stage->machine.save(stage->machine.data, pinned, &file), TN_OK);
     stage->machine.unpin(stage->machine.data, pinned);
-    assert_in_range(play->looks - looks, 5000, 5010);
+    assert_in_range(play->looks - looks, 10000, 10010); /* each version, and each change */
     stage->released = NULL;
     assert_int_equal(stage->machine.load(stage->machine.data, 1, &file), TN_OK);
     struct tn__etcd_range_request request = {.key = text("a"), .revision = compacted};

@@ -1,0 +1,52 @@
+/* The bounds on the work of etcd's server, in counted units: for one event of the service, and for
+ * one hold of the store's lock. See world_service.h. */
+#include "sim/world_service.h"
+
+#include "base/assert.h"
+#include "kv/kv_internal.h"
+
+/* A step may pass its bound by the nodes of its last searches, and the way through a heap. */
+#define STEP_SLACK_LOOKS 4U
+
+/* A put is not divided, and is charged for its value (kv_txn.c). */
+#define PUT_BYTES_PER_LOOK 256U
+
+/* A list gathers and gives in one step. */
+void tn__sim_service_turned(struct tn__world_service *host, uint32_t calls_count)
+{
+    uint64_t step = 2 * (uint64_t)host->service.options.step_looks_max + STEP_SLACK_LOOKS;
+    tn_assert(host->looks <= calls_count * step);
+    host->looks = 0;
+}
+
+static struct tn__world_work work_of(const struct tn__world_service *host)
+{
+    const struct tn__kv_counters *counters = &host->kv->store->counters;
+    const struct tn__etcd_feed *feed = &host->service.feed;
+    return (struct tn__world_work){counters->looks - counters->looks_in_pauses, counters->swept,
+                                   feed->told_count, feed->looks_count - feed->told_count};
+}
+
+void tn__sim_service_hold(void *context)
+{
+    struct tn__world_service *host = context;
+    tn_assert(!host->is_held);
+    host->is_held = true;
+    host->held_work = work_of(host);
+}
+
+void tn__sim_service_release(void *context)
+{
+    struct tn__world_service *host = context;
+    const struct tn__world_work work = work_of(host);
+    uint64_t step = host->service.options.step_looks_max;
+    uint64_t put = host->service.options.request_bytes_max / PUT_BYTES_PER_LOOK;
+    tn_assert(host->is_held);
+    host->is_held = false;
+    /* A list or a copy gathers and gives, and a command may begin a range at the end of a step. */
+    tn_assert(work.looks - host->held_work.looks <= 2 * (step + STEP_SLACK_LOOKS) + put);
+    tn_assert(work.swept - host->held_work.swept <= step);
+    tn_assert(work.told - host->held_work.told <= step + 1);
+    /* A stream takes four steps, and its last watcher may take two more. */
+    tn_assert(work.followed - host->held_work.followed <= 6 * step + STEP_SLACK_LOOKS);
+}
