@@ -195,41 +195,6 @@ static void a_lease_that_is_about_to_end_holds_no_other_back(void **state)
     leave(&client);
 }
 
-static void a_wait_for_a_long_command_ends_no_lease(void **state)
-{
-    (void)state;
-    struct client client;
-    pass(TTL - 1);
-    a->upto = world.committed;
-    commit(TN_KV_PUT, &(struct tn__etcd_put_request){.key = text("k")});
-    send_renewal(&client, B);
-    pass(4);
-    a->upto = UINT64_MAX;
-    pass(1);
-    assert_true(client.answers_count == 1 && client.ttl == TTL);
-    leave(&client);
-}
-
-static void a_renewal_waits_for_the_next_leader_but_not_for_ever(void **state)
-{
-    (void)state;
-    struct client client;
-    struct client gone;
-    stop(A);
-    send_renewal(&gone, B);
-    send_renewal(&client, B);
-    leave(&gone);
-    pass(1);
-    lead(C);
-    assert_true(client.answers_count == 1 && gone.answers_count == 0);
-    leave(&client);
-    stop(C);
-    send_renewal(&client, B);
-    pass(2);
-    assert_string_equal(client.refusal, tn__etcd_error_text(TN_ETCD_ERROR_NO_LEADER));
-    leave(&client);
-}
-
 static void bytes_that_are_no_note_are_refused(void **state)
 {
     (void)state;
@@ -682,8 +647,6 @@ int main(void)
         STORY(a_member_that_is_behind_answers_a_survey_before_it_stops),
         STORY(thousands_of_leases_are_renewed_and_surveyed_in_parts),
         STORY(a_lease_that_is_about_to_end_holds_no_other_back),
-        STORY(a_wait_for_a_long_command_ends_no_lease),
-        STORY(a_renewal_waits_for_the_next_leader_but_not_for_ever),
         STORY(a_member_answers_when_it_is_sure_or_soon),
         STORY(bytes_that_are_no_note_are_refused),
         UPGRADE(the_level_rises_and_prolongs_nothing),

@@ -1,7 +1,42 @@
-/* Renewals behind a command that takes many seconds: Y10 and Y11 of docs/renewals.md. */
+/* Renewals that wait, for a long command or for a leader: Y10 and Y11 of docs/renewals.md. */
 #include "renewals_stage.h"
 
 #include "base/feature_level.h"
+
+static void a_wait_for_a_long_command_ends_no_lease(void **state)
+{
+    (void)state;
+    struct client client;
+    pass(TTL - 1);
+    world.members[A].upto = world.committed;
+    commit(TN_KV_PUT, &(struct tn__etcd_put_request){.key = text("k")});
+    send_renewal(&client, B);
+    pass(4);
+    world.members[A].upto = UINT64_MAX;
+    pass(1);
+    assert_true(client.answers_count == 1 && client.ttl == TTL);
+    leave(&client);
+}
+
+static void a_renewal_waits_for_the_next_leader_but_not_for_ever(void **state)
+{
+    (void)state;
+    struct client client;
+    struct client gone;
+    stop(A);
+    send_renewal(&gone, B);
+    send_renewal(&client, B);
+    leave(&gone);
+    pass(1);
+    lead(C);
+    assert_true(client.answers_count == 1 && gone.answers_count == 0);
+    leave(&client);
+    stop(C);
+    send_renewal(&client, B);
+    pass(2);
+    assert_string_equal(client.refusal, tn__etcd_error_text(TN_ETCD_ERROR_NO_LEADER));
+    leave(&client);
+}
 
 /* The voters take steps in one command, each until end_long_command(). */
 static void begin_long_command(void)
@@ -87,6 +122,8 @@ static int begin(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        STORY(a_wait_for_a_long_command_ends_no_lease),
+        STORY(a_renewal_waits_for_the_next_leader_but_not_for_ever),
         STORY(Y11_renewals_wait_while_the_leader_takes_steps),
         STORY(Y11_a_renewal_does_not_wait_for_a_leader_that_is_stuck),
         STORY(Y10_a_client_has_time_to_come_again_after_a_long_command),
