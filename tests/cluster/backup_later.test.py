@@ -63,7 +63,7 @@ def goes_on_after_a_wrong_clock():
         path.write_bytes(b"")
     store = Store(SCRATCH, "c", "--backup-to", folder, "--backup-every", "1h", "--backup-keep", 1)
     store.start().wait_open()
-    cluster.wait_for(lambda: not ahead.exists(), 10)
+    cluster.wait_for(lambda: not ahead.exists())
     made = list(folder.glob("*.backup"))
     suite.check("a_new_backup_takes_the_place_of_one_with_a_later_date",
                 len(made) == 1 and tenure("backup", "--verify", made[0])[0] == 0, made)

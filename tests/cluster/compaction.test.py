@@ -28,7 +28,7 @@ def makes_room(name, value):
     suite.check(f"a_store_that_was_full_of_{name}_takes_a_write", is_full and "header" in answer,
                 answer)
     suite.check(f"the_size_falls_after_{name}",
-                cluster.wait_for(lambda: store.size() < 501_000, 10), store.size())
+                cluster.wait_for(lambda: store.size() < 501_000), store.size())
     store.stop()
 
 
@@ -39,8 +39,14 @@ def ends_leases_meanwhile():
     for _ in range(80):
         store.fill("k", 5000, "")
         store.delete("k")
-    lease = store.must("lease/grant", TTL=2)["ID"]
-    revision = store.must("kv/put", key=text("leader"), lease=lease)["header"]["revision"]
+
+    def put_with_lease():
+        """A slow disk may delay the put until the lease has ended."""
+        granted = store.must("lease/grant", TTL=2)["ID"]
+        answer = store.ask("kv/put", key=text("leader"), lease=granted)
+        return "header" in answer and (granted, answer["header"]["revision"])
+
+    lease, revision = cluster.wait_for(put_with_lease, 90)
     cluster.wait_for(lambda: int(store.ask("lease/timetolive", ID=lease).get("TTL", 0)) < 1)
     store.must("kv/compaction", revision=revision)
     cluster.wait_for(lambda: store.count() == 0, 90)

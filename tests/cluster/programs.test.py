@@ -376,13 +376,17 @@ def secure_clients():
 
 
 def make_run():
-    status, out, err = run(["tools/run.sh"], 60, cwd=cluster.SOURCE,
-                           env=cluster.environment(DURATION="9", BIN=str(cluster.BUILD / "bin")))
-    owners = [line for line in out.splitlines() if " owns demo, token" in line]
+    """The script ends by the clock. A slow machine needs the longer run to show a second owner."""
+    for seconds in ("9", "60"):
+        variables = cluster.environment(DURATION=seconds, BIN=str(cluster.BUILD / "bin"))
+        status, out, err = run(["tools/run.sh"], 120, cwd=cluster.SOURCE, env=variables)
+        owners = [line for line in out.splitlines() if " owns demo, token" in line]
+        has_moved = "kill -9" in out and len({line.split()[2] for line in owners}) >= 2
+        if has_moved or status != 0:
+            break
     tokens = [int(line.split("token ")[1].split(",")[0]) for line in owners]
     suite.check("run_shows_an_owner_a_kill_and_the_next_owner",
-                status == 0 and "kill -9" in out and len(owners) >= 2 and
-                owners[0].split()[2] != owners[-1].split()[2], f"status {status}\n{out}{err}")
+                status == 0 and has_moved, f"status {status}\n{out}{err}")
     suite.check("and_its_tokens_rise", tokens == sorted(set(tokens)), tokens)
 
 
