@@ -372,16 +372,6 @@ bool tn__kv_end_change(struct tn__kv_store *store)
 
 /* ---- Compaction ------------------------------------------------------------------------------ */
 
-/* No read is below this revision, now or later. */
-static int64_t lowest_read(const struct tn__kv_store *store)
-{
-    int64_t revision = store->compacted;
-    for (const struct tn__kv_pin *pin = store->pins; pin != NULL; pin = pin->next) {
-        revision = pin->revision < revision ? pin->revision : revision;
-    }
-    return revision;
-}
-
 /* The change that a sweep up to `revision` looks at next, and its place. NULL: there is none. */
 static struct tn__kv_version *next_to_sweep(const struct tn__kv_store *store, int64_t revision,
                                             uint64_t *place)
@@ -394,6 +384,20 @@ static struct tn__kv_version *next_to_sweep(const struct tn__kv_store *store, in
     struct tn__kv_version *version =
         *place < journal->end ? tn__kv_journal_at(journal, *place) : NULL;
     return version != NULL && version->mod_revision <= revision ? version : NULL;
+}
+
+/* The sweep may go up to this revision. Pins may be thousands, and matter only if there is work. */
+static int64_t lowest_read(const struct tn__kv_store *store)
+{
+    uint64_t place;
+    int64_t revision = store->compacted;
+    if (next_to_sweep(store, revision, &place) == NULL) {
+        return revision;
+    }
+    for (const struct tn__kv_pin *pin = store->pins; pin != NULL; pin = pin->next) {
+        revision = pin->revision < revision ? pin->revision : revision;
+    }
+    return revision;
 }
 
 static void free_replaced(struct tn__kv_store *store, struct tn__kv_version *version)

@@ -128,24 +128,22 @@ static void take_step(struct tn__etcd_call *call)
     }
 }
 
-static void go_on_range(struct tn__etcd_call *call)
-{
-    tn__etcd_lock(call->service);
-    take_step(call);
-    tn__etcd_unlock(call->service);
-}
-
-static void begin_range(struct tn__etcd_call *call)
+static enum tn__etcd_error begin_range(struct tn__etcd_call *call)
 {
     const struct tn__etcd_range_request *request = call->request;
     struct range_answer *range = call->detail;
-    tn__etcd_lock(call->service);
     tn__etcd_header(call->service, &range->header);
     enum tn__etcd_error error =
         tn__kv_may_read(call->service->kv, &call->client, request->key, request->range_end);
-    if (error == TN_ETCD_ERROR_NONE) {
-        error = tn__kv_scan_begin(call->service->kv, request, &range->scan);
-    }
+    return error == TN_ETCD_ERROR_NONE ? tn__kv_scan_begin(call->service->kv, request, &range->scan)
+                                       : error;
+}
+
+static void go_on_range(struct tn__etcd_call *call)
+{
+    const struct range_answer *range = call->detail;
+    tn__etcd_lock(call->service);
+    enum tn__etcd_error error = range->scan == NULL ? begin_range(call) : TN_ETCD_ERROR_NONE;
     if (error == TN_ETCD_ERROR_NONE) {
         take_step(call);
     } else {
@@ -155,7 +153,7 @@ static void begin_range(struct tn__etcd_call *call)
 }
 
 static const struct tn__etcd_family range_family = {
-    .take_latest = begin_range,
+    .take_latest = tn__etcd_make_in_turn,
     .make_more = go_on_range,
     .end = end_range,
 };
@@ -173,7 +171,7 @@ void tn__etcd_range(struct tn__etcd_call *call)
     call->family = &range_family;
     call->detail = range;
     if (request->serializable) {
-        begin_range(call);
+        go_on_range(call);
     } else {
         tn__etcd_latest(call);
     }

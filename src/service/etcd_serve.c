@@ -96,6 +96,12 @@ void tn__etcd_queue(struct tn__etcd_call *call)
     }
 }
 
+void tn__etcd_make_in_turn(struct tn__etcd_call *call)
+{
+    tn_assert(call->out.length == 0 && !call->has_more);
+    (TN__HOST(call->service, has_time) ? call->family->make_more : tn__etcd_queue)(call);
+}
+
 bool tn__etcd_await_room(struct tn__etcd_call *call, size_t bytes)
 {
     return !may_write(call) || call->form->await_room == NULL ||

@@ -149,26 +149,28 @@ static void take_txn_step(struct tn__etcd_call *call)
 
 /* ---- The family ------------------------------------------------------------------------------ */
 
-static void begin_txn(struct tn__etcd_call *call)
+static enum tn__etcd_error begin_txn(struct tn__etcd_call *call)
 {
     struct txn_answer *txn = call->detail;
     struct tn__kv *kv = call->service->kv;
-    tn__etcd_lock(call->service);
     tn__etcd_header(call->service, &txn->header);
     enum tn__etcd_error error = tn__kv_may_run(kv, &call->client, TN_KV_TXN, call->request);
     if (error == TN_ETCD_ERROR_NONE) {
         txn->reading = tn__kv_reading_begin(kv, call->request, &call->arena);
-        take_txn_step(call);
-    } else {
-        tn__etcd_fail(call, error);
     }
-    tn__etcd_unlock(call->service);
+    return error;
 }
 
 static void go_on_txn(struct tn__etcd_call *call)
 {
+    const struct txn_answer *txn = call->detail;
     tn__etcd_lock(call->service);
-    take_txn_step(call);
+    enum tn__etcd_error error = txn->reading == NULL ? begin_txn(call) : TN_ETCD_ERROR_NONE;
+    if (error == TN_ETCD_ERROR_NONE) {
+        take_txn_step(call);
+    } else {
+        tn__etcd_fail(call, error);
+    }
     tn__etcd_unlock(call->service);
 }
 
@@ -211,7 +213,7 @@ void tn__etcd_answer_reading(struct tn__etcd_call *call)
 void tn__etcd_txn(struct tn__etcd_call *call)
 {
     static const struct tn__etcd_family family = {
-        .take_latest = begin_txn, .make_more = go_on_txn, .end = end_txn};
+        .take_latest = tn__etcd_make_in_turn, .make_more = go_on_txn, .end = end_txn};
     if (!tn__kv_only_reads(call->request)) {
         tn__etcd_execute(call, TN_KV_TXN, &tn__etcd_txn_response_type);
         return;

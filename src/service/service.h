@@ -205,6 +205,8 @@ struct tn__service_host {
 
     /* Since `hold`, the store has done so many units of work (struct tn__kv_counters). */
     void (*charge)(void *context, uint32_t looks_count);
+    /* May the present turn be charged with more? */
+    bool (*has_time)(void *context);
     /* Serve a call of a method that the host has: see `hosted` of its route. */
     void (*serve)(void *context, struct tn__etcd_call *call);
 };
@@ -223,7 +225,7 @@ struct tn__service_options {
     tn_time notify_ns;          /* between two messages of progress */
     uint32_t request_bytes_max; /* of a command, and of a fragment of events */
     uint32_t step_looks_max;    /* units of work in one step of a read or the feed; 0: 1000 */
-    uint32_t whole_bytes_max;   /* a longer answer of a command goes in steps; 0: 16 KiB */
+    uint32_t whole_bytes_max;   /* a longer answer of a command goes in steps; 0: 48 KiB */
     uint32_t reads_max;         /* attempts to read that are under way at a time; 0: 1024 */
 };
 

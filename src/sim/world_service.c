@@ -525,6 +525,7 @@ static const struct tn__service_host host_table = {
     .random = next_random,
     .draw_secret = draw_secret,
     .charge = charge,
+    .has_time = is_free,
     .serve = serve,
 };
 

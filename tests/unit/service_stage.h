@@ -31,6 +31,7 @@ static struct {
     struct tn__etcd_ask *ask; /* the attempt under way; the stories have one at a time */
     tn_time ends_at;          /* of that attempt */
     bool is_cancelled;
+    bool is_late;           /* the turn has no time left */
     uint64_t charged_count; /* units of work */
 } world;
 
@@ -149,6 +150,12 @@ static void host_charge(void *context, uint32_t looks_count)
     world.charged_count += looks_count;
 }
 
+static bool host_has_time(void *context)
+{
+    (void)context;
+    return !world.is_late;
+}
+
 /* Below the level of renewals in memory, which renewals_test.c has. */
 static void host_standing(void *context, struct tn__standing *standing)
 {
@@ -177,6 +184,7 @@ static const struct tn__service_host host = {
     .roster = host_roster,
     .standing = host_standing,
     .charge = host_charge,
+    .has_time = host_has_time,
 };
 
 /* Let time pass, with all timers that are due. */

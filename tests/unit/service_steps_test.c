@@ -344,6 +344,27 @@ static void reads_share_only_an_attempt_that_begins_after_them(void **state)
     }
 }
 
+/* Thousands of reads end together behind a long command. */
+static void a_read_that_ends_in_a_full_turn_waits_for_its_own(void **state)
+{
+    (void)state;
+    struct client client;
+    struct tn__etcd_range_request all = {.key = text("n/"), .range_end = text("n0")};
+    struct tn__etcd_request_op op = {TN_ETCD_OP_RANGE, .request_range = &all};
+    const struct tn__etcd_txn_request txn = {.success = {&op, 1}};
+    put(&world.stage, "n/a", "v");
+    world.is_late = true;
+    for (uint32_t i = 0; i < 2; i++) {
+        call(&client, i == 0 ? "kv/range" : "kv/txn", i == 0 ? (const void *)&all : &txn);
+        end_attempt(TN_OK);
+        assert_true(world.charged_count == 0 && tn__etcd_is_open(&client.call));
+        tn__service_room(&client.call, world.stage.now);
+        assert_true(client.refusal == NULL && !tn__etcd_is_open(&client.call));
+        end_turn();
+        leave(&client);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -358,6 +379,7 @@ int main(void)
         OPEN(the_leases_of_one_moment_are_listed_by_their_ends),
         OPEN(a_bid_notices_that_the_key_before_has_gone_during_its_search),
         OPEN(reads_share_only_an_attempt_that_begins_after_them),
+        OPEN(a_read_that_ends_in_a_full_turn_waits_for_its_own),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

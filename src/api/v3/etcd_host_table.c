@@ -373,6 +373,11 @@ static void charge(void *context, uint32_t looks_count)
     tn__api_charge(store->api, looks_count);
 }
 
+static bool has_time(void *context)
+{
+    return ((const struct tn__etcd_store *)context)->api->budget > 0;
+}
+
 static void serve(void *context, struct tn__etcd_call *call)
 {
     static void (*const families[TN_ETCD_HOSTED_END])(struct tn__etcd_call * call) = {
@@ -422,5 +427,6 @@ const struct tn__service_host tn__etcd_host = {
     .random = next_random,
     .draw_secret = draw_secret,
     .charge = charge,
+    .has_time = has_time,
     .serve = serve,
 };
