@@ -152,7 +152,9 @@ static void judge_error(struct tn__service_judge *judge, const struct tn__judged
     if (is_away && call->sent_at >= tn__time_after(judge->steady_at, 2 * TICK_NS)) {
         CALL_BREAKS("silent", "\"%s\" in a steady cluster", parcel->text);
     }
-    if ((is_away || error == TN_ETCD_ERROR_TIMEOUT) && has_long_command(judge)) {
+    /* A group that keeps few results may have dropped that of an earlier attempt. */
+    bool keeps_results = judge->world->options.once_bytes_max == TN_ONCE_BYTES_MAX;
+    if ((is_away || (error == TN_ETCD_ERROR_TIMEOUT && keeps_results)) && has_long_command(judge)) {
         CALL_BREAKS("silent", "\"%s\" while a command takes its steps", parcel->text);
     }
     tn_time timeout = call->stream->options.timeout_ns;

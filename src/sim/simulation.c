@@ -402,6 +402,9 @@ static void execute_slowly(struct tn__simulation *simulation, uint32_t process)
 {
     struct tn__world *world = simulation->world;
     tn_time span = stretched(simulation, 2 * table_of(simulation)->proposer_ns + 8 * TN_SECOND);
+    /* Until the cluster has been steady for two ticks, a member may still answer "no leader". */
+    run_for(simulation, stretched(simulation, table_of(simulation)->proposer_ns + 2 * TN_SECOND) +
+                            command_ns(&simulation->swarm));
     tn__service_judge_calm(simulation->service, false);
     for (uint32_t i = 0; i < world->nodes_count; i++) {
         set_stepping(world, i, true);
