@@ -9,6 +9,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
@@ -304,6 +305,17 @@ static int posix_lock(void *context, tn__file file)
     return status == 0 ? TN_OK : tn__file_posix_error(errno);
 }
 
+/* The kernel gives a write lease only to the one descriptor of a file. An opening through /proc
+ * could break the lease, so its signal is one that is ignored. */
+static bool posix_is_abandoned(void *context, tn__file file)
+{
+    (void)context;
+    struct stat status;
+    return fstat((int)file, &status) == 0 && status.st_nlink == 0 &&
+           fcntl((int)file, F_SETSIG, SIGURG) == 0 && fcntl((int)file, F_SETLEASE, F_WRLCK) == 0 &&
+           fcntl((int)file, F_SETLEASE, F_UNLCK) == 0;
+}
+
 static const struct tn__file_operations posix_operations = {
     .open_directory = posix_open_directory,
     .list = posix_list,
@@ -320,6 +332,7 @@ static const struct tn__file_operations posix_operations = {
     .rename = posix_rename,
     .unlink = posix_unlink,
     .lock = posix_lock,
+    .is_abandoned = posix_is_abandoned,
 };
 
 struct tn__files tn__file_posix(void)

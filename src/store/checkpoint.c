@@ -29,6 +29,9 @@
 #define SINGLE_BLOCKS 64U
 #define SYNC_BLOCKS 16U
 
+/* Blocks of the former checkpoint that are freed at once. */
+#define FREED_BLOCKS 64U
+
 static const char checkpoint_magic[8] = {'t', 'n', 'c', 'h', 'e', 'c', 'k', 'p'};
 
 enum file_state {
@@ -254,6 +257,11 @@ int tn__checkpoint_create(struct tn_checkpoint **to, const struct tn__checkpoint
     return 0;
 }
 
+static bool is_given_up(const struct tn__checkpoint_place *place)
+{
+    return place->is_cancelled != NULL && place->is_cancelled(place->context);
+}
+
 /* Write the block, and begin the next one. */
 static int write_block(struct tn_checkpoint *to, uint32_t is_last)
 {
@@ -264,8 +272,7 @@ static int write_block(struct tn_checkpoint *to, uint32_t is_last)
     }
     tn__put_u32(to->block + 4, to->used | is_last);
     tn__put_u32(to->block, block_sum(&to->head, to->number, to->block, to->used));
-    bool is_cancelled = to->place.is_cancelled != NULL && to->place.is_cancelled(to->place.context);
-    to->error = is_cancelled
+    to->error = is_given_up(&to->place)
                     ? TN_ERROR_CANCELLED
                     : tn__file_write_all(files, to->file, to->file_bytes, to->block, to->used);
     to->file_bytes += to->used;
@@ -335,6 +342,45 @@ int tn__checkpoint_end_part(struct tn_checkpoint *to)
     return to->error;
 }
 
+/* After an error, or if the file is still read, its last close frees the rest. */
+static void free_former(const struct tn_checkpoint *to, tn__file former)
+{
+    const struct tn__file_operations *operations = to->place.files.operations;
+    void *context = to->place.files.context;
+    const uint64_t step = (uint64_t)FREED_BLOCKS * to->head.block_bytes;
+    uint64_t bytes = 0;
+    int error = operations->size(context, former, &bytes);
+    if (bytes <= step || !operations->is_abandoned(context, former)) {
+        return;
+    }
+    while (error == 0 && bytes > step && !is_given_up(&to->place)) {
+        bytes -= step;
+        error = operations->truncate(context, former, bytes);
+        error = error == 0 ? operations->data_sync(context, former) : error;
+    }
+}
+
+/* The former file stays open over the switch, so the rename does not free it. */
+static int switch_and_free(struct tn_checkpoint *to)
+{
+    const struct tn__file_operations *operations = to->place.files.operations;
+    void *context = to->place.files.context;
+    char whole[TN_CHECKPOINT_NAME_BYTES];
+    tn__file former = TN_FILE_NONE;
+    tn__checkpoint_name(whole, to->head.group, "");
+    bool is_open =
+        operations->is_abandoned != NULL &&
+        operations->open(context, to->place.directory, whole, TN_FILE_WRITE, &former) == 0;
+    int error = tn__checkpoint_switch(&to->place, to->head.group, to->name);
+    if (is_open && error == 0) { /* inv. checkpoint 1: no crash brings its name back */
+        free_former(to, former);
+    }
+    if (is_open) {
+        operations->close(context, former);
+    }
+    return error;
+}
+
 int tn__checkpoint_finish(struct tn_checkpoint *to)
 {
     tn_assert(to->state == WRITING);
@@ -344,7 +390,7 @@ int tn__checkpoint_finish(struct tn_checkpoint *to)
         to->error = files->operations->sync(files->context, to->file);
     }
     if (to->error == 0) {
-        to->error = tn__checkpoint_switch(&to->place, to->head.group, to->name);
+        to->error = switch_and_free(to);
         to->is_named = to->error == 0;
     }
     return to->error;

@@ -20,7 +20,8 @@
  *
  * The rename is the switch: before it the old checkpoint counts, after it the new one. The file is
  * synced piece by piece, so that the log's own syncs, on the same disk, wait for one piece at most:
- * a block at first, then 16 blocks.
+ * a block at first, then 16 blocks. The former file is freed piece by piece, too: a disk that
+ * discards freed blocks stands still for that, a third of a second for a gibibyte.
  *
  * Invariants:
  *   inv. checkpoint 1  Under the name without .new there is a whole checkpoint, or none, at each

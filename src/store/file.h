@@ -72,6 +72,9 @@ struct tn__file_operations {
     int (*unlink)(void *context, tn__file directory, const char *name);
     /* Take the file for this process until it is closed or the process ends, however it ends. */
     int (*lock)(void *context, tn__file file);
+    /* True: the file has no name, and no process has it open but by this handle. So its bytes will
+     * never be read. False also if that is not known. May be NULL. */
+    bool (*is_abandoned)(void *context, tn__file file);
 };
 
 /* A table and what its functions are called with. */

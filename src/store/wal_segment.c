@@ -269,8 +269,8 @@ void tn__wal_remove_old(struct tn__wal *wal, uint64_t limit)
     if (wal->oldest < wal->segment_first) {
         tn__wal_readers_forget(wal->readers, files, wal->segment_first);
     }
-    uint64_t surplus = tn__wal_surplus(wal);
-    tn__wal_remove_spare(wal, surplus < limit ? surplus : limit);
+    /* One at a time: the next write waits while the disk discards its blocks. */
+    tn__wal_remove_spare(wal, tn__wal_surplus(wal) > 0 ? 1 : 0);
     for (; limit > 0 && wal->oldest < wal->segment_first; limit--) {
         char name[TN_WAL_NAME_BYTES];
         char spare[TN_WAL_NAME_BYTES];

@@ -1,5 +1,6 @@
 /* The real file operations, in a directory of their own, and the node file over them. */
 #define _GNU_SOURCE
+#include <fcntl.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -20,6 +21,7 @@
 #include "os/file_posix.h"
 #include "os/file_probe.h"
 #include "os/memory.h"
+#include "store/checkpoint.h"
 #include "store/node_file.h"
 #include "support/temporary.h"
 
@@ -384,6 +386,63 @@ static void entropy_is_drawn_whole_and_differs(void **state)
     assert_memory_not_equal(first + 268, second + 268, 32);
 }
 
+/* ---- The former checkpoint ------------------------------------------------------------------- */
+
+#define WHOLE "00000001.checkpoint"
+
+static uint32_t cuts_count;
+static int directory_error; /* of its next sync */
+
+static int count_cut(void *context, tn__file file, uint64_t bytes)
+{
+    cuts_count += 1;
+    return operations->truncate(context, file, bytes);
+}
+
+static int sync_or_fail(void *context, tn__file file)
+{
+    return directory_error != TN_OK ? directory_error : operations->sync_directory(context, file);
+}
+
+/* It has a little more than 200 blocks. Returns how often the former one was cut. */
+static uint32_t replace_checkpoint(int error)
+{
+    static const uint8_t state[200 * TN_CHECKPOINT_BLOCK_BYTES_MIN];
+    struct tn__file_operations counting = *operations;
+    counting.truncate = count_cut;
+    counting.sync_directory = sync_or_fail;
+    const struct tn__checkpoint_place place = {
+        .files = {.operations = &counting}, .directory = directory, .memory = tn__memory_heap};
+    const struct tn__checkpoint_head head = {
+        .group = 1, .slot = 1, .block_bytes = TN_CHECKPOINT_BLOCK_BYTES_MIN};
+    struct tn_checkpoint *to = NULL;
+    cuts_count = 0;
+    directory_error = error;
+    assert_int_equal(tn__checkpoint_create(&to, &place, &head), TN_OK);
+    assert_int_equal(tn__checkpoint_begin_part(to, TN_CHECKPOINT_PART_SYSTEM), TN_OK);
+    assert_int_equal(tn_checkpoint_write(to, state, sizeof(state)), TN_OK);
+    assert_int_equal(tn__checkpoint_end_part(to), TN_OK);
+    assert_int_equal(tn__checkpoint_finish(to), error);
+    tn__checkpoint_close(to);
+    return cuts_count;
+}
+
+static void a_former_checkpoint_is_freed_in_pieces_only_if_it_is_never_read(void **state)
+{
+    (void)state;
+    assert_int_equal(replace_checkpoint(TN_OK), 0);
+    tn__file reader = open_file(WHOLE, TN_FILE_READ);
+    assert_int_equal(replace_checkpoint(TN_OK), 0);
+    operations->close(files.context, reader);
+    assert_int_equal(linkat((int)directory, WHOLE, (int)directory, "kept", 0), 0);
+    assert_int_equal(replace_checkpoint(TN_OK), 0);
+    assert_int_equal(replace_checkpoint(TN_ERROR_IO), 0);
+    tn__file probe = open_file("probe", TN_FILE_WRITE | TN_FILE_CREATE);
+    bool has_leases = fcntl((int)probe, F_SETLEASE, F_WRLCK) == 0; /* not each file system does */
+    operations->close(files.context, probe);
+    assert_int_equal(replace_checkpoint(TN_OK), has_leases ? 3 : 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -407,6 +466,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(space_is_reserved_and_data_synced, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_probe_tells_what_the_file_system_can_and_leaves_nothing,
                                         set_up, tear_down),
+        cmocka_unit_test_setup_teardown(
+            a_former_checkpoint_is_freed_in_pieces_only_if_it_is_never_read, set_up, tear_down),
         cmocka_unit_test(memory_keeps_its_bytes_and_its_alignment_as_it_grows),
         cmocka_unit_test(clocks_never_go_back_and_one_counts_suspended_time),
         cmocka_unit_test(entropy_is_drawn_whole_and_differs),

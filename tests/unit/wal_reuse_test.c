@@ -172,7 +172,7 @@ static void W4_files_that_a_shorter_log_does_not_need_are_removed(void **state)
     write_on(&rig, BATCHES + 10);
     assert_true(count_spare(&rig) > 10);
     tn__wal_expect(rig.wal, 3 * rig.options.segment_bytes);
-    write_on(&rig, BATCHES + 20);
+    write_on(&rig, BATCHES + 40);
     assert_in_range(count_spare(&rig), 1, 5); /* with the next one */
     rig_free(&rig);
 }
