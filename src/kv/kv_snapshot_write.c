@@ -20,7 +20,7 @@
 
 /* Of one step. */
 #define SNAPSHOT_STEP_RECORDS 512U
-#define SNAPSHOT_STEP_BYTES ((size_t)64 << 10)
+#define SNAPSHOT_STEP_BYTES ((size_t)32 << 10)
 
 /* A long record is given out in pieces, as clients of gRPC limit a message. */
 #define SNAPSHOT_PIECE_BYTES_MAX ((size_t)256 << 10)

@@ -138,6 +138,7 @@ struct tn__etcd_form {
      * first part has a header and all other fields, and the further ones have none. */
     void (*write_list_part)(struct tn__etcd_call *call, const struct tn__etcd_type *type,
                             const void *part, size_t bytes, bool is_last);
+    size_t step_bytes; /* of keys and values in one part, if the form is slow to write them; or 0 */
 };
 
 /* How a family goes on with a call that it has begun to serve. Each function is needed only by a

@@ -10,6 +10,11 @@
 /* What one step of a long answer takes. Its looks are bounded by options.step_looks_max. */
 #define TN_ETCD_STEP_BYTES (48U << 10)
 
+static inline size_t tn__etcd_step_bytes(const struct tn__etcd_call *call)
+{
+    return call->form->step_bytes != 0 ? call->form->step_bytes : TN_ETCD_STEP_BYTES;
+}
+
 /* Call a function of the host's table. */
 #define TN__HOST(service, function) (service)->options.host->function((service)->options.context)
 #define TN__HOST_WITH(service, function, ...)                                                      \

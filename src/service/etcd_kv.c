@@ -94,7 +94,7 @@ static void read_part(struct tn__etcd_call *call)
 {
     struct range_answer *range = call->detail;
     struct tn__kv_scan *scan = range->measured != NULL ? range->measured : range->scan;
-    size_t bytes_max = range->measured != NULL ? SIZE_MAX : TN_ETCD_STEP_BYTES; /* none is copied */
+    size_t bytes_max = range->measured != NULL ? SIZE_MAX : tn__etcd_step_bytes(call);
     tn_assert(call->service->is_held && scan != NULL);
     range->is_last = !tn__kv_scan_next(scan, call->service->options.step_looks_max, bytes_max,
                                        &range->arena, &range->part);

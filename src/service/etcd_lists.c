@@ -63,7 +63,7 @@ static void take_list_step(struct tn__etcd_call *call)
         return;
     }
     if (!list->waits) {
-        list->is_last = !tn__kv_listing_next(list->listing, looks_max, TN_ETCD_STEP_BYTES,
+        list->is_last = !tn__kv_listing_next(list->listing, looks_max, tn__etcd_step_bytes(call),
                                              &list->arena, &list->part);
     }
     list->waits = !take_list_part(call);

@@ -135,7 +135,7 @@ static void take_txn_step(struct tn__etcd_call *call)
     enum tn__etcd_error error =
         txn->waits ? TN_ETCD_ERROR_NONE
                    : tn__kv_reading_next(txn->reading, call->service->options.step_looks_max,
-                                         TN_ETCD_STEP_BYTES, &txn->arena, &txn->stretch);
+                                         tn__etcd_step_bytes(call), &txn->arena, &txn->stretch);
     if (error != TN_ETCD_ERROR_NONE) {
         tn__etcd_fail(call, error);
         return;

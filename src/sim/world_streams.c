@@ -405,9 +405,9 @@ static void free_call(struct tn__etcd_call *call)
 /* By options.measures. */
 static const struct tn__etcd_form forms[2] = {
     {next_message, write_message, NULL, write_part, write_events, finish, refuse, queue, keep,
-     leave, free_call, await_room, write_txn_part, write_list_part},
+     leave, free_call, await_room, write_txn_part, write_list_part, 0},
     {next_message, write_message, part_bytes, write_part, write_events, finish, refuse, queue, keep,
-     leave, free_call, await_room, write_txn_part, write_list_part},
+     leave, free_call, await_room, write_txn_part, write_list_part, 0},
 };
 
 /* ---- At the member --------------------------------------------------------------------------- */

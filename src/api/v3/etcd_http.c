@@ -486,6 +486,7 @@ static const struct tn__etcd_form form = {
     .await_room = tn__etcd_form_await_room,
     .leave = leave,
     .free = free_call,
+    .step_bytes = 16U << 10,
 };
 
 struct tn__etcd_call *tn__etcd_http_call(struct tn__api_call *request,
