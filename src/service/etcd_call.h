@@ -267,8 +267,8 @@ void tn__etcd_refuse(struct tn__etcd_call *call, uint32_t code, const char *mess
 /* Have make_more() run as soon as the client has read what was written. */
 void tn__etcd_queue(struct tn__etcd_call *call);
 
-/* The same for a call that has written nothing, but at once if the host's turn has time left. For
- * `take_latest`: thousands of reads may end in one turn. */
+/* The same for a call that has written nothing, but at once if the host's turn has time left.
+ * Thousands of reads may stop waiting in one turn. */
 void tn__etcd_make_in_turn(struct tn__etcd_call *call);
 
 /* Has the client room for a message of about so many bytes? Then the form accepts all that is

@@ -171,7 +171,7 @@ void tn__etcd_range(struct tn__etcd_call *call)
     call->family = &range_family;
     call->detail = range;
     if (request->serializable) {
-        go_on_range(call);
+        tn__etcd_make_in_turn(call);
     } else {
         tn__etcd_latest(call);
     }

@@ -144,6 +144,7 @@ struct observation {
     struct tn__etcd_place place;
     struct tn__buffer key; /* of the leader; empty: there is none */
     struct tn__etcd_follower follower;
+    struct tn__kv_events *events; /* of a long revision that the follower has passed; or NULL */
 };
 
 static void begin_leader(struct tn__etcd_call *call, struct tn__arena *arena)
@@ -173,7 +174,45 @@ static void begin_leader(struct tn__etcd_call *call, struct tn__arena *arena)
     key->length = leader->key.count;
     tn__etcd_follow_key(call, &observation->follower, (struct tn__span){key->bytes, key->length},
                         (struct tn__span){0}, revision + 1, false);
+    observation->follower.watcher.whole_bytes_max = UINT32_MAX; /* only for its looks */
     tell_leader(call, leader, revision, false);
+}
+
+static void drop_observed(struct observation *observation)
+{
+    if (observation->events != NULL) {
+        tn__kv_events_free(observation->events);
+        observation->events = NULL;
+    }
+}
+
+/* One step. False: what comes next was compacted. */
+static bool find_observed(struct tn__service *service, struct observation *observation,
+                          struct tn__arena *arena, struct tn__etcd_watch_response *response)
+{
+    if (observation->events != NULL) {
+        uint32_t looks_count = tn__kv_events_look(
+            observation->events, service->options.step_looks_max, OBSERVER_BYTES, arena, response);
+        service->feed.looks_count += looks_count;
+        if (!tn__kv_events_pass(observation->events, looks_count)) {
+            drop_observed(observation);
+        }
+        return true;
+    }
+    struct tn__kv_watcher moved;
+    struct tn__etcd_follower *follower = &observation->follower;
+    enum tn__kv_watch_outcome outcome =
+        tn__etcd_find_news(service, follower, OBSERVER_BYTES, arena, &moved, response);
+    if (outcome == TN_KV_WATCH_LONG) {
+        observation->events = tn__kv_events_begin(service->kv, &follower->watcher, &moved);
+    }
+    tn__etcd_take_news(service, follower, &moved);
+    return outcome != TN_KV_WATCH_COMPACTED;
+}
+
+static bool has_unobserved(const struct observation *observation)
+{
+    return observation->events != NULL || tn__etcd_has_news(&observation->follower);
 }
 
 /* Send the values that the leader has put since. Returns true if there may be more to send. */
@@ -185,14 +224,10 @@ static bool follow_leader(struct tn__etcd_call *call, struct tn__arena *arena)
     if (!tn__etcd_feed_step(call->service)) {
         return true;
     }
-    if (!tn__etcd_has_news(&observation->follower)) {
+    if (!has_unobserved(observation)) {
         return false;
     }
-    struct tn__kv_watcher moved;
-    enum tn__kv_watch_outcome outcome = tn__etcd_find_news(
-        call->service, &observation->follower, OBSERVER_BYTES, arena, &moved, &response);
-    tn__etcd_take_news(call->service, &observation->follower, &moved);
-    bool is_gone = outcome == TN_KV_WATCH_COMPACTED;
+    bool is_gone = !find_observed(call->service, observation, arena, &response);
     for (size_t i = 0; i < response.events.count && !is_gone; i++) {
         is_gone = response.events.at[i].type == TN_ETCD_DELETE;
         if (!is_gone) {
@@ -201,9 +236,10 @@ static bool follow_leader(struct tn__etcd_call *call, struct tn__arena *arena)
         }
     }
     if (is_gone) {
+        drop_observed(observation);
         observation->key.length = 0;
     }
-    return is_gone || tn__etcd_has_news(&observation->follower);
+    return is_gone || has_unobserved(observation);
 }
 
 static void go_on_observing(struct tn__etcd_call *call)
@@ -232,6 +268,7 @@ static void end_observing(struct tn__etcd_call *call)
     struct observation *observation = call->detail;
     tn__etcd_end_search(call->service, &observation->place);
     tn__etcd_lock(call->service);
+    drop_observed(observation);
     tn__etcd_unfollow(call->service, &observation->follower);
     tn__etcd_unlock(call->service);
     tn__etcd_free(call->service->options.heap, observation->key.bytes);

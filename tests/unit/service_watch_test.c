@@ -504,6 +504,33 @@ static void an_unlock_wakes_only_the_next_waiter(void **state)
     }
 }
 
+static void an_observer_passes_a_huge_revision_in_steps(void **state)
+{
+    (void)state;
+    struct client observer;
+    char name[16];
+    for (uint32_t i = 0; i < 6000; i++) {
+        snprintf(name, sizeof(name), "other/%u", i);
+        put(&world.stage, name, "");
+    }
+    put(&world.stage, "l/1", "first");
+    call(&observer, "election/observe", &(struct tn__etcd_leader_request){text("l")});
+    end_attempt(TN_OK);
+    take_turns(&observer);
+    put(&world.stage, "l/1", "second");
+    assert_int_equal(delete_range(&world.stage, "other/", "other0"), 6000);
+    put(&world.stage, "l/1", "third");
+    tell_change();
+    pass(100 * TN_MILLISECOND); /* the feed passes all three revisions */
+    while (observer.call.has_more) {
+        uint64_t looks = world.service.feed.looks_count;
+        tn__service_room(&observer.call, world.stage.now);
+        assert_in_range(world.service.feed.looks_count - looks, 0, 3100);
+    }
+    assert_int_equal(observer.answers_count, 3);
+    leave(&observer);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -520,6 +547,7 @@ int main(void)
         OPEN(a_long_answer_outlasts_a_compaction_unless_its_client_stops),
         OPEN(a_client_without_room_waits_at_its_place),
         OPEN(an_unlock_wakes_only_the_next_waiter),
+        OPEN(an_observer_passes_a_huge_revision_in_steps),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
