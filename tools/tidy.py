@@ -76,7 +76,7 @@ OUTSIDE = {
 # ---- sizes
 
 FUNCTION_LINES_MAX = 69
-FILE_LINES_MAX = 699
+FILE_LINES_USUAL = 699  # a longer file gets a warning
 COLUMNS_MAX = 100   # what clang-format lets stand
 
 # ---- words and calls (written in two parts, so that this file does not complain of itself)
@@ -250,8 +250,8 @@ def check_function_length(tree):
 def check_file_length(tree):
     for path in tree.code():
         count = tree.text(path).count("\n")
-        if count > FILE_LINES_MAX:
-            yield path, count, f"{count} lines: cut the file below 700"
+        if count > FILE_LINES_USUAL:
+            yield path, count, f"{count} lines: split the file if it has more than one job"
 
 
 def check_columns(tree):
@@ -470,7 +470,7 @@ RULES = {
     "include_direction": (check_include_direction, "includes only point down"),
     "outside_headers": (check_outside_headers, "each folder uses only the outside it may"),
     "function_length": (check_function_length, "functions are under 70 lines"),
-    "file_length": (check_file_length, "files are under 700 lines"),
+    "file_length": (check_file_length, "files of 700 lines and more are named"),
     "columns": (check_columns, "lines keep within the columns"),
     "whitespace": (check_whitespace, "white space is clean"),
     "leftovers": (check_leftovers, "nothing unfinished is in the tree"),
@@ -483,6 +483,7 @@ RULES = {
     "private_names": (check_private_names, "what is exported is declared in include/tenure"),
 }
 NEEDS_BUILD = {"purity"}
+WARNINGS = {"file_length"}  # these fail nothing
 
 
 def main():
@@ -505,10 +506,11 @@ def main():
             print(f"ok {number} - tidy_{name}: {sentence} # SKIP no build directory was given")
             continue
         complaints = list(check(tree))
-        failed += bool(complaints)
-        print(f"{'not ok' if complaints else 'ok'} {number} - tidy_{name}: {sentence}")
+        fails = bool(complaints) and name not in WARNINGS
+        failed += fails
+        print(f"{'not ok' if fails else 'ok'} {number} - tidy_{name}: {sentence}")
         for path, line, what in complaints:
-            print(f"# {path}:{line}: {what}")
+            print(f"# {path}:{line}: {'' if fails else 'warning: '}{what}")
     print(f"1..{len(names)}")
     return 1 if failed else 0
 

@@ -71,7 +71,8 @@ CASES = [
      "src/base/long.c:2: g has 71 lines"),
     ("function_length", "brace_on_the_same_line",
      {"tests/unit/l_test.c": LONG.replace(")\n{", ") {\n;")}, "tests/unit/l_test.c:1: f has 70"),
-    ("file_length", "seven_hundred", {"tools/long.py": "\n" * 700}, "tools/long.py:700: 700 lines"),
+    ("file_length", "seven_hundred", {"tools/long.py": "\n" * 700},
+     "tools/long.py:700: warning: 700 lines"),
     ("columns", "too_wide", {"src/base/wide.c": "/*" + "x" * 97 + "*/\n"},
      "src/base/wide.c:1: 101 columns"),
     ("whitespace", "trailing", {"src/base/w.c": "int a; \n"}, "src/base/w.c:1: remove"),
@@ -174,8 +175,8 @@ def main():
                 good.returncode == 0 and "not ok" not in good.stdout, good.stdout)
     for rule, name, files, wanted in CASES:
         done = tidy({**GOOD, **files}, "--only", rule)
-        holds = done.returncode == 1 and re.search("^# " + re.escape(wanted), done.stdout,
-                                                   re.MULTILINE)
+        holds = done.returncode == (0 if "warning:" in wanted else 1) and \
+            re.search("^# " + re.escape(wanted), done.stdout, re.MULTILINE)
         suite.check(f"tidy_{rule}_complains_of_{name}", bool(holds),
                     f"wanted {wanted}\n{done.stdout}")
     return suite.finish()
