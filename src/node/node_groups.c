@@ -397,7 +397,7 @@ static int begin_on_loop(struct tn_node *node, void *argument)
     }
     groups->wake.data = groups;
     groups->wake_open = true;
-    tn__store_poll_ring(&groups->store);
+    tn__store_open_ring(&groups->store);
     node->groups = groups;
     tn__peers_want_bulk(node->peers);
     return 0;

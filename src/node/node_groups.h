@@ -217,7 +217,7 @@ void tn__store_retain(struct tn__store *store, uint32_t group, uint64_t slot);
 /* The group of this key is gone [loop]. */
 void tn__store_drop(struct tn__store *store, uint32_t group);
 int tn__store_start_writer(struct tn__store *store);
-void tn__store_poll_ring(struct tn__store *store); /* [loop] */
+void tn__store_open_ring(struct tn__store *store); /* [loop] */
 /* What was gathered is written first. */
 void tn__store_stop_writer(struct tn__store *store);
 

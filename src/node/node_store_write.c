@@ -319,19 +319,16 @@ bool tn__store_turn_end(struct tn__store *store, tn_time now)
 
 int tn__store_start_writer(struct tn__store *store)
 {
-    const struct tn__node_config *config = &store->groups->node->config;
     tn__log_writer_init(&store->writer, store->report.lost != 0, QUIET_NS, tn__clock_now());
     store->op.kind = TN_OP_WRITTEN;
-    /* The ring is an ability, no need: without one the thread writes. */
-    if (store->rings && !config->log_by_thread && tn__file_ring_open(&store->ring) != 0) {
-        store->ring = NULL;
-    }
     return tn__worker_start(&store->worker, run_writer, store);
 }
 
-void tn__store_poll_ring(struct tn__store *store)
+void tn__store_open_ring(struct tn__store *store)
 {
-    if (store->ring == NULL) {
+    /* The ring is an ability, no need: without one the thread writes. */
+    if (!store->rings || store->groups->node->config.log_by_thread ||
+        tn__file_ring_open(&store->ring) != 0) {
         return;
     }
     int descriptor = tn__file_ring_descriptor(store->ring);

@@ -15,7 +15,9 @@
 
 struct tn__file_ring; /* Opaque. */
 
-/* Errors: TN_ERROR_INVALID: this kernel offers none; TN_ERROR_NO_MEMORY. */
+/* Call it on a thread of the library. When a ring ends, the kernel interrupts the thread that has
+ * opened it, so a system call of that thread may fail with EINTR.
+ * Errors: TN_ERROR_INVALID: this kernel offers none; TN_ERROR_NO_MEMORY. */
 int tn__file_ring_open(struct tn__file_ring **ring);
 
 /* Waits for the write that is under way. NULL is none. */

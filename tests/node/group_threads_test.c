@@ -8,9 +8,12 @@
 
 #include <cmocka.h>
 
+#include <errno.h>
 #include <stdatomic.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <time.h>
+#include <unistd.h>
 
 #include <tenure/group.h>
 
@@ -288,6 +291,36 @@ static void one_applier_that_was_asked_for_runs_one_machine_at_a_time(void **sta
     AWAIT(machines[1].answers == 1);
 }
 
+static void *stop_node_and_send(void *file)
+{
+    pause_for(50000000); /* the other thread is in recv() by then, or the test judges less */
+    for (uint32_t id = 0; id < GROUPS; id++) {
+        machines[id].outcome = tn_group_close(machines[id].group);
+    }
+    tn_node_close(cluster.nodes[0].node);
+    cluster.nodes[0].node = NULL;
+    pause_for(500000000); /* the kernel frees an io_uring in the background */
+    return send(*(int *)file, "x", 1, 0) == 1 ? file : NULL;
+}
+
+/* When an io_uring ends, the kernel interrupts the thread that has made it. */
+static void the_end_of_a_node_interrupts_no_system_call_of_the_program(void **state)
+{
+    (void)state;
+    int files[2];
+    pthread_t stopper;
+    char byte;
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, files), 0);
+    const struct timeval limit = {.tv_sec = 60}; /* with a limit, recv() is not restarted */
+    assert_int_equal(setsockopt(files[0], SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit)), 0);
+    assert_int_equal(pthread_create(&stopper, NULL, stop_node_and_send, &files[1]), 0);
+    int error = recv(files[0], &byte, 1, 0) == 1 ? 0 : errno;
+    assert_int_equal(pthread_join(stopper, NULL), 0);
+    close(files[0]);
+    close(files[1]);
+    assert_int_equal(error, 0);
+}
+
 /* ---- After tn_node_stop() -------------------------------------------------------------------- */
 
 static void await_stopping(void)
@@ -360,6 +393,7 @@ int main(void)
         WITH_GROUPS(stale_reads_are_answered_for_as_long_as_a_machine_stands_still),
         WITH_GROUPS(a_wait_for_a_checkpoint_ends_when_the_node_stops),
         WITH_GROUPS(closing_a_slow_group_waits_for_it_and_holds_up_no_other),
+        WITH_GROUPS(the_end_of_a_node_interrupts_no_system_call_of_the_program),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
