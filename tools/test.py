@@ -9,14 +9,17 @@ too long or leaves processes behind counts as one failure.
 
 Marks, each on a comment line of its own among the first 80 lines of a script or of the C source:
     serial          run alone, after all others
-    quiet           needs an idle machine and mostly waits: run beside one other such program
+    quiet           depends on short leases: run after the others, with half of the processors idle
     timeout: N      seconds allowed (300 without a mark; more with a sanitizer)
     build: plain    skipped when the build directory is a sanitized one
     needs: TARGET...    what --compile must build for it. A C test needs itself without this mark,
                     and a script needs tenured and tenure
 
 A program gets TN_SOURCE_DIR, TN_BUILD_DIR (both absolute), a TMPDIR of its own that is removed
-afterwards, no stdin, and a process group of its own. Its working directory is the source tree.
+afterwards, no stdin, and a process group of its own. Where namespaces are allowed it also gets a
+network of its own, with only a loopback. Its working directory is the source tree. The output of a
+program that fails is kept in the build directory, below failed/. test_plan.py has the sets and the
+order.
 
 The last line is `N passed, N failed, N skipped`; status 1 if any failed or none ran.
 """
@@ -37,9 +40,13 @@ import tempfile
 import threading
 import time
 
+import test_plan
+
 TIMEOUT_SECONDS = 300
 SANITIZED_SLOWNESS = 4
-QUIET_JOBS = 2
+PROCESSORS = len(os.sched_getaffinity(0))
+LOAD_OF_PROCESSOR = 1.25  # above 1, so that no processor is idle while a program waits
+QUIET_LOAD_OF_PROCESSOR = 0.5
 MARKED_LINES = 80
 SHOWN_BYTES_MAX = 400_000
 LEFT_BEHIND_GRACE_SECONDS = 2.0
@@ -65,6 +72,7 @@ class Program:
     plain: bool = False
     timeout: int = TIMEOUT_SECONDS
     targets: tuple = SCRIPT_TARGETS
+    cost: test_plan.Cost = test_plan.Cost()
 
     def read_marks(self, text_path):
         with open(text_path, errors="replace") as text:
@@ -177,14 +185,39 @@ def kill_group(group):
         pass
 
 
-def end_of(process, timeout):
-    """Waits for a program; returns what was wrong with its end, or nothing."""
-    try:
-        status = process.wait(timeout)
-    except subprocess.TimeoutExpired:
+def own_network() -> list[str]:
+    """The words before a command that give it a network namespace; none if that is not allowed."""
+    loopback = ["sh", "-c", 'PATH=$PATH:/usr/sbin:/sbin ip link set lo up && exec "$@"', "sh"]
+    as_root = ["unshare", "--net", *loopback]
+    as_user = ["unshare", "--user", "--map-current-user", "--keep-caps", "--net", *loopback,
+               "setpriv", "--inh-caps=-all", "--ambient-caps=-all"]
+    for words in (as_root, as_user) if shutil.which("unshare") else ():
+        if subprocess.run([*words, "true"], capture_output=True, check=False).returncode == 0:
+            return words
+    print("network namespaces are not allowed here, so the tests share this machine's loopback")
+    return []
+
+
+def wait_with_usage(process: subprocess.Popen[bytes], timeout: float) -> tuple[bool, float]:
+    """Returns whether the program has ended in time, and the processor seconds that it has used."""
+    is_late = threading.Event()
+
+    def end() -> None:
+        is_late.set()
         kill_group(process.pid)
-        process.wait()
-        return f"took longer than {timeout} s"
+
+    timer = threading.Timer(timeout, end)
+    timer.daemon = True
+    timer.start()
+    _, status, usage = os.wait4(process.pid, 0)
+    timer.cancel()
+    process.returncode = os.waitstatus_to_exitcode(status)
+    return not is_late.is_set(), usage.ru_utime + usage.ru_stime
+
+
+def end_of(process):
+    """What was wrong with the end of a program, or nothing."""
+    status = process.returncode
     patience = time.monotonic() + LEFT_BEHIND_GRACE_SECONDS
     while (left := alive_in_group(process.pid)) and time.monotonic() < patience:
         time.sleep(0.05)
@@ -210,8 +243,10 @@ class Runner:
         self.lock = threading.Lock()
         self.running = set()
         self.stopping = False
-        self.ended = queue.SimpleQueue()  # has an item for each thread of run_all() that has ended
-        self.threads_count = 0
+        self.ended = queue.SimpleQueue()  # has the program of each thread that has ended
+        self.started = []  # the programs of the threads that have not
+        self.costs = {}  # measured, of the programs that have passed
+        self.prefix = own_network()
         self.slowness = SANITIZED_SLOWNESS if is_sanitized(self.build) else 1
         self.passed = self.failed = self.skipped = 0
 
@@ -226,7 +261,7 @@ class Runner:
         started = time.monotonic()
         try:
             with tempfile.TemporaryFile() as output:
-                problem = self.run_into(program, environment, output)
+                problem, used = self.run_into(program, environment, output)
                 output.seek(0)
                 text = output.read().decode(errors="replace")
         finally:
@@ -234,23 +269,30 @@ class Runner:
         verdict = read_tap(text)
         verdict.problem = problem
         verdict.conclude()
-        self.report(program, verdict, text, time.monotonic() - started)
+        seconds = time.monotonic() - started
+        if verdict.passed and not verdict.failed:
+            self.costs[program.name] = test_plan.Cost(seconds, used)
+        self.report(program, verdict, text, seconds)
 
     def run_into(self, program, environment, output):
         with self.lock:
             if self.stopping:
-                return "interrupted"
+                return "interrupted", 0
+            if not os.access(program.path, os.X_OK):
+                return "cannot be started: it is missing or not executable", 0
             try:
                 process = subprocess.Popen(
-                    [str(program.path)], stdin=subprocess.DEVNULL, stdout=output,
+                    [*self.prefix, str(program.path)], stdin=subprocess.DEVNULL, stdout=output,
                     stderr=subprocess.STDOUT, cwd=self.source, env=environment,
                     start_new_session=True)
             except OSError as error:
-                return f"cannot be started: {error.strerror}"
+                return f"cannot be started: {error.strerror}", 0
             self.running.add(process.pid)
-        problem = end_of(process, min(program.timeout * self.slowness, self.patience))
+        timeout = min(program.timeout * self.slowness, self.patience)
+        is_in_time, used = wait_with_usage(process, timeout)
+        problem = end_of(process) if is_in_time else f"took longer than {timeout} s"
         self.running.discard(process.pid)
-        return problem
+        return problem, used
 
     def report(self, program, verdict, text, seconds):
         skips = len(verdict.skips)
@@ -271,7 +313,12 @@ class Runner:
             sys.stdout.flush()
 
     def show(self, program, problem, text):
-        print(f"---- output of {program.path}")
+        (self.build / "failed").mkdir(exist_ok=True)
+        prefix = f"{program.path.name}-{time.strftime('%Y%m%d-%H%M%S')}-"
+        file, kept = tempfile.mkstemp(".log", prefix, self.build / "failed")
+        with open(file, "w") as log:
+            log.write(f"{text}{problem}\n")
+        print(f"---- output of {program.path}, kept in {kept}")
         if len(text) > SHOWN_BYTES_MAX:
             print(f"(the last {SHOWN_BYTES_MAX} of {len(text)} characters)")
             text = text[-SHOWN_BYTES_MAX:]
@@ -289,9 +336,8 @@ class Runner:
     def wait(self, seconds=None):
         """For the threads. An interrupted join() would take a thread for ended that is not."""
         try:
-            while self.threads_count > 0:
-                self.ended.get(timeout=seconds)
-                self.threads_count -= 1
+            while self.started:
+                self.started.remove(self.ended.get(timeout=seconds))
         except queue.Empty:
             pass
 
@@ -302,28 +348,33 @@ class Runner:
 
     def run_all(self, programs, jobs):
         """The ordinary programs, then the quiet ones, then the serial ones."""
-        self.run_together([p for p in programs if not p.quiet and not p.serial], jobs)
-        self.run_together([p for p in programs if p.quiet and not p.serial], min(jobs, QUIET_JOBS))
-        self.run_together([p for p in programs if p.serial], 1)
+        self.run_together([p for p in programs if not p.quiet and not p.serial], jobs,
+                          PROCESSORS * LOAD_OF_PROCESSOR)
+        self.run_together([p for p in programs if p.quiet and not p.serial], jobs,
+                          max(1, PROCESSORS * QUIET_LOAD_OF_PROCESSOR))
+        self.run_together([p for p in programs if p.serial], 1, 0)
 
-    def run_together(self, programs: list[Program], jobs: int) -> None:
-        """`jobs` at a time, those that may take long first, so that none is left for the end."""
-        waiting = queue.SimpleQueue()
-        for program in sorted(programs, key=lambda p: -p.timeout):
-            waiting.put(program)
-
-        def work():
+    def run_together(self, programs: list[Program], jobs: int, capacity: float) -> None:
+        """At most `jobs` at a time, the longest first, so that none is left for the end."""
+        def work(program: Program) -> None:
             try:
-                while not self.stopping:
-                    self.run(waiting.get_nowait())
-            except queue.Empty:
-                pass
+                self.run(program)
+            except Exception:  # of the runner itself: the program must not count as passed
+                with self.lock:
+                    self.failed += 1
+                raise
             finally:
-                self.ended.put(None)
+                self.ended.put(program)
 
-        for _ in range(jobs):
-            threading.Thread(target=work, daemon=True).start()
-            self.threads_count += 1
+        waiting = sorted(programs, key=lambda p: (-p.cost.seconds, -p.timeout))
+        while waiting and not self.stopping:
+            index = test_plan.next_to_start([p.cost for p in waiting],
+                                            [p.cost for p in self.started], capacity)
+            if index is None or len(self.started) >= jobs:
+                self.started.remove(self.ended.get())
+                continue
+            self.started.append(waiting.pop(index))
+            threading.Thread(target=work, args=(self.started[-1],), daemon=True).start()
         self.wait()
 
 
@@ -353,11 +404,15 @@ def parse_arguments():
     parser.add_argument("--only", metavar="PATTERN",
                         help="part of a program's name, or a pattern with *; or several. One "
                         "that begins with ^ takes programs out again")
+    parser.add_argument("--set", choices=test_plan.SETS, action="append",
+                        help="only the programs of this set (tests/sets.txt); may be repeated")
+    parser.add_argument("--store-times", action="store_true",
+                        help="write the times of the programs that pass into tests/times.txt")
     parser.add_argument("--compile", action="store_true",
                         help="first build what the chosen programs need")
     parser.add_argument("--repeat", type=int, default=1, metavar="N")
-    parser.add_argument("--jobs", type=int, default=2 * (os.cpu_count() or 1), metavar="N",
-                        help="programs at a time: most of them wait more than they compute")
+    parser.add_argument("--jobs", type=int, default=6 * PROCESSORS, metavar="N",
+                        help="most programs at a time; their loads may allow fewer")
     parser.add_argument("--until-failure", action="store_true",
                         help="start no further program once one has failed")
     parser.add_argument("--patience", type=float, default=math.inf, metavar="SECONDS",
@@ -378,7 +433,17 @@ def main():
     programs, stale = discover(runner.source, runner.build)
     for path in stale:
         print(f"stale: {path} has no source any more; not run")
-    programs = [p for p in programs if selected(p.name, arguments.only)]
+    names = [program.name for program in programs]
+    try:
+        sets = test_plan.read_sets(runner.source, names)
+        costs = test_plan.read_costs(runner.source)
+    except test_plan.BadPlan as why:
+        print(f"{why}\n0 passed, 1 failed, 0 skipped")
+        return 1
+    for program in programs:
+        program.cost = costs.get(program.name, program.cost)
+    programs = [p for p in programs if selected(p.name, arguments.only)
+                and sets[p.name] in (arguments.set or test_plan.SETS)]
     if is_sanitized(runner.build):
         for program in programs:
             if program.plain:
@@ -393,6 +458,9 @@ def main():
         runner.stop()
         print("interrupted")
         runner.failed += 1
+    if arguments.store_times:
+        costs.update(runner.costs)
+        test_plan.write_costs(runner.source, {name: costs[name] for name in names if name in costs})
     if runner.passed + runner.failed == 0:
         print("no test ran")
     print(f"{runner.passed} passed, {runner.failed} failed, {runner.skipped} skipped", flush=True)

@@ -70,6 +70,29 @@ CASES = [
      ["--compile", "--only", "a.test"], "2 passed, 0 failed, 0 skipped", 0, ""),
     ("fails_when_the_build_fails", {"a.test.sh": "# needs: missing\n" + GOOD, "ninja:": NINJA},
      ["--compile"], "0 passed, 1 failed, 0 skipped", 1, "the build has failed"),
+    ("runs_the_programs_of_a_set",
+     {"a.test.sh": GOOD, "b.test.sh": "exit 9", "c.test.sh": GOOD, "d.test.sh": "exit 9",
+      "tests:sets.txt": "ci unit/c*  # a comment\nlong unit/[bcd]*"},
+     ["--set", "test", "--set", "ci"], "4 passed, 0 failed, 0 skipped", 0, ""),
+    ("refuses_a_pattern_of_a_set_that_selects_nothing",
+     {"a.test.sh": GOOD, "tests:sets.txt": "ci unit/gone*"}, [],
+     "0 passed, 1 failed, 0 skipped", 1, "unit/gone* selects no program"),
+    ("starts_the_longest_first",
+     {"a.test.sh": "test -e {root}/b && " + GOOD, "b.test.sh": "touch {root}/b; " + GOOD,
+      "tests:times.txt": "unit/a.test.sh 2 1\nunit/b.test.sh 9 1"},
+     ["--jobs", "1"], "4 passed, 0 failed, 0 skipped", 0, ""),
+    ("starts_no_more_than_the_processors_can_run",
+     {"tests:times.txt": "unit/a.test.sh 1 999\nunit/b.test.sh 1 999",
+      **{name: "mkdir {root}/alone && sleep 0.2 && rmdir {root}/alone && " + GOOD
+         for name in ("a.test.sh", "b.test.sh")}}, [], "4 passed, 0 failed, 0 skipped", 0, ""),
+    ("keeps_the_output_of_a_failed_program",
+     {"a.test.sh": "echo the reason; exit 3",
+      "b.test.sh": "# serial\ngrep 'the reason' {root}/build/failed/a.test.sh-*.log && " + GOOD},
+     [], "2 passed, 1 failed, 0 skipped", 1, "kept in "),
+    ("gives_a_network_namespace_where_that_is_allowed",
+     {"a.test.sh": f"test $(readlink /proc/self/ns/net) != '{os.readlink('/proc/self/ns/net')}' || "
+                   "! { unshare --net ip link || unshare -r --net ip link; } && " + GOOD},
+     [], "2 passed, 0 failed, 0 skipped", 0, ""),
     ("repeats", {"a.test.sh": GOOD}, ["--repeat", "3"], "6 passed, 0 failed, 0 skipped", 0, ""),
     ("ends_a_program_that_takes_too_long", {"a.test.sh": "# timeout: 1\necho 'ok 1 - a'; sleep 60"},
      [], "1 passed, 1 failed, 0 skipped", 1, "took longer than 1 s"),
@@ -113,6 +136,9 @@ def plant(root, files):
         if kind in ("cache", "ninja"):
             file = "CMakeCache.txt" if kind == "cache" else "build.ninja"
             (root / "build" / file).write_text(body + "\n")
+            continue
+        if kind == "tests":
+            (root / "tests" / name).write_text(body + "\n")
             continue
         built = name.endswith("_test")
         path = root / ("build/tests" if built else "tests/unit") / name

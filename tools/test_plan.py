@@ -1,0 +1,70 @@
+"""Which test programs belong to which set, and when each of them starts. For tools/test.py.
+
+tests/sets.txt gives each program its set. tests/times.txt has the seconds that each program takes,
+and the processor seconds that it uses. Their quotient is its *load*. Programs start longest first,
+as many at a time as the sum of their loads allows. The times decide nothing else, so stale ones
+only make a run longer.
+"""
+import dataclasses
+import fnmatch
+import pathlib
+
+SETS = ("test", "ci", "long")
+LOAD_MIN = 0.1
+TIMES_HEAD = """\
+# Seconds and processor seconds of each test program that takes a second or more.
+# Written by `tools/test.py --store-times`. tools/test_plan.py starts the longest first.
+"""
+
+
+class BadPlan(Exception):
+    """tests/sets.txt or tests/times.txt has a line that is not understood."""
+
+
+@dataclasses.dataclass(frozen=True)
+class Cost:
+    seconds: float = 1.0
+    processor_seconds: float = 0.5
+
+    @property
+    def load(self) -> float:
+        return max(LOAD_MIN, self.processor_seconds / self.seconds)
+
+
+def rows_of(path: pathlib.Path) -> list[list[str]]:
+    lines = path.read_text().splitlines() if path.exists() else []
+    return [words for line in lines if (words := line.split("#")[0].split())]
+
+
+def read_sets(source: pathlib.Path, names: list[str]) -> dict[str, str]:
+    """The set of each program: that of the first pattern that matches, else `test`."""
+    sets: dict[str, str] = {}
+    for one, *patterns in rows_of(source / "tests/sets.txt"):
+        if one not in SETS:
+            raise BadPlan(f"tests/sets.txt: {one} is not one of {', '.join(SETS)}")
+        for pattern in patterns:
+            matches = [name for name in fnmatch.filter(names, pattern) if name not in sets]
+            if not matches:
+                raise BadPlan(f"tests/sets.txt: {pattern} selects no program. Remove it")
+            sets.update(dict.fromkeys(matches, one))
+    return {name: sets.get(name, SETS[0]) for name in names}
+
+
+def read_costs(source: pathlib.Path) -> dict[str, Cost]:
+    try:
+        return {name: Cost(float(seconds), float(used))
+                for name, seconds, used in rows_of(source / "tests/times.txt")}
+    except ValueError as error:
+        raise BadPlan(f"tests/times.txt: {error}") from error
+
+
+def write_costs(source: pathlib.Path, costs: dict[str, Cost]) -> None:
+    (source / "tests/times.txt").write_text(TIMES_HEAD + "".join(
+        f"{name:44} {cost.seconds:4.0f} {cost.processor_seconds:6.1f}\n"
+        for name, cost in sorted(costs.items()) if cost.seconds >= 1))
+
+
+def next_to_start(waiting: list[Cost], running: list[Cost], capacity: float) -> int | None:
+    """The index of the first waiting program that fits. One program always fits."""
+    free = capacity - sum(cost.load for cost in running)
+    return next((i for i, cost in enumerate(waiting) if not running or cost.load <= free), None)
