@@ -269,7 +269,11 @@ function(tn_program name stem folder)
 endfunction()
 tn_program(tenured tenured tenured)
 # Thousands of requests are under way at once, and glibc keeps few free blocks of a size at hand.
-if(NOT TN_SANITIZE)
+# mimalloc 3.0.0 and 3.0.1 overwrite memory (src/os/memory.h), and Debian 13 has one of them.
+find_file(TN_MIMALLOC_HEADER mimalloc.h REQUIRED)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${TN_MIMALLOC_HEADER})
+file(STRINGS ${TN_MIMALLOC_HEADER} tn_faulty_mimalloc REGEX "define MI_MALLOC_VERSION 30[01]( |$)")
+if(NOT TN_SANITIZE AND NOT tn_faulty_mimalloc)
     target_link_libraries(program_tenured PRIVATE mimalloc)
 endif()
 tn_program(tenure tenure tenure)

@@ -49,6 +49,16 @@ foreach(source IN LISTS cluster_sources)
     target_link_libraries(${stem} PRIVATE tenure_judges)
 endforeach()
 
+# What they load by LD_PRELOAD: build/tests/<stem>.so, without the sanitizers of the build.
+file(GLOB preload_sources CONFIGURE_DEPENDS cluster/preload/*.c)
+foreach(source IN LISTS preload_sources)
+    get_filename_component(stem ${source} NAME_WE)
+    add_custom_command(OUTPUT ${stem}.so DEPENDS ${source}
+        COMMAND ${CMAKE_C_COMPILER} -shared -fPIC -O1 -o ${stem}.so ${source})
+    list(APPEND preloads ${stem}.so)
+endforeach()
+add_custom_target(test_preloads ALL DEPENDS ${preloads})
+
 # What tests/releases/releases.test.py starts.
 add_executable(release_groups releases/groups.c)
 target_link_libraries(release_groups PRIVATE tenure_static)

@@ -3,6 +3,7 @@
  * The log is opened with the first group, and closed when the node stops. node_store_write.c writes
  * it, node_store_read.c reads it. */
 #define _GNU_SOURCE
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -65,6 +66,12 @@ static struct tn__wal_options options_of(struct tn__store *store,
 
 static int open_wal(struct tn__store *store, char *why, size_t why_size)
 {
+    if (tn__memory_has_faulty_allocator()) {
+        if (why != NULL) {
+            snprintf(why, why_size, TN_MEMORY_FAULTY_ALLOCATOR ": link a later version, or none");
+        }
+        return TN_ERROR_INVALID;
+    }
     struct tn_node *node = store->groups->node;
     struct tn__node_file *node_file = &node->file_writer.node_file;
     pthread_mutex_lock(&node->file_writer.writing);

@@ -119,13 +119,34 @@ const void *tn__memory_zeros(void)
     return zeros;
 }
 
-/* ---- Giving back ----------------------------------------------------------------------------- */
+/* ---- The allocator --------------------------------------------------------------------------- */
 
 /* Of mimalloc, if the program has it. The library is built without its header. */
+extern int mi_version(void) __attribute__((weak));
+extern bool mi_is_in_heap_region(const void *block) __attribute__((weak));
 extern void mi_collect(bool force) __attribute__((weak));
 extern void mi_thread_done(void) __attribute__((weak));
 extern long mi_option_get(int option) __attribute__((weak));
 extern void mi_option_set(int option, long value) __attribute__((weak));
+
+/* A program may have the library, and yet use another malloc(). */
+static bool uses_mimalloc(void)
+{
+    if (mi_is_in_heap_region == NULL) {
+        return false;
+    }
+    void *block = calloc(1, 1);
+    bool is_from_mimalloc = block != NULL && mi_is_in_heap_region(block);
+    free(block);
+    return is_from_mimalloc;
+}
+
+bool tn__memory_has_faulty_allocator(void)
+{
+    return mi_version != NULL && (mi_version() == 300 || mi_version() == 301) && uses_mimalloc();
+}
+
+/* ---- Giving back ----------------------------------------------------------------------------- */
 
 /* mi_option_decommit_delay in version 2.0, mi_option_purge_delay in later ones. */
 #define MIMALLOC_DELAY 15
@@ -147,7 +168,7 @@ void tn__memory_be_eager(bool is_eager)
 
 void tn__memory_give_back(void)
 {
-    if (mi_collect != NULL) {
+    if (mi_collect != NULL && uses_mimalloc()) {
         mi_collect(true);
         return;
     }

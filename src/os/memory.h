@@ -27,6 +27,12 @@ void tn__memory_unmap(void *block, size_t bytes);
 #define TN_MEMORY_ZEROS_BYTES ((size_t)2 << 20)
 const void *tn__memory_zeros(void);
 
+/* Is malloc() that of mimalloc 3.0.0 or 3.0.1? When a page becomes full, these versions lose its
+ * flag for blocks from posix_memalign(). After such a block is freed, they return blocks that
+ * overlap. The buffers of the write-ahead log are such blocks. */
+bool tn__memory_has_faulty_allocator(void);
+#define TN_MEMORY_FAULTY_ALLOCATOR "mimalloc 3.0.0 and 3.0.1 overwrite memory"
+
 /* While this is on, a page that becomes free goes back to the system at once. Otherwise the
  * allocator may keep it for as long as its neighbours are in use. For the whole process. */
 void tn__memory_be_eager(bool is_eager);

@@ -66,7 +66,7 @@ def shrinks():
         status = pathlib.Path(f"/proc/{store.process.pid}/status").read_text()
         return int(status.split("RssAnon:")[1].split()[0]) >> 10
 
-    has_mimalloc = "mimalloc" in pathlib.Path(f"/proc/{store.process.pid}/maps").read_text()
+    is_sanitized = "san.so" in pathlib.Path(f"/proc/{store.process.pid}/maps").read_text()
     idle = resident()
     for i in range(48):
         store.fill(f"big/{i}", 10, "v" * 100_000)
@@ -79,7 +79,7 @@ def shrinks():
     store.must("kv/compaction", revision=store.delete("big"))
     suite.check("an_emptied_store_makes_a_small_checkpoint",
                 cluster.wait_for(lambda: 0 < disk(store) < 100_000, 60), disk(store))
-    if has_mimalloc:  # a sanitizer keeps what was freed
+    if not is_sanitized:  # a sanitizer keeps what was freed
         suite.check("an_idle_member_is_small", idle <= 16, idle)
         suite.check("an_emptied_store_gives_its_memory_back",
                     cluster.wait_for(lambda: resident() < idle + 24, 60), resident())

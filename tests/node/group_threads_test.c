@@ -205,6 +205,37 @@ void mi_thread_done(void)
     heaps_left++;
 }
 
+static int mimalloc_version;
+
+int mi_version(void);
+int mi_version(void)
+{
+    return mimalloc_version;
+}
+
+bool mi_is_in_heap_region(const void *block);
+bool mi_is_in_heap_region(const void *block)
+{
+    return block != NULL;
+}
+
+static void no_log_is_opened_with_an_allocator_that_overwrites_memory(void **state)
+{
+    (void)state;
+    const struct tn_group_options options = {.mode = TN_LOG_MODE_FREE};
+    struct tn_group *group;
+    char why[200] = "";
+    cluster_stop(&cluster, 0);
+    cluster_start(&cluster, 0);
+    mimalloc_version = 301;
+    int error = tn_group_open(cluster.nodes[0].node, &options, &group, why, sizeof(why));
+    mimalloc_version = 302;
+    assert_int_equal(error, TN_ERROR_INVALID);
+    assert_non_null(strstr(why, "mimalloc"));
+    open_group(0);
+    assert_int_equal(commit(0), TN_OK);
+}
+
 static void a_thread_leaves_its_heap_after_a_checkpoint(void **state)
 {
     (void)state;
@@ -384,6 +415,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         WITH_GROUPS(a_group_goes_on_while_all_others_are_inside_execute),
+        WITH_GROUPS(no_log_is_opened_with_an_allocator_that_overwrites_memory),
         WITH_GROUPS(a_thread_leaves_its_heap_after_a_checkpoint),
         WITH_GROUPS(a_thread_leaves_its_heap_after_a_relief),
         WITH_GROUPS(a_slow_save_holds_up_no_execution_and_no_checkpoint),

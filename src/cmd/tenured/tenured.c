@@ -28,6 +28,7 @@
 #include "api/monitor/api_probes.h"
 #include "api/port/api_open.h"
 #include "api/v3/backup_schedule.h"
+#include "cmd/tenured/daemon_allocator.h"
 #include "cmd/tenured/daemon_init.h"
 #include "cmd/tenured/daemon_name.h"
 #include "cmd/tenured/daemon_shortage.h"
@@ -376,6 +377,9 @@ int main(int argc, char **argv)
     tn__standard_streams_open();
     if (argc == 2 && strcmp(argv[1], TN_REPORTER_FLAG) == 0) {
         return tn__reporter_run();
+    }
+    if (!tn__daemon_ensure_sound_allocator(argv)) {
+        return TN_CMD_FAILED;
     }
     tn__daemon_end_on_shortage();
     tn__memory_allow_leaving(true);

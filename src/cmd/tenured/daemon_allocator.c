@@ -1,0 +1,48 @@
+/* See daemon_allocator.h. */
+#define _GNU_SOURCE
+#include "cmd/tenured/daemon_allocator.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "os/memory.h"
+
+#define C_LIBRARY "libc.so.6"
+
+/* Returns only on failure, with the reason. */
+static const char *execute_with_c_allocator(char **argv)
+{
+    const char *others = getenv("LD_PRELOAD");
+    if (others != NULL && strncmp(others, C_LIBRARY, strlen(C_LIBRARY)) == 0) {
+        return "LD_PRELOAD has no effect"; /* as for a program with file capabilities */
+    }
+    char path[PATH_MAX] = ""; /* by its real name, which the process then keeps */
+    char *list;
+    if (readlink("/proc/self/exe", path, sizeof(path) - 1) < 0 ||
+        asprintf(&list, C_LIBRARY " %s", others != NULL ? others : "") < 0) {
+        return strerror(errno);
+    }
+    if (setenv("LD_PRELOAD", list, 1) == 0) {
+        execv(path, argv);
+    }
+    const char *reason = strerror(errno);
+    free(list);
+    return reason;
+}
+
+bool tn__daemon_ensure_sound_allocator(char **argv)
+{
+    if (!tn__memory_has_faulty_allocator()) {
+        return true;
+    }
+    fprintf(stderr,
+            "tenured: " TN_MEMORY_FAULTY_ALLOCATOR
+            ", and the switch to the C library's allocator has failed: %s. Install a later "
+            "mimalloc, or build tenured on this machine\n",
+            execute_with_c_allocator(argv));
+    return false;
+}

@@ -1,0 +1,17 @@
+/* A library for LD_PRELOAD by which any mimalloc reports the version 3.0.1. With TN_STAYS_MIMALLOC
+ * each block seems to be from mimalloc, as if the C library's allocator could not be chosen. */
+#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <stdbool.h>
+#include <stdlib.h>
+
+int mi_version(void)
+{
+    return 301;
+}
+
+bool mi_is_in_heap_region(const void *block)
+{
+    bool (*real)(const void *) = dlsym(RTLD_NEXT, "mi_is_in_heap_region");
+    return getenv("TN_STAYS_MIMALLOC") != NULL || (real != NULL && real(block));
+}
