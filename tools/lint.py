@@ -10,6 +10,8 @@ The scripts of one folder are the parts of one page: they share their top-level 
 
 A file that the release had is exempt, also after it was moved or changed. Git's history shows
 which files these are. Files that git does not know yet are checked too, unless it ignores them.
+A shallow clone has only the files checked that were added after its oldest commit. An unpacked
+archive has none checked. A line says so.
 The status is 1 if a linter has complained, and 2 if the check could not be made.
 """
 import argparse
@@ -42,6 +44,20 @@ def git(root: pathlib.Path, *words: str) -> list[str]:
         raise Unchecked(f"git {words[0]}: {done.stderr.strip()}\n"
                         "Use a clone with its whole history (git fetch --unshallow).")
     return [field.lstrip("\n") for field in done.stdout.split("\0") if field.strip("\n")]
+
+
+def oldest_known(root: pathlib.Path, release: str) -> str | None:
+    """The release, or in a shallow clone without it the oldest commit. None: no history at all."""
+    if not (root / ".git").exists():
+        print(f"lint: skipped, because only git's history shows which files came after {release}")
+        return None
+    if git(root, "rev-parse", "--is-shallow-repository")[0].strip() != "true" or \
+            git(root, "rev-list", "--ignore-missing", "--max-count=1", release):
+        return release
+    oldest = git(root, "rev-list", "--max-parents=0", "HEAD")[0].split()[0]
+    print(f"lint: skipped the files of {oldest[:8]}, because this clone has no earlier commit. "
+          "To check them: git fetch --unshallow")
+    return oldest
 
 
 def new_files(root: pathlib.Path, release: str) -> list[str]:
@@ -117,7 +133,8 @@ def main() -> int:
     arguments = parser.parse_args()
     root = arguments.root.resolve()
     try:
-        names = [name for name in new_files(root, arguments.since)
+        since = oldest_known(root, arguments.since)
+        names = [name for name in (new_files(root, since) if since else [])
                  if language_of(root / name) and name in (arguments.files or [name])]
         with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
             found = pool.map(lambda one: complaint_of(root, one), commands_for(root, names))

@@ -51,8 +51,8 @@ def commit():
     git("commit", "--message", "a step")
 
 
-def check(name, status, wanted, since="release"):
-    done = subprocess.run([LINT, "--root", root, "--since", since], stdout=subprocess.PIPE,
+def check(name, status, wanted, since="release", tree=None):
+    done = subprocess.run([LINT, "--root", tree or root, "--since", since], stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT, text=True, check=False)
     suite.check(f"lint_{name}", done.returncode == status and wanted in done.stdout, done.stdout)
 
@@ -80,6 +80,13 @@ def main():
     commit()
     check("passes_good_files", 0, "6 files, 0 complaints")
     check("does_not_pass_without_the_history", 2, "whole history", since="missing")
+    git("clone", "--depth=1", "--no-tags", root.as_uri(), "build/shallow")
+    part = root / "build/shallow"
+    check("passes_in_a_shallow_clone", 0, "skipped the files of", tree=part)
+    (part / "tools/b.py").write_text(UNTYPED)
+    check("checks_a_new_file_in_a_shallow_clone", 1, "---- mypy\n", tree=part)
+    shutil.rmtree(part / ".git")
+    check("is_skipped_in_an_archive", 0, "lint: skipped", tree=part)
 
 
 suite = tap.Suite()
