@@ -162,7 +162,7 @@ def certify(folder):
     for authority in ("ca", "stranger"):
         commands.append(f"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 "
                         f"-nodes -days 2 -subj /CN={authority} -keyout {authority}.key "
-                        f"-out {authority}.pem")
+                        f"-out {authority}.pem -addext keyUsage=critical,keyCertSign,cRLSign")
     for one in ("node", "client"):
         commands += [f"openssl req -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes "
                      f"-subj /CN={one} -keyout {one}.key -out {one}.csr "

@@ -59,17 +59,6 @@ class Wrong(Exception):
     """A member has broken one of the rules above."""
 
 
-def build_library(folder):
-    """The path of the library; None if there is no compiler."""
-    compiler = shutil.which("cc")
-    if compiler is None:
-        return None
-    source = pathlib.Path(__file__).resolve().parent / "preload" / "failing_calls.c"
-    subprocess.run([compiler, "-shared", "-fPIC", "-O1", "-o", folder / "failing_calls.so", source],
-                   check=True)
-    return folder / "failing_calls.so"
-
-
 def failures_at(place):
     return [Failure(place, error) for error in ERRORS.get(place.call, [errno.EIO])]
 

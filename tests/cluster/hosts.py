@@ -63,8 +63,11 @@ def enter():
                              ("ip", "iproute2")):
         if not shutil.which(program):
             skip(f"separate hosts need the program {program}: install {package}")
+    # In a chroot the kernel refuses pivot_root, or nsenter leads out of the chroot.
     trial = ("mount -t tmpfs hosts /run && ip link add name b0 type bridge && "
-             "ip link add name v0 type veth peer name v1")
+             "ip link add name v0 type veth peer name v1 && "
+             "touch /run/trial && nsenter --target 1 --mount test -e /run/trial && "
+             "mkdir /run/old && pivot_root /run /run/old")
     for user in (["--user", "--map-root-user"], []):
         unshare = ["unshare", *user, *NAMESPACES]
         status, _, refusal = cluster.run([*unshare, "sh", "-c", trial])
@@ -73,7 +76,7 @@ def enter():
             # The shell is process 1. It collects orphans, and the test keeps ordinary signals.
             os.execvpe("unshare", [*unshare, "sh", "-c", '"$@"; exit $?', "hosts",
                                    sys.executable, *sys.argv], {**os.environ, INSIDE: "1"})
-    skip("separate hosts need namespaces with a bridge, which are not allowed here: "
+    skip("separate hosts need namespaces with a bridge, and a system that is no chroot. "
          + " ".join(refusal.split()))
 
 

@@ -11,7 +11,7 @@ linearizable, by the log's order and by a search.
 No duration is asserted; that operations return again after each fault is. The seed is printed;
 SEED=n repeats its choices, ROUNDS=n makes it longer.
 """
-# needs: log_member log_judge
+# needs: log_member log_judge test_preloads
 # serial
 # build: plain
 # timeout: 170
@@ -42,47 +42,7 @@ ROUNDS = int(os.environ.get("ROUNDS") or 0)
 DISK_BYTES = (192 + 8 * ROUNDS) << 20
 choose = random.Random(SEED)
 suite = tap.Suite()
-
-# Stands before the C library's calls; slow while the file of SLOW_FILE exists. With NO_RING the
-# kernel seems to have none, so that a thread writes the log, by those calls.
-SHIM = """
-#define _GNU_SOURCE
-#include <dlfcn.h>
-#include <errno.h>
-#include <stdlib.h>
-#include <sys/syscall.h>
-#include <time.h>
-#include <unistd.h>
-static void dawdle(void)
-{
-    struct timespec time = {0, 20000000L};
-    const char *path = getenv("SLOW_FILE");
-    if (path != NULL && access(path, F_OK) == 0) {
-        nanosleep(&time, NULL);
-    }
-}
-ssize_t pwrite(int fd, const void *bytes, size_t count, off_t offset)
-{
-    dawdle();
-    return syscall(SYS_pwrite64, fd, bytes, count, offset);
-}
-ssize_t pwrite64(int fd, const void *bytes, size_t count, off_t offset)
-{
-    return pwrite(fd, bytes, count, offset);
-}
-int fdatasync(int fd)
-{
-    dawdle();
-    return (int)syscall(SYS_fdatasync, fd);
-}
-struct io_uring;
-int io_uring_queue_init(unsigned entries, struct io_uring *ring, unsigned flags)
-{
-    int (*real)(unsigned, struct io_uring *, unsigned) =
-        getenv("NO_RING") != NULL ? NULL : dlsym(RTLD_NEXT, "io_uring_queue_init");
-    return real != NULL ? real(entries, ring, flags) : -ENOSYS;
-}
-"""
+SHIM = str(cluster.BUILD / "tests" / "slow_disk.so")
 
 
 class Disk:
@@ -137,14 +97,6 @@ class World:
         self.has_disks = all(disk.make() for disk in self.disks)
         self.members = {}
         self.begun = set()
-        self.shim = self.build_shim()
-
-    def build_shim(self):
-        source, shim = SCRATCH / "shim.c", SCRATCH / "shim.so"
-        source.write_text(SHIM)
-        built = shutil.which("gcc") and cluster.run(
-            ["gcc", "-shared", "-fPIC", "-O1", "-o", str(shim), str(source)])[0] == 0
-        return str(shim) if built else None
 
     def journal(self, index):
         return SCRATCH / f"journal{index}"
@@ -154,8 +106,7 @@ class World:
 
     def start(self, index):
         peers = ",".join(f"127.0.0.1:{port}" for port in self.reached[index])
-        more = {"LD_PRELOAD": self.shim, "SLOW_FILE": str(self.slow_file(index))} \
-            if self.shim else {}
+        more = {"LD_PRELOAD": SHIM, "SLOW_FILE": str(self.slow_file(index))}
         if index != 0:
             more["NO_RING"] = "1"
         more["REPORTER"] = str(cluster.BUILD / "bin" / "tenured")
@@ -311,10 +262,7 @@ def judge_the_judge():
 
 
 def run_faults(world):
-    faults = PROCESS_FAULTS + (SLOW_FAULTS if world.shim else []) + \
-        (DISK_FAULTS if world.has_disks else [])
-    if not world.shim:
-        suite.skip("slow_disks", "no compiler for the shim")
+    faults = PROCESS_FAULTS + SLOW_FAULTS + (DISK_FAULTS if world.has_disks else [])
     if not world.has_disks:
         suite.skip("full_disks_and_power_cuts", "no loop devices with ext4 here")
     plan = faults + [choose.choice(faults) for _ in range(max(0, ROUNDS - len(faults)))]

@@ -9,6 +9,7 @@ Without options, a share of the places is tried: each kind of call, in each stor
 """
 # serial
 # build: plain
+# needs: test_preloads
 # timeout: 600
 import argparse
 import collections
@@ -324,13 +325,9 @@ def main():
     parser.add_argument("--places", metavar="REGEX", help="each place whose description matches")
     options = parser.parse_args()
     check_other_aborts()
-    library = failing_calls.build_library(scratch)
-    if library is None:
-        suite.skip("each_system_call_fails_once", "no C compiler (cc) is installed")
-        return
     (scratch / "key").touch(0o600)
     (scratch / "key").write_text("the secret of the three members of this test")
-    sweep = Sweep(library, options)
+    sweep = Sweep(cluster.BUILD / "tests" / "failing_calls.so", options)
     stories = [one for one in STORIES if re.search(options.stories, one.__name__)]
     if clients_with_tls in stories and not (shutil.which("openssl") and cluster.certify(scratch)):
         stories.remove(clients_with_tls)

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """tenured starts on the data directories of a real etcd, and is killed at its steps."""
+# needs: test_preloads
 # timeout: 300
 import base64
 import json
@@ -7,7 +8,6 @@ import os
 import pathlib
 import shutil
 import signal
-import subprocess
 import sys
 import tempfile
 import zlib
@@ -21,7 +21,7 @@ from cluster import TENURED, run, wait_for  # noqa: E402
 from etcd_servers import ask  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="takeover-"))
-LIBRARY = SCRATCH / "kill_at_rename.so"
+LIBRARY = cluster.BUILD / "tests" / "kill_at_rename.so"
 ETCDUTL = "etcdutl" if shutil.which("etcdutl") else "etcdctl"
 ALL = {"key": "AA==", "range_end": "AA=="}
 TLS = ["--peer-cert-file", SCRATCH / "node.pem", "--peer-key-file", SCRATCH / "node.key",
@@ -231,12 +231,10 @@ def check_three_members():
 
 
 def main():
-    missing = [name for name in ("etcd", "etcdctl", "cc", "openssl") if not shutil.which(name)]
+    missing = [name for name in ("etcd", "etcdctl", "openssl") if not shutil.which(name)]
     if missing:
         suite.skip("takeover", f"{missing[0]} is not installed")
         return
-    source = pathlib.Path(__file__).resolve().parent / "preload" / "kill_at_rename.c"
-    subprocess.run(["cc", "-shared", "-fPIC", "-o", LIBRARY, source], check=True)
     assert cluster.certify(SCRATCH)
     check_one_member()
     check_learner()

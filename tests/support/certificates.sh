@@ -15,6 +15,7 @@ cd "$1"
 
 authority() { # name
     openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 \
+        -addext keyUsage=critical,keyCertSign,cRLSign \
         -subj "/CN=test authority $1" -keyout "$1.key" -out "$1.pem" 2>/dev/null
 }
 

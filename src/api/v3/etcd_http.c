@@ -535,7 +535,7 @@ bool tn__etcd_is_asked(const struct tn__api *api, const struct tn__http_target *
 static const struct tn__etcd_route *take_route(struct tn__api_call *request)
 {
     struct tn__connection *connection = request->connection;
-    size_t length;
+    size_t length = 0;
     bool is_missing;
     const char *path = skip_version(request->target.path, request->target.path_length, &length);
     const struct tn__etcd_route *route = tn__etcd_route_of(path, length, &is_missing);

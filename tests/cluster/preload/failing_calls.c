@@ -1,5 +1,5 @@
 /* A library for LD_PRELOAD that lists the places where a process calls the system, or makes the
- * call at one place fail once. system_calls.test.py builds and drives it.
+ * call at one place fail once. system_calls.test.py drives it.
  *
  * A place is one line of words: the step of the test, the call, and the nearest return addresses in
  * the program. If a library made the call, its return address comes first. Addresses are offsets

@@ -1,5 +1,5 @@
 /* A library for LD_PRELOAD that ends the process by SIGKILL before it renames a file whose name
- * contains the text of TN_KILL_AT. takeover.test.py builds it. */
+ * contains the text of TN_KILL_AT. */
 #define _GNU_SOURCE
 #include <signal.h>
 #include <stdlib.h>
