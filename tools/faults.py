@@ -25,6 +25,8 @@ import subprocess
 import sys
 import time
 
+import test as runner
+
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 PATCHES = ROOT / "tests" / "faults"
 SECONDS_MAX = 900
@@ -90,10 +92,11 @@ class Workshop:
 
     def compile(self, test):
         """Build what this test needs. Returns the error text, or None."""
-        targets = ["bin/tenure-sim", "bin/tenure", "bin/tenured"]
-        if not test.startswith("--"):
-            sources = (self.tree / "tests").glob(pattern_of(test) + ".c")
-            targets += [f"tests/{path.stem}" for path in sources]
+        targets = {"bin/tenure-sim"} if test.startswith("--") else \
+            {target for program in runner.discover(self.tree, self.build)[0]
+             if runner.selected(program.name, pattern_of(test)) for target in program.targets}
+        if not targets:
+            sys.exit(f"there is no test {test}")
         done = run(["ninja", "-C", str(self.build), *targets])
         return None if done.returncode == 0 else done.stdout[-1500:]
 
@@ -109,7 +112,7 @@ class Workshop:
         except subprocess.TimeoutExpired:
             return test
         if re.search(r"^0 passed, 0 failed", done.stdout, re.M):
-            sys.exit(f"there is no test {test}")
+            sys.exit(f"the test {test} can't run here:\n{done.stdout}")
         failed = re.search(r"^FAILED +(\S+)", done.stdout, re.M)
         return None if done.returncode == 0 else failed[1] if failed else test
 
@@ -225,10 +228,13 @@ def main():
     parser.add_argument("--only", default="", help="only those whose names match this expression")
     parser.add_argument("--draw", type=int, default=0, metavar="N", help="draw N faults")
     parser.add_argument("--seed", type=int, default=1, help="of the draw")
+    parser.add_argument("--part", type=int, nargs=2, default=(1, 1), metavar=("K", "N"),
+                        help="only the Kth of N equal parts")
     arguments = parser.parse_args()
     faults = draw(2 * arguments.draw, arguments.seed, arguments.only) if arguments.draw else \
         [Fault(p) for p in sorted(PATCHES.glob("*.patch"))]
     faults = [f for f in faults if re.search(arguments.only, f.name)]
+    faults = faults[arguments.part[0] - 1::arguments.part[1]]
     workshop = Workshop(pathlib.Path(arguments.build).resolve() / "faults")
     tried = noticed = 0
     for fault in faults:
