@@ -12,9 +12,10 @@ No duration is asserted; that operations return again after each fault is. The s
 SEED=n repeats its choices, ROUNDS=n makes it longer.
 """
 # needs: log_member log_judge test_preloads
-# serial
+# quiet
 # build: plain
 # timeout: 170
+import ctypes
 import fcntl
 import os
 import pathlib
@@ -34,6 +35,7 @@ import tap  # noqa: E402
 MEMBERS = 3
 RECOVERY_SECONDS = 20.0
 EXT4_SHUTDOWN = 0x8004587d  # _IOR('X', 125, __u32)
+CLONE_NEWNS = 0x20000
 NO_LOG_FLUSH = (2).to_bytes(4, sys.byteorder)
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="log-"))
@@ -43,6 +45,13 @@ DISK_BYTES = (192 + 8 * ROUNDS) << 20
 choose = random.Random(SEED)
 suite = tap.Suite()
 SHIM = str(cluster.BUILD / "tests" / "slow_disk.so")
+
+
+def has_own_mounts():
+    """Another test's new mount namespace would keep a copy of each mount that it sees. After a power
+    cut the next mount would then get the same file system, which is still shut down."""
+    return ctypes.CDLL(None).unshare(CLONE_NEWNS) == 0 and \
+        cluster.run(["mount", "--make-rprivate", "/"])[0] == 0
 
 
 class Disk:
@@ -85,6 +94,7 @@ class Disk:
 
 class World:
     def __init__(self):
+        may_mount = has_own_mounts() and shutil.which("mkfs.ext4")  # before any thread is started
         self.ports = cluster.free_ports(MEMBERS)
         self.relay = relay.Relay()
         self.reached = [[port for port in self.ports] for _ in range(MEMBERS)]
@@ -94,7 +104,7 @@ class World:
                     self.reached[one][other] = self.relay.add((one, other), self.ports[other])
         self.relay.start()
         self.disks = [Disk(index) for index in range(MEMBERS)]
-        self.has_disks = all(disk.make() for disk in self.disks)
+        self.has_disks = may_mount and all(disk.make() for disk in self.disks)
         self.members = {}
         self.begun = set()
 

@@ -31,13 +31,8 @@ def ask(port, path, **body):
 
 
 def must(port, path, **body):
-    """For requests that may be repeated: a slow machine may change the leader."""
-    answer = {}
-
-    def is_served():
-        answer.update(ask(port, path, **body))
-        return "header" in answer
-    if not cluster.wait_for(is_served):
+    answer = ask(port, path, **body)
+    if "header" not in answer:
         raise RuntimeError(f"{path} has failed: {answer}")
     return answer
 
@@ -52,13 +47,9 @@ def fill(port):
 
 
 def execute(port, path, **body):
-    """Fills the store and begins the command. A change of the leader may lose its answer."""
-    for _ in range(5):
-        fill(port)
-        answer = begin(port, path, **body)
-        if answer.status != 503:
-            break
-    return answer
+    """Fills the store and begins the command."""
+    fill(port)
+    return begin(port, path, **body)
 
 
 def forget_all(port):
@@ -72,8 +63,11 @@ def keys_of(pairs):
 
 
 def main():
-    three = cluster.Cluster(3, lease="3s", scratch=SCRATCH).start_all().wait_ready()
-    fill(three.client_ports[0])
+    # A change of the leader may lose an answer, so the leader's lease outlasts a busy machine.
+    three = cluster.Cluster(3, flags=("--election-timeout", "8000"), scratch=SCRATCH)
+    three.start_all().wait_ready()
+    for port in three.client_ports:
+        cluster.wait_for(lambda: "header" in ask(port, "kv/put", key=key(0)))
     states = {port: must(port, "maintenance/status") for port in three.client_ports}
     follower, other = [port for port, state in states.items()
                        if state.get("leader") != state["header"]["member_id"]][:2]

@@ -14,7 +14,7 @@ from cluster import TENURE, last_object, run, wait_for  # noqa: E402
 PAUSE_SECONDS = 3.5
 
 suite = tap.Suite()
-members = cluster.Cluster(3, lease=None)
+members = cluster.Cluster(3, lease=None, flags=("--table", "names=10s", "--table", "leader=1s"))
 
 
 def tenure(index, *words):
@@ -22,6 +22,8 @@ def tenure(index, *words):
 
 
 def a_lock_outlasts_a_pause():
+    # A member measures a pause from the timer that it has missed. This lock keeps one near.
+    tenure(0, "lock", "--detach", "timer", "--table", "leader", "--ttl", "1h")
     asked_at = cluster.now()
     lock = last_object(tenure(0, "lock", "--detach", "kept", "--ttl", "1h", "--json")[1])
     members.members[0].send_signal(signal.SIGSTOP)

@@ -364,10 +364,13 @@ static void a_transaction_that_only_reads_has_an_answer_of_any_length(void **sta
 
 /* ---- Limits ---------------------------------------------------------------------------------- */
 
-/* Start the member again with these limits. */
+/* Start the member again with these limits. A request of 10 MiB keeps its loop busy for a fifth of
+ * a second, and much longer with a sanitizer or on a shared processor. So its lease is long. */
 static void set_limits(struct grpc_client *client, uint32_t request_bytes, uint32_t txn_ops)
 {
     cluster_stop(&client_port_cluster, 0);
+    client_port_cluster.table.options.proposer_ns = 8 * TN_SECOND;
+    client_port_cluster.table.options.renew_ns = TN_SECOND / 2;
     client_port_cluster.nodes[0].options.store_request_bytes_max = request_bytes;
     client_port_cluster.nodes[0].options.store_txn_ops_max = txn_ops;
     cluster_start(&client_port_cluster, 0);
@@ -375,18 +378,13 @@ static void set_limits(struct grpc_client *client, uint32_t request_bytes, uint3
     grpc_connect(client, client_port_of(0), 0);
 }
 
-/* A slow machine may lose its lease over a long request. Then the request is repeated. */
 static int call_with(struct grpc_client *client, const char *method,
                      const struct tn__etcd_type *type, const void *request)
 {
-    tn_time since = 0;
-    int status;
-    do {
-        struct grpc_stream *stream = grpc_begin(client, method, NULL, NULL);
-        grpc_send(client, stream, type, request, true);
-        status = grpc_await_status(client, stream);
-        grpc_end(client, stream);
-    } while (status == 14 && cluster_patience(&since));
+    struct grpc_stream *stream = grpc_begin(client, method, NULL, NULL);
+    grpc_send(client, stream, type, request, true);
+    int status = grpc_await_status(client, stream);
+    grpc_end(client, stream);
     return status;
 }
 
@@ -413,14 +411,9 @@ static void the_limits_of_requests_can_be_raised(void **state)
     grpc_close(&client);
     static char body[4000000];
     snprintf(body, sizeof(body), "{\"key\": \"AAAA\", \"value\": \"%03900000d\"}", 0);
-    tn_time since = 0;
-    int status;
-    do {
-        struct http_answer answer = client_port_call(0, "/v3/kv/put", body);
-        status = answer.status;
-        http_answer_free(&answer);
-    } while (status == 503 && cluster_patience(&since));
-    assert_int_equal(status, 200);
+    struct http_answer answer = client_port_call(0, "/v3/kv/put", body);
+    assert_int_equal(answer.status, 200);
+    http_answer_free(&answer);
     cluster_stop(&client_port_cluster, 0);
     client_port_cluster.nodes[0].options.store_request_bytes_max += 1;
     cluster_start_refused(&client_port_cluster, 0, TN_ERROR_INVALID);
