@@ -1,4 +1,4 @@
-# Every tests/<folder>/<stem>_test.c is one test program, build/tests/<stem>_test, linked with the
+# Every tests/<folder>/<stem>_test.c is started as build/tests/<stem>_test, and linked with the
 # static objects (so hidden symbols need no test-only exports). tools/test.py runs them all.
 pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
@@ -26,19 +26,49 @@ if(test_support)
     target_link_libraries(test_support PUBLIC tenure_judges PkgConfig::CMOCKA)
 endif()
 
-file(GLOB test_sources CONFIGURE_DEPENDS */*_test.c)
+# Linking costs as much as compiling, so tests share programs: one for each folder, and in unit/ one
+# for each of these first words. build/tests/<stem>_test is a symbolic link, and the program runs
+# the main() of that name. A test that replaces a function of the library or the system is alone.
+set(unit_words cmd etcd executor kv lease log replica service wal)
+set(tests_alone api_probes_test first_symbols_test group_threads_test listener_memory_test
+    system_state_test)
+file(GLOB test_sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} */*_test.c)
 foreach(source IN LISTS test_sources)
-    get_filename_component(stem ${source} NAME_WE)
-    add_executable(${stem} ${source})
-    if(test_support)
-        target_link_libraries(${stem} PRIVATE test_support)
+    string(REGEX MATCH "^([^/]+)/(([^_]+).*)\\.c$" _ ${source})
+    set(stem ${CMAKE_MATCH_2})
+    if(stem IN_LIST tests_alone)
+        set(program ${stem}s)
+    elseif(CMAKE_MATCH_1 STREQUAL unit AND CMAKE_MATCH_3 IN_LIST unit_words)
+        set(program unit_${CMAKE_MATCH_3}_tests)
+    else()
+        set(program ${CMAKE_MATCH_1}_tests)
     endif()
-    target_include_directories(${stem} PRIVATE ${CMAKE_SOURCE_DIR}/tests)
+    if(NOT TARGET ${program})
+        list(APPEND test_programs ${program})
+        add_executable(${program} ${program}.c)
+    endif()
+    target_sources(${program} PRIVATE ${source})
+    set_source_files_properties(${source} PROPERTIES COMPILE_DEFINITIONS main=${stem}_main
+        COMPILE_OPTIONS -Wno-missing-prototypes)
+    file(STRINGS ${source} takes_arguments REGEX "^int main\\(int")
+    if(takes_arguments)
+        string(APPEND ${program}_mains "    WITH_ARGUMENTS(${stem})\n")
+    else()
+        string(APPEND ${program}_mains "    WITHOUT_ARGUMENTS(${stem})\n")
+    endif()
+    add_custom_command(OUTPUT ${stem} DEPENDS ${program} COMMAND ln -sf ${program} ${stem})
+    list(APPEND test_links ${stem})
+endforeach()
+add_custom_target(test_links ALL DEPENDS ${test_links})
+foreach(program IN LISTS test_programs)
+    set(mains "${${program}_mains}")
+    configure_file(support/test_main.c.in ${program}.c @ONLY)
+    target_include_directories(${program} PRIVATE ${CMAKE_SOURCE_DIR}/tests)
     # The test's own lines run once, so they are compiled quickly. The preset "debug" has all of -g.
-    target_compile_options(${stem} PRIVATE "$<$<CONFIG:RelWithDebInfo>:-O1;-g1>")
-    target_compile_definitions(${stem} PRIVATE TN_SOURCE_DIR="${CMAKE_SOURCE_DIR}"
+    target_compile_options(${program} PRIVATE "$<$<CONFIG:RelWithDebInfo>:-O1;-g1>")
+    target_compile_definitions(${program} PRIVATE TN_SOURCE_DIR="${CMAKE_SOURCE_DIR}"
         TN_BINARY_DIR="${CMAKE_BINARY_DIR}")
-    target_link_libraries(${stem} PRIVATE tenure_cmd tenure_judges PkgConfig::CMOCKA)
+    target_link_libraries(${program} PRIVATE test_support tenure_cmd tenure_judges)
 endforeach()
 
 # What tests/cluster/*.test.py starts: build/tests/<stem>.
