@@ -24,8 +24,8 @@ while [ -e /proc/$! ]; do wait $!; done
 
 
 def main(root):
-    subprocess.run(["ninja", "-C", cluster.BUILD, "standalone_tenured"], check=True,
-                   stdout=sys.stderr)
+    subprocess.run(["ninja", "-C", cluster.BUILD, "standalone_tenured", "standalone_tenure"],
+                   check=True, stdout=sys.stderr)
     text = (cluster.SOURCE / "packaging/Containerfile").read_text()
     for source, target in re.findall(r"^COPY (\S+) /(\S+)$", text, re.M):
         (root / target).parent.mkdir(parents=True, exist_ok=True)

@@ -1,0 +1,93 @@
+#!/bin/bash
+# The files of `make release`, unpacked outside the checkout, work as docs/install.md says. TAP.
+#
+#   tests/install/release.sh [BUILD/release]
+#
+# readme.test.py types the README's examples with each form of the programs. compose.py starts the
+# members of the compose file. Both need namespaces, and are skipped without them.
+set -u -o pipefail
+here=$(realpath "$(dirname "$0")")
+release=$(realpath "${1:-$here/../../build/release}")
+[ -d "$release" ] || { echo "$release is missing: run make release" >&2; exit 2; }
+version=$(sed -n 's/.*TN_VERSION_TEXT "\(.*\)"/\1/p' "$here/../../include/tenure/version.h")
+binary=tenure-$version-linux-$(dpkg --print-architecture)
+folder=$(mktemp -d)
+trap 'rm -rf "$folder"' EXIT
+cd "$folder" || exit 1
+count=0
+failed=0
+
+check() { # check FUNCTION: one test. It is skipped if a test program in it was skipped.
+    count=$((count + 1))
+    if ! ("$1") >"$folder/output" 2>&1; then
+        failed=$((failed + 1))
+        echo "not ok $count - release_$1"
+        tail -n 60 "$folder/output" | sed 's/^/# /'
+    else
+        echo "ok $count - release_$1$(grep -o -m 1 ' # SKIP .*' "$folder/output")"
+    fi
+}
+
+runs_the_readme() { # runs_the_readme TENURED TENURE
+    local build
+    build=$(mktemp -d -p "$folder") && mkdir "$build/bin" &&
+        ln -s "$folder/$1" "$build/bin/tenured" && ln -s "$folder/$2" "$build/bin/tenure" &&
+        "$build/bin/tenured" --version | grep -F "$version" &&
+        TN_BUILD_DIR=$build "$here/readme.test.py"
+}
+
+checksums_match_and_cover_each_file() {
+    cd "$release" && sha256sum --check --strict SHA256SUMS &&
+        diff <(cut -c 67- SHA256SUMS | sort) <(printf '%s\n' * | grep -vx SHA256SUMS | sort)
+}
+
+static_programs_run_the_readme() {
+    tar -x -f "$release/$binary.tar.gz" && runs_the_readme "$binary/tenured" "$binary/tenure"
+}
+
+programs_of_the_package_run_the_readme() {
+    dpkg-deb -x "$release"/tenure_*.deb package &&
+        runs_the_readme package/usr/bin/tenured package/usr/bin/tenure
+}
+
+programs_of_the_image_run_the_readme() {
+    skopeo copy -q "oci-archive:$release/$binary.oci.tar" oci:layout:image &&
+        umoci unpack --rootless --image layout:image bundle &&
+        cmp bundle/rootfs/tenured bundle/rootfs/usr/local/bin/etcd &&
+        runs_the_readme bundle/rootfs/tenured bundle/rootfs/usr/local/bin/tenure
+}
+
+docker_archive_has_the_same_image() {
+    local tag
+    skopeo inspect --config "oci-archive:$release/$binary.oci.tar" >image.json || return 1
+    for tag in "$version" latest; do
+        skopeo inspect --config "docker-archive:$release/$binary.docker.tar:tenured:$tag" |
+            diff image.json - || return 1
+    done
+}
+
+compose_file_forms_a_cluster() {
+    "$here/compose.py" "$release/compose.yaml" "$folder/image.json" "$folder/bundle/rootfs"
+}
+
+source_archive_configures() {
+    tar -x -f "$release/tenure-$version.tar.gz" && cd "tenure-$version" &&
+        cmake --preset release --log-level=WARNING
+}
+
+# Without git, and beside the build folder of the former test.
+source_archive_makes_itself_again() {
+    cd "tenure-$version" && SOURCE_DATE_EPOCH=$(stat -c %Y include/tenure/version.h) \
+        tools/source_archive.sh "tenure-$version" | cmp - "$release/tenure-$version.tar.gz"
+}
+
+check checksums_match_and_cover_each_file
+check static_programs_run_the_readme
+check programs_of_the_package_run_the_readme
+check programs_of_the_image_run_the_readme
+check docker_archive_has_the_same_image
+check compose_file_forms_a_cluster
+check source_archive_configures
+check source_archive_makes_itself_again
+echo "1..$count"
+[ "$failed" -eq 0 ]
