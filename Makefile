@@ -26,7 +26,8 @@ INSTALLED := program_tenured program_tenure program_tenure_sim tenure_shared ten
 .DEFAULT_GOAL := build
 .PHONY: help setup build run test bench sim explore mutants patroni kubernetes clients fuzz asan \
 	asan-runtime recipes calls tsan clang format lint tidy amalgamation deb static fresh \
-	asan-build sim-coverage subproject upgrade swap trial arm64 console playground install clean
+	asan-build sim-coverage subproject upgrade swap trial arm64 console playground install clean \
+	release
 
 help: ## this list
 	@sed -n 's/^\([a-z0-9-]*\):.*## /\1|/p' Makefile | \
@@ -184,6 +185,10 @@ deb: setup ## build/deb/*.deb: the Debian packages, checked by lintian and by an
 static: setup ## build/static/tenured and tenure, which need nothing else on their machine
 	@test -f build/build.ninja || cmake --preset release $(CONFIGURE)
 	@cmake --build build -j $(JOBS) --target standalone_tenured standalone_tenure
+
+release: deb static ## build/release/: source, packages, static programs, image, and their checksums
+	@tools/setup.sh release
+	@tools/release.sh build
 
 fresh: ## as root: install each form on a fresh Debian and try it; SUITE=trixie for another one
 	@tools/setup.sh fresh
