@@ -5,6 +5,8 @@
 #                                   also start a service on the port that tenured uses
 #   tools/unpack.sh etcd3-tests     the tests of python3-etcd3, which only its source has
 #   tools/unpack.sh arm64           the libraries that the pure folders' tests need on arm64
+#   tools/unpack.sh checkers        actionlint and docker-compose. Debian 12 has only an old
+#                                   docker-compose, so micromamba gets both from conda-forge
 #
 # Silent and instant when it is there. It needs no root. Status 1: it could not be fetched.
 set -eu
@@ -42,12 +44,21 @@ fetch_arm64() {
     mv root "$to/arm64"
 }
 
+fetch_checkers() {
+    micromamba create -q -y -p "$to/checkers" --override-channels -c conda-forge actionlint \
+        docker-compose || { rm -rf "$to/checkers"; return 1; }
+}
+
 case "${1:-}" in
+checkers)
+    [ ! -d "$to/checkers" ] || exit 0
+    command -v micromamba >/dev/null || { echo "the checkers need micromamba" >&2; exit 1; }
+    ;;
 etcd) ! command -v etcd >/dev/null && [ ! -x "$to/bin/etcd" ] || exit 0 ;;
 etcd3-tests) [ ! -d "$to/etcd3-tests" ] || exit 0 ;;
 arm64) [ ! -d "$to/arm64" ] || exit 0 ;;
 *)
-    echo "usage: tools/unpack.sh etcd|etcd3-tests|arm64" >&2
+    echo "usage: tools/unpack.sh etcd|etcd3-tests|arm64|checkers" >&2
     exit 2
     ;;
 esac
