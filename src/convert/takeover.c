@@ -163,7 +163,7 @@ static const char *takeover_obstacle(const struct tn__hello *ours, const struct 
 {
     if (theirs->members.version != 0 || theirs->diskless != 0) {
         return "only one has etcd's data, and the other belongs to a cluster of tenure. To join "
-               "that cluster, use an empty data directory";
+               "that cluster, move etcd's data directory aside and keep it";
     }
     if (memcmp(theirs->cluster_id, ours->cluster_id, TAKEOVER_NAME_BYTES) != 0) {
         return "start both with the same --initial-cluster-token";

@@ -39,7 +39,8 @@ static void say_who_is_no_member(const struct tn_node *node)
                      "data directory %s holds a cluster without these members of the list: %s. If "
                      "they were removed, take them out of the list. They "
                      "join it if they start with empty data directories. With data of their own "
-                     "they are a separate cluster, whose writes this node never sees",
+                     "they are a separate cluster, whose writes this node never sees: "
+                     "do not delete that data",
                      config->data_dir, names);
     }
 }
@@ -63,7 +64,7 @@ static void say_what_was_found(const struct tn_node *node)
         tn__node_log(node, TN_LEVEL_WARNING,
                      "data directory %s holds a cluster of its own, in which this node is the only "
                      "member. So --join is not used. To join another cluster, stop this node and "
-                     "start it with an empty data directory",
+                     "move the directory aside. Keep it: it has the only copy of its keys",
                      path);
     }
     say_who_is_no_member(node);

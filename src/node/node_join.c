@@ -285,8 +285,8 @@ static void say_missing(const struct joining *joining, struct tn__text *why)
     }
     tn__text_add(why, ", and no member has admitted this node yet");
     if (joining->by_list && tn__census_founder(census) == census->self) {
-        tn__text_add(why, ". It founds a new cluster when all members of --peers run with empty "
-                          "data directories and the same list. Missing: ");
+        tn__text_add(why, ". A new cluster needs all members of --peers, with the same list. Do "
+                          "not wipe one that has data. Missing: ");
         tn__census_add_missing(census, why);
         add_reasons(joining, census->empty, why);
         return;

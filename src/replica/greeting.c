@@ -67,7 +67,8 @@ static int compare_members(const struct tn__hello *ours, const struct tn__hello 
         add_peer(why, theirs);
         tn__text_add(why,
                      " belongs to another cluster of the same name: each was founded by itself. "
-                     "Start it with an empty data directory and --join to have it join this one");
+                     "To have it join this one, move its data directory aside and keep it. Then "
+                     "start it with --join");
         return TN_ERROR_WRONG_CLUSTER;
     }
     if (tn__roster_equal(&ours->members, &theirs->members) ||
@@ -401,8 +402,8 @@ static int compare_origins(const struct tn__hello *ours, const struct tn__hello 
     tn__text_add(
         why,
         "%s is restored from a backup, but %s runs in a cluster with other data. To go back "
-        "to the backup, stop all members and empty the other data directories. To join, "
-        "empty the restored one",
+        "to the backup, stop all members and move the other data directories aside. To join, "
+        "move the restored one aside",
         theirs->name, ours->name);
     return TN_ERROR_WRONG_CLUSTER;
 }
