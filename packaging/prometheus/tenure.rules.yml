@@ -9,7 +9,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} reaches no majority of the members"
-          description: "Locks can't be granted there, and the key-value store can't be written. Start the members that are down, or mend the network between them."
+          description: "Locks can't be granted there, and the key-value store can't be written. Start the members that are down, or mend the network between them. Delete no data directory. See Lost quorum in recovery.md."
 
       - alert: TenureNoLeader
         expr: etcd_server_has_leader == 0
@@ -56,7 +56,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has another log than a majority"
-          description: "The member has stopped voting. Give it an empty data directory: it copies what the others have."
+          description: "The member has stopped voting. While the others have a quorum, move its data directory aside and start it: it copies their data."
 
       - alert: TenureRequestsFail
         expr: sum by (job, instance) (rate(grpc_server_handled_total{grpc_code=~"Unknown|Internal|Unavailable|DataLoss|DeadlineExceeded"}[5m])) / sum by (job, instance) (rate(grpc_server_handled_total[5m])) > 0.05

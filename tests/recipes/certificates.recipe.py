@@ -4,7 +4,7 @@ import json
 import re
 
 from manual_world import ManualWorld, three_machines_become_a_cluster
-from pages import OPERATIONS, replaced
+from pages import OPERATIONS, RECOVERY, replaced
 from world import eventually, expect, play, store, traffic
 
 CLIENT_SETTINGS = "/etc/default/tenure"
@@ -107,6 +107,29 @@ def a_new_key_is_used_after_a_restart(world):
     expect(shown_certificate(world, host) != old, "the member shows the new certificate")
 
 
+@RECOVERY.tests("An expired certificate")
+def members_with_expired_certificates_reconnect_after_the_renewal(world):
+    first, *expired = world.members
+    signing = OPERATIONS.block("-subj /CN=a ").splitlines()[-1]
+
+    def sign(host, line):
+        world.sh(first, line.replace(" a.", f" {host.short}."))
+        deliver(world, host, f"{host.short}.pem", "node.pem")
+
+    since = len(world.log(first))
+    for host in expired:
+        sign(host, replaced(signing, "-days 365", "-days 0"))
+        shown = world.sh(host, RECOVERY.block("-enddate"))
+        expect("notAfter=" in shown, "the date is shown", shown)
+        world.sh(host, "systemctl restart tenured")
+    world.await_log(first, RECOVERY.inline("certificate has expired"), since)
+    processes = [process_of(host) for host in world.members]
+    for host in expired:
+        sign(host, signing)
+    world.await_ready()
+    expect([process_of(host) for host in world.members] == processes, "nothing is restarted")
+
+
 @OPERATIONS.tests("Revoking")
 def revoked_clients_and_members_are_refused(world):
     first, _, third = world.members
@@ -175,5 +198,6 @@ play(ManualWorld,
      clients_on_other_machines_use_a_member,
      a_renewed_certificate_is_used_without_a_restart,
      a_new_key_is_used_after_a_restart,
+     members_with_expired_certificates_reconnect_after_the_renewal,
      revoked_clients_and_members_are_refused,
      permissions_limit_a_client_and_are_read_again)

@@ -7,7 +7,7 @@ upgrade starts from this build.
 import os
 
 from manual_world import ManualWorld, three_machines_become_a_cluster
-from pages import OPERATIONS, replaced
+from pages import OPERATIONS, RECOVERY, replaced
 from world import cluster, eventually, expect, hosts, play
 
 
@@ -113,8 +113,7 @@ def three_members_leave_at_once(world):
 
 def a_member_that_has_left_joins_again_with_an_empty_directory(world):
     host = world.network.hosts[1]
-    world.sh(host, OPERATIONS.inline("systemctl clean --what=state tenured"))
-    world.sh(host, "systemctl start tenured")
+    world.sh(host, RECOVERY.block("mkdir -m 700"))
     world.members.append(host)
     world.await_ready()
 

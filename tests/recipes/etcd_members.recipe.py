@@ -4,7 +4,7 @@ import json
 import re
 
 from etcd_world import EtcdWorld
-from pages import COMPATIBILITY, README, replaced
+from pages import COMPATIBILITY, README, RECOVERY, replaced
 from world import PATIENCE, eventually, expect, play, store
 
 QUOTA = 96 * 2**20  # the default would take 2 GiB of memory at each member
@@ -80,6 +80,7 @@ def the_leader_is_removed(world):
 
 
 @COMPATIBILITY.tests("A full store")
+@RECOVERY.tests("A full store")
 def a_full_store_gets_room_again(world):
     host = next(host for host in world.members if host.short != "b")  # b has no localhost
     client = store.Client(world, host)
@@ -89,7 +90,7 @@ def a_full_store_gets_room_again(world):
             for _ in range(32):
                 client.call("kv/put", key=store.encoded("/big"), value=store.encoded("x" * 2**20))
         except store.Failed as error:
-            return "database space exceeded" in str(error)
+            return RECOVERY.inline("database space exceeded") in str(error)
         return False
 
     def health(query=""):

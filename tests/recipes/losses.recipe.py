@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
-"""operations.md, "When something is lost": machines, disks, parts of logs, and the majority."""
+"""recovery.md, and "When something is lost" of operations.md: machines, disks, parts of logs, and
+the majority."""
 from manual_world import ManualWorld, damage_log, three_machines_become_a_cluster
-from pages import OPERATIONS, replaced
+from pages import OPERATIONS, RECOVERY, replaced
 from world import eventually, expect, play, store
 
 
@@ -13,7 +14,7 @@ def write_much(world, host, mebibytes):
 
 
 def group_of(world, host):
-    return world.json(host, OPERATIONS.inline("tenure status --groups --json")
+    return world.json(host, RECOVERY.inline("tenure status --groups --json")
                       .removesuffix(" --json"))["nodes"][0]["groups"][-1]
 
 
@@ -21,10 +22,10 @@ def id_of(world, host):
     return world.json(host, "tenure status")["nodes"][0]["node"]
 
 
-def empty_and_start(world, host):
-    world.sh(host, "systemctl stop tenured")
-    world.sh(host, OPERATIONS.inline("systemctl clean --what=state tenured"))
-    world.sh(host, "systemctl start tenured")
+@RECOVERY.tests("Replacing a member")
+def replace(world, host):
+    world.sh(host, RECOVERY.block("mkdir -m 700"))
+    expect(list(host.path("/var/lib").glob("tenure.*/*.wal")), "the old log is kept")
 
 
 @OPERATIONS.tests("A member's log is damaged")
@@ -58,7 +59,7 @@ def a_member_that_was_down_for_long_copies_a_checkpoint(world):
     world.compare(dead, is_whole=True)
 
 
-@OPERATIONS.tests("A member has lost its disk, or its machine")
+@RECOVERY.tests("A dead disk")
 def the_founder_loses_its_disk_and_is_replaced(world):
     host = world.members[0]
     former = id_of(world, host)
@@ -69,7 +70,7 @@ def the_founder_loses_its_disk_and_is_replaced(world):
     expect(id_of(world, host) != former, "the member has an id of its own")
 
 
-@OPERATIONS.tests("A data directory was restored from a backup, or copied")
+@RECOVERY.tests("An old copy of a directory")
 def an_old_copy_of_a_directory_is_refused(world):
     host = world.members[1]
 
@@ -78,6 +79,7 @@ def an_old_copy_of_a_directory_is_refused(world):
                        "cp -a copy tenure; systemctl start tenured")
         eventually("tenure status shows the refusal", lambda: any(
             node["out_of_date"] for node in world.json(host, "tenure status")["nodes"]))
+        world.await_log(host, RECOVERY.inline("is out of date"))
 
     world.sh(host, "systemctl stop tenured; cp -a /var/lib/private/{tenure,copy}; "
                    "systemctl start tenured")
@@ -88,12 +90,12 @@ def an_old_copy_of_a_directory_is_refused(world):
     world.await_ready()
     world.judge()
     start_with_copy()
-    empty_and_start(world, host)
+    replace(world, host)
     world.await_ready()
     world.sh(host, "rm -r /var/lib/private/{right,copy}")
 
 
-@OPERATIONS.tests("The disk is full")
+@RECOVERY.tests("A full disk")
 def a_member_starts_on_a_full_disk_and_goes_on_when_there_is_space(world):
     host = world.members[2]
     world.sh(host, "systemctl stop tenured; cd /var/lib; mv private moved; mkdir private; "
@@ -123,15 +125,18 @@ def a_member_starts_on_a_full_disk_and_goes_on_when_there_is_space(world):
     world.await_ready()
 
 
-@OPERATIONS.tests("A majority is lost for good")
+@RECOVERY.tests("Lost quorum")
 def one_member_goes_on_after_the_majority_is_lost(world):
     *lost, survivor = world.members
     saved = list(world.traffic.acknowledged)
     world.compare(survivor, is_whole=False)  # so it has all of these
     for host in lost:
         host.crash()
-    stop, recover, start = OPERATIONS.block("tenure recover /var").splitlines()
-    world.sh(survivor, stop)
+    symptom = RECOVERY.inline("not connected to a majority of the members")
+    eventually("the status has the symptom",
+               lambda: symptom in world.attempt(survivor, "tenure status")[1])
+    stop, backup, recover, start = RECOVERY.block("tenure recover /var").splitlines()
+    world.sh(survivor, f"{stop}\n{backup}")
     world.went_back(saved)
     expect(world.at_terminal(survivor, recover, "yes"), "the command asks first")
     world.sh(survivor, start)
@@ -139,9 +144,10 @@ def one_member_goes_on_after_the_majority_is_lost(world):
     world.judge()
     expect(world.traffic.compactions_count == world.compactions_allowed,
            "the watcher is told of a compaction")
+    world.sh(lost[0], "rm -r /var/lib/tenure /var/lib/private")
     for host in lost:
-        world.sh(host, "rm -r /var/lib/tenure /var/lib/private")
         world.boot(host)
+    replace(world, lost[1])  # it has returned with its old data
     world.members += lost
     world.await_ready()
 

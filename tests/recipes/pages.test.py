@@ -15,7 +15,8 @@ import tap  # noqa: E402
 
 PAGES = {"README": pages.README, "OPERATIONS": pages.OPERATIONS,
          "COMPATIBILITY": pages.COMPATIBILITY, "PYTHON": pages.PYTHON,
-         "KUBERNETES": pages.KUBERNETES, "FROM_ETCD": pages.FROM_ETCD}
+         "KUBERNETES": pages.KUBERNETES, "FROM_ETCD": pages.FROM_ETCD,
+         "RECOVERY": pages.RECOVERY}
 BLOCKS_WITHOUT_RECIPE = {
     "README": ["make run", "tenured --lease 1s"],  # one machine: readme.test.py
     "OPERATIONS": ["make install", "make deb"],  # tests/install
@@ -26,6 +27,7 @@ BLOCKS_WITHOUT_RECIPE = {
         "external:", "imageTag", "--etcd-cafile", "tenure backup",
     ],
     "FROM_ETCD": [],
+    "RECOVERY": [],
 }
 TITLES_WITHOUT_RECIPE = {
     "README": [
@@ -52,6 +54,7 @@ TITLES_WITHOUT_RECIPE = {
         "kubeadm can also run `tenured` as its own etcd pods", "From etcd to tenure",
     ],
     "FROM_ETCD": ["Before you switch", "To other machines"],  # no procedure
+    "RECOVERY": ["Never delete a data directory during an outage"],  # no procedure
 }
 
 
