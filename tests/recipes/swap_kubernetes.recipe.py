@@ -82,6 +82,9 @@ class KubeadmWorld(SwapWorld):
         """As the kubelet's probe."""
         return self.attempt(host, "curl -sf 127.0.0.1:2381/readyz")[0] == 0
 
+    def set_url(self, _host):
+        return FROM_ETCD.inline("url=https://127.0.0.1:12379")
+
     def stop_for_restore(self):
         self.change_manifests(FROM_ETCD.block("/listen-client-urls/"))
         self.save()

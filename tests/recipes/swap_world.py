@@ -12,6 +12,7 @@ from world import HERE, World, cluster, eventually, expect, hosts
 # The settings of Debian's unit that matter here.
 UNIT = """[Service]
 Type=notify
+Environment=ETCD_NAME=%H
 Environment=ETCD_DATA_DIR=/var/lib/etcd/default
 EnvironmentFile=-/etc/default/etcd
 ExecStart=/usr/local/bin/etcd $DAEMON_ARGS
@@ -43,18 +44,20 @@ class SwapWorld(World):
         with concurrent.futures.ThreadPoolExecutor(3) as pool:
             list(pool.map(lambda host: self.sh(host, script), self.members))
 
+    def settings(self, host: Any) -> str:
+        return (f"ETCD_NAME={host.short}\nETCD_INITIAL_CLUSTER={self.listed}\n"
+                f"ETCD_LISTEN_PEER_URLS={self.url(host, 2380)}\n"
+                f"ETCD_INITIAL_ADVERTISE_PEER_URLS={self.url(host, 2380)}\n"
+                f"ETCD_LISTEN_CLIENT_URLS={self.scheme}://0.0.0.0:2379\n"
+                f"ETCD_ADVERTISE_CLIENT_URLS={self.url(host, 2379)}\n")
+
     def found(self) -> None:
         for host in self.members:
             host.write("/usr/local/bin/systemctl",
                        f'#!/bin/sh\nexec {sys.executable} -S {HERE}/systemctl.py "$@"\n', 0o755)
             host.write("/etc/systemd/system/etcd.service", UNIT)
-            host.write("/etc/default/etcd",
-                       f"ETCD_NAME={host.short}\nETCD_INITIAL_CLUSTER={self.listed}\n"
-                       f"ETCD_LISTEN_PEER_URLS={self.url(host, 2380)}\n"
-                       f"ETCD_INITIAL_ADVERTISE_PEER_URLS={self.url(host, 2380)}\n"
-                       "ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379\n"
-                       f"ETCD_ADVERTISE_CLIENT_URLS={self.url(host, 2379)}\n")
-        self.everywhere("systemctl start etcd")
+            host.write("/etc/default/etcd", self.settings(host))
+        self.everywhere("systemctl enable --now etcd")
 
     def start_tenure(self) -> None:
         """The host that comes last may end at once with a refusal."""
@@ -64,13 +67,23 @@ class SwapWorld(World):
             status, said = self.attempt(host, "\n".join(rest))
             expect(status == 0 or "failed to start" in said, "the commands succeed", said)
 
+    def set_url(self, host: Any) -> str:
+        """The page's line that names the port which no client uses, for this host."""
+        return replaced(FROM_ETCD.block("url=https://").splitlines()[0], "https://10.0.0.1",
+                        f"{self.scheme}://{host.address}")
+
+    def move_client_port(self, script: str) -> None:
+        with concurrent.futures.ThreadPoolExecutor(3) as pool:
+            list(pool.map(lambda host: self.sh(host, f"{self.set_url(host)}\n{script}"),
+                          self.members))
+
     def stop_for_restore(self) -> None:
-        self.everywhere(FROM_ETCD.block("--listen-client-urls http"))
+        self.move_client_port(FROM_ETCD.block("url=https://").partition("\n")[2])
         self.save()
         self.everywhere(FROM_ETCD.inline("systemctl stop etcd"))
 
     def start_etcd(self) -> None:
-        self.everywhere(FROM_ETCD.block("rm /etc/systemd"))
+        self.everywhere(FROM_ETCD.block("rm -f /etc/systemd"))
 
     def refusals_logged(self) -> int:
         return sum(host.path("/var/log/etcd.log").read_text(errors="replace").count(REFUSAL)
@@ -111,13 +124,14 @@ class SwapWorld(World):
 
     def save(self) -> None:
         first, *others = self.members
-        eventually("a snapshot is saved", lambda: self.sh(first, FROM_ETCD.block("snapshot save")))
+        script = f"{self.set_url(first)}\n{FROM_ETCD.block('snapshot save')}"
+        eventually("a snapshot is saved", lambda: self.sh(first, script))
         for host in others:
             self.sh(first, f"scp -p saved.db {host.name}:{hosts.HOME}/")
 
     def restore(self, directory: str = "dir=/var/lib/etcd/default") -> None:
         self.restores_count += 1
-        script = replaced(FROM_ETCD.block("snapshot restore"), "http://", f"{self.scheme}://")
+        script = replaced(FROM_ETCD.block("snapshot restore"), "https://", f"{self.scheme}://")
         script = replaced(script, "token back", f"token back{self.restores_count}")
         script = re.sub(r"^dir=\S+", directory, script)
         if not shutil.which("etcdutl"):

@@ -22,6 +22,7 @@ import time
 UNITS = pathlib.Path("/etc/systemd/system")
 LOADED = pathlib.Path("/run/loaded")  # the units as they were at the last daemon-reload
 ENABLED = pathlib.Path("/etc/systemd/enabled")
+MASKED = pathlib.Path("/etc/systemd/masked")
 START_SECONDS = 90
 
 
@@ -39,7 +40,7 @@ class Service:
         for path in [LOADED / file, *sorted(LOADED.glob(f"{file}.d/*.conf"))]:
             text = path.read_text()
             for short, long in (("%S", "/var/lib"), ("%L", "/var/log"), ("%i", instance),
-                                ("%d", str(self.credentials))):
+                                ("%d", str(self.credentials)), ("%H", socket.gethostname())):
                 text = text.replace(short, long)
             self.settings += assignments(text)
 
@@ -141,6 +142,8 @@ class Service:
     def start(self, waits=True):
         if self.pid("supervisor"):
             return
+        if (MASKED / self.name).exists():
+            sys.exit(f"systemctl: {self.name} is masked")
         self.folder.mkdir(parents=True, exist_ok=True)
         (self.folder / "status").unlink(missing_ok=True)
         reading, writing = os.pipe()
@@ -195,10 +198,19 @@ def main(*words):
         reload_units()
     elif words[:2] == ("enable", "--now") and words[2].endswith(".timer"):
         (UNITS / f"{words[2].partition('@')[0]}@.timer").stat()
-    elif words[:2] == ("enable", "--now"):
+    elif words[:-1] in (("enable",), ("enable", "--now")):
         ENABLED.mkdir(exist_ok=True)
-        (ENABLED / words[2]).touch()
-        Service(words[2]).start()
+        (ENABLED / words[-1]).touch()
+        if "--now" in words:
+            Service(words[-1]).start()
+    elif words[:2] == ("disable", "--now"):
+        (ENABLED / words[2]).unlink(missing_ok=True)
+        Service(words[2]).stop()
+    elif words[:-1] == ("mask",):
+        MASKED.mkdir(exist_ok=True)
+        (MASKED / words[1]).touch()
+    elif words[:-1] == ("unmask",):
+        (MASKED / words[1]).unlink(missing_ok=True)
     elif words == ("default",):  # what a boot starts
         for unit in sorted(ENABLED.iterdir(), reverse=True):
             Service(unit.name).start()
