@@ -1,9 +1,14 @@
 /* A data directory of release c710730 becomes one of today, at the first start on it.
  *
- * This folder has all that is known of former formats. The rest of the code reads one format.
+ * These files know the formats of that release:
  *   former_node_file.h   the node file of format 2
  *   former_log.h         the segments of its log
  *   former_groups.h      what its groups lack: a slot 1 that names the voters, and checkpoints
+ *
+ * A converted directory still differs from a new one. replica/log_envelope.h reads its envelopes,
+ * and recovery and the replica call former_groups.h for its groups. The formats of later releases
+ * are not converted: their usual readers accept each feature level (base/feature_level.h).
+ * takeover.h, also in this folder, is for the directories of etcd.
  *
  *   OLD --read and check all, reserve space--> OLD --mark the node file--> MARKED
  *   MARKED --replace each segment by a converted copy--> MARKED --write the node file--> NEW
