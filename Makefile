@@ -8,6 +8,7 @@ SECONDS ?= 60
 DURATION ?=
 SERVER ?= build/bin/tenured
 ONLY ?=
+SETS ?= $(if $(ONLY),test ci ci-asan long,test)
 OLD ?=
 SUITE ?= bookworm
 JOBS ?= $(shell nproc)
@@ -16,18 +17,24 @@ MAKEFLAGS += --no-print-directory
 # Where CI is set, a warning ends the build.
 # Not for sanitizers: with them gcc warns of code that is right.
 CONFIGURE := --log-level=WARNING $(if $(CI),-DTN_WERROR=ON)
-TEST := python3 tools/test.py $(if $(ONLY),--compile --only '$(ONLY)')
+# What is installed or measured is optimised at link time. That doubles the time of a build, so the
+# tests go without it. A switch keeps all object files, and only links again.
+configure = grep -qsx 'TN_ACROSS_FILES:BOOL=$1' build/CMakeCache.txt && test -f build/build.ninja \
+    || cmake --preset release -DTN_ACROSS_FILES=$1 $(CONFIGURE)
+FOR_TESTS := $(call configure,OFF)
+FOR_RELEASE := $(call configure,ON)
+TEST := python3 tools/test.py --compile $(if $(ONLY),--only '$(ONLY)')
 # Without the unit tests that take minutes under ASan: `make asan` runs them.
 RUNTIME_TESTS := node/* cluster/* unit/* sim/takeover_test \
-    ^log_random_test ^node_file_test ^wal_crash_test
+    ^log_random_test ^node_file_test ^wal_crash_test ^wal_fault_test
 # What packaging/install.cmake installs, without tests, benchmarks and examples.
 INSTALLED := program_tenured program_tenure program_tenure_sim tenure_shared tenure_static
 
 .DEFAULT_GOAL := build
 .PHONY: help setup build run test bench sim explore mutants patroni kubernetes clients fuzz asan \
 	asan-runtime recipes calls tsan clang format lint tidy amalgamation deb static fresh \
-	asan-build sim-coverage subproject upgrade swap trial arm64 console playground install clean \
-	release
+	long sim-coverage subproject upgrade swap trial arm64 console playground install clean \
+	release simulator
 
 help: ## this list
 	@sed -n 's/^\([a-z0-9-]*\):.*## /\1|/p' Makefile | \
@@ -37,27 +44,35 @@ setup: ## install the Debian packages that are missing (root or sudo)
 	@tools/setup.sh
 
 build: setup ## build everything into build/, the programs into build/bin/
-	@test -f build/build.ninja || cmake --preset release $(CONFIGURE)
+	@$(FOR_TESTS)
 	@cmake --build build -j $(JOBS)
 
 run: setup ## three nodes on loopback, live, until Ctrl-C or for DURATION=n seconds
-	@test -f build/build.ninja || cmake --preset release $(CONFIGURE)
+	@$(FOR_TESTS)
 	@cmake --build build -j $(JOBS) --target program_tenured program_tenure
 	@DURATION='$(DURATION)' exec tools/run.sh
 
 # A test that needs a package of the set "test" is skipped where that can't be installed.
-test: $(if $(ONLY),setup,build) ## the quick set of tests; ONLY=pattern builds and runs some
-	@test -f build/build.ninja || cmake --preset release $(CONFIGURE)
-	@tools/setup.sh test || true
+test: $(if $(ONLY),setup,build) ## the quick set of tests; ONLY=pattern builds and runs some of any set
+	@$(FOR_TESTS)
+	@tools/setup.sh test $(if $(filter-out test,$(SETS)),ci) || true
 	@tools/unpack.sh etcd || true
-	@$(TEST) --build build
+	@$(TEST) --build build $(SETS:%=--set %)
 
-bench: build ## measure locks, logs and the store; the figures go to build/bench/
-	@cmake --build build -j $(JOBS) --target log_bench log_core_bench
+long: ## all that make test and .ci/run leave out; goes on where it was stopped. ONLY=steps
+	@python3 tools/long.py $(ONLY)
+
+bench: setup ## measure locks, logs and the store; the figures go to build/bench/
+	@$(FOR_RELEASE)
+	@cmake --build build -j $(JOBS) --target all log_bench log_core_bench
 	@tools/unpack.sh etcd
 	@python3 bench/run.py
 	@python3 bench/scale.py
 	@python3 bench/swap.py
+
+simulator: setup ## build/bin/tenure-sim, optimised for long runs
+	@$(FOR_RELEASE)
+	@cmake --build build -j $(JOBS) --target program_tenure_sim
 
 sim: build ## simulate a cluster under faults: SEED=n, SECONDS=n simulated seconds
 	@build/bin/tenure-sim run --seed $(SEED) --seconds $(SECONDS)
@@ -74,10 +89,11 @@ playground: ## build/playground.html: the simulated cluster in a browser, to pla
 	@tools/setup.sh playground
 	@playground/build.py build --open
 
-explore: build ## search every configuration of the lease protocol exhaustively
+explore: simulator ## search every configuration of the lease protocol exhaustively
 	@build/bin/tenure-sim explore
 
 mutants: build ## put faults into the code, one at a time, and show that each is caught
+	@tools/setup.sh test ci faults
 	@python3 tools/mutants.py
 	@python3 tools/faults.py
 
@@ -86,10 +102,11 @@ patroni: build ## PostgreSQL with Patroni on three servers; SERVER=etcd tries et
 	@tests/cluster/patroni.py $(SERVER)
 
 kubernetes: build ## a Kubernetes API server on three servers; SERVER=etcd tries etcd instead
+	@tools/unpack.sh kubernetes || true
 	@tests/cluster/kubernetes.py $(SERVER)
 
 console: build ## the status page with a million keys; makes its picture for the README
-	@tools/setup.sh test
+	@tools/setup.sh test ci
 	@tests/cluster/console_million.py
 	@tests/cluster/console_picture.py
 
@@ -105,38 +122,40 @@ fuzz: ## run each fuzz target for SECONDS=n, with sanitizers (needs clang)
 	@tools/fuzz.sh build-fuzz $(SECONDS)
 
 asan: setup ## the tests under ASan and UBSan; without ONLY, they must run half of each source file
+	@tools/setup.sh test ci
 	@cmake --preset asan --log-level=WARNING
 	@python3 tools/coverage.py --build build-asan --reset
-	@$(TEST) --compile --build build-asan
+	@$(TEST) --build build-asan
 	@$(if $(ONLY),,python3 tools/coverage.py --build build-asan)
 
-asan-build: setup
+asan-runtime: setup ## the same without the simulator and the long tests, as .ci/run does it
+	@tools/setup.sh test ci
+	@tools/unpack.sh etcd
 	@cmake --preset asan --log-level=WARNING
-	@cmake --build build-asan -j $(JOBS)
-
-asan-runtime: ## the same without the simulator and the long tests, as .ci/run does it
-	@$(MAKE) asan ONLY='$(RUNTIME_TESTS)'
+	@python3 tools/coverage.py --build build-asan --reset
+	@python3 tools/test.py --compile --build build-asan --set test --set ci --set ci-asan \
+		--only '$(RUNTIME_TESTS)'
 	@python3 tools/coverage.py --build build-asan --runtime
 
 recipes: build ## each procedure of the manual on three hosts; SERVER=etcd tries etcd instead
-	@tools/setup.sh test
+	@tools/setup.sh test ci
 	@tools/unpack.sh etcd
 	@tests/recipes/all.py $(notdir $(SERVER)) $(ONLY)
 
 upgrade: setup ## upgrade three hosts under load, from the last release or from OLD=commit or build
-	@test -f build/build.ninja || cmake --preset release $(CONFIGURE)
+	@$(FOR_TESTS)
 	@cmake --build build -j $(JOBS) --target program_tenured program_tenure
-	@tools/setup.sh test
+	@tools/setup.sh test ci
 	@tests/releases/upgrade.py $(OLD)
 
 swap: build ## random stores, Patroni and Kubernetes go from etcd to tenure and back
-	@tools/setup.sh test patroni
+	@tools/setup.sh test ci patroni
 	@tools/unpack.sh etcd
 	@tests/cluster/snapshot.test.py 6
 	@tests/recipes/all.py swap
 
 trial: build ## upgrade to a patched build with one more feature level, and to two that ignore it
-	@tools/setup.sh test
+	@tools/setup.sh test ci
 	@tests/releases/trial.py
 
 arm64: ## the unit tests of the pure folders, compiled for arm64 and run under qemu-user
@@ -145,7 +164,7 @@ arm64: ## the unit tests of the pure folders, compiled for arm64 and run under q
 	@tests/unit/arm64.py '$(ONLY)'
 
 calls: build ## fail each system call of a member once, at each place
-	@tools/setup.sh test
+	@tools/setup.sh test ci
 	@tests/cluster/system_calls.test.py --all
 
 tsan: setup ## the tests under ThreadSanitizer
@@ -176,32 +195,32 @@ amalgamation: setup ## build/tenure_core.c and .h: the core as one source, for y
 deb: setup ## build/deb/*.deb: the Debian packages, checked by lintian and by an installation
 	@tools/setup.sh deb
 	@command -v systemd-sysusers >/dev/null || tools/setup.sh sysusers
-	@test -f build/build.ninja || cmake --preset release $(CONFIGURE)
+	@$(FOR_RELEASE)
 	@cmake --build build -j $(JOBS) --target $(INSTALLED)
 	@tools/deb.sh build
 	@lintian --fail-on error --suppress-tags initial-upload-closes-no-bugs build/deb/*.deb
 	@tests/install/packages.sh build/deb
 
 static: setup ## build/static/tenured and tenure, which need nothing else on their machine
-	@test -f build/build.ninja || cmake --preset release $(CONFIGURE)
+	@$(FOR_RELEASE)
 	@cmake --build build -j $(JOBS) --target standalone_tenured standalone_tenure
 
 release: deb static ## build/release/: source, packages, static programs, image, and their checksums
 	@tools/setup.sh release
 	@tools/release.sh build
 
-fresh: ## as root: install each form on a fresh Debian and try it; SUITE=trixie for another one
+fresh: ## as root: build, test and install on a fresh Debian 12; SUITE=trixie for Debian 13
 	@tools/setup.sh fresh
 	@tests/install/fresh.sh $(SUITE)
 
 subproject: setup ## build the library inside another CMake project, by FetchContent, and use it
-	@tools/setup.sh test
-	@test -f build/build.ninja || cmake --preset release $(CONFIGURE)
+	@tools/setup.sh test ci
+	@$(FOR_TESTS)
 	@cmake --build build -j $(JOBS) --target program_tenure
 	@tests/install/subproject.test.py --build
 
 install: setup ## install below PREFIX (/usr/local), staged below DESTDIR
-	@test -f build/build.ninja || cmake --preset release $(CONFIGURE)
+	@$(FOR_RELEASE)
 	@cmake --build build -j $(JOBS) --target $(INSTALLED)
 	@DESTDIR='$(DESTDIR)' cmake --install build --prefix '$(PREFIX)'
 

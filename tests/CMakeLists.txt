@@ -29,19 +29,21 @@ endif()
 # Linking costs as much as compiling, so tests share programs: one for each folder, and in unit/ one
 # for each of these first words. build/tests/<stem>_test is a symbolic link, and the program runs
 # the main() of that name. A test that replaces a function of the library or the system is alone.
-set(unit_words cmd etcd executor kv lease log replica service wal)
-set(tests_alone api_probes_test first_symbols_test group_threads_test listener_memory_test
-    system_state_test)
+# house/programs.test.py names one that is missing here.
+set(unit_words cmd lease log wal)
+set(tests_alone api_probes backup backup_read dial_names first_symbols group_threads "kv(_.*)?"
+    listener_memory log_check "renewals.*" replica_logs "service.*" system_state)
+list(JOIN tests_alone | tests_alone)
 file(GLOB test_sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} */*_test.c)
 foreach(source IN LISTS test_sources)
     string(REGEX MATCH "^([^/]+)/(([^_]+).*)\\.c$" _ ${source})
     set(stem ${CMAKE_MATCH_2})
-    if(stem IN_LIST tests_alone)
-        set(program ${stem}s)
-    elseif(CMAKE_MATCH_1 STREQUAL unit AND CMAKE_MATCH_3 IN_LIST unit_words)
+    set(program ${CMAKE_MATCH_1}_tests)
+    if(CMAKE_MATCH_1 STREQUAL unit AND CMAKE_MATCH_3 IN_LIST unit_words)
         set(program unit_${CMAKE_MATCH_3}_tests)
-    else()
-        set(program ${CMAKE_MATCH_1}_tests)
+    endif()
+    if(stem MATCHES "^(${tests_alone})_test$")
+        set(program ${stem}_alone)
     endif()
     if(NOT TARGET ${program})
         list(APPEND test_programs ${program})

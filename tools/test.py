@@ -441,6 +441,8 @@ def main():
         print(f"{why}\n0 passed, 1 failed, 0 skipped")
         return 1
     for program in programs:
+        if program.plain and sets[program.name] == "ci-asan":
+            sets[program.name] = "ci"  # no sanitizer can run it
         program.cost = costs.get(program.name, program.cost)
     programs = [p for p in programs if selected(p.name, arguments.only)
                 and sets[p.name] in (arguments.set or test_plan.SETS)]

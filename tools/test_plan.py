@@ -9,7 +9,7 @@ import dataclasses
 import fnmatch
 import pathlib
 
-SETS = ("test", "ci", "long")
+SETS = ("test", "ci", "ci-asan", "long")
 LOAD_MIN = 0.1
 TIMES_HEAD = """\
 # Seconds and processor seconds of each test program that takes a second or more.

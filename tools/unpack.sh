@@ -7,6 +7,8 @@
 #   tools/unpack.sh arm64           the libraries that the pure folders' tests need on arm64
 #   tools/unpack.sh checkers        actionlint and docker-compose. Debian 12 has only an old
 #                                   docker-compose, so micromamba gets both from conda-forge
+#   tools/unpack.sh kubernetes      its API server, controllers and kubectl, unless they are in the
+#                                   PATH. Debian has no server, so they come from conda-forge, too
 #
 # Silent and instant when it is there. It needs no root. Status 1: it could not be fetched.
 set -eu
@@ -44,21 +46,34 @@ fetch_arm64() {
     mv root "$to/arm64"
 }
 
+from_conda_forge() { # from_conda_forge FOLDER PACKAGE...
+    folder=$to/$1
+    shift
+    micromamba create -q -y -p "$folder" --override-channels -c conda-forge "$@" ||
+        { rm -rf "$folder"; return 1; }
+}
+
 fetch_checkers() {
-    micromamba create -q -y -p "$to/checkers" --override-channels -c conda-forge actionlint \
-        docker-compose || { rm -rf "$to/checkers"; return 1; }
+    from_conda_forge checkers actionlint docker-compose
+}
+
+fetch_kubernetes() {
+    from_conda_forge kubernetes kubernetes-server kubernetes-client
+    mkdir -p "$to/bin"
+    ln -s -f "$to"/kubernetes/bin/kube* "$to/bin/"
 }
 
 case "${1:-}" in
-checkers)
-    [ ! -d "$to/checkers" ] || exit 0
-    command -v micromamba >/dev/null || { echo "the checkers need micromamba" >&2; exit 1; }
+checkers | kubernetes)
+    [ ! -d "$to/$1" ] || exit 0
+    [ "$1" != kubernetes ] || ! command -v kube-apiserver >/dev/null || exit 0
+    command -v micromamba >/dev/null || { echo "$1: install micromamba to get them" >&2; exit 1; }
     ;;
 etcd) ! command -v etcd >/dev/null && [ ! -x "$to/bin/etcd" ] || exit 0 ;;
 etcd3-tests) [ ! -d "$to/etcd3-tests" ] || exit 0 ;;
 arm64) [ ! -d "$to/arm64" ] || exit 0 ;;
 *)
-    echo "usage: tools/unpack.sh etcd|etcd3-tests|arm64|checkers" >&2
+    echo "usage: tools/unpack.sh etcd|etcd3-tests|arm64|checkers|kubernetes" >&2
     exit 2
     ;;
 esac

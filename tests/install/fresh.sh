@@ -4,8 +4,9 @@
 #
 #   tests/install/fresh.sh [SUITE]      bookworm if it is left out
 #
-# A further such system builds the forms from the last commit, and begins with nothing but make. The
-# examples are cut out of the pages, so they run as they are printed.
+# A further such system begins with nothing but make and an archive of the last commit. There `make
+# run`, `make test`, `make lint` and the load of Kubernetes must pass, and the forms are built. A
+# warning of the compiler is an error. The examples are cut out of the pages, so they run as printed.
 set -u
 cd "$(dirname "$0")/../.." || exit 1
 [ "$(id -u)" -eq 0 ] || { echo "run it as root: it makes systems by debootstrap" >&2; exit 2; }
@@ -22,7 +23,7 @@ check() { # check FUNCTION: one test; its output is shown when it fails.
     else
         failed=$((failed + 1))
         echo "not ok $count - fresh_$1"
-        tail -n 60 "$folder/said" | sed 's/^/# /'
+        tail -n 200 "$folder/said" | sed 's/^/# /'
     fi
 }
 
@@ -31,9 +32,12 @@ inside() {
     # shellcheck disable=SC2016
     timeout --signal KILL 1800 unshare --mount --pid --fork --kill-child ${3:+"$3"} sh -ec '
         [ -z "$3" ] || ip link set lo up
-        mount -t proc proc "$1/proc"
-        mount --rbind /dev "$1/dev"
-        exec chroot "$1" env -i HOME=/root PATH=/usr/sbin:/usr/bin:/usr/local/bin \
+        mount --bind "$1" "$1" && cd "$1"
+        mount -t proc proc proc
+        mount --rbind /dev dev
+        mount --rbind /sys sys
+        pivot_root . . && umount -l . # in a chroot the tests could make no hosts
+        exec env -i HOME=/root PATH=/usr/sbin:/usr/bin:/usr/local/bin CI=true \
             DEBIAN_FRONTEND=noninteractive bash -c "cd; $2"
         ' sh "$folder/$1" "$2" "${3:-}" </dev/null
 }
@@ -70,9 +74,26 @@ system_is_made() {
         inside base 'apt-get update -q'
 }
 
-forms_are_built() {
+make_run_shows_an_owner() {
     system builder make && git archive --prefix=tenure/ HEAD | tar -x -C "$folder/builder/root" &&
-        inside builder 'cd tenure && make amalgamation static deb'
+        inside builder 'cd tenure && make run DURATION=9' >"$folder/output" &&
+        cat "$folder/output" && printed 'demo.*token [1-9]'
+}
+
+make_test_and_make_lint_pass() {
+    inside builder 'cd tenure && make test lint' >"$folder/output"
+    local status=$?
+    grep -v -E '^(ok |\[)' "$folder/output"
+    return $status
+}
+
+load_of_kubernetes_is_served() {
+    offline builder 'cd /var/tmp; PATH=~/tenure/build/bin:$PATH; tenured --lease 1s &
+        tenure lock --wait 60s ready -- tenure bench kubernetes --factor 0.25'
+}
+
+forms_are_built() {
+    inside builder 'cd tenure && make amalgamation static deb'
 }
 
 one_file_elects_an_owner() {
@@ -124,8 +145,11 @@ python_replicates_a_counter() {
 
 suite=${1:-bookworm}
 check system_is_made
-[ $failed -eq 0 ] && check forms_are_built
+[ $failed -eq 0 ] && check make_run_shows_an_owner
 if [ $failed -eq 0 ]; then
+    check make_test_and_make_lint_pass
+    check load_of_kubernetes_is_served
+    check forms_are_built
     check one_file_elects_an_owner
     check one_program_runs_the_first_example
     check one_package_runs_the_first_example
