@@ -5,7 +5,7 @@ Usage: all.py [SERVER] [NAME...]
 
 SERVER is tenured (the default) or etcd. With etcd, only the recipes run that use nothing but etcd's
 options and API. A NAME is a part of a recipe's file name; without one, all recipes run.
-The recipes *.test.py also run in `make test`. TN_BUILD_DIR names the build folder.
+TN_BUILD_DIR names the build folder.
 """
 import os
 import pathlib
