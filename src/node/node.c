@@ -13,6 +13,7 @@
 #include "node/node_found.h"
 #include "node/node_internal.h"
 #include "node/node_lobby.h"
+#include "node/node_loop.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -302,7 +303,7 @@ static bool can_open_loop(void)
 
 static int open_loop(struct tn_node *node, struct tn__ports *ports, char *why, size_t why_size)
 {
-    if (!can_open_loop() || uv_loop_init(&node->loop) != 0) {
+    if (!can_open_loop() || tn__loop_init(&node->loop) != 0) {
         tn__node_why(why, why_size, "the event loop cannot be made. Raise the limit of open files");
         return TN_ERROR_IO;
     }
@@ -414,7 +415,7 @@ void tn__node_discard(struct tn_node *node)
             node->front.on_stop(node->front.context);
         }
         close_handles(node);
-        uv_run(&node->loop, UV_RUN_DEFAULT);
+        tn__loop_run(&node->loop);
     }
     if (node->front.context != NULL) {
         node->front.free(node->front.context);

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/crc32c.h"
+#include "node/node_loop.h"
 #include "os/clock.h"
 #include "os/entropy.h"
 
@@ -206,13 +207,13 @@ int tn__lobby_wait(struct tn__lobby *lobby, const struct tn__lobby_wait *wait, s
     } else {
         uv_timer_start(&lobby->timer, on_look, 0, LOOK_MS);
         tn__peers_start(lobby->peers);
-        uv_run(&lobby->loop, UV_RUN_DEFAULT);
+        tn__loop_run(&lobby->loop);
         on_turn(&lobby->turn);
     }
     uv_close((uv_handle_t *)&lobby->timer, NULL);
     stop_clients(lobby);
     tn__peers_close(lobby->peers, wait->linger_ms);
-    uv_run(&lobby->loop, UV_RUN_DEFAULT); /* until these handles are closed */
+    tn__loop_run(&lobby->loop); /* until these handles are closed */
     free_clients(lobby->node);
     lobby->peers = NULL;
     lobby->wait = NULL;
@@ -222,7 +223,7 @@ int tn__lobby_wait(struct tn__lobby *lobby, const struct tn__lobby_wait *wait, s
 int tn__lobby_open(struct tn__lobby *lobby, struct tn_node *node)
 {
     int error = tn__entropy_draw(&lobby->random, sizeof(lobby->random));
-    if (error != 0 || uv_loop_init(&lobby->loop) != 0) {
+    if (error != 0 || tn__loop_init(&lobby->loop) != 0) {
         return TN_ERROR_IO;
     }
     lobby->node = node;
@@ -232,7 +233,7 @@ int tn__lobby_open(struct tn__lobby *lobby, struct tn_node *node)
 
 void tn__lobby_close(struct tn__lobby *lobby)
 {
-    uv_run(&lobby->loop, UV_RUN_DEFAULT);
+    tn__loop_run(&lobby->loop);
     lobby->node->net->loop = &lobby->node->loop;
     int status = uv_loop_close(&lobby->loop);
     tn_assert(status == 0);
