@@ -53,7 +53,7 @@ run: setup ## three nodes on loopback, live, until Ctrl-C or for DURATION=n seco
 	@DURATION='$(DURATION)' exec tools/run.sh
 
 # A test that needs a package of the set "test" is skipped where that can't be installed.
-test: $(if $(ONLY),setup,build) ## the quick set of tests; ONLY=pattern builds and runs some of any set
+test: $(if $(ONLY),setup,build) ## the quick set of tests; ONLY=pattern: some of any set
 	@$(FOR_TESTS)
 	@tools/setup.sh test $(if $(filter-out test,$(SETS)),ci) || true
 	@tools/unpack.sh etcd || true

@@ -1,8 +1,8 @@
 /* The lobby: where a node meets other nodes before it opens (node_join.c, a takeover from etcd).
  *
  * The node has its options and certificates, but no id and no data. A loop of the lobby's own runs
- * while the caller waits (node_loop.h). The peers (net/peers.h) carry frames, with the node's TLS or key.
- * The client port tells what the node waits for (api_waiting.c).
+ * while the caller waits (node_loop.h). The peers (net/peers.h) carry frames, with the node's TLS
+ * or key. The client port tells what the node waits for (api_waiting.c).
  *
  *   open --> wait, wait ... --> close */
 #ifndef TN_NODE_NODE_LOBBY_H

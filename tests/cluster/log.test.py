@@ -48,8 +48,8 @@ SHIM = str(cluster.BUILD / "tests" / "slow_disk.so")
 
 
 def has_own_mounts():
-    """Another test's new mount namespace would keep a copy of each mount that it sees. After a power
-    cut the next mount would then get the same file system, which is still shut down."""
+    """Another test's new mount namespace would keep a copy of each mount that it sees. After a
+    power cut the next mount would then get the same file system, which is still shut down."""
     return ctypes.CDLL(None).unshare(CLONE_NEWNS) == 0 and \
         cluster.run(["mount", "--make-rprivate", "/"])[0] == 0
 

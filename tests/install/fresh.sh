@@ -6,7 +6,7 @@
 #
 # A further such system begins with nothing but make and an archive of the last commit. There `make
 # run`, `make test`, `make lint` and the load of Kubernetes must pass, and the forms are built. A
-# warning of the compiler is an error. The examples are cut out of the pages, so they run as printed.
+# compiler's warning is an error. The examples are cut out of the pages, so they run as printed.
 set -u
 cd "$(dirname "$0")/../.." || exit 1
 [ "$(id -u)" -eq 0 ] || { echo "run it as root: it makes systems by debootstrap" >&2; exit 2; }

@@ -37,14 +37,21 @@ certificate c ca DNS:elsewhere.example 2
 certificate named ca DNS:elsewhere.example,DNS:c 2
 certificate any ca 'DNS:*,DNS:*.example,DNS:*.0.0.1,IP:127.0.0.2' 2
 certificate stranger stranger_ca "$here" 2
-certificate expired ca "$here" -1
 certificate second ca "$here" 2
+
+# Only this command of openssl takes dates of the past in all its versions.
+: >index
+printf '%s\n' '[ca]' default_ca=it '[it]' database=index default_md=sha256 new_certs_dir=. \
+    rand_serial=yes copy_extensions=copy policy=any '[any]' commonName=supplied >ca.cnf
+openssl req -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=expired \
+    -addext "subjectAltName=$here" -keyout expired.key -out expired.csr 2>/dev/null
+openssl ca -config ca.cnf -cert ca.pem -keyfile ca.key -batch -notext -in expired.csr \
+    -startdate 20200101000000Z -enddate 20200102000000Z -out expired.pem 2>/dev/null
 
 list() { # name revoked certificates...
     list=$1
     shift
     : >index
-    printf '[ca]\ndefault_ca=it\n[it]\ndatabase=index\ndefault_md=sha256\n' >ca.cnf
     for revoked in "$@"; do
         openssl ca -config ca.cnf -cert ca.pem -keyfile ca.key -revoke "$revoked.pem" 2>/dev/null
     done
