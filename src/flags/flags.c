@@ -350,26 +350,32 @@ static bool read_flags(struct tn__flags *options, int argc, char **argv)
     return true;
 }
 
-/* The name of an option's variable. */
-static void name_variable(const struct tn__flags_program *program, size_t index,
+/* The name of an option's variable with this prefix. */
+static void name_variable(const char *prefix, const struct tn__flag *option,
                           char name[VARIABLE_BYTES])
 {
-    const struct tn__flag *option = &program->options[index];
-    int length = snprintf(name, VARIABLE_BYTES, "%s",
-                          option->environment == NULL ? program->environment : option->environment);
+    int length = snprintf(name, VARIABLE_BYTES, "%s", prefix);
     for (const char *at = option->name; *at != '\0' && length < VARIABLE_BYTES - 1; at++) {
         name[length++] = *at == '-' ? '_' : (char)(*at >= 'a' && *at <= 'z' ? *at - 32 : *at);
     }
     name[length] = '\0';
 }
 
-static bool is_variable(const struct tn__flags_program *program, const char *variable)
+static bool is_variable_of(const char *prefix, const struct tn__flag *option, const char *variable)
 {
     char name[VARIABLE_BYTES];
     size_t length = strcspn(variable, "=");
+    name_variable(prefix, option, name);
+    return strlen(name) == length && memcmp(name, variable, length) == 0;
+}
+
+static bool is_variable(const struct tn__flags_program *program, const char *variable)
+{
     for (size_t i = 0; i < program->options_count; i++) {
-        name_variable(program, i, name);
-        if (strlen(name) == length && memcmp(name, variable, length) == 0) {
+        const struct tn__flag *option = &program->options[i];
+        if (is_variable_of(program->environment, option, variable) ||
+            (option->environment != NULL &&
+             is_variable_of(option->environment, option, variable))) {
             return true;
         }
     }
@@ -401,14 +407,16 @@ const char *tn__flags_unknown_variable(const struct tn__flags_program *program, 
     return NULL;
 }
 
-static bool read_variable(struct tn__flags *options, size_t index)
+static bool read_variable(struct tn__flags *options, size_t index, const char *prefix)
 {
     const struct tn__flag *option = &options->program->options[meant(options, index)];
     char name[VARIABLE_BYTES];
-    name_variable(options->program, index, name);
+    name_variable(prefix, &options->program->options[index], name);
     const char *text = getenv(name);
-    bool hidden = meant(options, index) != index && /* by the program's own variable, or a flag */
-                  options->values[meant(options, index)].source >= TN_FROM_ENVIRONMENT;
+    /* The first variable of an option counts. A flag also hides those of its other names. */
+    enum tn__flag_source source = options->values[meant(options, index)].source;
+    bool hidden =
+        source == TN_FROM_ENVIRONMENT || (source == TN_FROM_FLAG && meant(options, index) != index);
     if (text == NULL || *text == '\0' || hidden) {
         return true;
     }
@@ -430,11 +438,18 @@ static bool read_variable(struct tn__flags *options, size_t index)
     return true;
 }
 
+/* The program's own variables come first, so they override those of another program. */
 static bool read_environment(struct tn__flags *options)
 {
-    for (size_t i = 0; options->program->environment != NULL && i < options->program->options_count;
-         i++) {
-        if (known_here(options, i) && !read_variable(options, i)) {
+    const struct tn__flags_program *program = options->program;
+    for (size_t i = 0; program->environment != NULL && i < program->options_count; i++) {
+        if (known_here(options, i) && !read_variable(options, i, program->environment)) {
+            return false;
+        }
+    }
+    for (size_t i = 0; i < program->options_count; i++) {
+        const char *prefix = program->options[i].environment;
+        if (prefix != NULL && known_here(options, i) && !read_variable(options, i, prefix)) {
             return false;
         }
     }

@@ -54,7 +54,7 @@ struct tn__flag {
     uint64_t most;     /* 0: no bound */
     const char *choices;
     /* For options of another program, in whose place this one is started. */
-    const char *environment; /* the prefix of its variable; NULL: that of this program */
+    const char *environment; /* the prefix of a second, weaker variable; NULL: it has none */
     const char *means;       /* it is another name of this option, which has the value */
     bool unused;             /* it is accepted and has no effect: the help says why */
     bool refused;  /* only its fallback is accepted: the help says what to do instead of others */

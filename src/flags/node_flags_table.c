@@ -322,7 +322,8 @@ const struct tn__flags_program tn__daemon_program = {
     .environment = "TENURED_",
     .others =
         "tenured can be started in the place of etcd. It knows these options of etcd, also as\n"
-        "environment variables: ETCD_INITIAL_CLUSTER for --initial-cluster.\n",
+        "environment variables: ETCD_INITIAL_CLUSTER or TENURED_INITIAL_CLUSTER for\n"
+        "--initial-cluster.\n",
     .options = option_table,
     .options_count = FLAGS_COUNT,
     .epilogue =
