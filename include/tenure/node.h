@@ -73,6 +73,13 @@ struct tn_node_table {
     struct tn_lease_table_options options;
 };
 
+/* Which user of the key-value store a client's certificate names, if the client sends no token. */
+enum tn_certificate_user {
+    TN_CERTIFICATE_USER_NAME = 0,    /* its first common name, or else its first DNS name */
+    TN_CERTIFICATE_USER_COMMON_NAME, /* its last common name, as etcd with --client-cert-auth */
+    TN_CERTIFICATE_USER_NONE,        /* none, as etcd without that option */
+};
+
 /* TLS certificates, as PEM files. If the first three are NULL, connections have no TLS. Otherwise
  * both sides of a connection must show a certificate that was issued by a CA in `ca_file`. Only for
  * clients `ca_file` can be NULL alone: then they show no certificate, and have no names. The side
@@ -269,6 +276,10 @@ struct tn_node_options {
     /* Connections that one client may have at once. A client is the name in its certificate, or
      * else its address. [all that the node has: see docs/api.md] */
     uint64_t client_connections_max;
+    /* 1: each request at `listen_client` but the probes needs a login, by a user's password or by a
+     * certificate (docs/api.md, "Logins"). It needs `store`, which has the users. [0] */
+    uint32_t client_login_required;
+    uint32_t client_certificate_user; /* enum tn_certificate_user. [TN_CERTIFICATE_USER_NAME] */
 };
 
 /* Set options from the command line of your program, with the flags of tenured(8): --name, --peers,
