@@ -279,6 +279,14 @@ static bool check_authority(struct tn__flags *flags, const char *option, const c
                             authority);
 }
 
+/* In etcd, --trusted-ca-file admits clients, and only --client-cert-auth makes them users. */
+static enum tn_certificate_user take_certificate_user(const struct tn__flags *flags)
+{
+    return !tn__flag_given(flags, "trusted-ca-file")    ? TN_CERTIFICATE_USER_NAME
+           : tn__flag_switch(flags, "client-cert-auth") ? TN_CERTIFICATE_USER_COMMON_NAME
+                                                        : TN_CERTIFICATE_USER_NONE;
+}
+
 /* etcd's default directory is used if it is there, and tenured's own is not. */
 static void choose_directory(struct tn__node_flags *read, const struct tn_node_options *options)
 {
@@ -305,6 +313,7 @@ bool tn__etcd_flags_take(struct tn__node_flags *read, struct tn_node_options *op
     struct tn__flags *flags = &read->flags;
     report_unused(flags);
     choose_directory(read, options);
+    options->client_certificate_user = take_certificate_user(flags);
     options->tls_version_min = take_version(flags, "tls-min-version");
     options->tls_version_max = take_version(flags, "tls-max-version");
     if (tn__flag_given(flags, "initial-cluster")) {

@@ -381,6 +381,7 @@ uint32_t tn__kv_rights(const struct tn__kv *kv);
 struct tn__kv_login {
     char hash[TN_KV_HASH_BYTES_MAX + 1]; /* of the password; "": there is no such user, or it has
                                             no password */
+    bool is_known;                       /* there is such a user */
     uint64_t since; /* the password was set by this change of users and roles: unique */
     uint8_t secret[TN_KV_SECRET_BYTES]; /* equal at all members; another one after each enabling */
 };

@@ -482,6 +482,7 @@ bool tn__kv_login(const struct tn__kv *kv, struct tn__span user, struct tn__kv_l
     }
     memcpy(login->secret, state->secret.at, sizeof(login->secret));
     if (known != NULL) {
+        login->is_known = true;
         login->since = known->since;
         if (known->hash.count > 0) {
             memcpy(login->hash, known->hash.at, known->hash.count);

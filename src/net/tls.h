@@ -91,6 +91,9 @@ void tn__tls_taken(struct tn__tls *tls);
  * showed no certificate, or one without either. 256 bytes hold every name. */
 void tn__tls_subject(const struct tn__tls *tls, char *text, size_t text_size);
 
+/* The last common name of that certificate, which is the one that Go reads; "": there is none. */
+void tn__tls_common_name(const struct tn__tls *tls, char *text, size_t text_size);
+
 /* Is the other side's certificate for `host` or for the member `name`? For `host`, see
  * tls_trust.h. For `name`, an alternative name or the common name counts. Without a certificate:
  * no. */

@@ -62,6 +62,21 @@ void tn__tls_subject(const struct tn__tls *tls, char *text, size_t text_size)
     }
 }
 
+void tn__tls_common_name(const struct tn__tls *tls, char *text, size_t text_size)
+{
+    tn_assert(text_size > 0);
+    text[0] = '\0';
+    const X509 *certificate = SSL_get0_peer_certificate(tls->ssl);
+    if (certificate == NULL) {
+        return;
+    }
+    const X509_NAME *subject = X509_get_subject_name(certificate);
+    for (int at = -1; (at = X509_NAME_get_index_by_NID(subject, NID_commonName, at)) >= 0;) {
+        text[0] = '\0';
+        take_name(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)), text, text_size);
+    }
+}
+
 bool tn__tls_made_out_to(const struct tn__tls *tls, const char *host, const char *name)
 {
     tn_assert(name[0] != '\0');

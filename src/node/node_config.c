@@ -558,6 +558,16 @@ static int take_store(const struct context *context)
         options->store_txn_ops_max > TN_STORE_TXN_OPS_MAX) {
         return refuse(context, "store_request_bytes_max: at most 10 MiB; store_txn_ops_max: 10000");
     }
+    if (options->client_login_required != 0 && options->store == 0) {
+        return refuse(context, "client_login_required (--require-login): the users are in the "
+                               "key-value store, which needs a data directory");
+    }
+    if (options->client_certificate_user > TN_CERTIFICATE_USER_NONE) {
+        return refuse(context, "client_certificate_user: %u is no enum tn_certificate_user",
+                      options->client_certificate_user);
+    }
+    config->login_required = options->client_login_required != 0;
+    config->certificate_user = (enum tn_certificate_user)options->client_certificate_user;
     config->store = options->store != 0;
     config->store_request_bytes_max =
         (uint32_t)given_or(options->store_request_bytes_max, STORE_REQUEST_BYTES_DEFAULT);

@@ -93,7 +93,9 @@ struct tn__node_config {
     struct tn__node_tls_files peer_tls;
     struct tn__node_tls_files client_tls;
     char permissions_file[1024]; /* "": every client may do everything */
-    bool store;                  /* the client API serves a key-value store */
+    bool login_required;
+    enum tn_certificate_user certificate_user;
+    bool store; /* the client API serves a key-value store */
     uint64_t store_bytes_max;
     uint32_t store_request_bytes_max;
     uint32_t store_txn_ops_max;

@@ -49,7 +49,7 @@ void tn__etcd_serve_user(struct tn__etcd_call *call)
     bool is_on;
     tn_assert(call->state == TN_ETCD_SERVED && call->client.user.count == 0);
     bool has_token = call->token != NULL && call->token[0] != '\0';
-    if (!has_token || (call->route->traits & TN_ETCD_OPEN) != 0) {
+    if (!has_token || ((call->route->traits & TN_ETCD_OPEN) != 0 && !tn__etcd_needs_user(call))) {
         const char *name = call->certified_user != NULL ? call->certified_user : "";
         size_t count = strlen(name);
         if (count <= TN_KV_USER_BYTES_MAX) {
@@ -70,15 +70,61 @@ void tn__etcd_serve_user(struct tn__etcd_call *call)
     }
 }
 
-bool tn__etcd_may_administer(struct tn__etcd_call *call)
+/* ---- The right of a call --------------------------------------------------------------------- */
+
+bool tn__etcd_needs_user(const struct tn__etcd_call *call)
 {
+    return tn__access_decide(call->route->right, call->policy, TN_USER_UNCHECKED) ==
+           TN_ACCESS_CHECK_USER;
+}
+
+static enum tn__access_user classify_user(const struct tn__etcd_call *call)
+{
+    struct tn__kv_login login;
+    tn_assert(call->service->is_open);
     tn__etcd_lock(call->service);
+    bool is_on = tn__kv_login(call->service->kv, call->client.user, &login);
     enum tn__etcd_error error = tn__kv_may_administer(call->service->kv, &call->client);
     tn__etcd_unlock(call->service);
-    if (error != TN_ETCD_ERROR_NONE) {
-        tn__etcd_fail(call, error);
+    return !is_on                                 ? TN_USER_AUTH_OFF
+           : error == TN_ETCD_ERROR_NONE          ? TN_USER_ROOT
+           : error == TN_ETCD_ERROR_USER_EMPTY    ? TN_USER_ANONYMOUS
+           : error == TN_ETCD_ERROR_INVALID_TOKEN ? TN_USER_STALE
+           : login.is_known                       ? TN_USER_ORDINARY
+                                                  : TN_USER_UNKNOWN;
+}
+
+enum tn__access_verdict tn__etcd_access(const struct tn__etcd_call *call)
+{
+    return tn__access_decide(call->route->right, call->policy,
+                             tn__etcd_needs_user(call) ? classify_user(call) : TN_USER_UNCHECKED);
+}
+
+void tn__etcd_deny(struct tn__etcd_call *call, enum tn__access_verdict verdict)
+{
+    uint32_t unauthenticated = tn__etcd_error_code(TN_ETCD_ERROR_INVALID_TOKEN);
+    tn_assert(verdict != TN_ACCESS_GRANTED && verdict != TN_ACCESS_CHECK_USER);
+    if (verdict == TN_ACCESS_AUTH_OFF) {
+        tn__etcd_refuse(call, unauthenticated,
+                        "this member runs with --require-login, but authentication is off. Run: "
+                        "tenure user add root; tenure user grant root root; tenure auth enable");
+    } else if (verdict == TN_ACCESS_NO_LOGIN && call->policy.requires_login) {
+        /* etcd's text, by which its clients know to log in, with the code of HTTP status 401. */
+        tn__etcd_refuse(call, unauthenticated, tn__etcd_error_text(TN_ETCD_ERROR_USER_EMPTY));
+    } else {
+        tn__etcd_fail(call, verdict == TN_ACCESS_NO_LOGIN      ? TN_ETCD_ERROR_USER_EMPTY
+                            : verdict == TN_ACCESS_STALE_LOGIN ? TN_ETCD_ERROR_INVALID_TOKEN
+                                                               : TN_ETCD_ERROR_PERMISSION_DENIED);
     }
-    return error == TN_ETCD_ERROR_NONE;
+}
+
+bool tn__etcd_authorize(struct tn__etcd_call *call)
+{
+    enum tn__access_verdict verdict = tn__etcd_access(call);
+    if (verdict != TN_ACCESS_GRANTED) {
+        tn__etcd_deny(call, verdict);
+    }
+    return verdict == TN_ACCESS_GRANTED;
 }
 
 /* ---- Passwords ------------------------------------------------------------------------------- */
@@ -156,7 +202,7 @@ void tn__etcd_authenticate(struct tn__etcd_call *call)
 
 static void change_auth(struct tn__etcd_call *call, enum tn__kv_command command)
 {
-    tn_assert((call->route->traits & TN_ETCD_WRITES) != 0);
+    tn_assert(call->route->right == TN_RIGHT_USERS);
     tn__etcd_execute(call, command, &tn__etcd_header_response_type);
 }
 
@@ -182,14 +228,10 @@ static void set_password(struct tn__etcd_call *call, bool succeeded, const char 
 static const struct tn__etcd_family new_user_family = {.take_hash = propose_user};
 static const struct tn__etcd_family new_password_family = {.take_hash = set_password};
 
-/* A client that may not do it costs no hash. */
 void tn__etcd_user_add(struct tn__etcd_call *call)
 {
     struct tn__etcd_user_add_request *request = call->request;
     bool has_password = request->options == NULL || !request->options->no_password;
-    if (!tn__etcd_may_administer(call)) {
-        return;
-    }
     if (has_password) {
         ask_password(call, request->password, "", &new_user_family);
     } else {
@@ -202,9 +244,7 @@ void tn__etcd_user_add(struct tn__etcd_call *call)
 void tn__etcd_user_change_password(struct tn__etcd_call *call)
 {
     const struct tn__etcd_user_change_password_request *request = call->request;
-    if (tn__etcd_may_administer(call)) {
-        ask_password(call, request->password, "", &new_password_family);
-    }
+    ask_password(call, request->password, "", &new_password_family);
 }
 
 void tn__etcd_auth_enable(struct tn__etcd_call *call)
@@ -243,9 +283,8 @@ void tn__etcd_auth_status(struct tn__etcd_call *call)
 {
     struct tn__etcd_auth_status_response response;
     tn__etcd_lock(call->service);
-    enum tn__etcd_error error = tn__kv_may_administer(call->service->kv, &call->client);
     tn__kv_auth_status(call->service->kv, &call->arena, &response);
-    end_look(call, error, &tn__etcd_auth_status_response_type, &response.header);
+    end_look(call, TN_ETCD_ERROR_NONE, &tn__etcd_auth_status_response_type, &response.header);
 }
 
 void tn__etcd_user_get(struct tn__etcd_call *call)

@@ -11,6 +11,7 @@
  *   etcd_feed.c     wakes watchers when the store changes; etcd_index.c finds them
  *   etcd_watch.c    streams of changes; etcd_events.c writes their events
  *   etcd_election.c locks and elections; etcd_leader.c finds and observes the leader of a name
+ *   access.c        the rights of routes, and which client has them
  *   etcd_auth.c     the user of a call; users, roles and logins
  *
  * Families take and give messages as structs, and do not know how these reach the client. The host
@@ -27,6 +28,7 @@
 #include "base/arena.h"
 #include "etcd/errors.h"
 #include "etcd/types.h"
+#include "service/access.h"
 #include "service/service.h"
 
 /* Messages of a call, without the bytes that they point to. */
@@ -34,12 +36,11 @@
 
 enum tn__etcd_trait {
     TN_ETCD_NEEDS_STORE = 1, /* the group must be open */
-    TN_ETCD_WRITES = 2,      /* needs the right to write (api_access.c) */
     TN_ETCD_STREAMS = 4,     /* the answer is a stream of results */
     TN_ETCD_FOLLOWS = 8,     /* it waits for changes of the store */
     TN_ETCD_LATEST = 16,     /* it is served once the store has all that is committed now */
-    TN_ETCD_OPEN = 32,       /* it needs no user, so a token is not looked at */
-    TN_ETCD_ALONE = 64,      /* without a leader, LATEST is what this member has */
+    TN_ETCD_OPEN = 32,       /* a token is ignored, unless the right depends on the user */
+    TN_ETCD_ALONE = 64,      /* without a leader, this member's state counts as the latest */
     TN_ETCD_PROBE = 128,     /* it does not open the store */
 };
 
@@ -67,9 +68,10 @@ struct tn__etcd_route {
     const char *path;                    /* of the JSON API, below /v3/; NULL: it is not there */
     const struct tn__etcd_type *request; /* NULL: it has no fields, or the family reads messages */
     void (*serve)(struct tn__etcd_call *call); /* NULL: the host serves it */
-    uint8_t traits;                            /* of enum tn__etcd_trait, joined */
-    enum tn__kv_command command;               /* tn__etcd_change(): what the group executes */
-    const struct tn__etcd_type *response;      /* and what it answers */
+    enum tn__right right;
+    uint8_t traits;                       /* of enum tn__etcd_trait, joined */
+    enum tn__kv_command command;          /* tn__etcd_change(): what the group executes */
+    const struct tn__etcd_type *response; /* and what it answers */
     enum tn__etcd_hosted hosted;
 };
 
@@ -168,12 +170,12 @@ struct tn__etcd_family {
 
 /* What a call waits for. */
 enum tn__etcd_state {
-    TN_ETCD_NEW = 0,       /* for its request */
-    TN_ETCD_PARKED,        /* for the opening of the store */
-    TN_ETCD_FINDS_USER,    /* for a read, as its token is not known here */
-    TN_ETCD_CATCHES_UP,    /* for a read, as its route has TN_ETCD_LATEST */
-    TN_ETCD_SERVED,        /* for nothing but its client, a change of the store, or the time */
-    TN_ETCD_READS,         /* for a read of its family */
+    TN_ETCD_NEW = 0,    /* for its request */
+    TN_ETCD_PARKED,     /* for the opening of the store */
+    TN_ETCD_FINDS_USER, /* for a read, as its token is not known here */
+    TN_ETCD_CATCHES_UP, /* for a read: its route has TN_ETCD_LATEST, or it seems to lack the right */
+    TN_ETCD_SERVED,     /* for nothing but its client, a change of the store, or the time */
+    TN_ETCD_READS,      /* for a read of its family */
     TN_ETCD_CHECKS_RIGHTS, /* for a read, as its user seems to lack the rights for the command */
     TN_ETCD_PROPOSES,      /* for its command */
     TN_ETCD_RAISES_ALARM,  /* for the alarm NOSPACE, which is proposed instead of its command */
@@ -207,8 +209,9 @@ struct tn__etcd_call {
     tn_time deadline;           /* the client waits no longer; TN_TIME_NEVER: it has not said so */
     const char *api_version;    /* as the client has named it; NULL: it has not */
     const char *token;          /* as the client has sent it; NULL or "": none */
-    const char *certified_user; /* counts without a token: the name in a certificate, or NULL */
-    bool needs_leader;          /* the client wants an error from a member without a leader */
+    const char *certified_user; /* counts without a token: the user of a certificate, or NULL */
+    struct tn__access_policy policy;
+    bool needs_leader; /* the client wants an error from a member without a leader */
 
     struct tn__kv_client client;          /* a user, or none */
     void *request;                        /* its message; NULL: it has no fields */
@@ -313,7 +316,8 @@ const struct tn__etcd_route *tn__etcd_method_of(const char *name, size_t length,
 
 /* ---- etcd_auth.c ----------------------------------------------------------------------------- */
 
-/* May the client do what only the role `root` allows? If not, it is answered. */
-bool tn__etcd_may_administer(struct tn__etcd_call *call);
+/* Has the client the right of its route? If not, it is answered. The service checks this before a
+ * family begins. A family checks it again if it has read a later state since. */
+bool tn__etcd_authorize(struct tn__etcd_call *call);
 
 #endif

@@ -110,6 +110,15 @@ void tn__etcd_call_check(const struct tn__etcd_call *call);
 
 /* ---- etcd_auth.c ----------------------------------------------------------------------------- */
 
+/* Does the right of the call's route depend on its user? Then the store must be open. */
+bool tn__etcd_needs_user(const struct tn__etcd_call *call);
+
+/* The verdict for a call that has its user, by the state that this member has now. */
+enum tn__access_verdict tn__etcd_access(const struct tn__etcd_call *call);
+
+/* Answer a verdict that is a refusal. */
+void tn__etcd_deny(struct tn__etcd_call *call, enum tn__access_verdict verdict);
+
 /* Find the user of the call, and let the family serve it, or refuse its token. */
 void tn__etcd_serve_user(struct tn__etcd_call *call);
 

@@ -11,7 +11,6 @@
 #define HEALTH "grpc.health.v1.Health/"
 #define ROW_TYPE(message) &tn__etcd_##message##_type
 #define STORE TN_ETCD_NEEDS_STORE
-#define WRITES (TN_ETCD_WRITES | TN_ETCD_NEEDS_STORE)
 #define STREAMS TN_ETCD_STREAMS
 #define LATEST TN_ETCD_LATEST
 #define OPEN TN_ETCD_OPEN
@@ -19,109 +18,121 @@
 #define ALONE TN_ETCD_ALONE
 #define FOLLOWS TN_ETCD_FOLLOWS
 
-#define ROUTE(method, path, request, serve, traits)                                                \
+#define ROUTE(method, path, request, serve, right, traits)                                         \
     {                                                                                              \
-        method, path, request, serve, traits, 0, NULL, TN_ETCD_HOSTED_NONE                         \
+        method, path, request, serve, TN_RIGHT_##right, traits, 0, NULL, TN_ETCD_HOSTED_NONE       \
     }
 
 /* A method that has the group execute its request. */
-#define CHANGE(method, path, request, command, response)                                           \
+#define CHANGE(method, path, request, command, response, right)                                    \
     {                                                                                              \
-        method, path, request, tn__etcd_change, WRITES, command, ROW_TYPE(response),               \
-            TN_ETCD_HOSTED_NONE                                                                    \
+        method, path, request, tn__etcd_change, TN_RIGHT_##right, STORE, command,                  \
+            ROW_TYPE(response), TN_ETCD_HOSTED_NONE                                                \
     }
 
 /* A method that the host serves. */
-#define HOSTED(method, path, request, name, traits)                                                \
+#define HOSTED(method, path, request, name, right, traits)                                         \
     {                                                                                              \
-        method, path, request, NULL, traits, 0, NULL, TN_ETCD_HOSTED_##name                        \
+        method, path, request, NULL, TN_RIGHT_##right, traits, 0, NULL, TN_ETCD_HOSTED_##name      \
     }
 
 static const struct tn__etcd_route routes[] = {
-    ROUTE(ETCD "KV/Range", "kv/range", ROW_TYPE(range_request), tn__etcd_range, STORE),
-    CHANGE(ETCD "KV/Put", "kv/put", ROW_TYPE(put_request), TN_KV_PUT, put_response),
+    ROUTE(ETCD "KV/Range", "kv/range", ROW_TYPE(range_request), tn__etcd_range, READ, STORE),
+    CHANGE(ETCD "KV/Put", "kv/put", ROW_TYPE(put_request), TN_KV_PUT, put_response, WRITE),
     CHANGE(ETCD "KV/DeleteRange", "kv/deleterange", ROW_TYPE(delete_range_request),
-           TN_KV_DELETE_RANGE, delete_range_response),
-    ROUTE(ETCD "KV/Txn", "kv/txn", ROW_TYPE(txn_request), tn__etcd_txn, WRITES),
+           TN_KV_DELETE_RANGE, delete_range_response, WRITE),
+    ROUTE(ETCD "KV/Txn", "kv/txn", ROW_TYPE(txn_request), tn__etcd_txn, WRITE, STORE),
     CHANGE(ETCD "KV/Compact", "kv/compaction", ROW_TYPE(compaction_request), TN_KV_COMPACT,
-           compaction_response),
-    ROUTE(ETCD "KV/RangeStream", NULL, ROW_TYPE(range_request), tn__etcd_range_stream,
+           compaction_response, ROOT_WRITE),
+    ROUTE(ETCD "KV/RangeStream", NULL, ROW_TYPE(range_request), tn__etcd_range_stream, READ,
           STORE | STREAMS),
-    ROUTE(ETCD "Watch/Watch", "watch", NULL, tn__etcd_watch, STORE | STREAMS | FOLLOWS),
+    ROUTE(ETCD "Watch/Watch", "watch", NULL, tn__etcd_watch, READ, STORE | STREAMS | FOLLOWS),
     ROUTE(ETCD "Lease/LeaseGrant", "lease/grant", ROW_TYPE(lease_grant_request),
-          tn__etcd_lease_grant, WRITES),
+          tn__etcd_lease_grant, WRITE, STORE),
     CHANGE(ETCD "Lease/LeaseRevoke", "lease/revoke", ROW_TYPE(lease_revoke_request),
-           TN_KV_LEASE_REVOKE, lease_revoke_response),
-    ROUTE(ETCD "Lease/LeaseKeepAlive", "lease/keepalive", NULL, tn__etcd_lease_keep_alive,
-          WRITES | STREAMS | OPEN),
+           TN_KV_LEASE_REVOKE, lease_revoke_response, WRITE),
+    ROUTE(ETCD "Lease/LeaseKeepAlive", "lease/keepalive", NULL, tn__etcd_lease_keep_alive, WRITE,
+          STORE | STREAMS | OPEN),
     ROUTE(ETCD "Lease/LeaseTimeToLive", "lease/timetolive", ROW_TYPE(lease_time_to_live_request),
-          tn__etcd_lease_time_to_live, STORE),
-    ROUTE(ETCD "Lease/LeaseLeases", "lease/leases", NULL, tn__etcd_lease_leases,
+          tn__etcd_lease_time_to_live, READ, STORE),
+    ROUTE(ETCD "Lease/LeaseLeases", "lease/leases", NULL, tn__etcd_lease_leases, READ,
           STORE | LATEST | ALONE),
     HOSTED(ETCD "Cluster/MemberList", "cluster/member/list", ROW_TYPE(member_list_request),
-           MEMBER_LIST, STORE | OPEN),
+           MEMBER_LIST, READ, STORE | OPEN),
     HOSTED(ETCD "Cluster/MemberAdd", "cluster/member/add", ROW_TYPE(member_add_request), MEMBER_ADD,
-           WRITES | LATEST),
+           ROOT_WRITE, STORE | LATEST),
     HOSTED(ETCD "Cluster/MemberRemove", "cluster/member/remove", ROW_TYPE(member_id_request),
-           MEMBER_REMOVE, WRITES | LATEST),
+           MEMBER_REMOVE, ROOT_WRITE, STORE | LATEST),
     HOSTED(ETCD "Cluster/MemberUpdate", "cluster/member/update", ROW_TYPE(member_update_request),
-           MEMBER_UPDATE, WRITES | LATEST),
+           MEMBER_UPDATE, ROOT_WRITE, STORE | LATEST),
     HOSTED(ETCD "Cluster/MemberPromote", "cluster/member/promote", ROW_TYPE(member_id_request),
-           MEMBER_PROMOTE, WRITES | LATEST),
-    HOSTED(ETCD "Maintenance/Status", "maintenance/status", NULL, STATUS, OPEN),
+           MEMBER_PROMOTE, ROOT_WRITE, STORE | LATEST),
+    HOSTED(ETCD "Maintenance/Status", "maintenance/status", NULL, STATUS, READ, OPEN),
     CHANGE(ETCD "Maintenance/Alarm", "maintenance/alarm", ROW_TYPE(alarm_request), TN_KV_ALARM,
-           alarm_response),
-    HOSTED(ETCD "Maintenance/Hash", "maintenance/hash", NULL, HASH, STORE),
+           alarm_response, WRITE),
+    HOSTED(ETCD "Maintenance/Hash", "maintenance/hash", NULL, HASH, ROOT_READ, STORE | ALONE),
     HOSTED(ETCD "Maintenance/HashKV", "maintenance/hashkv", ROW_TYPE(hash_kv_request), HASH,
-           STORE | LATEST | ALONE),
-    HOSTED(ETCD "Maintenance/Snapshot", "maintenance/snapshot", NULL, SNAPSHOT, STORE | STREAMS),
+           ROOT_READ, STORE | LATEST | ALONE),
+    HOSTED(ETCD "Maintenance/Snapshot", "maintenance/snapshot", NULL, SNAPSHOT, ROOT_READ,
+           STORE | STREAMS | ALONE),
     ROUTE("tenure.Store/Import", "maintenance/import", &tn__kv_import_type, tn__etcd_import,
-          WRITES),
-    HOSTED(ETCD "Maintenance/Defragment", "maintenance/defragment", NULL, DEFRAGMENT, STORE),
+          ROOT_WRITE, STORE),
+    HOSTED(ETCD "Maintenance/Defragment", "maintenance/defragment", NULL, DEFRAGMENT, ROOT_READ,
+           STORE | ALONE),
     HOSTED(ETCD "Maintenance/MoveLeader", "maintenance/transfer-leadership",
-           ROW_TYPE(move_leader_request), MOVE_LEADER, WRITES),
-    ROUTE(LOCK "Lock", "lock/lock", ROW_TYPE(lock_request), tn__etcd_lock_name, WRITES | FOLLOWS),
-    ROUTE(LOCK "Unlock", "lock/unlock", ROW_TYPE(unlock_request), tn__etcd_unlock_name, WRITES),
+           ROW_TYPE(move_leader_request), MOVE_LEADER, ROOT_WRITE, STORE | LATEST | ALONE),
+    ROUTE(LOCK "Lock", "lock/lock", ROW_TYPE(lock_request), tn__etcd_lock_name, WRITE,
+          STORE | FOLLOWS),
+    ROUTE(LOCK "Unlock", "lock/unlock", ROW_TYPE(unlock_request), tn__etcd_unlock_name, WRITE,
+          STORE),
     ROUTE(ELECTION "Campaign", "election/campaign", ROW_TYPE(campaign_request), tn__etcd_campaign,
-          WRITES | FOLLOWS),
+          WRITE, STORE | FOLLOWS),
     ROUTE(ELECTION "Proclaim", "election/proclaim", ROW_TYPE(proclaim_request), tn__etcd_proclaim,
-          WRITES),
-    ROUTE(ELECTION "Leader", "election/leader", ROW_TYPE(leader_request), tn__etcd_leader,
+          WRITE, STORE),
+    ROUTE(ELECTION "Leader", "election/leader", ROW_TYPE(leader_request), tn__etcd_leader, READ,
           STORE | LATEST),
-    ROUTE(ELECTION "Observe", "election/observe", ROW_TYPE(leader_request), tn__etcd_observe,
+    ROUTE(ELECTION "Observe", "election/observe", ROW_TYPE(leader_request), tn__etcd_observe, READ,
           STORE | LATEST | STREAMS | FOLLOWS),
-    ROUTE(ELECTION "Resign", "election/resign", ROW_TYPE(resign_request), tn__etcd_resign, WRITES),
+    ROUTE(ELECTION "Resign", "election/resign", ROW_TYPE(resign_request), tn__etcd_resign, WRITE,
+          STORE),
     ROUTE(ETCD "Auth/Authenticate", "auth/authenticate", ROW_TYPE(authenticate_request),
-          tn__etcd_authenticate, STORE | LATEST | OPEN),
-    ROUTE(ETCD "Auth/AuthStatus", "auth/status", NULL, tn__etcd_auth_status, STORE | LATEST),
-    ROUTE(ETCD "Auth/AuthEnable", "auth/enable", NULL, tn__etcd_auth_enable, WRITES),
-    CHANGE(ETCD "Auth/AuthDisable", "auth/disable", NULL, TN_KV_AUTH_DISABLE, header_response),
+          tn__etcd_authenticate, PUBLIC, STORE | LATEST | OPEN),
+    ROUTE(ETCD "Auth/AuthStatus", "auth/status", NULL, tn__etcd_auth_status, ROOT_READ,
+          STORE | LATEST),
+    ROUTE(ETCD "Auth/AuthEnable", "auth/enable", NULL, tn__etcd_auth_enable, USERS, STORE),
+    CHANGE(ETCD "Auth/AuthDisable", "auth/disable", NULL, TN_KV_AUTH_DISABLE, header_response,
+           USERS),
     ROUTE(ETCD "Auth/UserAdd", "auth/user/add", ROW_TYPE(user_add_request), tn__etcd_user_add,
-          WRITES | LATEST),
+          USERS, STORE | LATEST),
     ROUTE(ETCD "Auth/UserChangePassword", "auth/user/changepw",
-          ROW_TYPE(user_change_password_request), tn__etcd_user_change_password, WRITES | LATEST),
+          ROW_TYPE(user_change_password_request), tn__etcd_user_change_password, USERS,
+          STORE | LATEST),
     CHANGE(ETCD "Auth/UserDelete", "auth/user/delete", ROW_TYPE(user_request), TN_KV_USER_DELETE,
-           header_response),
+           header_response, USERS),
     CHANGE(ETCD "Auth/UserGrantRole", "auth/user/grant", ROW_TYPE(user_grant_role_request),
-           TN_KV_USER_GRANT_ROLE, header_response),
+           TN_KV_USER_GRANT_ROLE, header_response, USERS),
     CHANGE(ETCD "Auth/UserRevokeRole", "auth/user/revoke", ROW_TYPE(user_revoke_role_request),
-           TN_KV_USER_REVOKE_ROLE, header_response),
-    ROUTE(ETCD "Auth/UserGet", "auth/user/get", ROW_TYPE(user_request), tn__etcd_user_get,
+           TN_KV_USER_REVOKE_ROLE, header_response, USERS),
+    ROUTE(ETCD "Auth/UserGet", "auth/user/get", ROW_TYPE(user_request), tn__etcd_user_get, READ,
           STORE | LATEST),
-    ROUTE(ETCD "Auth/UserList", "auth/user/list", NULL, tn__etcd_user_list, STORE | LATEST),
+    ROUTE(ETCD "Auth/UserList", "auth/user/list", NULL, tn__etcd_user_list, ROOT_READ,
+          STORE | LATEST),
     CHANGE(ETCD "Auth/RoleAdd", "auth/role/add", ROW_TYPE(role_add_request), TN_KV_ROLE_ADD,
-           header_response),
+           header_response, USERS),
     CHANGE(ETCD "Auth/RoleDelete", "auth/role/delete", ROW_TYPE(role_request), TN_KV_ROLE_DELETE,
-           header_response),
+           header_response, USERS),
     CHANGE(ETCD "Auth/RoleGrantPermission", "auth/role/grant",
-           ROW_TYPE(role_grant_permission_request), TN_KV_ROLE_GRANT_PERMISSION, header_response),
+           ROW_TYPE(role_grant_permission_request), TN_KV_ROLE_GRANT_PERMISSION, header_response,
+           USERS),
     CHANGE(ETCD "Auth/RoleRevokePermission", "auth/role/revoke",
-           ROW_TYPE(role_revoke_permission_request), TN_KV_ROLE_REVOKE_PERMISSION, header_response),
-    ROUTE(ETCD "Auth/RoleGet", "auth/role/get", ROW_TYPE(role_request), tn__etcd_role_get,
+           ROW_TYPE(role_revoke_permission_request), TN_KV_ROLE_REVOKE_PERMISSION, header_response,
+           USERS),
+    ROUTE(ETCD "Auth/RoleGet", "auth/role/get", ROW_TYPE(role_request), tn__etcd_role_get, READ,
           STORE | LATEST),
-    ROUTE(ETCD "Auth/RoleList", "auth/role/list", NULL, tn__etcd_role_list, STORE | LATEST),
-    HOSTED(HEALTH "Check", NULL, ROW_TYPE(health_request), HEALTH_CHECK, PROBE),
-    HOSTED(HEALTH "Watch", NULL, ROW_TYPE(health_request), HEALTH_WATCH, STREAMS | PROBE),
+    ROUTE(ETCD "Auth/RoleList", "auth/role/list", NULL, tn__etcd_role_list, ROOT_READ,
+          STORE | LATEST),
+    HOSTED(HEALTH "Check", NULL, ROW_TYPE(health_request), HEALTH_CHECK, PUBLIC, PROBE),
+    HOSTED(HEALTH "Watch", NULL, ROW_TYPE(health_request), HEALTH_WATCH, PUBLIC, STREAMS | PROBE),
 };
 
 /* What etcd has and this server does not offer. */

@@ -266,10 +266,27 @@ static void propose_command(struct tn__etcd_call *call, bool is_latest)
     tn__etcd_propose_in_turn(&call->ask);
 }
 
-static void enter_family(struct tn__etcd_call *call)
+static bool needs_open_store(const struct tn__etcd_call *call)
+{
+    return (call->route->traits & TN_ETCD_NEEDS_STORE) != 0 || tn__etcd_needs_user(call);
+}
+
+/* A member that lags may not know a new user or role, so only the latest state refuses. While a
+ * login is required, an anonymous client is refused without that read. */
+static void enter_family(struct tn__etcd_call *call, bool is_latest)
 {
     const struct tn__etcd_route *route = call->route;
-    tn_assert(call->service->is_open || (route->traits & TN_ETCD_NEEDS_STORE) == 0);
+    tn_assert(call->service->is_open || !needs_open_store(call));
+    enum tn__access_verdict verdict = tn__etcd_access(call);
+    if (verdict != TN_ACCESS_GRANTED) {
+        bool is_anonymous = call->client.user.count == 0;
+        if (is_latest || (call->policy.requires_login && is_anonymous)) {
+            tn__etcd_deny(call, verdict);
+        } else {
+            tn__etcd_await_latest(call, TN_ETCD_CATCHES_UP);
+        }
+        return;
+    }
     tn_assert((route->serve == NULL) == (route->hosted != TN_ETCD_HOSTED_NONE));
     if (route->serve != NULL) {
         route->serve(call);
@@ -295,7 +312,7 @@ static void on_asked(struct tn__etcd_ask *ask, enum tn__etcd_error error)
     } else if (state == TN_ETCD_FINDS_USER) {
         tn__etcd_find_user(call);
     } else if (state == TN_ETCD_CATCHES_UP) {
-        enter_family(call);
+        enter_family(call, true);
     } else if (state == TN_ETCD_CHECKS_RIGHTS) {
         propose_command(call, true);
     } else {
@@ -425,7 +442,7 @@ void tn__etcd_serve_route(struct tn__etcd_call *call)
     if ((traits & TN_ETCD_LATEST) != 0 && !may_be_old) {
         tn__etcd_await_latest(call, TN_ETCD_CATCHES_UP);
     } else {
-        enter_family(call);
+        enter_family(call, may_be_old);
     }
 }
 
@@ -442,8 +459,7 @@ static void serve_call(struct tn__etcd_call *call)
         tn__etcd_fail(call, obstacle);
     } else if (!take_request(call)) {
         /* It is answered. */
-    } else if ((call->route->traits & TN_ETCD_NEEDS_STORE) != 0 &&
-               service->member.opening != TN_ETCD_OPENING_OVER) {
+    } else if (needs_open_store(call) && service->member.opening != TN_ETCD_OPENING_OVER) {
         call->state = TN_ETCD_PARKED;
     } else {
         tn__etcd_serve_user(call);

@@ -3,6 +3,7 @@
 
 With PICTURES=FOLDER in the environment, each view is saved there at both widths."""
 # timeout: 600
+import contextlib
 import os
 import pathlib
 import re
@@ -11,6 +12,7 @@ import sys
 import tempfile
 import threading
 import time
+import urllib.error
 import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "house"))
@@ -279,7 +281,12 @@ def few_rights():
 
 def failures():
     def move_leader():
-        cluster.run([cluster.TENURE, "leader", "drop", "--endpoints", members.endpoints])
+        for index in range(3):
+            member = Member(members, index)
+            member.token = first.token
+            with contextlib.suppress(urllib.error.HTTPError):  # it does not lead
+                member.send("/v1/leader", {"group": 65534})
+                break
         return cluster.wait_for(lambda: " after " in events("leader")[0]["text"], 5)
 
     window.go("#overview")

@@ -229,8 +229,10 @@ static void begin_read(struct tn__etcd_call *call)
 
 static void read_and_answer(struct tn__api_call *request, const struct question *question)
 {
-    static const struct tn__etcd_route route = {
-        .path = "health", .serve = begin_read, .traits = TN_ETCD_OPEN | TN_ETCD_PROBE};
+    static const struct tn__etcd_route route = {.path = "health",
+                                                .serve = begin_read,
+                                                .right = TN_RIGHT_PUBLIC,
+                                                .traits = TN_ETCD_OPEN | TN_ETCD_PROBE};
     struct tn__etcd_call *call = tn__etcd_http_call(request, &route);
     if (call == NULL) {
         return;

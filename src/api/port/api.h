@@ -7,6 +7,7 @@
  *   api_exchange.c  requests over HTTP/2, each as a connection of its own
  *   api_routes.c    from a request to the function that serves it; fields, errors
  *   api_access.c    what a client may do: web pages, permissions
+ *   api_login.c     the user of a request that is not of etcd's API
  *   api_lock.c      acquire, renew, release, hand over; sessions                 C1-C8
  *   api_refusal.c   why a lock can't be had
  *   api_look.c      who, leases, status, metrics                                 L1
@@ -26,6 +27,7 @@
  *        |------- acquire, session ----> SESSION ---- holding over ----> READING
  *        |------- watch ----> WATCHING
  *        |------- a call of etcd's API ----> ETCD ---- answered ----> READING
+ *        |------- its right depends on the user ----> ETCD ----> AUTHORIZED ---- served as above
  *     READING ---- the first bytes are those of HTTP/2 ----> GRPC
  *     any ---- last answer written ----> ENDING ---- it has left ----> CLOSED
  *     any ---- error, end, limit ----> CLOSED
@@ -50,6 +52,7 @@
 #include "http/response.h"
 #include "locks/lease_clients.h"
 #include "node/node_internal.h"
+#include "service/access.h"
 
 /* ---- Bounds ------------------------------------------------------------------------------ */
 
@@ -136,6 +139,7 @@
 
 #define TN_API_ERROR_TABLE(X)                                                                      \
     X(BAD_REQUEST, "bad_request", 400)                                                             \
+    X(UNAUTHORIZED, "unauthorized", 401)                                                           \
     X(FORBIDDEN, "forbidden", 403)                                                                 \
     X(NOT_FOUND, "not_found", 404)                                                                 \
     X(NO_HOLDING, "no_holding", 404)                                                               \
@@ -195,6 +199,7 @@ enum tn__api_state {
     TN_API_SESSION,
     TN_API_WATCHING,
     TN_API_ETCD,
+    TN_API_AUTHORIZED, /* its request has passed api_login.c, and waits for its turn */
     TN_API_GRPC,
     TN_API_ENDING,
     TN_API_CLOSED,
@@ -251,6 +256,7 @@ struct tn__connection {
      * stands for it where clients are compared. */
     char client[TN_API_CLIENT_BYTES_MAX + 1];
     uint64_t client_key;
+    char user[TN_API_CLIENT_BYTES_MAX + 1]; /* of the store, named by the certificate; "": none */
     struct tn__http_request request;
 };
 
@@ -396,14 +402,6 @@ void tn__api_stream_end(struct tn__connection *connection);
 
 /* ---- api_routes.c: requests -------------------------------------------------------------- */
 
-/* What a route needs (api_access.c). The strictest is 0, so that an omission opens no route. */
-enum tn__api_right {
-    TN_API_RIGHT_OPERATE = 0, /* end and hand over locks of others */
-    TN_API_RIGHT_WRITE,       /* change the key-value store */
-    TN_API_RIGHT_LOCK,        /* acquire and renew */
-    TN_API_RIGHT_LOOK,
-};
-
 /* One request being served. Functions that find a fault have answered it when they return false. */
 struct tn__api_call {
     struct tn__connection *connection;
@@ -429,14 +427,30 @@ __attribute__((format(printf, 4, 5))) void tn__api_fail(struct tn__connection *c
  * TN_ERROR_CLOSED. */
 int tn__api_permissions_reload(struct tn_node *node, char *why, size_t why_size);
 
-/* May the connection's client change the key-value store? */
-bool tn__api_may_write(const struct tn__connection *connection);
+/* What the options allow the connection's client. `body`: of its request, or NULL. */
+struct tn__access_policy tn__api_policy(const struct tn__connection *connection,
+                                        const json_t *body);
+
+/* The token in the connection's request; "": none. */
+const char *tn__api_token(const struct tn__connection *connection);
 
 /* Why the connection has a spare place, for its client. */
 const char *tn__api_spare_refusal(const struct tn__connection *connection);
 
-/* May this request be served? `vital`: also on a spare place. If not, it is answered. */
-bool tn__api_may(struct tn__api_call *call, enum tn__api_right right, bool vital);
+enum tn__api_admission {
+    TN_API_REFUSED = 0, /* the request is answered */
+    TN_API_NEEDS_USER,  /* the service must check its user */
+    TN_API_ADMITTED,
+};
+
+/* May this request be served? `vital`: also on a spare place. */
+enum tn__api_admission tn__api_admit(struct tn__api_call *call, enum tn__right right, bool vital);
+
+/* ---- api_login.c ------------------------------------------------------------------------- */
+
+/* Have the service check the user of a request. Then the request is answered with an error, or its
+ * connection becomes AUTHORIZED and is queued. */
+void tn__api_check_user(struct tn__api_call *request, enum tn__right right);
 
 /* ---- api_routes.c: fields ---------------------------------------------------------------- */
 

@@ -1,9 +1,8 @@
-/* What a client may do at the client port. Each request passes tn__api_may() before it is served:
+/* What a client may do at the client port. Each request passes tn__api_admit() first:
  *
  *  1. Web pages may not call a node, unless they come from it (http/origin.h).
  *  2. On a spare place only what operators and monitors need is served.
- *  3. With a permission file, a client does what the file allows it (permissions.h). Every client
- *     may look, and may let go of what it has locked. */
+ *  3. The client needs the right of the route. service/access.h decides that. */
 #define _GNU_SOURCE
 #include <stdio.h>
 #include <string.h>
@@ -12,6 +11,7 @@
 #include "api/port/api.h"
 #include "api/port/permissions.h"
 #include "api/v3/etcd_host.h"
+#include "base/assert.h"
 #include "http/origin.h"
 
 /* ---- Web pages --------------------------------------------------------------------------- */
@@ -98,54 +98,54 @@ static bool refuse_pages(struct tn__api_call *call)
 
 /* ---- Permissions ------------------------------------------------------------------------- */
 
-bool tn__api_may_write(const struct tn__connection *connection)
+struct tn__access_policy tn__api_policy(const struct tn__connection *connection, const json_t *body)
 {
     const json_t *permissions = connection->api->permissions;
-    const char *client = connection->certified ? connection->client : "";
-    /* Only the prefix "" begins the name "". */
-    return permissions == NULL || tn__permissions_lock(permissions, client, "", 0);
+    struct tn__access_policy policy = {
+        .requires_login = connection->api->node->config.login_required,
+        .has_file = permissions != NULL,
+    };
+    if (policy.has_file && connection->certified) {
+        const char *client = connection->client;
+        const json_t *name = json_object_get(body, "name");
+        policy.is_listed = json_object_get(permissions, client) != NULL;
+        policy.may_lock = tn__permissions_lock(permissions, client, json_string_value(name),
+                                               json_string_length(name));
+        /* Only the prefix "" begins the name "". */
+        policy.may_write = tn__permissions_lock(permissions, client, "", 0);
+        policy.may_operate = tn__permissions_operate(permissions, client);
+    }
+    return policy;
 }
 
-static bool is_permitted(struct tn__api_call *call, enum tn__api_right right)
+const char *tn__api_token(const struct tn__connection *connection)
 {
-    const struct tn__connection *connection = call->connection;
-    const json_t *permissions = call->api->permissions;
-    if (permissions == NULL || right == TN_API_RIGHT_LOOK) {
-        return true;
-    }
-    const char *client = connection->certified ? connection->client : "";
-    if (right == TN_API_RIGHT_OPERATE) {
-        if (tn__permissions_operate(permissions, client)) {
-            return true;
-        }
-        tn__api_fail(
-            call->connection, TN_API_ERROR_FORBIDDEN, NULL,
-            "client \"%.64s\" may not end or hand over locks: the permission file does not "
-            "give it \"operate\"",
-            connection->client);
-        return false;
-    }
-    if (right == TN_API_RIGHT_WRITE) {
-        if (tn__api_may_write(connection)) {
-            return true;
-        }
-        tn__api_fail(
-            call->connection, TN_API_ERROR_FORBIDDEN, NULL,
-            "client \"%.64s\" may not change the key-value store: the permission file does "
-            "not give it \"locks\": [\"\"]",
-            connection->client);
-        return false;
-    }
+    const struct tn__http_request *request = &connection->request;
+    return request->token[0] != '\0' ? request->token : request->authorization;
+}
+
+static void refuse_by_file(struct tn__api_call *call, enum tn__right right)
+{
+    struct tn__connection *connection = call->connection;
     const json_t *name = json_object_get(call->body, "name");
-    if (tn__permissions_lock(permissions, client, json_string_value(name),
-                             json_string_length(name))) {
-        return true;
+    if (right == TN_RIGHT_LOCK) {
+        tn__api_fail(connection, TN_API_ERROR_FORBIDDEN, NULL,
+                     "client \"%.64s\" may not lock \"%.64s\": the permission file lists no such "
+                     "name under its \"locks\"",
+                     connection->client, json_is_string(name) ? json_string_value(name) : "");
+    } else if (right == TN_RIGHT_OPERATE || right == TN_RIGHT_CLUSTER) {
+        tn__api_fail(connection, TN_API_ERROR_FORBIDDEN, NULL,
+                     "client \"%.64s\" may not %s: the permission file does not give it "
+                     "\"operate\"",
+                     connection->client,
+                     right == TN_RIGHT_OPERATE ? "end or hand over locks"
+                                               : "change the members or a leader");
+    } else {
+        tn__api_fail(connection, TN_API_ERROR_FORBIDDEN, NULL,
+                     "client \"%.64s\" may not change the key-value store: the permission file "
+                     "does not give it \"locks\": [\"\"]",
+                     connection->client);
     }
-    tn__api_fail(call->connection, TN_API_ERROR_FORBIDDEN, NULL,
-                 "client \"%.64s\" may not lock \"%.64s\": the permission file lists no such name "
-                 "under its \"locks\"",
-                 connection->client, json_is_string(name) ? json_string_value(name) : "");
-    return false;
 }
 
 const char *tn__api_spare_refusal(const struct tn__connection *connection)
@@ -160,18 +160,27 @@ const char *tn__api_spare_refusal(const struct tn__connection *connection)
                   "some, or send requests one after the other on one";
 }
 
-bool tn__api_may(struct tn__api_call *call, enum tn__api_right right, bool vital)
+enum tn__api_admission tn__api_admit(struct tn__api_call *call, enum tn__right right, bool vital)
 {
     struct tn__connection *connection = call->connection;
     if (!refuse_pages(call)) {
-        return false;
+        return TN_API_REFUSED;
     }
     if (connection->spare && !vital) {
         tn__api_fail(connection, (enum tn__api_error)connection->refusal, NULL, "%s",
                      tn__api_spare_refusal(connection));
-        return false;
+        return TN_API_REFUSED;
     }
-    return is_permitted(call, right);
+    enum tn__access_user user =
+        call->api->node->config.store ? TN_USER_UNCHECKED : TN_USER_AUTH_OFF;
+    enum tn__access_verdict verdict =
+        tn__access_decide(right, tn__api_policy(connection, call->body), user);
+    if (verdict == TN_ACCESS_GRANTED || verdict == TN_ACCESS_CHECK_USER) {
+        return verdict == TN_ACCESS_GRANTED ? TN_API_ADMITTED : TN_API_NEEDS_USER;
+    }
+    tn_assert(verdict == TN_ACCESS_NOT_IN_FILE); /* only a node with a store requires a login */
+    refuse_by_file(call, right);
+    return TN_API_REFUSED;
 }
 
 /* ---- The file ---------------------------------------------------------------------------- */

@@ -184,6 +184,13 @@ static void on_open(void *owner)
     struct tn__connection *connection = owner;
     char name[sizeof(connection->client)];
     tn__stream_subject(connection->stream, name, sizeof(name));
+    enum tn_certificate_user naming = connection->api->node->config.certificate_user;
+    const struct tn__tls *tls = tn__stream_tls(connection->stream);
+    if (naming == TN_CERTIFICATE_USER_NAME) {
+        memcpy(connection->user, name, strlen(name) + 1);
+    } else if (naming == TN_CERTIFICATE_USER_COMMON_NAME && tls != NULL) {
+        tn__tls_common_name(tls, connection->user, sizeof(connection->user));
+    }
     if (name[0] == '\0') {
         return;
     }
@@ -290,6 +297,7 @@ struct tn__connection *tn__api_open_inner(const struct tn__connection *carrier,
     inner->certified = carrier->certified;
     inner->client_key = carrier->client_key;
     memcpy(inner->client, carrier->client, sizeof(inner->client));
+    memcpy(inner->user, carrier->user, sizeof(inner->user));
     if (!take_place(inner)) {
         free(inner);
         return NULL;
@@ -363,6 +371,7 @@ static void look_at_limits(struct tn__connection *connection, tn_time now)
         }
         return;
     case TN_API_ETCD:
+    case TN_API_AUTHORIZED:
         if (tn__stream_has_ended(connection->stream)) {
             tn__stream_cut(connection->stream, TN_ERROR_CLOSED, "the other side closed");
         }

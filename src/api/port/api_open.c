@@ -133,7 +133,7 @@ static void stop_connection(struct tn__connection *connection, bool waits)
         return;
     }
     connection->request.keep_alive = false;
-    if (connection->state == TN_API_WAITING) {
+    if (connection->state == TN_API_WAITING || connection->state == TN_API_AUTHORIZED) {
         tn__api_fail(connection, TN_API_ERROR_STOPPING, NULL,
                      "this node is stopping: ask another one");
     } else if (connection->state == TN_API_SESSION) {

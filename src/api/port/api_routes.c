@@ -23,13 +23,15 @@ struct route {
     const char *path;
     void (*serve)(struct tn__api_call *call);
     const char *fields[FIELDS_MAX]; /* of the body or the query; NULL ends them */
-    uint8_t right;                  /* enum tn__api_right */
-    bool vital;                     /* served when there is no ordinary place left, too */
+    enum tn__right right;
+    bool vital; /* served when there is no ordinary place left, too */
 };
 
-#define LOOK TN_API_RIGHT_LOOK
-#define LOCK TN_API_RIGHT_LOCK
-#define OPERATE TN_API_RIGHT_OPERATE
+#define PUBLIC TN_RIGHT_PUBLIC
+#define READ TN_RIGHT_READ
+#define LOCK TN_RIGHT_LOCK
+#define OPERATE TN_RIGHT_OPERATE
+#define CLUSTER TN_RIGHT_CLUSTER
 
 static const struct route routes[] = {
     {TN__HTTP_POST,
@@ -40,30 +42,30 @@ static const struct route routes[] = {
      false},
     {TN__HTTP_POST, "/v1/renew", tn__api_renew, {"holding", "ttl_ms"}, LOCK, false},
     /* A client that lost its rights may still release its lock. */
-    {TN__HTTP_POST, "/v1/release", tn__api_release, {"holding"}, LOOK, false},
+    {TN__HTTP_POST, "/v1/release", tn__api_release, {"holding"}, READ, false},
     {TN__HTTP_POST, "/v1/hand-over", tn__api_hand_over, {"name", "table", "to"}, OPERATE, false},
     {TN__HTTP_POST, "/v1/force-release", tn__api_force_release, {"name", "table"}, OPERATE, false},
-    {TN__HTTP_GET, "/v1/who", tn__api_who, {"name", "table"}, LOOK, false},
-    {TN__HTTP_GET, "/v1/leases", tn__api_leases, {LEASES_FIELDS}, LOOK, false},
-    {TN__HTTP_GET, "/v1/locks", tn__api_leases, {LEASES_FIELDS}, LOOK, false},
-    {TN__HTTP_GET, "/v1/watch", tn__api_watch, {"name", "prefix", "table"}, LOOK, false},
-    {TN__HTTP_GET, "/v1/status", tn__api_status, {NULL}, LOOK, true},
-    {TN__HTTP_GET, "/v1/groups", tn__api_groups, {"after", "limit"}, LOOK, false},
-    {TN__HTTP_GET, "/v1/members", tn__api_members, {"ask"}, LOOK, true},
-    {TN__HTTP_GET, "/v1/events", tn__api_events, {NULL}, LOOK, false},
+    {TN__HTTP_GET, "/v1/who", tn__api_who, {"name", "table"}, READ, false},
+    {TN__HTTP_GET, "/v1/leases", tn__api_leases, {LEASES_FIELDS}, READ, false},
+    {TN__HTTP_GET, "/v1/locks", tn__api_leases, {LEASES_FIELDS}, READ, false},
+    {TN__HTTP_GET, "/v1/watch", tn__api_watch, {"name", "prefix", "table"}, READ, false},
+    {TN__HTTP_GET, "/v1/status", tn__api_status, {NULL}, READ, true},
+    {TN__HTTP_GET, "/v1/groups", tn__api_groups, {"after", "limit"}, READ, false},
+    {TN__HTTP_GET, "/v1/members", tn__api_members, {"ask"}, READ, true},
+    {TN__HTTP_GET, "/v1/events", tn__api_events, {NULL}, READ, false},
     {TN__HTTP_POST,
      "/v1/members/remove",
      tn__api_member_remove,
      {"name", "version", "node", "wait"},
-     OPERATE,
+     CLUSTER,
      false},
-    {TN__HTTP_POST, "/v1/leader", tn__api_leader, {"group", "to"}, OPERATE, false},
-    {TN__HTTP_GET, "/health", tn__api_probe, {"serializable", "exclude"}, LOOK, true},
-    {TN__HTTP_GET, "/version", tn__etcd_version, {NULL}, LOOK, true},
-    {TN__HTTP_GET, "/livez", tn__api_probe, {"verbose", "exclude"}, LOOK, true},
-    {TN__HTTP_GET, "/readyz", tn__api_probe, {"verbose", "exclude"}, LOOK, true},
-    {TN__HTTP_GET, "/", tn__api_page, {NULL}, LOOK, true},
-    {TN__HTTP_GET, "/metrics", tn__api_metrics, {NULL}, LOOK, true},
+    {TN__HTTP_POST, "/v1/leader", tn__api_leader, {"group", "to"}, CLUSTER, false},
+    {TN__HTTP_GET, "/health", tn__api_probe, {"serializable", "exclude"}, PUBLIC, true},
+    {TN__HTTP_GET, "/version", tn__etcd_version, {NULL}, READ, true},
+    {TN__HTTP_GET, "/livez", tn__api_probe, {"verbose", "exclude"}, PUBLIC, true},
+    {TN__HTTP_GET, "/readyz", tn__api_probe, {"verbose", "exclude"}, PUBLIC, true},
+    {TN__HTTP_GET, "/", tn__api_page, {NULL}, READ, true},
+    {TN__HTTP_GET, "/metrics", tn__api_metrics, {NULL}, READ, true},
 };
 
 /* ---- Errors ------------------------------------------------------------------------------ */
@@ -464,10 +466,26 @@ static const struct route *take_route(struct tn__api_call *call)
     return route;
 }
 
+/* The right in the table, with three exceptions. */
+static enum tn__right right_of(const struct tn__api_call *call, const struct route *route)
+{
+    const json_t *name = json_object_get(call->body, "name");
+    if (route->right == OPERATE && json_is_string(name) &&
+        tn__node_lease_is_reserved(json_string_value(name), json_string_length(name))) {
+        return CLUSTER; /* the owner of this lease leads a group */
+    }
+    if (route->serve == tn__api_page && tn__api_wants_page(call)) {
+        return PUBLIC; /* the HTML has the login form, and no data */
+    }
+    return call->connection->monitors ? PUBLIC : route->right;
+}
+
 void tn__api_serve(struct tn__connection *connection, tn_time now)
 {
     struct tn__api_call call = {.connection = connection, .api = connection->api, .now = now};
     struct tn__http_request *request = &connection->request;
+    bool is_authorized = connection->state == TN_API_AUTHORIZED;
+    connection->state = TN_API_READING;
     request->keep_alive = request->keep_alive && !connection->spare;
     if (!tn__http_target_cut(request->target, request->target_length, &call.target)) {
         BAD(&call, "the request target must be a path, like /v1/status");
@@ -491,7 +509,11 @@ void tn__api_serve(struct tn__connection *connection, tn_time now)
             return;
         }
     }
-    if (tn__api_may(&call, (enum tn__api_right)route->right, route->vital)) {
+    enum tn__right right = right_of(&call, route);
+    enum tn__api_admission admission = tn__api_admit(&call, right, route->vital);
+    if (admission == TN_API_NEEDS_USER && !is_authorized) {
+        tn__api_check_user(&call, right);
+    } else if (admission != TN_API_REFUSED) {
         route->serve(&call);
     }
     json_decref(call.body);

@@ -316,6 +316,9 @@ static void go_on(struct tn__connection *connection)
         tn__api_watch_go_on(connection, tn__clock_now());
     } else if (connection->state == TN_API_ETCD) {
         tn__etcd_go_on(connection);
+    } else if (connection->state == TN_API_AUTHORIZED) {
+        tn__api_charge(api, TN_API_COST_REQUEST);
+        tn__api_serve(connection, tn__clock_now());
     } else if (connection->exchange != NULL) {
         if (connection->state == TN_API_READING) {
             serve_if_over(connection);

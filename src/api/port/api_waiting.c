@@ -21,14 +21,17 @@ void tn__api_answer_waiting(struct tn__api_call *call)
 {
     struct tn__connection *connection = call->connection;
     const struct tn_node *node = call->api->node;
-    if (!tn__api_may(call, TN_API_RIGHT_LOOK, true)) {
+    enum tn__api_admission admission = tn__api_admit(call, TN_RIGHT_READ, true);
+    if (admission == TN_API_REFUSED) {
         return;
     }
+    bool may_read = admission == TN_API_ADMITTED; /* without a store, no login can be checked */
     if (tn__api_is_probe(&call->target)) {
         tn__api_probe(call);
-    } else if (tn__http_target_is(&call->target, "/version")) {
+    } else if (may_read && tn__http_target_is(&call->target, "/version")) {
         tn__etcd_version(call);
-    } else if (tn__http_target_is(&call->target, "/v1/status") && !connection->monitors) {
+    } else if (may_read && tn__http_target_is(&call->target, "/v1/status") &&
+               !connection->monitors) {
         tn__api_answer(connection, 200, status_of(node));
     } else if (tn__http_target_is(&call->target, "/") && tn__api_wants_page(call)) {
         tn__api_page(call);

@@ -403,6 +403,10 @@ void tn__api_status(struct tn__api_call *call)
         json_t *body = json_object();
         fill_status(call->api, status, body);
         free(status);
+        const char *user = call->connection->user;
+        if (call->api->node->config.login_required && user[0] != '\0') {
+            json_object_set_new(body, "certificate_user", json_string(user));
+        }
         tn__api_answer(call->connection, 200, body);
     }
 }

@@ -92,7 +92,7 @@ void tn__etcd_status(struct tn__etcd_call *call)
     tn__etcd_begin_order(call, &status_family);
 }
 
-static void show_hash(struct tn__etcd_call *call)
+void tn__etcd_hash(struct tn__etcd_call *call)
 {
     const struct tn__etcd_hash_kv_request *request = call->request; /* NULL: of all */
     struct tn__etcd_hash_kv_response response = {0};
@@ -117,13 +117,6 @@ static void show_hash(struct tn__etcd_call *call)
     }
 }
 
-void tn__etcd_hash(struct tn__etcd_call *call)
-{
-    if (tn__etcd_may_administer(call)) {
-        show_hash(call);
-    }
-}
-
 void tn__etcd_answer_header(struct tn__etcd_call *call)
 {
     struct tn__etcd_header header;
@@ -137,9 +130,6 @@ void tn__etcd_answer_header(struct tn__etcd_call *call)
 /* The answer has no field for a reason, so the first call leaves it in the log. */
 void tn__etcd_defragment(struct tn__etcd_call *call)
 {
-    if (!tn__etcd_may_administer(call)) {
-        return;
-    }
     if (call->service->methods[tn__etcd_route_place(call->route)].ended[0] == 0) {
         tn__node_log(tn__etcd_node_of(call), TN_LEVEL_INFO,
                      "defragment has nothing to do: a compaction frees the store's space by "

@@ -501,7 +501,11 @@ struct tn__etcd_call *tn__etcd_http_call(struct tn__api_call *request,
     tn__etcd_call_init(&http->port, &form, connection);
     http->port.call.route = route;
     const struct tn__http_request *head = &connection->request;
-    http->port.call.token = head->token[0] != '\0' ? head->token : head->authorization;
+    http->port.call.token = tn__api_token(connection);
+    http->port.call.policy = tn__api_policy(connection, NULL);
+    if (http->port.call.policy.requires_login) { /* etcd takes no user from a certificate in JSON */
+        http->port.call.certified_user = connection->user;
+    }
     http->port.call.needs_leader = strcmp(head->has_leader, "true") == 0;
     tn__etcd_call_limit(&http->port.call,
                         (struct tn__span){(const uint8_t *)head->timeout, strlen(head->timeout)});
@@ -556,9 +560,7 @@ static const struct tn__etcd_route *take_route(struct tn__api_call *request)
 void tn__etcd_serve(struct tn__api_call *request)
 {
     const struct tn__etcd_route *route = take_route(request);
-    bool writes = route != NULL && (route->traits & TN_ETCD_WRITES) != 0;
-    if (route == NULL ||
-        !tn__api_may(request, writes ? TN_API_RIGHT_WRITE : TN_API_RIGHT_LOOK, false)) {
+    if (route == NULL || tn__api_admit(request, route->right, false) == TN_API_REFUSED) {
         return;
     }
     struct tn__etcd_call *call = tn__etcd_http_call(request, route);

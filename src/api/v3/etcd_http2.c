@@ -65,13 +65,23 @@ static bool is_utf8(const char *text)
     return length > 0;
 }
 
+/* etcd ignores the certificate of a call that has a token, even an empty one. It also ignores that
+ * of a gRPC gateway, which calls for other clients. */
+static bool certificate_counts(const struct tn__grpc_call *own)
+{
+    const struct tn__node_config *config = &own->port.connection->api->node->config;
+    return config->certificate_user == TN_CERTIFICATE_USER_NAME ||
+           (own->port.call.token == NULL && !own->is_from_gateway);
+}
+
 /* The headers have come. Find the route, or refuse the call. */
 static void take_head(struct tn__grpc_call *own)
 {
     struct tn__etcd_call *call = &own->port.call;
     struct tn__connection *connection = own->port.connection;
     bool has_service = false;
-    call->certified_user = connection->certified ? connection->client : NULL;
+    call->certified_user = certificate_counts(own) ? connection->user : NULL;
+    call->policy = tn__api_policy(connection, NULL);
     call->route = own->path.count < 2 ? NULL
                                       : tn__etcd_method_of((const char *)own->path.at + 1,
                                                            own->path.count - 1, &has_service);
@@ -82,8 +92,8 @@ static void take_head(struct tn__grpc_call *own)
     } else if (connection->spare) {
         tn__service_refuse(call, TN_GRPC_RESOURCE_EXHAUSTED, tn__api_spare_refusal(connection),
                            tn__clock_now());
-    } else if (own->is_page ||
-               ((call->route->traits & TN_ETCD_WRITES) != 0 && !tn__api_may_write(connection))) {
+    } else if (own->is_page || tn__access_decide(call->route->right, call->policy,
+                                                 TN_USER_UNCHECKED) == TN_ACCESS_NOT_IN_FILE) {
         tn__etcd_reject(call, TN_ETCD_ERROR_PERMISSION_DENIED);
     }
 }
@@ -140,6 +150,8 @@ static void take_header(struct tn__grpc_call *own, struct tn__span name, struct 
         own->port.call.token = copy(own, value);
     } else if (is_text(name, "origin")) {
         own->is_page = true;
+    } else if (is_text(name, "grpcgateway-accept")) {
+        own->is_from_gateway = true;
     } else if (is_text(name, "hasleader")) {
         own->port.call.needs_leader = is_text(value, "true");
     } else if (is_text(name, "client-api-version")) {

@@ -165,12 +165,9 @@ void tn__etcd_member_list(struct tn__etcd_call *call)
 
 /* ---- Changes of the members ------------------------------------------------------------------ */
 
-/* The members can change, and the client may change them. If not, it is answered. */
+/* Can the members change? If not, the call is answered. */
 static bool may_change(struct tn__etcd_call *call)
 {
-    if (!tn__etcd_may_administer(call)) {
-        return false;
-    }
     bool can_change = tn__etcd_node_of(call)->config.roster.version != 0;
     if (!can_change) {
         tn__etcd_refuse(call, 12, "the members of this cluster are fixed");
@@ -536,9 +533,6 @@ void tn__etcd_move_leader(struct tn__etcd_call *call)
 {
     const struct tn__etcd_move_leader_request *request = call->request;
     const struct tn_node *node = tn__etcd_node_of(call);
-    if (!tn__etcd_may_administer(call)) {
-        return;
-    }
     if (tn__node_group_leader(node, TN_STORE_GROUP) != node->config.ids[node->config.self]) {
         tn__etcd_fail(call, TN_ETCD_ERROR_NOT_LEADER);
         return;

@@ -70,7 +70,7 @@ static void begin(struct tn__etcd_call *call)
 {
     struct tn__kv_status status;
     struct tn_lease_status lease;
-    if (!tn__etcd_may_administer(call)) {
+    if (!tn__etcd_authorize(call)) {
         return;
     }
     struct snapshot *snapshot = tn__arena_take(&call->arena, sizeof(*snapshot));

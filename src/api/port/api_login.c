@@ -1,0 +1,97 @@
+/* The user of a request that is not of etcd's API.
+ *
+ * Only the service can check a user, and it may have to wait for the store. So the request makes a
+ * call of the service that has its right, token and certificate, and no messages.
+ *
+ *     READING --tn__api_check_user()--> ETCD --granted--> AUTHORIZED --its turn--> tn__api_serve()
+ *                                         '----refused--> the error is the answer
+ *
+ * The request is served in a turn of its own, outside the service's event. */
+#define _GNU_SOURCE
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/v3/etcd_form.h"
+
+#define CODE_PERMISSION_DENIED 7U
+#define CODE_UNAUTHENTICATED 16U
+
+struct login_call {
+    struct tn__etcd_port_call port; /* the first member */
+    struct tn__etcd_route route;
+};
+
+static void grant(struct tn__etcd_call *call)
+{
+    struct tn__connection *connection = tn__etcd_leave(call);
+    connection->state = TN_API_AUTHORIZED;
+    tn__api_queue(connection);
+}
+
+static bool is_error(const char *message, enum tn__etcd_error error)
+{
+    return strcmp(message, tn__etcd_error_text(error)) == 0;
+}
+
+static void refuse(struct tn__etcd_call *call, uint32_t code, const char *message)
+{
+    bool changes_cluster = call->route->right == TN_RIGHT_CLUSTER;
+    struct tn__connection *connection = tn__etcd_leave(call);
+    if (is_error(message, TN_ETCD_ERROR_USER_EMPTY)) {
+        tn__api_fail(connection, TN_API_ERROR_UNAUTHORIZED, NULL,
+                     "this request needs a login: give --user NAME to tenure, or send a token of "
+                     "POST /v3/auth/authenticate in the header Authorization");
+    } else if (is_error(message, TN_ETCD_ERROR_INVALID_TOKEN)) {
+        tn__api_fail(connection, TN_API_ERROR_UNAUTHORIZED, NULL,
+                     "the token is not valid, or has expired: log in again");
+    } else if (code == CODE_UNAUTHENTICATED) {
+        tn__api_fail(connection, TN_API_ERROR_UNAUTHORIZED, NULL, "%s", message);
+    } else if (code == CODE_PERMISSION_DENIED) {
+        tn__api_fail(connection, TN_API_ERROR_FORBIDDEN, NULL,
+                     "only a user with the role root may change the members or a leader");
+    } else if (is_error(message, TN_ETCD_ERROR_STOPPED)) {
+        tn__api_fail(connection, TN_API_ERROR_STOPPING, NULL,
+                     "the key-value store of this member has stopped, so it can't check the "
+                     "client's rights: ask another member");
+    } else if (changes_cluster && !tn__replica_has_quorum(connection->api->node->replica)) {
+        tn__api_fail(connection, TN_API_ERROR_CONFLICT, NULL, /* no user could do it now */
+                     "no quorum: too many of the members are not connected: start them first");
+    } else {
+        tn__api_fail(connection, TN_API_ERROR_NO_QUORUM, NULL,
+                     "the client's rights can't be checked now (%s). A majority of the members "
+                     "must run, and this one must have opened its key-value store",
+                     message);
+    }
+}
+
+static void leave(struct tn__etcd_call *call)
+{
+    tn__etcd_unlink((struct tn__etcd_port_call *)(void *)call);
+}
+
+static void free_call(struct tn__etcd_call *call)
+{
+    free(call);
+}
+
+void tn__api_check_user(struct tn__api_call *request, enum tn__right right)
+{
+    static const struct tn__etcd_form form = {.refuse = refuse, .leave = leave, .free = free_call};
+    struct tn__connection *connection = request->connection;
+    struct login_call *login = calloc(1, sizeof(*login));
+    if (login == NULL) {
+        tn__api_fail(connection, TN_API_ERROR_BUSY, NULL, "%s", tn_strerror(TN_ERROR_NO_MEMORY));
+        return;
+    }
+    /* A member that lags may not know yet that authentication is on, or that a role was revoked. */
+    uint8_t traits = TN_ETCD_NEEDS_STORE | (right == TN_RIGHT_CLUSTER ? TN_ETCD_LATEST : 0);
+    login->route = (struct tn__etcd_route){.serve = grant, .right = right, .traits = traits};
+    struct tn__etcd_call *call = &login->port.call;
+    tn__etcd_call_init(&login->port, &form, connection);
+    call->route = &login->route;
+    call->policy = tn__api_policy(connection, request->body);
+    call->token = tn__api_token(connection);
+    call->certified_user = connection->user;
+    connection->state = TN_API_ETCD;
+    tn__service_call(call, call->begun_at);
+}

@@ -1,0 +1,75 @@
+/* Access control of the client port. Each route names a right in its table (etcd_routes.c,
+ * api/port/api_routes.c), and tn__access_decide() decides whether a client has that right.
+ *
+ * It is called twice at most. The port calls it first, with TN_USER_UNCHECKED. If the verdict is
+ * TN_ACCESS_CHECK_USER, the service waits until the store is open, finds the user, and calls it
+ * again (etcd_auth.c). So a store that is still closed never counts as one without authentication.
+ *
+ *   right        with a permission file   with authentication on
+ *   ROOT_WRITE   "locks": [""]            the role root
+ *   USERS        "locks": [""]            the role root
+ *   ROOT_READ                             the role root
+ *   CLUSTER      "operate"                the role root, if there is no permission file
+ *   OPERATE      "operate"
+ *   WRITE        "locks": [""]
+ *   LOCK         the name under "locks"
+ *   READ, PUBLIC
+ *
+ * With `requires_login`, each right but PUBLIC also needs a user of the store, or a certificate
+ * that the permission file lists. While authentication is off there is no user. USERS is granted
+ * then, so that an operator can turn it on.
+ *
+ * The store checks the permissions for keys after this (kv/kv_permit.c). */
+#ifndef TN_SERVICE_ACCESS_H
+#define TN_SERVICE_ACCESS_H
+
+#include <stdbool.h>
+
+/* The strictest right is 0, so that an omission opens no route. */
+enum tn__right {
+    TN_RIGHT_ROOT_WRITE = 0, /* compact or import the store; change members by etcd's API */
+    TN_RIGHT_USERS,          /* change users and roles, turn authentication on and off */
+    TN_RIGHT_ROOT_READ,      /* read the whole store, or all its users */
+    TN_RIGHT_CLUSTER,        /* change the members or the leader of a group */
+    TN_RIGHT_OPERATE,        /* end and hand over locks of other clients */
+    TN_RIGHT_WRITE,          /* change keys and their leases */
+    TN_RIGHT_LOCK,           /* acquire and renew a lock */
+    TN_RIGHT_READ,
+    TN_RIGHT_PUBLIC, /* the probes, and what a client needs to log in */
+};
+
+/* What the member's options allow one client. All zero: they restrict nothing. */
+struct tn__access_policy {
+    bool requires_login;
+    bool has_file; /* there is a permission file; else the following are false */
+    bool is_listed;
+    bool may_lock; /* the name in this request */
+    bool may_write;
+    bool may_operate;
+};
+
+/* What the store knows of the client. */
+enum tn__access_user {
+    TN_USER_UNCHECKED = 0, /* the store was not asked yet */
+    TN_USER_AUTH_OFF,      /* authentication is off, or the node has no store */
+    TN_USER_ANONYMOUS,
+    TN_USER_STALE,   /* its token is of a password that was changed, or of a deleted user */
+    TN_USER_UNKNOWN, /* its certificate has a name that no user has */
+    TN_USER_ORDINARY,
+    TN_USER_ROOT,
+};
+
+enum tn__access_verdict {
+    TN_ACCESS_NOT_IN_FILE = 0, /* the permission file does not give the right */
+    TN_ACCESS_NO_LOGIN,
+    TN_ACCESS_STALE_LOGIN,
+    TN_ACCESS_AUTH_OFF, /* a login is required, and none is possible */
+    TN_ACCESS_NOT_ROOT,
+    TN_ACCESS_CHECK_USER, /* only for TN_USER_UNCHECKED: the verdict depends on the user */
+    TN_ACCESS_GRANTED,
+};
+
+enum tn__access_verdict tn__access_decide(enum tn__right right, struct tn__access_policy policy,
+                                          enum tn__access_user user);
+
+#endif
