@@ -19,6 +19,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include <jansson.h>
+
 #include "base/assert.h"
 #include "cmd/cmd_resolve.h"
 #include "cmd/cmd_tls.h"
@@ -304,11 +306,18 @@ static int send_all(struct tn__http *http, const char *bytes, size_t length, tn_
     return TN_OK;
 }
 
+const char *tn__http_token(const struct tn__http *http)
+{
+    return http->token != NULL       ? http->token
+           : http->tls.login != NULL ? http->tls.login->token
+                                     : "";
+}
+
 static int send_request(struct tn__http *http, const char *method, const char *path,
                         const char *body, tn_time deadline)
 {
     size_t body_bytes = body == NULL ? 0 : strlen(body);
-    const char *token = http->token == NULL ? "" : http->token;
+    const char *token = tn__http_token(http);
     size_t size = strlen(path) + strlen(token) + body_bytes + TN_FLAG_HOST_BYTES + 256;
     char *request = malloc(size);
     if (request == NULL) {
@@ -377,8 +386,8 @@ static int receive_head(struct tn__http *http, tn_time deadline)
     return status;
 }
 
-int tn__http_begin(struct tn__http *http, const char *method, const char *path, const char *body,
-                   tn_time deadline, struct tn__http_answer *answer)
+static int begin_request(struct tn__http *http, const char *method, const char *path,
+                         const char *body, tn_time deadline, struct tn__http_answer *answer)
 {
     memset(answer, 0, sizeof(*answer));
     for (int attempt = 0;; attempt++) {
@@ -401,6 +410,58 @@ int tn__http_begin(struct tn__http *http, const char *method, const char *path, 
             return status;
         }
     }
+}
+
+bool tn__http_login_keep(struct tn__http_login *login, const char *token)
+{
+    size_t length = strlen(token);
+    if (length > TN_HTTP_TOKEN_BYTES_MAX || strpbrk(token, "\r\n") != NULL) {
+        return false;
+    }
+    memcpy(login->token, token, length + 1);
+    return true;
+}
+
+/* Read the answer of a login that has succeeded. */
+static int receive_token(struct tn__http *http, tn_time deadline, struct tn__http_answer *answer)
+{
+    int status = tn__http_rest(http, deadline, answer);
+    if (status != TN_OK) {
+        return status;
+    }
+    json_t *body = json_loadb(answer->body, answer->body_bytes, 0, NULL);
+    const char *token = json_string_value(json_object_get(body, "token"));
+    bool is_kept = token != NULL && tn__http_login_keep(http->tls.login, token);
+    json_decref(body);
+    free(answer->body);
+    answer->body = NULL;
+    return is_kept ? TN_OK
+                   : fail(http, TN_ERROR_MALFORMED, "%s answers a login without a usable token",
+                          http->endpoint);
+}
+
+int tn__http_begin(struct tn__http *http, const char *method, const char *path, const char *body,
+                   tn_time deadline, struct tn__http_answer *answer)
+{
+    const struct tn__http_login *login = http->tls.login;
+    int status = begin_request(http, method, path, body, deadline, answer);
+    if (status != TN_OK || answer->status != 401 || login == NULL ||
+        strcmp(path, TN_HTTP_LOGIN_PATH) == 0) {
+        return status;
+    }
+    char *credentials = login->make_request(login->context);
+    if (credentials == NULL) {
+        return TN_OK;
+    }
+    tn__http_disconnect(http); /* the body of the refusal is not read */
+    status = begin_request(http, "POST", TN_HTTP_LOGIN_PATH, credentials, deadline, answer);
+    free(credentials);
+    if (status != TN_OK || answer->status != 200) {
+        return status;
+    }
+    status = receive_token(http, deadline, answer);
+    http->used = false; /* the request may be a change, which must not be sent twice */
+    return status == TN_OK ? begin_request(http, method, path, body, deadline, answer) : status;
 }
 
 int tn__http_call(struct tn__http *http, const char *method, const char *path, const char *body,

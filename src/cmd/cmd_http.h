@@ -18,6 +18,9 @@
 #define TN_HTTP_WHY_BYTES 512
 #define TN_HTTP_BODY_BYTES_MAX (1U << 30) /* many keys of the store */
 #define TN_HTTP_LINE_BYTES_MAX (64U << 10)
+#define TN_HTTP_TOKEN_BYTES_MAX 8192 /* a JWT of etcd has about 1000 */
+
+#define TN_HTTP_LOGIN_PATH "/v3/auth/authenticate"
 
 /* What a connection needs next. */
 enum tn__http_tls_want {
@@ -28,10 +31,21 @@ enum tn__http_tls_want {
     TN_TLS_FAILED,
 };
 
+/* A login by password, which all connections of a client share. A request that is answered with
+ * status 401 had no effect. The connection then logs in, and sends that request once more. */
+struct tn__http_login {
+    /* The body of POST /v3/auth/authenticate, to be freed. NULL: there is no password. */
+    char *(*make_request)(void *context);
+    void *context;
+    char token[TN_HTTP_TOKEN_BYTES_MAX + 1]; /* "": none yet */
+};
+
+/* How a client proves who it is, and whom it trusts. */
 struct tn__http_tls {
     const char *ca_file; /* NULL: the system's. All files are read anew for each connection. */
     const char *certificate_file;
     const char *key_file;
+    struct tn__http_login *login; /* NULL: the client has no user */
 };
 
 struct tn__http {
@@ -39,7 +53,7 @@ struct tn__http {
     struct tn__flag_address address;
     bool secure;
     struct tn__http_tls tls;
-    const char *token;  /* sent with each request, as Authorization; NULL: none */
+    const char *token;  /* sent with each request, as Authorization; NULL: that of the login */
     const char *server; /* what messages call it; NULL: tenured */
     bool speaks_http2;  /* the caller has its own frames for this connection */
     int wake;           /* a descriptor that cuts waits short; -1: none */
@@ -72,6 +86,12 @@ void tn__http_close(struct tn__http *http);
 /* Drop the connection; the next call makes a new one. */
 void tn__http_disconnect(struct tn__http *http);
 
+/* The token that requests carry; "": none. */
+const char *tn__http_token(const struct tn__http *http);
+
+/* Keep the token of a login. False: it is too long, or can't stand in a header. */
+bool tn__http_login_keep(struct tn__http_login *login, const char *token);
+
 /* Connect, if there is no connection. Errors: as below. */
 int tn__http_connect(struct tn__http *http, tn_time deadline);
 
@@ -82,7 +102,8 @@ int tn__http_connect(struct tn__http *http, tn_time deadline);
 int tn__http_call(struct tn__http *http, const char *method, const char *path, const char *body,
                   tn_time deadline, struct tn__http_answer *answer);
 
-/* Send a request and wait for the head of the answer, whose body is then read by lines. */
+/* Send a request and wait for the head of the answer, whose body is then read by lines. If a login
+ * was needed and is refused, that refusal is the answer. */
 int tn__http_begin(struct tn__http *http, const char *method, const char *path, const char *body,
                    tn_time deadline, struct tn__http_answer *answer);
 

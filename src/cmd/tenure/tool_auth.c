@@ -3,10 +3,12 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <termios.h>
 #include <unistd.h>
 
+#include "cmd/tenure/tool_auth.h"
 #include "cmd/tenure/tool_store.h"
 
 #define NAME_BYTES_MAX 255
@@ -155,20 +157,83 @@ static bool take_credentials(const struct tn__tool *tool, const char *text, bool
     return is_text;
 }
 
-int tn__tool_login(struct tn__tool *tool, const char *option)
+/* ---- Logins ---------------------------------------------------------------------------------- */
+
+struct login {
+    struct tn__http_login http; /* the first member; tool->tls.login points to it */
+    struct tn__tool *tool;
+    const char *user; /* NAME[:PASSWORD] */
+    bool has_failed;  /* there is no password, and the user has got that message */
+};
+
+/* Set tool->user. The password is read only once. False after a complaint. */
+static bool load_credentials(struct login *login)
 {
     struct credentials credentials;
+    struct tn__tool *tool = login->tool;
+    if (tool->user == NULL && !login->has_failed) {
+        login->has_failed = !take_credentials(tool, login->user, false, &credentials);
+        tool->user = login->has_failed ? NULL : make_login(&credentials);
+    }
+    return tool->user != NULL;
+}
+
+static char *make_login_request(void *context)
+{
+    struct login *login = context;
+    return load_credentials(login) ? json_dumps(login->tool->user, JSON_COMPACT) : NULL;
+}
+
+/* The tool's login, which is made at the first call. NULL after a complaint. */
+static struct login *attach_login(struct tn__tool *tool, const char *user)
+{
+    if (tool->tls.login != NULL) {
+        return tool->tls.login->context;
+    }
+    struct login *login = calloc(1, sizeof(*login));
+    if (login == NULL) {
+        tn__tool_fail(tool, TN_CMD_FAILED, "memory", "out of memory");
+        return NULL;
+    }
+    login->http.make_request = make_login_request;
+    login->http.context = login;
+    login->tool = tool;
+    login->user = user;
+    tool->tls.login = &login->http;
+    for (uint32_t i = 0; i < tool->nodes_count; i++) {
+        tool->nodes[i].tls.login = &login->http;
+    }
+    return login;
+}
+
+bool tn__tool_prepare_login(struct tn__tool *tool)
+{
+    const struct tn__flags *options = &tool->options;
+    const char *user = tn__flag_text(options, "user");
+    if (user == NULL) {
+        return true;
+    }
+    struct login *login = attach_login(tool, user);
+    /* A person types the password now, and not while the time of a request runs. A user from the
+     * environment is for all commands, and its password is asked for only if it is needed. */
+    bool asks_now =
+        options->values[tn__flags_find(options, "user")].source == TN_FROM_FLAG && has_terminal();
+    return login != NULL && (!asks_now || load_credentials(login));
+}
+
+int tn__tool_login(struct tn__tool *tool, const char *option)
+{
     struct tn__tool_answer answer;
     const char *user = tn__flag_text(&tool->options, option);
     if (user == NULL) {
         return TN_CMD_DONE;
     }
     int status = TN_CMD_FAILED;
-    if (tool->user == NULL && !take_credentials(tool, user, false, &credentials)) {
-        return TN_CMD_USAGE;
+    struct login *login = attach_login(tool, user);
+    if (login == NULL || !load_credentials(login)) {
+        return login == NULL ? TN_CMD_FAILED : TN_CMD_USAGE;
     }
-    tool->user = tool->user == NULL ? make_login(&credentials) : tool->user;
-    if (tn__tool_call(tool, "POST", "/v3/auth/authenticate", json_incref(tool->user), NULL, &answer,
+    if (tn__tool_call(tool, "POST", TN_HTTP_LOGIN_PATH, json_incref(tool->user), NULL, &answer,
                       &status) != TN_OK) {
         return status;
     }
@@ -178,12 +243,14 @@ int tn__tool_login(struct tn__tool *tool, const char *option)
     if (token == NULL && !is_off) {
         return tn__tool_store_refused(tool, answer.json);
     }
-    json_decref(tool->login);
-    tool->login = answer.json;
+    bool is_kept = tn__http_login_keep(&login->http, token != NULL ? token : "");
     for (uint32_t i = 0; i < tool->nodes_count; i++) {
-        tool->nodes[i].token = token;
+        tool->nodes[i].token = token != NULL ? login->http.token : NULL;
     }
-    return TN_CMD_DONE;
+    json_decref(answer.json);
+    return is_kept ? TN_CMD_DONE
+                   : tn__tool_fail(tool, TN_CMD_FAILED, "refused",
+                                   "the server answers the login without a usable token");
 }
 
 /* ---- Requests -------------------------------------------------------------------------------- */

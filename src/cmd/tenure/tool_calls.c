@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "cmd/tenure/tool_auth.h"
 #include "os/clock.h"
 
 bool tn__tool_open_at(struct tn__tool *tool, const char *endpoints, const char *ca,
@@ -39,7 +40,7 @@ bool tn__tool_open_at(struct tn__tool *tool, const char *endpoints, const char *
 
 bool tn__tool_open(struct tn__tool *tool)
 {
-    return tn__tool_open_at(tool, "endpoints", "ca", "cert", "key");
+    return tn__tool_open_at(tool, "endpoints", "ca", "cert", "key") && tn__tool_prepare_login(tool);
 }
 
 void tn__tool_close(struct tn__tool *tool)
@@ -47,7 +48,7 @@ void tn__tool_close(struct tn__tool *tool)
     for (uint32_t i = 0; i < tool->nodes_count; i++) {
         tn__http_close(&tool->nodes[i]);
     }
-    json_decref(tool->login);
+    free(tool->tls.login);
     json_decref(tool->user);
 }
 

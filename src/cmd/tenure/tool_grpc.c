@@ -223,6 +223,7 @@ bool tn__tool_grpc_receive(struct tn__tool_grpc *grpc)
 void tn__tool_call_begin(struct tn__tool_call *call, struct tn__tool_grpc *grpc, const char *method)
 {
     char path[64] = "/";
+    const char *token = tn__http_token(&grpc->http);
     const nghttp2_data_provider provider = {.source.ptr = call, .read_callback = on_room};
     strncat(path, method, sizeof(path) - 2);
     const nghttp2_nv headers[] = {
@@ -232,15 +233,17 @@ void tn__tool_call_begin(struct tn__tool_call *call, struct tn__tool_grpc *grpc,
         HEADER(":path", path),
         HEADER("te", "trailers"),
         HEADER("content-type", "application/grpc"),
+        HEADER("token", token), /* the last one, as it may be left out */
     };
+    size_t headers_count = sizeof(headers) / sizeof(headers[0]) - (token[0] == '\0' ? 1 : 0);
     tn_assert(call->stream == 0 || call->is_over);
     call->grpc = grpc;
     call->out.length = call->out_at = 0;
     call->in.length = call->in_at = 0;
     call->ends = call->is_idle = false;
     call->status = -1;
-    call->stream = nghttp2_submit_request(grpc->session, NULL, headers,
-                                          sizeof(headers) / sizeof(headers[0]), &provider, call);
+    call->stream =
+        nghttp2_submit_request(grpc->session, NULL, headers, headers_count, &provider, call);
     call->is_over = call->stream < 0; /* the server has said that it ends */
 }
 
