@@ -22,11 +22,14 @@ let asked = 0;
 
 /** The member has answered with an error. */
 class Refusal extends Error {
-    /** @param {Json} body */
-    constructor(body) {
+    /**
+     * @param {Json} body
+     * @param {number} [status] of HTTP
+     */
+    constructor(body, status) {
         super(String(body.message).replace(/^etcdserver: (mvcc: )?/, ""));
         /** @type {number | undefined} of gRPC */
-        this.code = body.code ?? body.grpc_code;
+        this.code = body.code ?? body.grpc_code ?? (status === 401 ? CODES.token : undefined);
     }
 }
 
@@ -42,10 +45,12 @@ const isRefusal = (error, code) => error instanceof Refusal && error.code === co
 async function send(path, options) {
     options.signal?.throwIfAborted();
     asked++;
-    const answer = await fetch(path, {...options, cache: "no-store"});
+    const answer = await fetch(path, {...options, cache: "no-store",
+        headers: session.token ? {Authorization: session.token} : {}});
     if (answer.ok) return answer;
     const isJson = answer.headers.get("Content-Type")?.includes("json");
-    throw new Refusal(isJson ? await answer.json() : {message: `${path} answers ${answer.status}`});
+    throw new Refusal(isJson ? await answer.json() : {message: `${path} answers ${answer.status}`},
+        answer.status);
 }
 
 /** @returns {AbortSignal} TypeScript 4.8 does not know timeout() */
@@ -62,8 +67,7 @@ const getJson = async path => (await get(path)).json();
 
 /** @type {(path: string, messages: Json[], signal: AbortSignal) => Promise<Response>} */
 const post = (path, messages, signal) => send(`/v3/${path}`, {
-    method: "POST", signal, headers: session.token ? {Authorization: session.token} : {},
-    body: messages.map(message => JSON.stringify(message)).join("\n")});
+    method: "POST", signal, body: messages.map(message => JSON.stringify(message)).join("\n")});
 
 /**
  * One call of etcd's API.

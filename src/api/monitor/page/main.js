@@ -59,6 +59,7 @@ class Visit {
     fail = error => {
         if (this.signal.aborted) return;
         if (asksForLogin(error)) {
+            if (session.needsLogin) return;   // the form is there already
             say($("refusal"), session.token ? "Your login has ended." : "");
             changeUser("", "", true);
             return;
@@ -116,13 +117,17 @@ function beginVisit(takesFocus) {
     const visit = presentVisit = new Visit(takesFocus), {view, fields} = visit;
     update($("tabs"), [...VIEWS].filter(([, one]) => !one.tab).map(
         ([name, one]) => link(one.title, name, {}, name === (view.tab ?? visit.name))));
-    $("search").hidden = !view.search || (session.needsLogin && view.needsStore === true);
+    $("search").hidden =
+        !view.search || session.isLockedOut || (session.needsLogin && view.needsStore === true);
     say($("search-label"), view.search ?? "");
     if (fromTyped($("prefix").value) !== (fields.prefix ?? "")) {
         $("prefix").value = toTyped(fields.prefix ?? "");
     }
-    $("login").hidden = !session.needsLogin || !(view.needsStore || view === overview);
-    $("account").hidden = !session.token;
+    $("login").hidden =
+        !session.needsLogin || !(session.isLockedOut || view.needsStore || view === overview);
+    say($("login-title"), session.isLockedOut ? "Log in" : "Log in to see keys, leases and users");
+    $("account").hidden = !session.user;
+    $("logout").hidden = !session.token;
     update($("user"), shownName(session.user));
     say($("trouble"), "");
     $("view").ariaBusy = "true";
@@ -150,6 +155,7 @@ async function logIn() {
         $("name").value = $("password").value = "";
         $("password").blur();
         changeUser(name, token, false);
+        if (session.isLockedOut) await runRound();
     } catch (error) {
         if (isRefusal(error, CODES.precondition)) changeUser("", "", false);   // it is off now
         else say($("refusal"), `${sentence(/** @type {Error} */ (error).message)}.`);
@@ -178,25 +184,59 @@ async function readCluster() {
     document.title = `${status.name} \u2013 ${status.cluster} \u2013 tenure`;
     say($("title"), `${status.name} of ${status.cluster}`);
     $("main").hidden = $("tabs").hidden = !status.members;
+    const isByCertificate = status.certificate_user && !session.user && !session.needsLogin;
+    if (isByCertificate) Object.assign(session, {user: status.certificate_user, readAt: 0});
+    if (isByCertificate || session.isLockedOut) {
+        Object.assign(session, {isLockedOut: false, needsLogin: false});
+        beginVisit(false);
+    }
 }
 
-async function run() {
-    let lostSince = "";
-    for (let pause = PAUSE_MS; ; pause = PERIOD_MS) {
-        try {
-            if (!document.hidden) {
-                await readCluster();
-                lostSince = "";
-                tell(judge());
-                presentVisit?.refresh();
-            }
-        } catch {
+/**
+ * The member shows nothing without a login, so only the form stays.
+ * @param {Error} refusal
+ */
+function lockOut(refusal) {
+    const isOff = refusal.message.includes("authentication is off");
+    tell(["warn", isOff ? sentence(refusal.message) : "This member needs a login."]);
+    if (session.token) say($("refusal"), "Your login has ended.");
+    if (session.isLockedOut && !session.token) return;
+    session.isLockedOut = true;
+    Object.assign(cluster, {status: {}, members: [], groups: [], store: undefined});
+    update($("below"), []);
+    $("main").hidden = false;
+    $("tabs").hidden = true;
+    changeUser("", "", true);
+}
+
+/** When the member has stopped answering; "": it answers. */
+let lostSince = "";
+
+async function runRound() {
+    const token = session.token;
+    try {
+        await readCluster();
+        lostSince = "";
+        tell(judge());
+        presentVisit?.refresh();
+    } catch (error) {
+        if (asksForLogin(error)) {
+            lostSince = "";
+            if (token === session.token) lockOut(/** @type {Error} */ (error));
+        } else {
             lostSince ||= clock(Date.now());
-            tell(["bad", `This member has not answered since ${lostSince}. ` +
+            const reason = error instanceof Refusal ? ` ${sentence(error.message)}.` : "";
+            tell(["bad", `This member has not answered since ${lostSince}.${reason} ` +
                 "What is below is old. The page goes on by itself."]);
             addToCharts(null);
         }
-        document.body.classList.toggle("stale", lostSince !== "");
+    }
+    document.body.classList.toggle("stale", lostSince !== "");
+}
+
+async function run() {
+    for (let pause = PAUSE_MS; ; pause = PERIOD_MS) {
+        if (!document.hidden) await runRound();
         await sleep(pause);
     }
 }
@@ -217,6 +257,9 @@ $("login").addEventListener("submit", event => {
     event.preventDefault();
     logIn();
 });
-$("logout").addEventListener("click", () => changeUser("", "", true));
+$("logout").addEventListener("click", () => {
+    changeUser("", "", true);
+    runRound();
+});
 beginVisit(false);
 run();

@@ -8,9 +8,12 @@ const RIGHTS_KEPT_MS = 10000, ALL_KEYS = {from: "\0", end: NO_END};
 const session = {
     /** "": there is no login. */
     token: sessionStorage.getItem("token") ?? "",
+    /** Of the token, or else of the browser's certificate; "": none. */
     user: sessionStorage.getItem("user") ?? "",
     /** Authentication is on, and there is no token. */
     needsLogin: false,
+    /** The member runs with --require-login, and has refused even its status. */
+    isLockedOut: false,
     /** The user has the role root, or authentication is off. */
     isRoot: false,
     /** @type {KeyRange[]} what may be read: in order, and without overlaps */
@@ -53,14 +56,28 @@ async function rangesOfRoles(roles) {
     });
 }
 
+/**
+ * The roles of the session's user. A certificate that only the permission file knows names no user.
+ * @returns {Promise<string[]>}
+ */
+async function readRoles() {
+    try {
+        return (await call("auth/user/get", {name: session.user})).roles ?? [];
+    } catch (error) {
+        if (session.token) throw error;
+        if (isRefusal(error, CODES.precondition)) return ["root"];   // authentication is off
+        throw isRefusal(error, CODES.denied) ? new Refusal({message: "log in"}, 401) : error;
+    }
+}
+
 /** Fails as asksForLogin() finds, if a login is needed. */
 async function readRights() {
-    const token = session.token;
-    if (session.readAt !== 0 && (!token || Date.now() < session.readAt + RIGHTS_KEPT_MS)) return;
+    const {token, user} = session;
+    if (session.readAt !== 0 && (!user || Date.now() < session.readAt + RIGHTS_KEPT_MS)) return;
     let isRoot = true, ranges = [ALL_KEYS];
     try {
-        if (token) {
-            const roles = (await call("auth/user/get", {name: session.user})).roles ?? [];
+        if (user) {
+            const roles = await readRoles();
             isRoot = roles.includes("root");
             if (!isRoot) ranges = await rangesOfRoles(roles);
         } else {

@@ -57,7 +57,7 @@ const usersView = {
                 "There are none."), pager("users", fields, users.next, "users")),
             section("roles", "Roles", table([["Role", "name"], ["May"]], roles.rows,
                 "There are none."), pager("users", fields, roles.next, "roles"))], "halves"),
-        remark(!session.token ? "Authentication is off: each client may read and write all keys."
+        remark(!session.user ? "Authentication is off: each client may read and write all keys."
             : session.isRoot ? "" : "Only a user with the role root sees other users and roles.")]);
     },
 };
