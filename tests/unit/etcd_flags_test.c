@@ -535,6 +535,22 @@ static void refuses_file(const char *text, const char *said)
     }
 }
 
+static void the_option_of_the_authority_decides_whether_certificates_name_users(void **state)
+{
+    (void)state;
+    assert_int_equal(take("--trusted-ca-file a"), TN_FLAGS_GO_ON);
+    assert_int_equal(options.client_certificate_user, TN_CERTIFICATE_USER_NONE);
+    assert_int_equal(take("--trusted-ca-file a --client-cert-auth"), TN_FLAGS_GO_ON);
+    assert_int_equal(options.client_certificate_user, TN_CERTIFICATE_USER_COMMON_NAME);
+    assert_int_equal(take("--client-ca a"), TN_FLAGS_GO_ON);
+    assert_int_equal(options.client_certificate_user, TN_CERTIFICATE_USER_NAME);
+    assert_int_equal(take_file("client-transport-security:\n  trusted-ca-file: a\n"
+                               "peer-transport-security:\n  trusted-ca-file: a\n"
+                               "  client-cert-auth: true\n"),
+                     TN_FLAGS_GO_ON);
+    assert_int_equal(options.client_certificate_user, TN_CERTIFICATE_USER_NONE);
+}
+
 static void set_variable(const char *prefix, const char *option, const char *value)
 {
     char name[128];
@@ -757,6 +773,7 @@ int main(void)
         cmocka_unit_test(every_option_of_etcd_is_known),
         cmocka_unit_test(an_option_that_is_not_offered_can_be_switched_off),
         cmocka_unit_test(options_are_known_by_their_names_in_each_release),
+        cmocka_unit_test(the_option_of_the_authority_decides_whether_certificates_name_users),
         cmocka_unit_test(each_option_can_be_given_by_a_variable_of_tenured),
         cmocka_unit_test(a_variable_of_tenured_overrides_that_of_etcd),
         cmocka_unit_test(each_option_of_etcd_may_be_null_or_empty_in_a_file),
