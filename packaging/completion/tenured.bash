@@ -4,7 +4,7 @@ _tenured() {
     local word=${COMP_WORDS[COMP_CWORD]} previous=${COMP_WORDS[COMP_CWORD - 1]}
     local options="--name --cluster --peers --bootstrap --join --follower --data-dir --diskless --listen-client
         --listen-peer --advertise-peer --advertise-client --lease --table --names-max --drift-ppm --want --peer-ca --backup-to
-        --backup-every --backup-keep --client-connections-max
+        --backup-every --backup-keep --client-connections-max --require-login
         --peer-cert --peer-key --peer-crl --cluster-key-file --client-ca --client-cert --client-key
         --client-crl --permissions --insecure --config-file --log-format --log-level --help
         --version
