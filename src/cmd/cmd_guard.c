@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "cmd/cmd_guard_group.h"
 #include "cmd/cmd_guard_process.h"
 
 _Static_assert(sizeof(struct tn__guard_order) <= 512, "an order must be written whole (PIPE_BUF)");
@@ -28,7 +29,7 @@ bool tn__guard_has_proc(void)
            memcmp(self, number, (size_t)length) == 0 && access("/proc/self/stat", R_OK) == 0;
 }
 
-bool tn__guard_open(struct tn__guard *guard, char *const *argv)
+bool tn__guard_open(struct tn__guard *guard, char *const *argv, bool shares_group)
 {
     tn_assert(argv != NULL && argv[0] != NULL);
     int orders[2];
@@ -36,6 +37,7 @@ bool tn__guard_open(struct tn__guard *guard, char *const *argv)
     sigset_t all;
     sigset_t kept;
     memset(guard, 0, sizeof(*guard));
+    guard->shares_group = shares_group;
     if (pipe2(orders, O_CLOEXEC | O_NONBLOCK) != 0) {
         return false;
     }
@@ -47,12 +49,11 @@ bool tn__guard_open(struct tn__guard *guard, char *const *argv)
     prctl(PR_SET_CHILD_SUBREAPER, 1); /* G4 */
     sigfillset(&all);
     sigprocmask(SIG_SETMASK, &all, &kept);
-    pid_t group = getpgrp();
     guard->pid = fork();
     if (guard->pid == 0) {
         close(orders[1]);
         close(reports[0]);
-        tn__guard_process(orders[0], reports[1], argv, &kept, group);
+        tn__guard_process(orders[0], reports[1], argv, &kept, shares_group);
     }
     int reason = errno;
     sigprocmask(SIG_SETMASK, &kept, NULL);
@@ -114,6 +115,18 @@ struct tn__guard_report tn__guard_read(struct tn__guard *guard)
         guard->group = report.pid;
     }
     return report;
+}
+
+void tn__guard_kill(const struct tn__guard *guard)
+{
+    /* The number cannot be another process's: the guardian alone reaps the command. */
+    const struct tn__guard_group group = {.guardian = guard->pid,
+                                          .command = guard->group,
+                                          .is_shared = guard->shares_group,
+                                          .tool_group = getpgrp()};
+    if (guard->group > 0) {
+        tn__guard_group_signal(&group, SIGKILL);
+    }
 }
 
 void tn__guard_clean_up(struct tn__guard *guard)

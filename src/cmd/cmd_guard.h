@@ -4,7 +4,7 @@
  * time, even if the process that renews the lock is killed, stopped or stuck. That is the guardian,
  * which does nothing else:
  *
- *     tool --orders--> guardian --forks--> command (a process group of its own, and what it starts)
+ *     tool --orders--> guardian --forks--> command (its process group, and all that it starts)
  *          <--reports--
  *
  * Orders carry absolute times on CLOCK_BOOTTIME. At `term_at` the group gets SIGTERM, and SIGCONT
@@ -19,7 +19,13 @@
  *      kills the group and all other descendants.
  * If both die at once, only the command itself is killed. Therefore
  *   G5 the guardian shows neither the tool's name nor its command line, so that pkill(1) does not
- *      find both by one pattern; and it has a process group of its own.
+ *      find both by one pattern; and it is outside the process groups of both while the command
+ *      runs.
+ *
+ * A terminal serves one process group: only that one can read it, and gets its Ctrl-C. Therefore
+ *   G6 at a terminal the command stays in the tool's group, with the script or the pipeline around
+ *      it. "The group" above then means the guardian's descendants in that group
+ *      (cmd_guard_group.h). Without a terminal the command has a group of its own.
  *
  * Completeness: the guardian is a child subreaper, so every descendant whose parent has died
  * becomes its child, processes that left the group included. It kills its children until a search
@@ -42,10 +48,11 @@
 #define TN_GUARD_ENDPOINT_BYTES 288
 
 struct tn__guard {
-    pid_t pid;   /* the guardian */
-    pid_t group; /* the command and its group; 0: not started */
-    int orders;  /* written by the tool */
-    int reports; /* read by the tool */
+    pid_t pid;         /* the guardian */
+    pid_t group;       /* the command, and its group unless that is shared; 0: not started */
+    int orders;        /* written by the tool */
+    int reports;       /* read by the tool */
+    bool shares_group; /* G6 */
 };
 
 /* What the command finds in its environment, as TENURE_LOCK_TOKEN, _ENDPOINT and _TABLE. */
@@ -82,8 +89,8 @@ struct tn__guard_report {
 bool tn__guard_has_proc(void);
 
 /* Start a guardian, which waits to start `argv`. Call it before anything is opened that the command
- * must not inherit. False: errno says why. */
-bool tn__guard_open(struct tn__guard *guard, char *const *argv);
+ * must not inherit. `shares_group`: G6. False: errno says why. */
+bool tn__guard_open(struct tn__guard *guard, char *const *argv, bool shares_group);
 
 /* Start the command, under these times. */
 bool tn__guard_start(struct tn__guard *guard, const struct tn__guard_lease *lease, tn_time term_at,
@@ -100,6 +107,9 @@ bool tn__guard_signal(const struct tn__guard *guard, int number);
 
 /* The next report, without waiting; poll(2) `reports` to wait. */
 struct tn__guard_report tn__guard_read(struct tn__guard *guard);
+
+/* SIGKILL to the command's group from this process, for when the guardian is stopped. */
+void tn__guard_kill(const struct tn__guard *guard);
 
 /* G4: kill what the guardian left; returns when nothing is left. */
 void tn__guard_clean_up(struct tn__guard *guard);

@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "cmd/cmd_guard_group.h"
 #include "os/clock.h"
 
 /* While killing, look again this often: a child's children arrive one after the other. */
@@ -39,6 +40,7 @@ struct guardian {
     int wakes; /* SIGCHLD writes here: [1] */
     char *const *argv;
     const sigset_t *mask;
+    bool shares_group; /* G6 */
     pid_t tool_group;
     pid_t command;
     tn_time term_at;
@@ -86,27 +88,41 @@ static void set_variables(const struct tn__guard_lease *lease)
     }
 }
 
-/* If the tool had the terminal, the command gets it: else it would stop at its first read. */
-static void take_terminal(pid_t tool_group)
+static void signal_group(const struct guardian *guardian, int number)
 {
-    int terminal = open("/dev/tty", O_RDWR | O_CLOEXEC);
-    if (terminal >= 0) {
-        if (tcgetpgrp(terminal) == tool_group) {
-            tcsetpgrp(terminal, getpid()); /* SIGTTOU is blocked: see tn__guard_process() */
+    const struct tn__guard_group group = {.guardian = getpid(),
+                                          .command = guardian->command,
+                                          .is_shared = guardian->shares_group,
+                                          .tool_group = guardian->tool_group};
+    tn__guard_group_signal(&group, number);
+}
+
+/* G5, G6: the command has inherited the tool's group, so the guardian leaves it now. In a new
+ * session, the guardian does not keep that group from being orphaned. A signal that the terminal
+ * sent just before the fork is pending here, and the tool does not pass it on. */
+static void leave_shared_group(const struct guardian *guardian)
+{
+    static const int of_terminal[] = {SIGINT, SIGQUIT, SIGHUP};
+    sigset_t pending;
+    setsid();
+    sigpending(&pending);
+    for (size_t i = 0; i < sizeof(of_terminal) / sizeof(of_terminal[0]); i++) {
+        if (sigismember(&pending, of_terminal[i]) == 1) {
+            kill(guardian->command, of_terminal[i]);
         }
-        close(terminal);
     }
 }
 
 static _Noreturn void become_command(const struct guardian *guardian,
                                      const struct tn__guard_lease *lease, pid_t parent)
 {
-    setpgid(0, 0);
+    if (!guardian->shares_group) {
+        setpgid(0, 0);
+    }
     prctl(PR_SET_PDEATHSIG, SIGKILL); /* G4 */
     if (getppid() != parent) {
         _exit(STATUS_NOT_EXECUTABLE);
     }
-    take_terminal(guardian->tool_group);
     set_variables(lease);
     signal(SIGCHLD, SIG_DFL);
     sigprocmask(SIG_SETMASK, guardian->mask, NULL);
@@ -131,8 +147,12 @@ static void start(struct guardian *guardian, const struct tn__guard_order *order
         guardian->gone = true;
         return;
     }
-    setpgid(child, child); /* parent and child both do it, as either may run first */
     guardian->command = child;
+    if (guardian->shares_group) {
+        leave_shared_group(guardian);
+    } else {
+        setpgid(child, child); /* parent and child both do it, as either may run first */
+    }
     report(guardian, TN_GUARD_STARTED);
 }
 
@@ -146,8 +166,8 @@ static void end(struct guardian *guardian, tn_time kill_at, uint32_t cause)
     if (!guardian->ending) {
         guardian->ending = true;
         guardian->cause = guardian->gone ? guardian->cause : cause;
-        kill(-guardian->command, SIGTERM);
-        kill(-guardian->command, SIGCONT);
+        signal_group(guardian, SIGTERM);
+        signal_group(guardian, SIGCONT);
     }
 }
 
@@ -170,7 +190,7 @@ static void obey(struct guardian *guardian, const struct tn__guard_order *order)
         break;
     case TN_GUARD_SIGNAL:
         if (guardian->command != 0 && !guardian->gone) {
-            kill(-guardian->command, order->number);
+            signal_group(guardian, order->number);
         }
         break;
     default:
@@ -207,24 +227,8 @@ static bool children(pid_t except, int number)
     struct dirent *entry;
     pid_t self = getpid();
     while ((entry = readdir(folder)) != NULL) {
-        char path[64];
-        char line[512];
-        if (entry->d_name[0] < '1' || entry->d_name[0] > '9') {
-            continue;
-        }
-        snprintf(path, sizeof(path), "/proc/%.20s/stat", entry->d_name);
-        FILE *file = fopen(path, "re");
-        size_t length = file == NULL ? 0 : fread(line, 1, sizeof(line) - 1, file);
-        if (file != NULL) {
-            fclose(file);
-        }
-        line[length] = '\0';
-        const char *at = strrchr(line, ')'); /* the command's name may hold anything */
-        int parent = 0;
-        char state;
         pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
-        if (at == NULL || sscanf(at, ") %c %d", &state, &parent) != 2 || parent != self ||
-            pid == except) {
+        if (pid <= 0 || pid == except || tn__guard_parent_of(pid) != self) {
             continue;
         }
         if (number != 0) {
@@ -303,7 +307,7 @@ static bool act(struct guardian *guardian)
     }
     bool others = false;
     if (now >= guardian->kill_at) {
-        kill(-guardian->command, SIGKILL);
+        signal_group(guardian, SIGKILL);
         others = tn__guard_kill_children(guardian->command);
     } else if (guardian->gone) {
         others = children(guardian->command, 0);
@@ -375,19 +379,22 @@ static void reset_signals(void)
 }
 
 _Noreturn void tn__guard_process(int orders, int reports, char *const *argv, const sigset_t *mask,
-                                 pid_t tool_group)
+                                 bool shares_group)
 {
     struct guardian guardian = {.orders = orders,
                                 .reports = reports,
                                 .argv = copy_words(argv),
                                 .mask = mask,
-                                .tool_group = tool_group,
+                                .shares_group = shares_group,
+                                .tool_group = getpgrp(),
                                 .term_at = TN_TIME_NEVER,
                                 .kill_at = TN_TIME_NEVER};
     int wakes[2];
     /* G5: a signal to the tool's whole group must leave the guardian alive. All signals are blocked
      * here except SIGCHLD and those for errors in the program, such as SIGSEGV. */
-    setpgid(0, 0);
+    if (!shares_group) {
+        setpgid(0, 0);
+    }
     prctl(PR_SET_CHILD_SUBREAPER, 1);
     reset_signals();
     if (guardian.argv == NULL || !disguise()) {

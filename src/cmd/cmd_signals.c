@@ -15,6 +15,8 @@ enum state { EXIT = 0, NOTE, FORWARD };
 /* What the handler reads and writes: it can be given nothing. */
 static volatile sig_atomic_t state;
 static volatile sig_atomic_t noted;
+static volatile sig_atomic_t has_ctrl_c; /* the terminal has sent SIGINT */
+static volatile sig_atomic_t leads_session;
 static int ends[2] = {-1, -1};
 static const struct tn__guard *volatile forward_to;
 
@@ -56,11 +58,47 @@ static _Noreturn void end_by(int number)
     _exit(128 + number);
 }
 
-static void on_signal(int number)
+/* Did the terminal send the signal to this program's whole process group? A hangup goes to the
+ * leader of the session alone. */
+static bool is_from_terminal(int number, const siginfo_t *info)
 {
-    int kept = errno;
-    if (state == FORWARD && number != SIGPIPE) {
+    bool is_hangup = number == SIGHUP || number == SIGCONT;
+    return info->si_code == SI_KERNEL && !(is_hangup && leads_session);
+}
+
+/* The default action of SIGTSTP, from its handler. Returns when the program is continued. */
+static void suspend(void)
+{
+    const struct sigaction plain = {.sa_handler = SIG_DFL};
+    struct sigaction before;
+    sigset_t one;
+    sigemptyset(&one);
+    sigaddset(&one, SIGTSTP);
+    sigaction(SIGTSTP, &plain, &before);
+    raise(SIGTSTP);
+    sigprocmask(SIG_UNBLOCK, &one, NULL);
+    sigaction(SIGTSTP, &before, NULL);
+}
+
+static void forward(int number, const siginfo_t *info)
+{
+    if (!forward_to->shares_group || !is_from_terminal(number, info)) {
         tn__guard_signal(forward_to, number);
+    }
+    if (forward_to->shares_group && number == SIGTSTP) {
+        suspend(); /* the shell waits for this process to stop */
+    }
+}
+
+static void on_signal(int number, siginfo_t *info, void *context)
+{
+    (void)context;
+    int kept = errno;
+    if (number == SIGINT && is_from_terminal(number, info)) {
+        has_ctrl_c = 1;
+    }
+    if (state == FORWARD && number != SIGPIPE) {
+        forward(number, info);
     }
     if (asks_to_end(number)) {
         if (state == EXIT) {
@@ -75,7 +113,7 @@ static void on_signal(int number)
 
 static void handle(int number)
 {
-    struct sigaction action = {.sa_handler = on_signal, .sa_flags = SA_RESTART};
+    struct sigaction action = {.sa_sigaction = on_signal, .sa_flags = SA_RESTART | SA_SIGINFO};
     struct sigaction before;
     if (sigaction(number, NULL, &before) == 0 && before.sa_handler != SIG_IGN) {
         sigaction(number, &action, NULL);
@@ -85,6 +123,7 @@ static void handle(int number)
 void tn__signals_open(void)
 {
     state = EXIT;
+    leads_session = getsid(0) == getpid();
     signal(SIGCHLD, SIG_DFL); /* ignored, it would take the guardian's status away */
     for (size_t i = 0; i < sizeof(handled) / sizeof(handled[0]); i++) {
         handle(handled[i]);
@@ -98,7 +137,7 @@ int tn__signals_note(void)
     }
     struct sigaction action = {.sa_handler = SIG_DFL};
     struct sigaction before;
-    if (sigaction(SIGTSTP, NULL, &before) == 0 && before.sa_handler == on_signal) {
+    if (sigaction(SIGTSTP, NULL, &before) == 0 && before.sa_sigaction == on_signal) {
         sigaction(SIGTSTP, &action, NULL);
     }
     state = NOTE;
@@ -125,4 +164,11 @@ void tn__signals_go_on(const struct tn__guard *guard)
     forward_to = guard;
     state = guard == NULL ? NOTE : FORWARD;
     sigprocmask(SIG_SETMASK, &before_hold, NULL);
+}
+
+void tn__signals_repeat_ctrl_c(int status)
+{
+    if (status == 128 + SIGINT && has_ctrl_c && !leads_session) {
+        end_by(SIGINT);
+    }
 }

@@ -3,7 +3,8 @@
  *   EXIT     the signal ends the program, as if there were no handler.
  *   NOTE     the handler notes the number and makes a descriptor readable. Every wait of the
  *            program polls that descriptor, so the program ends in order.
- *   FORWARD  a command runs: the handler passes every signal on to it.
+ *   FORWARD  a command runs: the handler passes every signal on to it. A command that shares this
+ *            program's process group gets the terminal's signals directly, so these are left out.
  *
  *   open() -> EXIT -- note() --> NOTE -- hold(), go_on(guard) --> FORWARD -- note() --> NOTE
  *
@@ -37,5 +38,10 @@ void tn__signals_hold(void);
 /* Let signals through: to the command of `guard`, or noted as before if it is NULL. The guard must
  * live until the next tn__signals_note(). */
 void tn__signals_go_on(const struct tn__guard *guard);
+
+/* Call this last, with the exit status. If that is 130 because of Ctrl-C, the program ends by
+ * SIGINT. A shell shows 130 for both, but bash ends its script or loop only after the signal. The
+ * leader of a session has no shell above it, and returns. */
+void tn__signals_repeat_ctrl_c(int status);
 
 #endif

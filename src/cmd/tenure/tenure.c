@@ -154,5 +154,7 @@ int main(int argc, char **argv)
     tn__flags_free(&tool->options);
     tn__former_close(&former);
     free(tool);
-    return end_output(status);
+    status = end_output(status);
+    tn__signals_repeat_ctrl_c(status);
+    return status;
 }

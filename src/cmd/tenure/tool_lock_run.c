@@ -8,7 +8,7 @@
  *      |                                                    |   ^
  *      +-- signal --> end, status 128 + number              +---+ locked again after a fault
  *
- * The guardian is forked before anything is opened. So the command inherits what this program was
+ * The guardian is forked before any connection is opened. So the command inherits what this program was
  * given and nothing more, and no copy of a connection outlives this process. */
 #define _GNU_SOURCE
 #include <errno.h>
@@ -32,7 +32,8 @@ struct run {
     struct tn__keeper *keeper;
     struct tn__guard guard;
     tn_time told_deadline; /* the one that the guardian's times were made from */
-    int terminal;          /* -1: this process did not have the terminal */
+    int terminal;          /* the controlling terminal; -1: there is none */
+    bool had_terminal;     /* this process was in the foreground when the command started */
     bool told_end;         /* the user was told that the lock is ending */
     bool gone;
     bool guard_died;
@@ -44,19 +45,6 @@ static tn_time kill_at(const struct run *run)
     return run->keeper->deadline - run->keeper->margin / 2;
 }
 
-/* Ctrl-Z with the terminal at the command: the shell must see this process stop. It renews nothing
- * then, so unless it is continued in time the guardian ends the command. */
-static void stop_with_the_command(struct run *run)
-{
-    if (run->terminal < 0 || tcgetpgrp(run->terminal) != run->guard.group) {
-        return;
-    }
-    tcsetpgrp(run->terminal, getpgrp());
-    raise(SIGSTOP);
-    tcsetpgrp(run->terminal, run->guard.group);
-    tn__guard_signal(&run->guard, SIGCONT);
-}
-
 static void read_reports(struct run *run)
 {
     for (;;) {
@@ -64,9 +52,6 @@ static void read_reports(struct run *run)
         switch (report.kind) {
         case TN_GUARD_NOTHING:
             return;
-        case TN_GUARD_STOPPED:
-            stop_with_the_command(run);
-            break;
         case TN_GUARD_GONE:
             run->gone = true;
             run->last = report;
@@ -107,8 +92,7 @@ static void loop(struct run *run)
         tn_time now = tn__clock_now();
         tn_time end = kill_at(run) + SECOND_GUARD_NS;
         if (now >= end && run->guard.group > 0) {
-            /* The group cannot be another's: the guardian alone reaps its leader. */
-            kill(-run->guard.group, SIGKILL);
+            tn__guard_kill(&run->guard);
             end = now + SECOND_GUARD_NS;
         }
         tn__keeper_sleep(keeper, run->guard.reports, next > now ? next : end);
@@ -125,11 +109,7 @@ static bool start_command(struct run *run)
                                     .has_former_names = keeper->tool->sets_former_variables};
     snprintf(lease.endpoint, sizeof(lease.endpoint), "%s", keeper->calls->endpoint);
     snprintf(lease.table, sizeof(lease.table), "%s", keeper->table);
-    run->terminal = open("/dev/tty", O_RDWR | O_CLOEXEC);
-    if (run->terminal >= 0 && tcgetpgrp(run->terminal) != getpgrp()) {
-        close(run->terminal);
-        run->terminal = -1;
-    }
+    run->had_terminal = run->terminal >= 0 && tcgetpgrp(run->terminal) == getpgrp();
     run->told_deadline = keeper->deadline;
     tn__signals_hold();
     bool started = tn__signals_noted() == 0 &&
@@ -163,12 +143,14 @@ static int conclude(struct run *run)
     return status;
 }
 
-static void give_terminal_back(struct run *run)
+/* A command with job control, such as a shell, takes the terminal. If it was killed, it has left
+ * the terminal to a group that no longer exists. */
+static void give_terminal_back(const struct run *run)
 {
-    if (run->terminal >= 0) {
+    pid_t foreground = run->had_terminal ? tcgetpgrp(run->terminal) : 0;
+    if (foreground > 1 && kill(-foreground, 0) != 0 && errno == ESRCH) {
         signal(SIGTTOU, SIG_IGN);
         tcsetpgrp(run->terminal, getpgrp());
-        close(run->terminal);
     }
 }
 
@@ -229,11 +211,17 @@ int tn__lock_run(struct tn__keeper *keeper, tn_time until)
             "the command is not started, because /proc does not show the processes "
             "that it may leave behind. Mount it: mount -t proc proc /proc");
     }
-    if (!tn__outer_write(keeper->outer, keeper->name) ||
-        !tn__guard_open(&run.guard, tool->options.rest)) {
-        return tn__tool_fail(tool, TN_CMD_FAILED, "guardian", "%s", strerror(errno));
+    int status;
+    run.terminal = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    if (tn__outer_write(keeper->outer, keeper->name) &&
+        tn__guard_open(&run.guard, tool->options.rest, run.terminal >= 0)) {
+        status = tn__keeper_lock(keeper, until) ? run_command(&run) : tn__keeper_complain(keeper);
+        tn__guard_close(&run.guard);
+    } else {
+        status = tn__tool_fail(tool, TN_CMD_FAILED, "guardian", "%s", strerror(errno));
     }
-    int status = tn__keeper_lock(keeper, until) ? run_command(&run) : tn__keeper_complain(keeper);
-    tn__guard_close(&run.guard);
+    if (run.terminal >= 0) {
+        close(run.terminal);
+    }
     return status;
 }

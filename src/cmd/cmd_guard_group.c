@@ -1,0 +1,103 @@
+/* Signals to the process group of a guarded command: see cmd_guard_group.h. */
+#define _GNU_SOURCE
+#include "cmd/cmd_guard_group.h"
+
+#include <dirent.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+/* Bounds the walk from a process to its ancestors. */
+#define ANCESTORS_MAX 4096U
+
+struct pid_list {
+    pid_t *pids;
+    size_t count;
+    size_t capacity;
+};
+
+pid_t tn__guard_parent_of(pid_t pid)
+{
+    char path[64];
+    char line[512];
+    (void)snprintf(path, sizeof(path), "/proc/%d/stat", (int)pid);
+    FILE *file = fopen(path, "re");
+    if (file == NULL) {
+        return 0;
+    }
+    line[fread(line, 1, sizeof(line) - 1, file)] = '\0';
+    (void)fclose(file);
+    /* "PID (NAME) STATE PARENT", and the name may contain any character. */
+    const char *at = strrchr(line, ')');
+    return at == NULL || strlen(at) < 5 ? 0 : (pid_t)strtol(at + 4, NULL, 10);
+}
+
+static bool descends_from(pid_t pid, pid_t ancestor)
+{
+    pid_t at = pid;
+    for (unsigned step = 0; step < ANCESTORS_MAX; step++) {
+        pid_t parent = tn__guard_parent_of(at);
+        if (parent == ancestor) {
+            return true;
+        }
+        if (parent != 0) {
+            at = parent;
+        } else if (at != pid && getpgid(at) < 0) {
+            at = pid; /* an ancestor has just ended, and its children have a new parent */
+        } else {
+            return false;
+        }
+    }
+    return false;
+}
+
+static bool append(struct pid_list *list, pid_t pid)
+{
+    if (list->count == list->capacity) {
+        size_t capacity = 2 * list->capacity + 16;
+        pid_t *pids = realloc(list->pids, capacity * sizeof(*pids));
+        if (pids == NULL) {
+            return false;
+        }
+        list->pids = pids;
+        list->capacity = capacity;
+    }
+    list->pids[list->count++] = pid;
+    return true;
+}
+
+/* All processes are found before the first one gets the signal. Otherwise a process that a signal
+ * handler starts to clean up would get the signal, too. */
+static void signal_shared(const struct tn__guard_group *group, int number)
+{
+    struct pid_list list = {0};
+    DIR *folder = opendir("/proc");
+    for (const struct dirent *entry; folder != NULL && (entry = readdir(folder)) != NULL;) {
+        pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
+        if (pid > 0 && pid != group->command && getpgid(pid) == group->tool_group &&
+            descends_from(pid, group->guardian) && !append(&list, pid)) {
+            (void)kill(pid, number);
+        }
+    }
+    if (folder != NULL) {
+        (void)closedir(folder);
+    }
+    if (getpgid(group->command) != group->command) {
+        (void)kill(group->command, number);
+    }
+    for (size_t i = 0; i < list.count; i++) {
+        (void)kill(list.pids[i], number);
+    }
+    free(list.pids);
+}
+
+void tn__guard_group_signal(const struct tn__guard_group *group, int number)
+{
+    if (group->is_shared) {
+        signal_shared(group, number);
+    }
+    /* A command in a shared group may have made its own one, as timeout(1) and shells do. */
+    (void)kill(-group->command, number);
+}

@@ -1,0 +1,23 @@
+/* The process group of a guarded command: its own one, or its part of the tool's (cmd_guard.h). */
+#ifndef TN_CMD_CMD_GUARD_GROUP_H
+#define TN_CMD_CMD_GUARD_GROUP_H
+
+#include <stdbool.h>
+#include <sys/types.h>
+
+struct tn__guard_group {
+    pid_t guardian;
+    pid_t command;    /* not reaped yet */
+    bool is_shared;   /* the command was started in `tool_group` */
+    pid_t tool_group; /* 0 if its leader is outside the PID namespace */
+};
+
+/* Send a signal to the command's group. Of a shared group, only the guardian's descendants get it:
+ * the script and the rest of the pipeline do not. That search of /proc is not atomic, so it can
+ * miss a process that is forked meanwhile. The guardian's search for orphans finds that one. */
+void tn__guard_group_signal(const struct tn__guard_group *group, int number);
+
+/* The parent of a process. 0: the process is gone, or its parent is outside the PID namespace. */
+pid_t tn__guard_parent_of(pid_t pid);
+
+#endif
