@@ -11,8 +11,8 @@ import time
 
 class FakeServer:
     """`session(number, body)` yields the lines of the number-th session, from 1 on; a number among
-    them is a pause in seconds. `renew(number)` returns a status and an answer. Both run in the
-    server's threads."""
+    them is a pause in seconds. For a request without a session it may return a status and an
+    answer. `renew(number)` returns a status and an answer. Both run in the server's threads."""
 
     def __init__(self, session, renew=None, health=(200, "ok"), tls=None):
         self.session = session
@@ -78,7 +78,11 @@ class FakeServer:
                 if self.path == "/v1/renew":
                     self.answer(*fake.renew(fake.count("/v1/renew")))
                 elif self.path == "/v1/acquire":
-                    self.stream(fake.session(fake.count("/v1/acquire"), body))
+                    reply = fake.session(fake.count("/v1/acquire"), body)
+                    if isinstance(reply, tuple):
+                        self.answer(*reply)
+                    else:
+                        self.stream(reply)
                 else:
                     self.answer(200, {"released": True})
 

@@ -17,6 +17,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 import cluster  # noqa: E402
 import tap  # noqa: E402
 from cluster import TENURE  # noqa: E402
+from fake_server import FakeServer, granted  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="former-"))
 suite = tap.Suite()
@@ -134,12 +135,26 @@ def fields(one):
         suite.check(former, metrics.get(former) == metrics[present], metrics.get(former))
 
 
+def long_wait():
+    """A server ends each wait after a day."""
+    server = FakeServer(lambda number, _: (200, granted()) if number == 3
+                        else (408, {"error": "timeout", "message": "it was locked all the time"}))
+    status, out, err = cluster.run([TENURE, "acquire", "--wait", "72h", "x", "--endpoints",
+                                    server.endpoint])
+    suite.check("acquire_asks_again_until_its_wait_is_over", status == 0 and "token 7" in out, err)
+    status, _, err = cluster.run([TENURE, "acquire", "--wait", "300ms", "x", "--endpoints",
+                                  server.endpoint])
+    suite.check("and_no_longer", status == 124, err)
+    server.stop()
+
+
 def main():
     one = cluster.Cluster(1, lease=None, flags=("--table", "names=4s", "--table", "leader=1s"),
                           scratch=tempfile.mkdtemp(prefix="one-", dir=SCRATCH))
     one.start_all().wait_ready()
     hold(one, SCRATCH)
     acquire_and_release(one)
+    long_wait()
     log(one, SCRATCH)
     fields(one)
 

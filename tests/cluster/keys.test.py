@@ -100,8 +100,21 @@ def transactions(store):
                             ("get /a\nif version /a = x", "line 2: \"x\" is not a number"),
                             ("if version /a ~ 1", "write: if missing KEY"),
                             ('put /a "open', "line 1: in double quotes"),
-                            ("{", "line 1 of the JSON")):
+                            ("{", "line 1 of the JSON"),
+                            ("put /half 1\nput /b a\0b\nput /c 3", "line 2 has a zero byte"),
+                            ('{}\0{"success": []}', "line 1 has a zero byte"),
+                            ('"put\\u0000x" /half 1', "line 1: write one of"),
+                            ('put /half 1 --lease "0\\u00001"', "zero byte"),
+                            ("put /half 1 --lease 7f", "0x and hexadecimal digits"),
+                            ('put "/half"1', "a blank must follow"),
+                            ("put /half 1\nelse\nget /a\nelse", "line 4: a transaction has only"),
+                            ("put /half 1\nelse\nif missing /a", "line 3: a transaction has only"),
+                            ('{"success": [], "success": []}', "duplicate"),
+                            ('{"compares": []}', '"compares"'),
+                            ('{"success": [{"requestPut": {"key": "YQ==", "vaule": ""}}]}',
+                             '"vaule"')):
         store.expect(f"wrong_txn: {text!r}", ["txn"], 2, typed=text, err=complaint)
+    store.expect("no_step_of_them_was_done", ["get", "/half"], 3)
 
 
 def leases(store):
@@ -110,6 +123,15 @@ def leases(store):
     store.expect("lease_list", ["lease", "list"], 0, out=f"{lease}\n")
     status, left, _ = store.run("lease", "ttl", lease)
     suite.check(f"{store.name}: lease_ttl", status == 0 and left.endswith("s\n"), left)
+    shown = f"0x{int(lease):016x}"  # as on the status page
+    store.expect("put_takes_a_hexadecimal_id", ["put", "/leased", "y", "--lease", shown], 0)
+    store.expect("txn_too", ["txn"], 0,
+                 typed=f"if lease /leased = {shown}\nput /leased z --lease {shown}\n")
+    suite.check(f"{store.name}: lease_too", store.run("lease", "ttl", shown)[0] == 0)
+    for wrong in ("7f", "0x", "0x-1", "0x" + "1" * 17, str(2**63)):
+        store.expect(f"wrong_id: {wrong}", ["lease", "ttl", wrong], 2, err="0x and hexadecimal")
+    store.expect("the_highest_bit_is_the_sign", ["lease", "ttl", "0x" + "f" * 16], 3,
+                 err="there is no lease -1:")
     renewing = cluster.start([TENURE, "lease", "keep-alive", lease, "--json", "--endpoints",
                               store.endpoints], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
     renewal = renewing.stdout.readline()

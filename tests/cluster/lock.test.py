@@ -46,7 +46,7 @@ def waiting(one):
                  err='"a" is locked by another client. To wait for it, leave out --wait 0')
     suite.check("and_the_object_says_held", last_object(out).get("error") == "held", out)
     expect("a_wait_that_ends_is_status_124", ["a", "--wait", "200ms", *at], 124,
-           err="was locked by another client for all of the")
+           err="was locked by another client for all of the 200ms. To wait longer, raise --wait")
     expect("with_a_command_too", ["a", "--wait", "200ms", *at, "--", "true"], 124)
     expect("and_it_tries_once", ["a", "--wait", "0", *at, "--", "true"], 3)
     suite.check("the_id_unlocks_it", run([TENURE, "unlock", lock_id, *at])[0] == 0)

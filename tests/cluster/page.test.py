@@ -181,8 +181,9 @@ def hostile_bytes():
 def other_views():
     window.follow("Leases", "#tabs")
     check("lists_leases", window.shows(
-        "#leases", rf"0{{15}}7\s+/secret/2.*{LEASE:x}\s+/app/web/1\s+/secret/1\s+1 h 0 min\s+\d"))
-    check("shows_one_lease", window.follow(f"{LEASE:x}") and window.shows("dl", r"Keys\s+2"))
+        "#leases",
+        rf"0x0{{15}}7\s+/secret/2.*{LEASE:#x}\s+/app/web/1\s+/secret/1\s+1 h 0 min\s+\d"))
+    check("shows_one_lease", window.follow(f"{LEASE:#x}") and window.shows("dl", r"Keys\s+2"))
     window.follow("Locks", "#tabs")
     check("shows_the_holders_at_all_members", cluster.wait_for(lambda: lock_both() and re.search(
         r"(?s)nightly\s+<b>me</b>.*n1.*w{64}\s+elsewhere.*n2", window.text("#locks"))))

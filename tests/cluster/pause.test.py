@@ -67,6 +67,8 @@ def a_timeout_names_its_option(stopped):
     for words, wanted in ((["get", "key"], 124), (["put", "key", "1"], 124), (["status"], 124),
                           (["who", "kept"], 124), (["members"], 124),
                           (["backup", str(members.folder / "saved")], 124),
+                          (["lock", "--wait", "0", "new"], 124),
+                          (["lock", "--wait", "0", "--durable", "new"], 124),
                           (["watch", "key"], 1), (["locks", "--watch"], 1)):
         status, _, err = tenure(stopped, *words, "--timeout", "100ms")
         suite.check(f"{words[0]}_names_the_option_of_its_timeout",

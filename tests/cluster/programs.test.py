@@ -275,11 +275,11 @@ def alone_among_three():
         three.start(index, "--bootstrap")
         at = ["--endpoints", three.endpoint(index)]
         wait_for(lambda at=at, reason=reason: reason in run([TENURE, "status", *at])[1])
-        expect(f"status_says_why_a_member_is_missing: n{index + 1}", [TENURE, "status", *at], 0,
+        expect(f"status_says_why_a_member_is_missing: n{index + 1}", [TENURE, "status", *at], 1,
                out=f"not connected: {reason}")
-        expect(f"and_that_it_has_no_majority: n{index + 1}", [TENURE, "status", *at], 0,
+        expect(f"and_that_it_has_no_majority: n{index + 1}", [TENURE, "status", *at], 1,
                out="not ready: this node is not connected to a majority")
-        expect(f"and_who_holds_the_level_back: n{index + 1}", [TENURE, "status", *at], 0,
+        expect(f"and_who_holds_the_level_back: n{index + 1}", [TENURE, "status", *at], 1,
                out="held back by n2, which is not connected")
         expect(f"the_port_for_members_is_no_client_port: n{index + 1}",
                [TENURE, "status", "--endpoints", f"127.0.0.1:{three.peer_ports[index]}"], 1,

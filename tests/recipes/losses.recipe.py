@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """recovery.md, and "When something is lost" of operations.md: machines, disks, parts of logs, and
 the majority."""
+import json
+
 from manual_world import ManualWorld, damage_log, three_machines_become_a_cluster
 from pages import OPERATIONS, RECOVERY, replaced
 from world import eventually, expect, play, store
@@ -13,13 +15,19 @@ def write_much(world, host, mebibytes):
     world.call(host, "kv/deleterange", key=store.encoded("/big"))
 
 
+def status_of(world, host, command="tenure status --json"):
+    """Also without a majority, where the command ends with 1."""
+    status, out = world.attempt(host, command)
+    expect(status == 0 or (status == 1 and "(no quorum)" in out), f"{host.name} answers", out)
+    return json.loads(out.splitlines()[-1])["nodes"][0]
+
+
 def group_of(world, host):
-    return world.json(host, RECOVERY.inline("tenure status --groups --json")
-                      .removesuffix(" --json"))["nodes"][0]["groups"][-1]
+    return status_of(world, host, RECOVERY.inline("tenure status --groups --json"))["groups"][-1]
 
 
 def id_of(world, host):
-    return world.json(host, "tenure status")["nodes"][0]["node"]
+    return status_of(world, host)["node"]
 
 
 @RECOVERY.tests("Replacing a member")
@@ -77,8 +85,7 @@ def an_old_copy_of_a_directory_is_refused(world):
     def start_with_copy():
         world.sh(host, "systemctl stop tenured; cd /var/lib/private; mv tenure right; "
                        "cp -a copy tenure; systemctl start tenured")
-        eventually("tenure status shows the refusal", lambda: any(
-            node["out_of_date"] for node in world.json(host, "tenure status")["nodes"]))
+        eventually("tenure status shows the refusal", lambda: status_of(world, host)["out_of_date"])
         world.await_log(host, RECOVERY.inline("is out of date"))
 
     world.sh(host, "systemctl stop tenured; cp -a /var/lib/private/{tenure,copy}; "

@@ -88,7 +88,9 @@ class ManualWorld(World):
             eventually("the cluster is ready", lambda: is_ready(host))
 
     def restart(self, host):
-        self.sh(host, OPERATIONS.block("systemctl restart tenured\ntenure status"))
+        status, out = self.attempt(
+            host, OPERATIONS.block("systemctl restart tenured\ntenure status"))
+        expect(status == 0 or (status == 1 and "(no quorum)" in out), "the member restarts", out)
         self.await_ready()
         members = self.json(host, OPERATIONS.inline("tenure members"))["members"]
         expect(len(members) < 3 or all(one["may_stop"] for one in members),

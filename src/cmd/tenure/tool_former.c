@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/assert.h"
@@ -19,6 +20,10 @@
 /* The `commands` of an option in a table that has one command. */
 #define KNOWN 1U
 #define UNKNOWN 2U
+
+/* A server ends a longer wait after this time (docs/api.md). */
+#define WAIT_NS_MAX (86400 * TN_SECOND)
+#define ASK_AGAIN_NS (100 * TN_MILLISECOND)
 
 #define CONNECTION "endpoints timeout ca cert key"
 
@@ -92,11 +97,11 @@ static int show_release(const struct tn__tool *tool, json_t *release)
     return TN_CMD_DONE;
 }
 
-/* One plain request. Scripts get all fields of the server's answer, also of a refusal. */
-static int acquire_once(struct tn__tool *tool)
+/* One plain request. As tn__tool_call(). */
+static int request_lock(struct tn__tool *tool, tn_time wait, struct tn__tool_answer *answer,
+                        int *status)
 {
     const struct tn__flags *options = &tool->options;
-    tn_time wait = tn__flag_duration(options, "wait");
     json_t *body =
         json_pack("{s:s, s:I, s:s*, s:s*, s:I}", "name", tool->name, "wait_ms",
                   (json_int_t)(wait / TN_MILLISECOND), "table", tn__flag_text(options, "table"),
@@ -107,11 +112,31 @@ static int acquire_once(struct tn__tool *tool)
         json_object_set_new(body, "ttl_ms", json_integer((json_int_t)ttl));
     }
     /* The endpoints share the time, and the one that serves needs the whole wait. */
-    tool->timeout += wait * tool->nodes_count;
+    tool->timeout = tn__flag_duration(options, "timeout") + wait * tool->nodes_count;
+    return tn__tool_call(tool, "POST", "/v1/acquire", body, NULL, answer, status);
+}
+
+/* Scripts get all fields of the server's last answer, also of a refusal. */
+static int acquire_once(struct tn__tool *tool)
+{
+    const struct timespec pause = {.tv_nsec = ASK_AGAIN_NS};
     struct tn__tool_answer answer;
     int status = TN_CMD_FAILED;
-    if (tn__tool_call(tool, "POST", "/v1/acquire", body, NULL, &answer, &status) != TN_OK) {
-        return status;
+    tn_time wait = tn__flag_duration(&tool->options, "wait");
+    tn_time end = tn__clock_now() + wait;
+    for (;;) {
+        if (request_lock(tool, wait < WAIT_NS_MAX ? wait : WAIT_NS_MAX, &answer, &status) !=
+            TN_OK) {
+            return status;
+        }
+        tn_time next = tn__clock_now() + ASK_AGAIN_NS;
+        if (strcmp(tn__tool_text(answer.json, "error", ""), "timeout") != 0 ||
+            next + TN_MILLISECOND > end) {
+            break;
+        }
+        json_decref(answer.json);
+        nanosleep(&pause, NULL);
+        wait = end - next;
     }
     if (answer.status != 200) {
         return tn__tool_refused(tool, &answer);
@@ -343,7 +368,7 @@ static const struct tn__former_command *find_command(char **words)
     while (*at != NULL && (*at)[0] == '-' && strcmp(*at, "--") != 0) {
         const char *name = *at + strspn(*at, "-");
         bool is_alone = strchr(name, '=') != NULL || at[1] == NULL ||
-                        is_listed("json keep detach durable", name, strlen(name));
+                        is_listed("json keep detach durable shared", name, strlen(name));
         at += is_alone ? 1 : 2;
     }
     for (size_t i = 0; *at != NULL && i < sizeof(former_commands) / sizeof(former_commands[0]);

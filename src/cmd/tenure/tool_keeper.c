@@ -33,13 +33,24 @@ void tn__keeper_close(struct tn__keeper *keeper)
     tn__http_close(&keeper->session);
 }
 
+/* Without a wait, only --timeout limits the time. */
+static const char *timeout_advice(const struct tn__keeper *keeper)
+{
+    bool is_late = strcmp(keeper->error, "timeout") == 0;
+    return is_late && tn__flag_duration(&keeper->tool->options, "wait") > 0
+               ? ". To wait longer, raise --wait"
+               : tn__tool_timeout_advice(is_late);
+}
+
 int tn__keeper_complain(const struct tn__keeper *keeper)
 {
+    char message[sizeof(keeper->why) + 64];
     bool expected = keeper->taken && tn__flag_given(&keeper->tool->options, "at-least");
+    snprintf(message, sizeof(message), "%s%s", keeper->why, timeout_advice(keeper));
     if (!expected) {
-        tn__cmd_print(stderr, "tenure: %s\n", keeper->why);
+        tn__cmd_print(stderr, "tenure: %s\n", message);
     }
-    return tn__tool_end(keeper->tool, keeper->status, keeper->error, keeper->why, NULL);
+    return tn__tool_end(keeper->tool, keeper->status, keeper->error, message, NULL);
 }
 
 const char *tn__keeper_fault(const struct tn__keeper *keeper)

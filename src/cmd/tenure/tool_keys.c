@@ -77,13 +77,19 @@ int tn__tool_put(struct tn__tool *tool)
     struct tn__tool_answer answer;
     struct tn__tool_bytes value = {.at = options->arguments[1],
                                    .count = strlen(options->arguments[1])};
+    const char *lease_text = tn__flag_text(options, "lease");
+    int64_t lease = 0;
+    char why[TN_FLAG_WHY_BYTES];
+    if (lease_text != NULL && !tn__tool_parse_lease(lease_text, &lease, why)) {
+        return tn__tool_fail(tool, TN_CMD_USAGE, "usage", "--lease: %s", why);
+    }
     bool typed = strcmp(options->arguments[1], "-") != 0;
     if (!typed && !tn__tool_input(tool, &value)) {
         return TN_CMD_FAILED;
     }
-    json_t *request = json_pack("{s:o, s:o, s:I}", "key", tn__tool_encode(key, strlen(key)),
-                                "value", tn__tool_encode(value.at, value.count), "lease",
-                                (json_int_t)tn__flag_number(options, "lease"));
+    json_t *request =
+        json_pack("{s:o, s:o, s:I}", "key", tn__tool_encode(key, strlen(key)), "value",
+                  tn__tool_encode(value.at, value.count), "lease", (json_int_t)lease);
     if (!typed) {
         free(value.at);
     }

@@ -133,7 +133,7 @@ int tn__tool_lease(struct tn__tool *tool)
     const char *action = options->arguments[0];
     const char *what = options->arguments_count > 1 ? options->arguments[1] : NULL;
     char why[TN_FLAG_WHY_BYTES];
-    uint64_t id = 0;
+    int64_t id = 0;
     if (strcmp(action, "list") == 0 && what == NULL) {
         return list(tool);
     }
@@ -142,9 +142,11 @@ int tn__tool_lease(struct tn__tool *tool)
     }
     for (size_t i = 0; i < sizeof(actions) / sizeof(actions[0]) && what != NULL; i++) {
         if (strcmp(action, actions[i].name) == 0) {
-            return tn__flag_parse_number(what, 1, INT64_MAX, &id, why)
-                       ? actions[i].run(tool, (json_int_t)id)
-                       : tn__tool_fail(tool, TN_CMD_USAGE, "usage", "the id of a lease: %s", why);
+            if (!tn__tool_parse_lease(what, &id, why)) {
+                return tn__tool_fail(tool, TN_CMD_USAGE, "usage", "%s", why);
+            }
+            return id != 0 ? actions[i].run(tool, id)
+                           : tn__tool_fail(tool, TN_CMD_USAGE, "usage", "no lease has the id 0");
         }
     }
     return tn__tool_fail(tool, TN_CMD_USAGE, "usage", "write: tenure lease %s",

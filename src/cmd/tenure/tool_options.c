@@ -116,11 +116,13 @@ static const struct tn__flags_command command_table[] = {
                              "(--peers) may also each restore the same file. Without --name the "
                              "member gets\nits name at its first start. "
                              "FILE may be - for standard input.\n\n" TOKENS_RISE DURABLE_TOKENS},
-    [TN_TOOL_STATUS] = {.name = "status",
-                        .arguments = "",
-                        .help = "show the members of the cluster, and their stores",
-                        .epilogue = "Status: 0 all endpoints have answered, 1 one has not, 2 wrong "
-                                    "usage, 3 the store\nhas an alarm, 124 time limit passed.\n"},
+    [TN_TOOL_STATUS] =
+        {.name = "status",
+         .arguments = "",
+         .help = "show the members of the cluster, and their stores",
+         .epilogue =
+             "Status: 0 all endpoints have answered, 1 one has not, or has no "
+             "majority, 2 wrong\nusage, 3 the store has an alarm, 124 time limit passed.\n"},
     [TN_TOOL_TOP] = {.name = "top",
                      .arguments = "[NAME]",
                      .help = "show members and the owner of a lock, live",
@@ -175,14 +177,14 @@ static const struct tn__flags_command command_table[] = {
                      "Values compare as bytes, not as numbers: 9 > 10.\n"
                      "# begins a comment, but not in the place of a key or value.\n" STORE_STATUSES(
                          "a condition did not hold")},
-    [TN_TOOL_LEASE] = {.name = "lease",
-                       .arguments = "grant DURATION | revoke|keep-alive|ttl ID | list",
-                       .help = "leases of keys: keys end with their lease",
-                       .arguments_min = 1,
-                       .arguments_max = 2,
-                       .epilogue =
-                           "keep-alive renews the lease until it is stopped.\n" STORE_STATUSES(
-                               "no such lease, 4 lease lost")},
+    [TN_TOOL_LEASE] =
+        {.name = "lease",
+         .arguments = "grant DURATION | revoke|keep-alive|ttl ID | list",
+         .help = "leases of keys: keys end with their lease",
+         .arguments_min = 1,
+         .arguments_max = 2,
+         .epilogue = "keep-alive renews the lease until it is stopped. ID is decimal, or 0x and\n"
+                     "hexadecimal digits.\n" STORE_STATUSES("no such lease, 4 lease lost")},
     [TN_TOOL_COMPACT] =
         {.name = "compact",
          .arguments = "[REVISION]",
@@ -322,8 +324,8 @@ static const struct tn__flag option_table[] = {
     TN_FLAG(SWITCH, "serializable",
             "print what the member has. This may be old, and\nworks without a majority",
             .commands = ON(TN_TOOL_GET)),
-    TN_FLAG(NUMBER, "lease", "delete the key when this lease ends", .argument = "ID",
-            .most = INT64_MAX, .commands = ON(TN_TOOL_PUT)),
+    TN_FLAG(TEXT, "lease", "delete the key when this lease ends", .argument = "ID",
+            .commands = ON(TN_TOOL_PUT)),
     TN_FLAG(NUMBER, "clients", "clients, each with one request at a time", .fallback = "1",
             .least = 1, .most = 1024, .commands = ON(TN_TOOL_BENCH)),
     TN_FLAG(NUMBER, "connections", "connections that the clients share [one for each]", .least = 1,

@@ -185,6 +185,22 @@ static void show_groups(const json_t *node)
     show_latencies(json_object_get(node, "latencies"));
 }
 
+/* The status has only the first reason for "not ready". The probe lists all of them. */
+static bool lacks_majority(struct tn__http *node, const json_t *status, tn_time deadline)
+{
+    struct tn__http_answer probe;
+    const char *fault = tn__tool_text(status, "not_ready", NULL);
+    if (fault == NULL || strstr(fault, "not connected to a majority") != NULL) {
+        return fault != NULL;
+    }
+    if (tn__http_call(node, "GET", "/readyz", NULL, deadline, &probe) != TN_OK) {
+        return false; /* the member has answered, and its reason is shown */
+    }
+    bool lacks = strstr(probe.body, "[-]majority failed") != NULL;
+    free(probe.body);
+    return lacks;
+}
+
 int tn__tool_status(struct tn__tool *tool)
 {
     bool groups = tn__flag_switch(&tool->options, "groups");
@@ -217,6 +233,12 @@ int tn__tool_status(struct tn__tool *tool)
             if (groups) {
                 show_groups(one);
             }
+        }
+        if (lacks_majority(node, one, tn__http_share(end, tool->nodes_count - i))) {
+            tn__cmd_print(stderr,
+                          "tenure: %s is not connected to a majority of the members (no quorum)\n",
+                          node->endpoint);
+            failures++;
         }
         has_alarm = has_alarm || json_array_size(json_object_get(one, "alarms")) > 0;
         json_object_set_new(one, "endpoint", json_string(node->endpoint));

@@ -165,6 +165,31 @@ int64_t tn__tool_integer(const json_t *object, const char *name)
     return text == NULL ? tn__tool_number(object, name, 0) : strtoll(text, NULL, 10);
 }
 
+bool tn__tool_parse_lease(const char *text, int64_t *id, char *why)
+{
+    bool is_hex = text[0] == '0' && (text[1] == 'x' || text[1] == 'X');
+    bool is_negative = text[0] == '-';
+    uint64_t number = 0;
+    bool is_valid;
+    if (is_hex) {
+        size_t digits = strspn(text + 2, "0123456789abcdefABCDEF");
+        is_valid = digits >= 1 && digits <= 16 && text[2 + digits] == '\0';
+        number = strtoull(text, NULL, 16);
+    } else {
+        is_valid = tn__flag_parse_number(text + is_negative, 0, (uint64_t)INT64_MAX + is_negative,
+                                         &number, why);
+    }
+    if (!is_valid) {
+        snprintf(why, TN_FLAG_WHY_BYTES,
+                 "\"%.40s\" is not the id of a lease: write a decimal number, or 0x and "
+                 "hexadecimal digits",
+                 text);
+        return false;
+    }
+    *id = (int64_t)(is_negative ? 0 - number : number);
+    return true;
+}
+
 json_t *tn__tool_range(const char *key, size_t count, bool prefix)
 {
     if (!prefix) {

@@ -44,6 +44,10 @@ struct tn__tool_bytes tn__tool_decode(const json_t *object, const char *name);
 /* A 64-bit number of an answer; 0 if it is absent. */
 int64_t tn__tool_integer(const json_t *object, const char *name);
 
+/* The id of a lease: a decimal number, or 0x and up to 16 hexadecimal digits. etcd allows negative
+ * ids; their hexadecimal form is the two's complement. `why` has TN_FLAG_WHY_BYTES. */
+bool tn__tool_parse_lease(const char *text, int64_t *id, char *why);
+
 /* A request for one key, or for all that begin with it. */
 json_t *tn__tool_range(const char *key, size_t count, bool prefix);
 

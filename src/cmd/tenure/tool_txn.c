@@ -11,14 +11,18 @@
  *
  * A word that begins with # begins a comment, except in the place of a key or a value.
  * A word with blanks stands in double quotes, with the escapes of JSON. Input that begins with `{`
- * is a request of etcd's JSON API and is sent as it is, so that everything can be expressed. */
+ * is a request of etcd's JSON API and is sent as it is, so that everything can be expressed.
+ *
+ * All input is checked before anything is sent. A part that would have no effect is refused. */
 #define _GNU_SOURCE
+#include <ctype.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "cmd/tenure/tool_store.h"
+#include "etcd/types.h"
 
 #define WORDS_MAX 6
 
@@ -63,12 +67,32 @@ static bool take_word(struct line *line, const char **at)
     }
     json_decref(text);
     *at += error.position;
+    if (**at != '\0' && strchr(" \t\r#", **at) == NULL) {
+        return refuse(line,
+                      "a blank must follow the closing quote. Write \\\" for a quote in a word");
+    }
     return word->at != NULL || refuse(line, "out of memory");
 }
 
 static bool is_word(const struct line *line, uint32_t index, const char *text)
 {
-    return index < line->words_count && strcmp(line->words[index].at, text) == 0;
+    return index < line->words_count && line->words[index].count == strlen(text) &&
+           strcmp(line->words[index].at, text) == 0;
+}
+
+/* A version or revision, or the id of a lease, as etcd's JSON has it. NULL: it is refused. */
+static json_t *read_number(struct line *line, const struct tn__tool_bytes *word, bool is_lease)
+{
+    char why[TN_FLAG_WHY_BYTES] = "a number can't have a zero byte";
+    uint64_t number = 0;
+    int64_t lease = 0;
+    if (strlen(word->at) != word->count ||
+        !(is_lease ? tn__tool_parse_lease(word->at, &lease, why)
+                   : tn__flag_parse_number(word->at, 0, INT64_MAX, &number, why))) {
+        refuse(line, "%.150s", why);
+        return NULL;
+    }
+    return json_sprintf("%lld", is_lease ? (long long)lease : (long long)number);
 }
 
 /* if FIELD KEY OPERATOR VALUE */
@@ -100,16 +124,13 @@ static json_t *read_condition(struct line *line)
                      "VALUE");
         return NULL;
     }
-    char why[TN_FLAG_WHY_BYTES];
-    uint64_t number;
-    if (field > 0 && !tn__flag_parse_number(value->at, 0, INT64_MAX, &number, why)) {
-        refuse(line, "%.150s", why);
-        return NULL;
-    }
-    return json_pack("{s:o, s:s, s:s, s:o}", "key", tn__tool_encode(key->at, key->count), "target",
-                     fields[field][1], "result", relations[relation][1], fields[field][2],
-                     field == 0 ? tn__tool_encode(value->at, value->count)
-                                : json_string(value->at));
+    json_t *operand = field == 0 ? tn__tool_encode(value->at, value->count)
+                                 : read_number(line, value, is_word(line, 1, "lease"));
+    return operand == NULL
+               ? NULL
+               : json_pack("{s:o, s:s, s:s, s:o}", "key", tn__tool_encode(key->at, key->count),
+                           "target", fields[field][1], "result", relations[relation][1],
+                           fields[field][2], operand);
 }
 
 /* get, put or del, written as the commands of the same names. */
@@ -128,10 +149,11 @@ static json_t *read_step(struct line *line)
                          tn__tool_range(key->at, key->count, prefix));
     }
     if (is_word(line, 0, "put") && (line->words_count == 3 || leased)) {
-        return json_pack("{s:{s:o, s:o, s:s}}", "request_put", "key",
-                         tn__tool_encode(key->at, key->count), "value",
-                         tn__tool_encode(value->at, value->count), "lease",
-                         leased ? line->words[4].at : "0");
+        json_t *lease = leased ? read_number(line, &line->words[4], true) : json_string("0");
+        return lease == NULL ? NULL
+                             : json_pack("{s:{s:o, s:o, s:o}}", "request_put", "key",
+                                         tn__tool_encode(key->at, key->count), "value",
+                                         tn__tool_encode(value->at, value->count), "lease", lease);
     }
     refuse(line,
            "write one of: get KEY [--prefix], put KEY VALUE [--lease ID], del KEY [--prefix], "
@@ -162,6 +184,9 @@ static bool read_line(struct line *line, const char *text, json_t *request, cons
     if (line->words_count == 0) {
         return true;
     }
+    if (strcmp(*steps, "failure") == 0 && (is_word(line, 0, "else") || is_word(line, 0, "if"))) {
+        return refuse(line, "a transaction has only one else, and all conditions come before it");
+    }
     if (line->words_count == 1 && is_word(line, 0, "else")) {
         *steps = "failure";
         return true;
@@ -172,18 +197,88 @@ static bool read_line(struct line *line, const char *text, json_t *request, cons
                                json_object_get(request, condition ? "compare" : *steps), item) == 0;
 }
 
+/* The field of this name. etcd also accepts the name in lowerCamelCase. NULL: there is none. */
+static const struct tn__etcd_field *find_field(const struct tn__etcd_type *type, const char *key)
+{
+    for (uint32_t i = 0; i < type->fields_count; i++) {
+        char camel[64];
+        size_t length = 0;
+        for (const char *at = type->fields[i].name; *at != '\0' && length + 1 < sizeof(camel);
+             at++) {
+            camel[length++] = *at == '_' ? (char)toupper((unsigned char)*++at) : *at;
+        }
+        camel[length] = '\0';
+        if (strcmp(key, type->fields[i].name) == 0 || strcmp(key, camel) == 0) {
+            return &type->fields[i];
+        }
+    }
+    return NULL;
+}
+
+/* The first name in a message, or in a list of messages, that is no field; NULL: there is none.
+ * Servers skip such names, so a misspelt "compare" would make the steps unconditional. The JSON
+ * parser bounds the depth. */
+static const char *find_unknown_field(const struct tn__etcd_type *type, json_t *message)
+{
+    const char *key;
+    json_t *value;
+    for (size_t i = 0; i < json_array_size(message); i++) {
+        if ((key = find_unknown_field(type, json_array_get(message, i))) != NULL) {
+            return key;
+        }
+    }
+    json_object_foreach(message, key, value)
+    {
+        const struct tn__etcd_field *field = find_field(type, key);
+        const char *unknown = field == NULL ? key
+                              : field->kind == TN_ETCD_MESSAGE
+                                  ? find_unknown_field(field->type, value)
+                                  : NULL;
+        if (unknown != NULL) {
+            return unknown;
+        }
+    }
+    return NULL;
+}
+
 /* NULL after a complaint. */
-static json_t *read_request(const struct tn__tool *tool, char *text)
+static json_t *read_json(const struct tn__tool *tool, const char *text)
 {
     json_error_t error;
+    json_t *request = json_loads(text, JSON_REJECT_DUPLICATES, &error);
+    if (request == NULL) {
+        tn__tool_fail(tool, TN_CMD_USAGE, "usage", "line %d of the JSON: %s", error.line,
+                      error.text);
+        return NULL;
+    }
+    const char *unknown = find_unknown_field(&tn__etcd_txn_request_type, request);
+    if (unknown != NULL) {
+        tn__tool_fail(tool, TN_CMD_USAGE, "usage",
+                      "the JSON has \"%.64s\" where etcd's TxnRequest has no such field: correct "
+                      "it, or leave it out",
+                      unknown);
+        json_decref(request);
+        return NULL;
+    }
+    return request;
+}
+
+/* NULL after a complaint. */
+static json_t *read_request(const struct tn__tool *tool, const struct tn__tool_bytes *input)
+{
+    char *text = input->at;
     const char *steps = "success";
-    if (text[strspn(text, " \t\r\n")] == '{') {
-        json_t *request = json_loads(text, 0, &error);
-        if (request == NULL) {
-            tn__tool_fail(tool, TN_CMD_USAGE, "usage", "line %d of the JSON: %s", error.line,
-                          error.text);
+    if (strlen(text) != input->count) {
+        uint32_t zero_line = 1;
+        for (const char *at = text; *at != '\0'; at++) {
+            zero_line += *at == '\n';
         }
-        return request;
+        tn__tool_fail(tool, TN_CMD_USAGE, "usage",
+                      "line %u has a zero byte. Write it as \\u0000, in double quotes", zero_line);
+        return NULL;
+    }
+    if (text[strspn(text, " \t\r\n")] == '{') {
+        return read_json(tool, text);
     }
     json_t *request = json_pack("{s:[], s:[], s:[]}", "compare", "success", "failure");
     uint32_t number = 1;
@@ -231,7 +326,7 @@ int tn__tool_txn(struct tn__tool *tool)
     if (!tn__tool_input(tool, &input)) {
         return TN_CMD_FAILED;
     }
-    json_t *request = read_request(tool, input.at);
+    json_t *request = read_request(tool, &input);
     free(input.at);
     if (request == NULL) {
         return TN_CMD_USAGE;

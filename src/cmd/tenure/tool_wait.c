@@ -396,7 +396,8 @@ static void explain_end(struct tn__keeper *keeper, enum tn__keeper_outcome last)
 static void report_trouble(const struct tn__keeper *keeper, char *printed, size_t size)
 {
     if (strcmp(printed, keeper->why) != 0) {
-        tn__cmd_print(stderr, "tenure: %s; trying again\n", keeper->why);
+        tn__cmd_print(stderr, "tenure: %s; trying again%s\n", keeper->why,
+                      tn__tool_timeout_advice(strcmp(keeper->error, "timeout") == 0));
         snprintf(printed, size, "%s", keeper->why);
     }
 }

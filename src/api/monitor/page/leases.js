@@ -8,11 +8,10 @@
 const LEASE_KEYS_SHOWN = 3, LIST_READ_AGAIN_MAX = 1000, OWN_KEYS_MAX = 10000;
 
 /**
- * In hexadecimal digits, as the command line has it.
+ * Hexadecimal, as etcdctl shows it. `tenure` reads digits without 0x as a decimal number.
  * @param {bigint} id
  */
-const nameOfLease = id => id < 0n ? `-${(-id).toString(16).padStart(15, "0")}`
-    : id.toString(16).padStart(16, "0");
+const nameOfLease = id => `0x${BigInt.asUintN(64, id).toString(16).padStart(16, "0")}`;
 
 /** @param {bigint} id */
 const leaseLink = id => link(shownBytes(nameOfLease(id)), "leases", {id: String(id)});
