@@ -21,10 +21,10 @@ _tenure() {
         esac
     done
     case $command in
-    lock) options+=" --wait --at-least --detach --durable --user --ttl --label --priority --margin --table" ;;
+    lock) options+=" --wait --at-least --detach --durable --shared --limit --user --ttl --label --priority --margin --table" ;;
     unlock) options+=" --force --durable --user --table" ;;
-    who) options+=" --table" ;;
-    locks) options+=" --table --prefix --watch --duration" ;;
+    who) options+=" --table --durable --user" ;;
+    locks) options+=" --durable --user --table --prefix --watch --duration" ;;
     hand-over) options+=" --to --table" ;;
     members) options+=" --within" ;;
     status) options+=" --groups" ;;

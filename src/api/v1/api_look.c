@@ -14,6 +14,9 @@
 #include "base/plain.h"
 #include "base/text.h"
 #include "lease/lease_view.h"
+#include "locks/lease_waiters.h"
+
+#define WAITERS_SHOWN_MAX 16U
 
 /* ---- Names ------------------------------------------------------------------------------- */
 
@@ -26,6 +29,25 @@ static json_t *holder_of(const struct tn__lease_clients_view *clients, tn_time h
     json_object_set_new(holder, "since_ms", tn__api_json_milliseconds(held_ns));
     json_object_set_new(holder, "remaining_ms", tn__api_json_milliseconds(clients->remaining));
     return holder;
+}
+
+static json_t *waiters_of(struct tn__api *api, const struct tn_lease_view *view)
+{
+    const struct tn__node_config *config = &api->node->config;
+    struct tn__lease_waiter waiters[WAITERS_SHOWN_MAX];
+    uint32_t count = tn__lease_waiters(api->clients, view->table, view->name, view->name_bytes,
+                                       waiters, WAITERS_SHOWN_MAX);
+    json_t *shown = json_array();
+    for (uint32_t i = 0; i < count; i++) {
+        tn__api_charge(api, TN_API_COST_SHOWN);
+        json_array_append_new(
+            shown,
+            json_pack("{s:o, s:o, s:s}", "label",
+                      tn__api_json_bytes(waiters[i].label, waiters[i].label_bytes), "address",
+                      tn__api_json_bytes(waiters[i].address, waiters[i].address_bytes), "member",
+                      config->name));
+    }
+    return shown;
 }
 
 tn_time tn__api_tell_owned(const struct tn__api *api, uint8_t table, const char *name,
@@ -68,6 +90,9 @@ json_t *tn__api_json_view(struct tn__api *api, const struct tn_lease_view *view,
                             holder_of(&clients, now > clients.since ? now - clients.since : 0));
     }
     json_object_set_new(shown, "waiting", json_integer(clients.waiting));
+    if (clients.waiting > 0) {
+        json_object_set_new(shown, "waiters", waiters_of(api, view));
+    }
     return shown;
 }
 

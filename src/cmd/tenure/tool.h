@@ -135,6 +135,7 @@ struct tn__tool_list {
     const char *member;   /* heading of a column */
     const char *holder;   /* the same */
     const char *no_label; /* printed for a holder without a label */
+    bool is_complete;     /* with the clients at other members, and with durable locks */
 };
 
 /* The two forms of `locks`. `prefix` may be NULL. `show_state` prints a lock as it is when the

@@ -1,9 +1,7 @@
 /* lock --durable: a lock that is a key of the key-value store. See tool_keeper.h.
  *
- * It is the lock of etcd's own clients, so `etcdctl lock NAME` takes part:
- *
- *   a lease L, chosen by this program, and the key NAME/L with it (L in hexadecimal)
- *   Of all keys below NAME/ the one that was created first has the lock. The others wait.
+ * The client has a lease, whose id it chooses, and a key with that lease. locks/durable_queue.h has
+ * the names of the keys, and the rules by which they hold the lock. `etcdctl lock NAME` takes part.
  *
  * Each step can be repeated at any server. So when a server fails, this program asks the next one,
  * and loses neither the lock nor its place among the waiting programs.
@@ -16,8 +14,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/cmd_outer.h"
 #include "cmd/tenure/tool_keeper.h"
+#include "cmd/tenure/tool_queue.h"
 #include "cmd/tenure/tool_store.h"
 #include "os/clock.h"
 #include "os/entropy.h"
@@ -25,14 +23,42 @@
 #define TTL_NS_DEFAULT (10 * TN_SECOND)
 #define RELEASE_NS (2 * TN_SECOND)
 
+/* What a waiter watches. */
+struct blocker {
+    json_t *range;    /* one key, or all of the queue */
+    int64_t revision; /* at which the queue was read */
+};
+
+/* ---- Options --------------------------------------------------------------------------------- */
+
+/* TENURE_LIMIT is for `get`. It must not admit more holders to the locks of the same script. A
+ * limit that is out of range becomes 0. */
+struct tn__durable_mode tn__durable_mode_of(const struct tn__flags *options)
+{
+    if (options->values[tn__flags_find(options, "limit")].source == TN_FROM_FLAG) {
+        uint64_t limit = tn__flag_number(options, "limit");
+        return (struct tn__durable_mode){TN_DURABLE_LIMITED,
+                                         limit > TN_DURABLE_LIMIT_MAX ? 0 : (uint32_t)limit};
+    }
+    return (struct tn__durable_mode){
+        .kind = tn__flag_switch(options, "shared") ? TN_DURABLE_READER : TN_DURABLE_WRITER};
+}
+
+bool tn__durable_is_wanted(const struct tn__flags *options)
+{
+    return tn__flag_switch(options, "durable") ||
+           tn__durable_mode_of(options).kind != TN_DURABLE_WRITER;
+}
+
 /* ---- Requests -------------------------------------------------------------------------------- */
 
-/* The key NAME/L as JSON. */
+/* This client's key as JSON. */
 static json_t *own_key(const struct tn__keeper *keeper)
 {
-    char key[TN_NAME_BYTES_MAX + 32];
-    int length = snprintf(key, sizeof(key), "%s/%" PRIx64, keeper->name, (uint64_t)keeper->lease);
-    return tn__tool_encode(key, (size_t)length);
+    char key[TN_NAME_BYTES_MAX + TN_DURABLE_SUFFIX_BYTES];
+    size_t length = (size_t)snprintf(key, sizeof(key), "%s", keeper->name);
+    length += tn__durable_suffix(key + length, keeper->mode, keeper->lease);
+    return tn__tool_encode(key, length);
 }
 
 /* Ask the current server. Only with GRANTED `answer` has an object to release. */
@@ -107,7 +133,7 @@ static enum tn__keeper_outcome begin_lease(struct tn__keeper *keeper, tn_time un
         return tn__keeper_decide(keeper, TN_WAIT_REFUSED, TN_CMD_FAILED, "random",
                                  "the system gives no random numbers");
     }
-    keeper->lease = (int64_t)(id >> 1 | 1);
+    keeper->lease = (int64_t)(id >> 1 | 1ULL << 62); /* 19 digits, by which `unlock` knows it */
     keeper->deadline = 0;
     enum tn__keeper_outcome outcome =
         ask(keeper, "/v3/lease/grant",
@@ -148,64 +174,141 @@ static enum tn__keeper_outcome put_key(struct tn__keeper *keeper, tn_time until)
     return outcome;
 }
 
-/* Does the command that this program runs under have the lock? */
-static bool is_outer(const struct tn__keeper *keeper, const json_t *pair)
+/* Does this program run under a lock of the same name? With a `token`: under that one? */
+static bool is_outer(const struct tn__keeper *keeper, int64_t token)
 {
-    const json_t *outer = tn__outer_find(keeper->outer, keeper->name, "");
-    return outer != NULL && strtoll(tn__tool_text(outer, "token", "0"), NULL, 10) ==
-                                tn__tool_integer(pair, "create_revision");
+    for (size_t i = 0; i < json_array_size(keeper->outer); i++) {
+        const json_t *lock = json_array_get(keeper->outer, i);
+        if (strcmp(tn__tool_text(lock, "name", ""), keeper->name) == 0 &&
+            *tn__tool_text(lock, "table", "") == '\0' &&
+            (token == 0 || tn__tool_integer(lock, "token") == token)) {
+            return true;
+        }
+    }
+    return false;
 }
 
-/* Whose turn is it? GRANTED: that of this program. LOCKED: `*before` gets the key that goes before,
- * and `*revision` when it was there. */
-static enum tn__keeper_outcome look(struct tn__keeper *keeper, tn_time until, json_t **before,
-                                    int64_t *revision)
+/* Would the wait never end? The outer locks stay until this program ends, and so does each later
+ * writer, which waits for them. Reduces the queue's modes to these keys. */
+static bool waits_for_outer(const struct tn__keeper *keeper, struct tn__tool_queue *queue)
 {
-    char prefix[TN_NAME_BYTES_MAX + 2];
-    int length = snprintf(prefix, sizeof(prefix), "%s/", keeper->name);
-    json_t *range = tn__tool_range(prefix, (size_t)length, true);
+    size_t staying = 0;
+    for (size_t i = 0; i + 1 < queue->count; i++) {
+        if (is_outer(keeper, tn__queue_token(queue, i)) ||
+            (staying > 0 && queue->modes[i].kind == TN_DURABLE_WRITER)) {
+            queue->modes[staying++] = queue->modes[i];
+        }
+    }
+    queue->modes[staying] = keeper->mode;
+    return tn__durable_decide(queue->modes, staying).verdict == TN_DURABLE_WAITS;
+}
+
+/* A foreign key without a lease does not go away by itself. */
+static void warn_of_key(struct tn__keeper *keeper, const json_t *pair)
+{
+    if (keeper->has_warned || tn__tool_integer(pair, "lease") != 0) {
+        return;
+    }
+    struct tn__tool_bytes key = tn__tool_decode(pair, "key");
+    keeper->has_warned = true;
+    tn__cmd_print(stderr,
+                  "tenure: the key \"%.200s\" is no lock, but blocks \"%s\" as each key below it "
+                  "does: move that key, or give the lock another name\n",
+                  key.at == NULL ? "" : key.at, keeper->name);
+    free(key.at);
+}
+
+/* The queue ends with this client's key. */
+static enum tn__keeper_outcome decide_turn(struct tn__keeper *keeper, struct tn__tool_queue *queue,
+                                           struct blocker *blocker)
+{
+    struct tn__durable_decision decision = tn__durable_decide(queue->modes, queue->count - 1);
+    char modes[2][TN_QUEUE_MODE_BYTES];
+    if (decision.verdict == TN_DURABLE_HOLDS) {
+        return TN_WAIT_GRANTED;
+    }
+    if (decision.verdict == TN_DURABLE_REFUSED) {
+        return tn__keeper_decide(
+            keeper, TN_WAIT_REFUSED, TN_CMD_FAILED, "limit_differs",
+            "\"%s\" is in use with --%s, and this client asks for --%s: give all clients of a "
+            "name the same option",
+            keeper->name, tn__queue_mode_text(modes[0], queue->modes[decision.blocker]),
+            tn__queue_mode_text(modes[1], keeper->mode));
+    }
+    if (waits_for_outer(keeper, queue)) {
+        return tn__keeper_decide(keeper, TN_WAIT_REFUSED, TN_TOOL_LOCKED, "held",
+                                 "\"%s\" is locked already by the command that this one runs "
+                                 "under, and stays so until this one has ended",
+                                 keeper->name);
+    }
+    if (decision.blocker == TN_DURABLE_ANY_KEY) {
+        char prefix[TN_NAME_BYTES_MAX + 2];
+        int length = snprintf(prefix, sizeof(prefix), "%s/", keeper->name);
+        blocker->range = tn__tool_range(prefix, (size_t)length, true);
+    } else {
+        const json_t *pair = json_array_get(queue->pairs, decision.blocker);
+        blocker->range = json_pack("{s:O}", "key", json_object_get(pair, "key"));
+        warn_of_key(keeper, pair);
+    }
+    blocker->revision = queue->revision;
+    return tn__keeper_decide(
+        keeper, TN_WAIT_LOCKED, TN_TOOL_LOCKED, "held",
+        "\"%s\" is locked by another client. To wait for it, leave out --wait 0", keeper->name);
+}
+
+/* Whose turn is it? GRANTED: that of this program. LOCKED: `blocker` is set. */
+static enum tn__keeper_outcome look(struct tn__keeper *keeper, tn_time until,
+                                    struct blocker *blocker)
+{
     struct tn__tool_answer answer;
-    json_object_update_new(range, json_pack("{s:s, s:s, s:i, s:I}", "sort_order", "DESCEND",
-                                            "sort_target", "CREATE", "limit", 1,
-                                            "max_create_revision", (json_int_t)keeper->token - 1));
-    enum tn__keeper_outcome outcome = ask(keeper, "/v3/kv/range", range, until, &answer);
+    struct tn__tool_queue queue;
+    bool needs_all = keeper->mode.kind != TN_DURABLE_WRITER || is_outer(keeper, 0);
+    json_t *request = tn__queue_request(keeper->name);
+    json_object_update_new(request, json_pack("{s:i, s:I}", "limit", needs_all ? 0 : 2,
+                                              "max_create_revision", (json_int_t)keeper->token));
+    enum tn__keeper_outcome outcome = ask(keeper, "/v3/kv/range", request, until, &answer);
     if (outcome != TN_WAIT_GRANTED) {
         return outcome;
     }
-    const json_t *pair = json_array_get(json_object_get(answer.json, "kvs"), 0);
-    *revision = tn__tool_integer(json_object_get(answer.json, "header"), "revision");
-    if (pair != NULL && is_outer(keeper, pair)) {
-        outcome = tn__keeper_decide(keeper, TN_WAIT_REFUSED, TN_TOOL_LOCKED, "held",
-                                    "\"%s\" is locked already by the command that this one runs "
-                                    "under, and stays so until this one has ended",
+    if (!tn__queue_open(&queue, keeper->name, answer.json)) {
+        outcome =
+            tn__keeper_decide(keeper, TN_WAIT_REFUSED, TN_CMD_FAILED, "memory", "out of memory");
+    } else if (queue.count == 0 ||
+               tn__queue_token(&queue, queue.count - 1) != (int64_t)keeper->token) {
+        outcome = tn__keeper_decide(keeper, TN_WAIT_ELSEWHERE, TN_CMD_FAILED, "store",
+                                    "the key of this client for \"%s\" was deleted, or its lease "
+                                    "has ended",
                                     keeper->name);
-    } else if (pair != NULL) {
-        outcome = tn__keeper_decide(
-            keeper, TN_WAIT_LOCKED, TN_TOOL_LOCKED, "held",
-            "\"%s\" is locked by another client. To wait for it, leave out --wait 0", keeper->name);
-        *before = json_incref(json_object_get(pair, "key"));
+    } else {
+        outcome = decide_turn(keeper, &queue, blocker);
     }
+    tn__queue_close(&queue);
     json_decref(answer.json);
     return outcome;
 }
 
-/* Wait until the key is deleted, at most until a time. It may also return sooner. */
-static enum tn__keeper_outcome await_key(struct tn__keeper *keeper, json_t *key, int64_t revision,
-                                         tn_time answer_by, tn_time until)
+/* Wait for a deletion, at most until a time. It may also return sooner. Takes the range. */
+static enum tn__keeper_outcome await_deletion(struct tn__keeper *keeper, struct blocker blocker,
+                                              tn_time answer_by, tn_time until)
 {
     struct tn__http *session = &keeper->session;
     struct tn__http_answer head;
-    char line[8192] = "";
-    json_t *body = json_pack("{s:{s:o, s:I, s:[s]}}", "create_request", "key", key,
-                             "start_revision", (json_int_t)revision + 1, "filters", "NOPUT");
+    json_object_update_new(blocker.range,
+                           json_pack("{s:I, s:[s]}", "start_revision",
+                                     (json_int_t)blocker.revision + 1, "filters", "NOPUT"));
+    json_t *body = json_pack("{s:o}", "create_request", blocker.range);
     char *text = json_dumps(body, JSON_COMPACT);
     json_decref(body);
     session->token = keeper->calls->token;
     int result = tn__http_begin(session, "POST", "/v3/watch", text, answer_by, &head);
     free(text);
-    while (result == TN_OK && strstr(line, "\"events\"") == NULL &&
-           strstr(line, "\"canceled\"") == NULL && strstr(line, "\"error\"") == NULL) {
-        result = tn__http_line(session, line, sizeof(line), until);
+    for (bool has_news = false; result == TN_OK && !has_news;) {
+        char *line = NULL;
+        result = tn__http_long_line(session, &line, until);
+        has_news = result == TN_OK &&
+                   (strstr(line, "\"events\"") != NULL || strstr(line, "\"canceled\"") != NULL ||
+                    strstr(line, "\"error\"") != NULL);
+        free(line);
     }
     tn__http_disconnect(session);
     return result == TN_OK || (result == TN_ERROR_TIMEOUT && tn__clock_now() >= until)
@@ -232,12 +335,10 @@ enum tn__keeper_outcome tn__durable_ask(struct tn__keeper *keeper, tn_time wait,
     tn_time answer_ns = answer_by > begun ? answer_by - begun : 0;
     keeper->calls = &keeper->tool->nodes[keeper->tool->current];
     for (;;) {
-        json_t *before = NULL;
-        int64_t revision = 0;
+        struct blocker blocker = {0};
         tn_time now = tn__clock_now();
         enum tn__keeper_outcome outcome = claim(keeper, now + answer_ns);
-        outcome = outcome == TN_WAIT_GRANTED ? look(keeper, now + answer_ns, &before, &revision)
-                                             : outcome;
+        outcome = outcome == TN_WAIT_GRANTED ? look(keeper, now + answer_ns, &blocker) : outcome;
         if (outcome == TN_WAIT_GRANTED) {
             keeper->state = TN_KEEPER_LOCKED;
             keeper->dismissed = false;
@@ -248,21 +349,20 @@ enum tn__keeper_outcome tn__durable_ask(struct tn__keeper *keeper, tn_time wait,
         }
         now = tn__clock_now();
         if (outcome != TN_WAIT_LOCKED || now - begun >= wait) {
-            json_decref(before);
+            json_decref(blocker.range);
             return outcome == TN_WAIT_LOCKED && wait > 0 ? TN_WAIT_TIMED_OUT : outcome;
         }
         keeper->error[0] = '\0'; /* a fault of the server is news from here on */
         tn_time renew_at = now + keeper->lease_ns / 3;
         tn_time end = begun + wait;
-        outcome =
-            await_key(keeper, before, revision, now + answer_ns, renew_at < end ? renew_at : end);
+        outcome = await_deletion(keeper, blocker, now + answer_ns, renew_at < end ? renew_at : end);
         if (outcome != TN_WAIT_GRANTED) {
             return outcome;
         }
     }
 }
 
-/* The key is looked at as well. An operator may have deleted it, or written to it (end_holder()).
+/* The key is looked at as well. An operator may have deleted it, or written to it (unlock --force).
  * After a failure the next server is asked the next time. */
 enum tn__keeper_state tn__durable_renew(struct tn__keeper *keeper, int wake, tn_time until)
 {
@@ -307,68 +407,4 @@ void tn__durable_release(struct tn__keeper *keeper)
         tool->current = (tool->current + 1) % tool->nodes_count;
     }
     keeper->lease = 0; /* without an answer it ends by itself */
-}
-
-/* ---- unlock ---------------------------------------------------------------------------------- */
-
-static void show(const struct tn__tool *tool, const char *said)
-{
-    if (tool->json) {
-        tn__tool_print(json_pack("{s:s}", "message", said));
-    } else {
-        tn__cmd_print(stdout, "%s\n", said);
-    }
-}
-
-/* Write to the key of the holder. It sees that at its next renewal, ends its command in time, and
- * then gives up the lock. So the next client gets it when the command has ended. */
-static int end_holder(struct tn__tool *tool)
-{
-    char prefix[TN_NAME_BYTES_MAX + 2];
-    int length = snprintf(prefix, sizeof(prefix), "%s/", tool->name);
-    json_t *range = tn__tool_range(prefix, (size_t)length, true);
-    struct tn__tool_answer answer;
-    json_object_update_new(range, json_pack("{s:s, s:s, s:i}", "sort_order", "ASCEND",
-                                            "sort_target", "CREATE", "limit", 1));
-    int status = tn__tool_ask(tool, "/v3/kv/range", range, &answer);
-    if (status != TN_CMD_DONE) {
-        return status;
-    }
-    const json_t *pair = json_array_get(json_object_get(answer.json, "kvs"), 0);
-    json_t *key = json_incref(json_object_get(pair, "key"));
-    json_decref(answer.json);
-    if (key == NULL) {
-        return tn__tool_fail(tool, TN_CMD_FAILED, "not_found", "\"%s\" is not locked", tool->name);
-    }
-    status = tn__tool_change(tool, "/v3/kv/put",
-                             json_pack("{s:o, s:b}", "key", key, "ignore_lease", 1), &answer);
-    if (status == TN_CMD_DONE) {
-        json_decref(answer.json);
-        show(tool,
-             "the lock is free when its command has ended: the holder can't renew it any more");
-    }
-    return status;
-}
-
-int tn__durable_unlock(struct tn__tool *tool)
-{
-    uint64_t id = 0;
-    char why[TN_FLAG_WHY_BYTES];
-    struct tn__tool_answer answer;
-    int status = tn__tool_login(tool, "user");
-    if (status != TN_CMD_DONE || tn__flag_switch(&tool->options, "force")) {
-        return status == TN_CMD_DONE ? end_holder(tool) : status;
-    }
-    if (!tn__flag_parse_number(tool->options.arguments[0], 1, INT64_MAX, &id, why)) {
-        return tn__tool_fail(tool, TN_CMD_USAGE, "usage",
-                             "this is no id that tenure lock --durable --detach has printed: %s",
-                             why);
-    }
-    status = tn__tool_change(tool, "/v3/lease/revoke", json_pack("{s:I}", "ID", (json_int_t)id),
-                             &answer);
-    if (status == TN_CMD_DONE) {
-        json_decref(answer.json);
-        show(tool, "unlocked");
-    }
-    return status;
 }

@@ -21,7 +21,8 @@ void tn__keeper_init(struct tn__keeper *keeper, struct tn__tool *tool)
     memset(keeper, 0, sizeof(*keeper));
     keeper->tool = tool;
     keeper->name = tool->name;
-    keeper->is_durable = tn__flag_switch(&tool->options, "durable");
+    keeper->is_durable = tn__durable_is_wanted(&tool->options);
+    keeper->mode = tn__durable_mode_of(&tool->options);
     keeper->wake = keeper->session.socket = keeper->session.wake = -1;
 }
 

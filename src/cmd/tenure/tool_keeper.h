@@ -27,6 +27,7 @@
 #define TN_CMD_TOOL_KEEPER_H
 
 #include "cmd/tenure/tool.h"
+#include "locks/durable_queue.h"
 
 enum tn__keeper_state {
     TN_KEEPER_NONE = 0,
@@ -57,8 +58,10 @@ struct tn__keeper {
     bool has_moved;      /* the server that has granted the lock has given it to another one */
     bool is_moving;      /* the next endpoint is to be asked for it */
     bool detached;       /* no session: the lock ends --ttl after the grant, without renewal */
-    bool is_durable;     /* --durable */
+    bool is_durable;     /* --durable, --shared or --limit */
     int64_t lease;       /* of the key; 0: there is none */
+    struct tn__durable_mode mode;
+    bool has_warned; /* of a key that is no lock and blocks the queue */
 
     enum tn__keeper_state state;
     bool dismissed; /* an operator has ended it, so it must not be locked again */
@@ -135,7 +138,10 @@ enum tn__keeper_state tn__durable_renew(struct tn__keeper *keeper, int wake, tn_
 /* Give up the lock, or the wait for it. */
 void tn__durable_release(struct tn__keeper *keeper);
 
-/* The command unlock --durable. */
-int tn__durable_unlock(struct tn__tool *tool);
+/* The mode that --shared and --limit ask for; a writer without them. */
+struct tn__durable_mode tn__durable_mode_of(const struct tn__flags *options);
+
+/* Do the options ask for a durable lock? */
+bool tn__durable_is_wanted(const struct tn__flags *options);
 
 #endif

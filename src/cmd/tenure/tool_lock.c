@@ -124,9 +124,17 @@ static const char *find_conflict(const struct tn__flags *options)
     if (options->rest_count == 0 && tn__flag_given(options, "at-least")) {
         return "--at-least is for a command: write it behind --";
     }
-    if (tn__flag_switch(options, "durable") &&
+    struct tn__durable_mode mode = tn__durable_mode_of(options);
+    if (mode.kind == TN_DURABLE_LIMITED && tn__flag_switch(options, "shared")) {
+        return "--shared has any number of holders, and --limit has N: leave one of them out";
+    }
+    if (mode.kind == TN_DURABLE_LIMITED && mode.limit == 0) {
+        return "--limit is the number of holders: write 1 to 4294967295";
+    }
+    if (tn__durable_is_wanted(options) &&
         (tn__flag_given(options, "table") || tn__flag_given(options, "priority"))) {
-        return "--durable locks are kept in the key-value store: leave out --table and --priority";
+        return "--durable locks are kept in the key-value store, as are those of --shared and "
+               "--limit: leave out --table and --priority";
     }
     return NULL;
 }
@@ -140,7 +148,7 @@ int tn__tool_lock(struct tn__tool *tool)
     if (conflict != NULL) {
         return tn__tool_fail(tool, TN_CMD_USAGE, "usage", "%s", conflict);
     }
-    if (tn__flag_switch(options, "durable")) {
+    if (tn__durable_is_wanted(options)) {
         status = tn__tool_login(tool, "user");
         if (status != TN_CMD_DONE) {
             return status;

@@ -18,7 +18,7 @@
     (ON(TN_TOOL_GET) | ON(TN_TOOL_PUT) | ON(TN_TOOL_DEL) | ON(TN_TOOL_WATCH) | ON(TN_TOOL_TXN) |   \
      ON(TN_TOOL_LEASE) | ON(TN_TOOL_AUTH) | ON(TN_TOOL_USER) | ON(TN_TOOL_ROLE) |                  \
      ON(TN_TOOL_BACKUP) | ON(TN_TOOL_LOCK) | ON(TN_TOOL_UNLOCK) | ON(TN_TOOL_COMPACT) |            \
-     ON(TN_TOOL_ALARM))
+     ON(TN_TOOL_ALARM) | ON(TN_TOOL_WHO) | ON(TN_TOOL_LOCKS))
 #define ASKS_MEMBERS                                                                               \
     (~(ON(TN_TOOL_LOG) | ON(TN_TOOL_INIT) | ON(TN_TOOL_RECOVER) | ON(TN_TOOL_RESTORE)))
 #define HAS_ENDPOINTS (ASKS_MEMBERS & ~ON(TN_TOOL_MIGRATE))
@@ -55,7 +55,7 @@ static const struct tn__flags_command command_table[] = {
                         .arguments_max = 1},
     [TN_TOOL_WHO] = {.name = "who",
                      .arguments = "NAME",
-                     .help = "show who has locked a name",
+                     .help = "show who has locked a name, and who waits for it",
                      .arguments_min = 1,
                      .arguments_max = 1},
     [TN_TOOL_LOCKS] = {.name = "locks",
@@ -294,6 +294,16 @@ static const struct tn__flag option_table[] = {
             "the lock is in the key-value store, so that it\noutlives the restart of any member. "
             "etcdctl lock uses\nthe same locks",
             .commands = ON(TN_TOOL_LOCK) | ON(TN_TOOL_UNLOCK)),
+    TN_FLAG(SWITCH, "durable",
+            "only the locks in the key-value store, as a majority\nhas them. Works with etcd too",
+            .commands = ON(TN_TOOL_WHO) | ON(TN_TOOL_LOCKS)),
+    TN_FLAG(SWITCH, "shared",
+            "hold the lock together with other --shared clients,\nbut with no other kind. Implies "
+            "--durable",
+            .commands = ON(TN_TOOL_LOCK)),
+    TN_FLAG(NUMBER, "limit",
+            "be one of at most N holders, which all give the\nsame N. Implies --durable",
+            .commands = ON(TN_TOOL_LOCK)),
     TN_FLAG(TEXT, "label", "shown by tenure who, such as the machine's name", .argument = "TEXT",
             .commands = ON(TN_TOOL_LOCK)),
     TN_FLAG(NUMBER, "priority",
@@ -393,6 +403,8 @@ const struct tn__flags_program tn__tool_program = {
                 "  0 3 * * * /usr/local/bin/tenure lock --wait 0 --at-least 10m nightly -- backup\n"
                 "Run a service on exactly one machine, and start it elsewhere if that one fails:\n"
                 "  tenure lock billing -- billingd\n"
+                "Run at most three builds at a time, on all machines together:\n"
+                "  tenure lock --limit 3 builds -- make\n"
                 "Share a setting, and follow its changes:\n"
                 "  tenure put /limit 100; tenure get /limit; tenure watch /limit\n",
     .options = option_table,

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/tenure/tool_holders.h"
+#include "cmd/tenure/tool_queue.h"
 #include "cmd/tenure/tool_store.h"
 #include "os/clock.h"
 
@@ -190,8 +192,11 @@ static bool lacks_majority(struct tn__http *node, const json_t *status, tn_time 
 {
     struct tn__http_answer probe;
     const char *fault = tn__tool_text(status, "not_ready", NULL);
-    if (fault == NULL || strstr(fault, "not connected to a majority") != NULL) {
-        return fault != NULL;
+    if (fault == NULL || json_object_get(status, "members") == NULL) {
+        return false; /* it is ready, or no member yet */
+    }
+    if (strstr(fault, "not connected to a majority") != NULL) {
+        return true;
     }
     if (tn__http_call(node, "GET", "/readyz", NULL, deadline, &probe) != TN_OK) {
         return false; /* the member has answered, and its reason is shown */
@@ -275,10 +280,14 @@ static void show_lock(const json_t *lock, const struct tn__tool_list *list)
                                 (tn_time)milliseconds * TN_MILLISECOND);
     }
     print_holder(holder, sizeof(holder), lock, list->no_label);
-    tn__cmd_print(stdout, "%-32s %-6s %-16s %-20s %-8s %s\n", tn__tool_text(lock, "name", "?"),
+    tn__cmd_print(stdout, TN_TOOL_LOCK_COLUMNS "%s", tn__tool_text(lock, "name", "?"),
                   tn__tool_text(lock, "state", "?"),
                   tn__tool_text(json_object_get(lock, "owner"), "name", "-"),
                   tn__tool_text(lock, "token_text", "-"), remaining, holder);
+    if (list->is_complete) {
+        tn__holders_print_waiters(lock, *holder == '\0' ? "waiting: " : "; waiting: ", ", ");
+    }
+    tn__cmd_print(stdout, "\n");
 }
 
 static void show_who(const json_t *lock)
@@ -325,8 +334,75 @@ static void ask_for_owner(struct tn__tool *tool, const char *url, struct tn__too
     }
 }
 
+/* With --table the command is about tenure's own locks, so the variable of --durable gives way. */
+static bool wants_durable(const struct tn__flags *options)
+{
+    return tn__flag_switch(options, "durable") && !tn__flag_given(options, "table");
+}
+
+static bool has_durable_flag(const struct tn__flags *options)
+{
+    return tn__flag_switch(options, "durable") &&
+           options->values[tn__flags_find(options, "durable")].source == TN_FROM_FLAG;
+}
+
+static int refuse_table(const struct tn__tool *tool)
+{
+    return tn__tool_fail(tool, TN_CMD_USAGE, "usage",
+                         "--durable locks are kept in the key-value store: leave out --table");
+}
+
+static int who_durable(struct tn__tool *tool)
+{
+    json_t *locks = json_array();
+    int status = tn__queue_find(tool, tool->name, false, NULL, locks);
+    json_t *lock = json_array_get(locks, 0);
+    if (status == TN_CMD_DONE && tool->json) {
+        tn__tool_print(json_pack("{s:s, s:s, s:O*}", "name", tool->name, "state",
+                                 lock == NULL ? "free" : "held", "durable", lock));
+    } else if (status == TN_CMD_DONE && lock != NULL) {
+        tn__queue_print(lock);
+    } else if (status == TN_CMD_DONE) {
+        tn__cmd_print(stdout, "%s has no durable lock\n", tool->name);
+    }
+    json_decref(locks);
+    return status;
+}
+
+/* Add the clients at other members to the answer, and the durable lock of the same name. */
+static void complete_who(struct tn__tool *tool, const char *url, json_t *lock)
+{
+    json_t *status = tn__holders_status(tool);
+    const char *member = tn__tool_text(status, "name", "");
+    if (strcmp(tn__tool_text(lock, "state", ""), "owned") == 0) {
+        member = tn__tool_text(json_object_get(lock, "owner"), "name", member);
+    }
+    json_t *collected = tn__holders_collect(tool, status, member, url);
+    json_t *durable = json_array();
+    char list_url[URL_BYTES] = "/v1/leases";
+    add_query(list_url, "prefix", tool->name);
+    add_query(list_url, "table", tn__flag_text(&tool->options, "table"));
+    tn__holders_ask_owner(tool, list_url, collected, lock);
+    tn__holders_merge(lock, collected);
+    if (!tn__flag_given(&tool->options, "table")) {
+        tn__queue_find(tool, tool->name, false, status, durable);
+    }
+    if (json_array_size(durable) > 0) {
+        json_object_set(lock, "durable", json_array_get(durable, 0));
+    }
+    json_decref(durable);
+    json_decref(collected);
+    json_decref(status);
+}
+
 int tn__tool_who(struct tn__tool *tool)
 {
+    if (wants_durable(&tool->options)) {
+        return who_durable(tool);
+    }
+    if (has_durable_flag(&tool->options)) {
+        return refuse_table(tool);
+    }
     struct tn__tool_answer answer;
     int status = TN_CMD_DONE;
     char url[URL_BYTES] = "/v1/who";
@@ -339,11 +415,20 @@ int tn__tool_who(struct tn__tool *tool)
         return tn__tool_refused(tool, &answer);
     }
     ask_for_owner(tool, url, &answer);
+    complete_who(tool, url, answer.json);
     if (tool->json) {
         tn__tool_print(answer.json);
         return TN_CMD_DONE;
     }
-    show_who(answer.json);
+    const json_t *durable = json_object_get(answer.json, "durable");
+    bool has_waiters = tn__tool_number(answer.json, "waiting", 0) > 0;
+    if (durable == NULL || has_waiters ||
+        strcmp(tn__tool_text(answer.json, "state", ""), "free") != 0) {
+        show_who(answer.json);
+        tn__holders_print_waiters(answer.json, "  waiting: ", "\n  waiting: ");
+        tn__cmd_print(stdout, "%s", has_waiters ? "\n" : "");
+    }
+    tn__queue_print(durable);
     json_decref(answer.json);
     return TN_CMD_DONE;
 }
@@ -406,50 +491,100 @@ static struct tn__http *begin_watch(struct tn__tool *tool, const char *url, int 
     return NULL;
 }
 
-int tn__tool_list_locks(struct tn__tool *tool, const char *prefix, const struct tn__tool_list *list)
+/* One run of `locks`. */
+struct listing {
+    struct tn__tool *tool;
+    const struct tn__tool_list *list;
+    json_t *status;    /* of the member that lists its own locks; NULL: none has */
+    json_t *collected; /* the clients at other members (tool_holders.h) */
+    json_t *all;       /* with --json: the locks so far */
+};
+
+static void list_lock(struct listing *listing, json_t *lock)
 {
-    char after[256] = "";
-    json_t *all = json_array();
-    int status = TN_CMD_DONE;
-    bool more = true;
-    if (!tool->json) {
-        tn__cmd_print(stdout, "%-32s %-6s %-16s %-20s %-8s %s\n", "NAME", "STATE", list->member,
-                      "TOKEN", "LEFT", list->holder);
+    tn__holders_merge(lock, listing->collected);
+    if (listing->tool->json) {
+        json_array_append(listing->all, lock);
+    } else {
+        show_lock(lock, listing->list);
     }
-    while (more && status == TN_CMD_DONE) {
+}
+
+static int list_own_locks(struct listing *listing, const char *first_url)
+{
+    struct tn__tool *tool = listing->tool;
+    char after[256] = "";
+    for (bool more = true; more;) {
         struct tn__tool_answer answer;
-        char url[URL_BYTES] = "/v1/leases?limit=1000";
-        const json_t *lock;
-        size_t i;
-        add_query(url, "table", tn__flag_text(&tool->options, "table"));
-        add_query(url, "prefix", prefix);
+        char url[URL_BYTES];
+        int status = TN_CMD_DONE;
+        snprintf(url, sizeof(url), "%s", first_url);
         add_query(url, "after", after[0] == '\0' ? NULL : after);
         if (tn__tool_call(tool, "GET", url, NULL, NULL, &answer, &status) != TN_OK) {
-            break;
+            return status;
         }
         if (answer.status != 200) {
-            status = tn__tool_refused(tool, &answer);
-            break;
+            return tn__tool_refused(tool, &answer);
+        }
+        if (listing->list->is_complete && listing->collected == NULL) {
+            listing->status = tn__holders_status(tool);
+            listing->collected = tn__holders_collect(
+                tool, listing->status, tn__tool_text(listing->status, "name", ""), first_url);
+        }
+        if (listing->list->is_complete) {
+            tn__holders_ask_owners(tool, url, listing->collected, &answer.json);
         }
         const json_t *page = json_object_get(answer.json, "leases");
-        json_array_foreach(page, i, lock)
-        {
-            if (!tool->json) {
-                show_lock(lock, list);
-            }
-        }
-        if (tool->json) {
-            json_array_extend(all, json_object_get(answer.json, "leases"));
+        for (size_t i = 0; i < json_array_size(page); i++) {
+            list_lock(listing, json_array_get(page, i));
         }
         const char *next = tn__tool_text(answer.json, "next", "");
         more = *next != '\0' && strcmp(next, after) != 0;
         snprintf(after, sizeof(after), "%s", next);
         json_decref(answer.json);
     }
-    if (tool->json && status == TN_CMD_DONE) {
-        tn__tool_print(json_pack("{s:O}", list->field, all));
+    /* What is left is unknown to this member, as after its restart. */
+    for (void *at; (at = json_object_iter(listing->collected)) != NULL;) {
+        json_t *lock =
+            json_pack("{s:s, s:s, s:s, s:b, s:i}", "name", json_object_iter_key(at), "table",
+                      tn__tool_text(json_array_get(json_object_iter_value(at), 0), "table", ""),
+                      "state", "free", "certain", 0, "waiting", 0);
+        if (lock == NULL) {
+            return tn__tool_fail(tool, TN_CMD_FAILED, "memory", "out of memory");
+        }
+        list_lock(listing, lock);
+        json_decref(lock);
     }
-    json_decref(all);
+    return TN_CMD_DONE;
+}
+
+int tn__tool_list_locks(struct tn__tool *tool, const char *prefix, const struct tn__tool_list *list)
+{
+    const char *table = tn__flag_text(&tool->options, "table");
+    struct listing listing = {.tool = tool, .list = list, .all = json_array()};
+    json_t *durable = json_array();
+    char url[URL_BYTES] = "/v1/leases?limit=1000";
+    add_query(url, "table", table);
+    add_query(url, "prefix", prefix);
+    if (!tool->json) {
+        tn__cmd_print(stdout, TN_TOOL_LOCK_COLUMNS "%s\n", "NAME", "STATE", list->member, "TOKEN",
+                      "LEFT", list->holder);
+    }
+    int status = wants_durable(&tool->options) ? TN_CMD_DONE : list_own_locks(&listing, url);
+    if (status == TN_CMD_DONE && list->is_complete && table == NULL) {
+        status = tn__queue_find(tool, prefix == NULL ? "" : prefix, true, listing.status, durable);
+    }
+    for (size_t i = 0; !tool->json && i < json_array_size(durable); i++) {
+        tn__queue_print_rows(json_array_get(durable, i));
+    }
+    if (tool->json && status == TN_CMD_DONE) {
+        tn__tool_print(json_pack("{s:O, s:O*}", list->field, listing.all, "durable",
+                                 list->is_complete ? durable : NULL));
+    }
+    json_decref(durable);
+    json_decref(listing.all);
+    json_decref(listing.collected);
+    json_decref(listing.status);
     return status;
 }
 
@@ -492,6 +627,14 @@ int tn__tool_watch_locks(struct tn__tool *tool, const char *prefix,
 int tn__tool_locks(struct tn__tool *tool)
 {
     const char *prefix = tn__flag_switch(&tool->options, "prefix") ? tool->name : NULL;
+    if (has_durable_flag(&tool->options) && !wants_durable(&tool->options)) {
+        return refuse_table(tool);
+    }
+    if (has_durable_flag(&tool->options) && tn__flag_switch(&tool->options, "watch")) {
+        return tn__tool_fail(tool, TN_CMD_USAGE, "usage",
+                             "durable locks are keys. To watch one, write: tenure watch --prefix "
+                             "NAME/");
+    }
     if (tn__flag_switch(&tool->options, "watch")) {
         return tn__tool_watch_locks(tool, prefix, show_who);
     }
@@ -501,7 +644,10 @@ int tn__tool_locks(struct tn__tool *tool)
                              "--prefix",
                              tool->name);
     }
-    static const struct tn__tool_list list = {
-        .field = "locks", .member = "MEMBER", .holder = "LOCKED BY", .no_label = ""};
+    static const struct tn__tool_list list = {.field = "locks",
+                                              .member = "MEMBER",
+                                              .holder = "LOCKED BY",
+                                              .no_label = "",
+                                              .is_complete = true};
     return tn__tool_list_locks(tool, prefix, &list);
 }

@@ -2,13 +2,23 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cmd/tenure/tool_keeper.h"
+#include "cmd/tenure/tool_holders.h"
+#include "cmd/tenure/tool_queue.h"
+#include "cmd/tenure/tool_store.h"
 
 /* An id is a long row of hexadecimal digits. */
 static bool is_id(const char *text)
 {
     size_t length = strlen(text);
     return length >= 16 && length <= 64 && strspn(text, "0123456789abcdefABCDEF") == length;
+}
+
+/* The id of a durable lock is its lease. It has 19 digits, and the id of an own lock has 32. */
+static bool is_durable_id(const char *text)
+{
+    char why[TN_FLAG_WHY_BYTES];
+    int64_t lease;
+    return strlen(text) >= 16 && strlen(text) < 32 && tn__tool_parse_lease(text, &lease, why);
 }
 
 /* Print the answer as JSON, or the sentence. Takes the answer's JSON. */
@@ -23,9 +33,10 @@ static int finish(const struct tn__tool *tool, struct tn__tool_answer *answer, c
     return TN_CMD_DONE;
 }
 
-/* What an operator asks of the server that owns the name. Others answer not_owner. */
-static int ask_owner(struct tn__tool *tool, const char *path, json_t *body,
-                     struct tn__tool_answer *answer)
+/* What an operator asks of the server that owns the name. Others answer not_owner. TN_CMD_DONE:
+ * there is an answer, which may be a refusal. */
+static int call_owner(struct tn__tool *tool, const char *path, json_t *body,
+                      struct tn__tool_answer *answer)
 {
     int status = TN_CMD_FAILED;
     const char *table = tn__flag_text(&tool->options, "table");
@@ -44,7 +55,24 @@ static int ask_owner(struct tn__tool *tool, const char *path, json_t *body,
                  owner);
         json_object_set_new(answer->json, "message", json_string(message));
     }
-    return answer->status / 100 == 2 ? TN_CMD_DONE : tn__tool_refused(tool, answer);
+    return TN_CMD_DONE;
+}
+
+/* Does the refusal mean that no member owns the name, while it has a durable lock? */
+static bool is_only_durable(struct tn__tool *tool, const struct tn__tool_answer *refusal)
+{
+    if (strcmp(tn__tool_text(refusal->json, "error", ""), "not_owner") != 0 ||
+        json_object_get(refusal->json, "owner") != NULL ||
+        tn__flag_given(&tool->options, "table")) {
+        return false;
+    }
+    json_t *status = tn__holders_status(tool);
+    json_t *locks = json_array();
+    tn__queue_find(tool, tool->name, false, status, locks);
+    bool is_durable = json_array_size(locks) > 0;
+    json_decref(locks);
+    json_decref(status);
+    return is_durable;
 }
 
 /* How long the holder may go on, in tenths of a second. */
@@ -61,9 +89,16 @@ static int unlock_by_force(struct tn__tool *tool)
     const char *name = tool->name;
     char said[300];
     char left[24];
-    int status = ask_owner(tool, "/v1/force-release", json_pack("{s:s}", "name", name), &answer);
+    int status = call_owner(tool, "/v1/force-release", json_pack("{s:s}", "name", name), &answer);
     if (status != TN_CMD_DONE) {
         return status;
+    }
+    if (is_only_durable(tool, &answer)) {
+        json_decref(answer.json);
+        return tn__queue_unlock_name(tool);
+    }
+    if (answer.status / 100 != 2) {
+        return tn__tool_refused(tool, &answer);
     }
     if (answer.status == 202) {
         snprintf(said, sizeof(said),
@@ -80,11 +115,12 @@ int tn__tool_unlock(struct tn__tool *tool)
     struct tn__tool_answer answer;
     int status = TN_CMD_FAILED;
     const char *id = tool->options.arguments[0];
-    if (tn__flag_switch(&tool->options, "durable")) {
-        return tn__durable_unlock(tool);
-    }
+    bool is_durable = tn__flag_switch(&tool->options, "durable");
     if (tn__flag_switch(&tool->options, "force")) {
-        return unlock_by_force(tool);
+        return is_durable ? tn__queue_unlock_name(tool) : unlock_by_force(tool);
+    }
+    if (is_durable || is_durable_id(id)) {
+        return tn__queue_unlock_id(tool, id);
     }
     if (!is_id(id)) {
         return tn__tool_fail(
@@ -113,9 +149,12 @@ int tn__tool_hand_over(struct tn__tool *tool)
                              "name the member that gets the lock: --to MEMBER");
     }
     int status =
-        ask_owner(tool, "/v1/hand-over", json_pack("{s:s, s:s}", "name", name, "to", to), &answer);
+        call_owner(tool, "/v1/hand-over", json_pack("{s:s, s:s}", "name", name, "to", to), &answer);
     if (status != TN_CMD_DONE) {
         return status;
+    }
+    if (answer.status / 100 != 2) {
+        return tn__tool_refused(tool, &answer);
     }
     if (answer.status == 202) {
         snprintf(said, sizeof(said),

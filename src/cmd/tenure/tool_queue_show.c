@@ -1,0 +1,248 @@
+/* who and locks for durable locks: see tool_queue.h.
+ *
+ * The store has no list of locks. So `locks` scans the keys, and reads the queue of each name that
+ * has a valid key. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <tenure/limits.h>
+
+#include "cmd/tenure/tool_holders.h"
+#include "cmd/tenure/tool_queue.h"
+#include "cmd/tenure/tool_store.h"
+#include "os/clock.h"
+
+#define PAGE_KEYS 5000
+
+/* Without --durable a scan ends after so many pages, so that a large store keeps `locks` quick. */
+#define OPTIONAL_PAGES_MAX 20U
+
+/* Of a label or a key. The value of etcd's election keys can be long. */
+#define SHOWN_BYTES_MAX 200U
+
+struct search {
+    struct tn__tool *tool;
+    bool is_optional; /* serializable reads at one member; a failure is a warning */
+};
+
+/* Takes the request. `*answer` is set with TN_CMD_DONE. */
+static int read_range(const struct search *search, json_t *request, json_t **answer)
+{
+    struct tn__tool *tool = search->tool;
+    struct tn__tool_answer got;
+    if (!search->is_optional) {
+        int status = tn__tool_ask(tool, "/v3/kv/range", request, &got);
+        *answer = got.json;
+        return status;
+    }
+    struct tn__http *node = &tool->nodes[tool->current];
+    json_object_set_new(request, "serializable", json_true());
+    int result = tn__tool_call_node(node, "POST", "/v3/kv/range", request,
+                                    tn__clock_now() + tool->timeout, &got);
+    if (result == TN_OK && got.status == 200) {
+        *answer = got.json;
+        return TN_CMD_DONE;
+    }
+    tn__cmd_print(stderr, "tenure: durable locks may be missing here: %.300s. Try --durable\n",
+                  result == TN_OK ? tn__tool_text(got.json, "message", "the store refuses")
+                                  : node->why);
+    json_decref(got.json);
+    return TN_CMD_FAILED;
+}
+
+/* Bytes of a pair as a JSON text. Only if they are not UTF-8, the invalid ones become <XX>. */
+static json_t *text_of(const json_t *pair, const char *field)
+{
+    char visible[12 * SHOWN_BYTES_MAX];
+    struct tn__tool_bytes bytes = tn__tool_decode(pair, field);
+    if (bytes.count > SHOWN_BYTES_MAX) {
+        bytes.at[SHOWN_BYTES_MAX] = '\0';
+    }
+    json_t *text = json_string(bytes.at);
+    if (text == NULL && bytes.at != NULL) {
+        tn__cmd_visible(visible, sizeof(visible), bytes.at);
+        text = json_string(visible);
+    }
+    free(bytes.at);
+    return text;
+}
+
+/* The value of a foreign key is no label, and is left out. */
+static json_t *describe_client(const struct tn__tool_queue *queue, size_t position)
+{
+    const json_t *pair = json_array_get(queue->pairs, position);
+    struct tn__durable_mode mode = queue->modes[position];
+    char text[TN_QUEUE_MODE_BYTES];
+    long long token = tn__queue_token(queue, position);
+    json_t *client = json_pack("{s:o, s:s, s:I, s:o}", "key", text_of(pair, "key"), "mode",
+                               tn__queue_mode_text(text, mode), "token", (json_int_t)token,
+                               "token_text", json_sprintf("%lld", token));
+    if (mode.kind != TN_DURABLE_FOREIGN) {
+        json_object_set_new(client, "label", text_of(pair, "value"));
+        json_object_set_new(client, "lease",
+                            json_sprintf("%lld", (long long)tn__tool_integer(pair, "lease")));
+    }
+    return client;
+}
+
+/* Foreign keys are shown only if they are in the way of a client. */
+static json_t *describe_lock(const char *name, const struct tn__tool_queue *queue)
+{
+    size_t count = queue->count;
+    while (count > 0 && queue->modes[count - 1].kind == TN_DURABLE_FOREIGN) {
+        count--;
+    }
+    json_t *lock = json_pack("{s:s, s:[], s:[]}", "name", name, "holders", "waiters");
+    for (size_t i = 0; i < count; i++) {
+        bool holds = tn__durable_decide(queue->modes, i).verdict == TN_DURABLE_HOLDS;
+        json_array_append_new(json_object_get(lock, holds ? "holders" : "waiters"),
+                              describe_client(queue, i));
+    }
+    return lock;
+}
+
+static int add_lock(const struct search *search, const char *name, json_t *locks)
+{
+    json_t *answer = NULL;
+    struct tn__tool_queue queue;
+    int status = read_range(search, tn__queue_request(name), &answer);
+    if (status != TN_CMD_DONE) {
+        return status;
+    }
+    json_t *lock = tn__queue_open(&queue, name, answer) ? describe_lock(name, &queue) : NULL;
+    if (lock == NULL) {
+        status = tn__tool_fail(search->tool, TN_CMD_FAILED, "memory", "out of memory");
+    } else if (json_array_size(json_object_get(lock, "holders")) > 0) {
+        json_array_append(locks, lock);
+    }
+    json_decref(lock);
+    json_decref(answer);
+    tn__queue_close(&queue);
+    return status;
+}
+
+/* Add the name of the lock that a pair belongs to, if `tenure lock` accepts such a name. */
+static void note_name(json_t *names, const json_t *pair, const char *prefix)
+{
+    struct tn__tool_bytes key = tn__tool_decode(pair, "key");
+    size_t bytes = tn__durable_name_bytes(key.at, key.count);
+    if (bytes > 0 && bytes >= strlen(prefix) && bytes <= TN_NAME_BYTES_MAX &&
+        memchr(key.at, '\0', bytes) == NULL &&
+        tn__queue_mode(pair, bytes).kind != TN_DURABLE_FOREIGN) {
+        key.at[bytes] = '\0';
+        json_object_set_new(names, key.at, json_true()); /* refuses a name that is not UTF-8 */
+    }
+    free(key.at);
+}
+
+static int find_names(const struct search *search, const char *prefix, json_t *names)
+{
+    json_t *request = tn__tool_range(prefix, strlen(prefix), true);
+    json_object_update_new(request, json_pack("{s:b, s:i}", "keys_only", 1, "limit", PAGE_KEYS));
+    int status = TN_CMD_DONE;
+    bool has_more = true;
+    for (uint32_t page = 0; has_more; page++) {
+        json_t *answer = NULL;
+        if (search->is_optional && page == OPTIONAL_PAGES_MAX) {
+            tn__cmd_print(stderr, "tenure: durable locks may be missing here, because the store "
+                                  "has many keys. Try --durable\n");
+            break;
+        }
+        status = read_range(search, json_incref(request), &answer);
+        if (status != TN_CMD_DONE) {
+            break;
+        }
+        const json_t *pairs = json_object_get(answer, "kvs");
+        size_t count = json_array_size(pairs);
+        for (size_t i = 0; i < count; i++) {
+            note_name(names, json_array_get(pairs, i), prefix);
+        }
+        has_more = count > 0 && tn__tool_flag(answer, "more");
+        if (has_more) { /* the next page begins at the last key with a zero byte appended */
+            struct tn__tool_bytes last = tn__tool_decode(json_array_get(pairs, count - 1), "key");
+            has_more =
+                last.at != NULL &&
+                json_object_set_new(request, "key", tn__tool_encode(last.at, last.count + 1)) == 0;
+            status = has_more
+                         ? status
+                         : tn__tool_fail(search->tool, TN_CMD_FAILED, "memory", "out of memory");
+            free(last.at);
+        }
+        json_decref(answer);
+    }
+    json_decref(request);
+    return status;
+}
+
+int tn__queue_find(struct tn__tool *tool, const char *name, bool is_prefix, const json_t *member,
+                   json_t *locks)
+{
+    const struct search search = {.tool = tool, .is_optional = member != NULL};
+    /* A read would open the store of a cluster that has never used it. */
+    if (search.is_optional && tn__tool_number(json_object_get(member, "store"), "keys", 0) == 0) {
+        return TN_CMD_DONE;
+    }
+    json_t *names = json_object();
+    int status = tool->login != NULL ? TN_CMD_DONE : tn__tool_login(tool, "user");
+    if (status == TN_CMD_DONE) {
+        status = is_prefix ? find_names(&search, name, names) : add_lock(&search, name, locks);
+    }
+    for (void *at = json_object_iter(names); at != NULL && status == TN_CMD_DONE;
+         at = json_object_iter_next(names, at)) {
+        status = add_lock(&search, json_object_iter_key(at), locks);
+    }
+    json_decref(names);
+    return search.is_optional ? TN_CMD_DONE : status;
+}
+
+/* ---- Text ------------------------------------------------------------------------------------ */
+
+static void print_client(const json_t *client)
+{
+    const char *label = tn__tool_text(client, "label", NULL);
+    if (label == NULL) {
+        tn__cmd_print(stdout, "the key %s (no lock)", tn__tool_text(client, "key", "?"));
+    } else {
+        tn__cmd_print(stdout, "%s (durable, %s, lease %s)", *label == '\0' ? "a client" : label,
+                      tn__tool_text(client, "mode", "?"), tn__tool_text(client, "lease", "?"));
+    }
+}
+
+void tn__queue_print(const json_t *lock)
+{
+    const json_t *holders = json_object_get(lock, "holders");
+    const json_t *waiters = json_object_get(lock, "waiters");
+    for (size_t i = 0; i < json_array_size(holders); i++) {
+        const json_t *holder = json_array_get(holders, i);
+        bool is_client = json_object_get(holder, "lease") != NULL;
+        tn__cmd_print(stdout, "%s is %s by ", tn__tool_text(lock, "name", "?"),
+                      is_client ? "locked" : "blocked");
+        print_client(holder);
+        tn__cmd_print(stdout, "%s%s\n", is_client ? "; fencing token " : "",
+                      is_client ? tn__tool_text(holder, "token_text", "?") : "");
+    }
+    for (size_t i = 0; i < json_array_size(waiters); i++) {
+        tn__cmd_print(stdout, "  waiting: ");
+        print_client(json_array_get(waiters, i));
+        tn__cmd_print(stdout, "\n");
+    }
+}
+
+void tn__queue_print_rows(const json_t *lock)
+{
+    const json_t *holders = json_object_get(lock, "holders");
+    const json_t *waiters = json_object_get(lock, "waiters");
+    size_t count = json_array_size(holders);
+    for (size_t i = 0; i < count; i++) {
+        const json_t *holder = json_array_get(holders, i);
+        tn__cmd_print(stdout, TN_TOOL_LOCK_COLUMNS, tn__tool_text(lock, "name", "?"), "held", "-",
+                      tn__tool_text(holder, "token_text", "-"), "-");
+        print_client(holder);
+        for (size_t j = 0; i + 1 == count && j < json_array_size(waiters); j++) {
+            tn__cmd_print(stdout, "%s", j == 0 ? "; waiting: " : ", ");
+            print_client(json_array_get(waiters, j));
+        }
+        tn__cmd_print(stdout, "\n");
+    }
+}

@@ -1,0 +1,102 @@
+/* The queue of a durable lock: see durable_queue.h. */
+#include "locks/durable_queue.h"
+
+#include <stdbool.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/text.h"
+
+#define DURABLE_LIMIT_PREFIX "/limit"
+
+size_t tn__durable_suffix(char suffix[TN_DURABLE_SUFFIX_BYTES], struct tn__durable_mode mode,
+                          int64_t lease)
+{
+    tn_assert(mode.kind != TN_DURABLE_FOREIGN);
+    struct tn__text text;
+    tn__text_init(&text, suffix, TN_DURABLE_SUFFIX_BYTES);
+    if (mode.kind == TN_DURABLE_LIMITED) {
+        tn__text_add(&text, DURABLE_LIMIT_PREFIX "%lu-", (unsigned long)mode.limit);
+    } else {
+        tn__text_add(&text, "%s", mode.kind == TN_DURABLE_READER ? "/shared-" : "/");
+    }
+    unsigned long long digits = (unsigned long long)lease;
+    tn__text_add(&text, "%s%llx", lease < 0 ? "-" : "", lease < 0 ? 0 - digits : digits);
+    return text.length;
+}
+
+size_t tn__durable_name_bytes(const char *key, size_t key_bytes)
+{
+    size_t end = key_bytes;
+    while (end > 0 && key[end - 1] != '/') {
+        end--;
+    }
+    return end > 0 ? end - 1 : 0;
+}
+
+/* The N of a suffix that begins with "/limitN". 0: there is none, or it is too large. */
+static uint32_t durable_limit_in(const char *suffix, size_t bytes)
+{
+    size_t at = strlen(DURABLE_LIMIT_PREFIX);
+    uint64_t limit = 0;
+    if (bytes < at || memcmp(suffix, DURABLE_LIMIT_PREFIX, at) != 0) {
+        return 0;
+    }
+    for (; at < bytes && suffix[at] >= '0' && suffix[at] <= '9'; at++) {
+        limit = 10 * limit + (uint64_t)(suffix[at] - '0');
+        if (limit > TN_DURABLE_LIMIT_MAX) {
+            return 0;
+        }
+    }
+    return (uint32_t)limit;
+}
+
+/* A key is valid if a client with this lease would have written exactly these bytes. */
+struct tn__durable_mode tn__durable_parse(const char *key, size_t key_bytes, size_t name_bytes,
+                                          int64_t lease)
+{
+    const struct tn__durable_mode foreign = {.kind = TN_DURABLE_FOREIGN};
+    if (lease == 0 || name_bytes >= key_bytes) {
+        return foreign;
+    }
+    const char *suffix = key + name_bytes;
+    size_t bytes = key_bytes - name_bytes;
+    uint32_t limit = durable_limit_in(suffix, bytes);
+    struct tn__durable_mode mode = {.kind = TN_DURABLE_WRITER};
+    if (limit != 0) {
+        mode = (struct tn__durable_mode){.kind = TN_DURABLE_LIMITED, .limit = limit};
+    } else if (bytes > 1 && suffix[1] == 's') {
+        mode.kind = TN_DURABLE_READER;
+    }
+    char expected[TN_DURABLE_SUFFIX_BYTES];
+    bool is_valid =
+        tn__durable_suffix(expected, mode, lease) == bytes && memcmp(expected, suffix, bytes) == 0;
+    return is_valid ? mode : foreign;
+}
+
+static bool durable_is_exclusive(struct tn__durable_mode mode)
+{
+    return mode.kind == TN_DURABLE_WRITER || mode.kind == TN_DURABLE_FOREIGN;
+}
+
+struct tn__durable_decision tn__durable_decide(const struct tn__durable_mode *queue,
+                                               size_t position)
+{
+    const struct tn__durable_mode own = queue[position];
+    struct tn__durable_decision decision = {.verdict = TN_DURABLE_HOLDS};
+    if (durable_is_exclusive(own)) { /* rule 1 */
+        return position == 0 ? decision
+                             : (struct tn__durable_decision){TN_DURABLE_WAITS, position - 1};
+    }
+    if (own.kind == TN_DURABLE_LIMITED && position >= own.limit) { /* rule 3 */
+        decision = (struct tn__durable_decision){TN_DURABLE_WAITS, TN_DURABLE_ANY_KEY};
+    }
+    for (size_t i = 0; i < position; i++) {
+        if (durable_is_exclusive(queue[i])) { /* rules 2 and 3 */
+            decision = (struct tn__durable_decision){TN_DURABLE_WAITS, i};
+        } else if (queue[i].limit != own.limit) { /* rule 4 */
+            return (struct tn__durable_decision){TN_DURABLE_REFUSED, i};
+        }
+    }
+    return decision;
+}

@@ -1,0 +1,79 @@
+/* The queue of a durable lock: the names of its keys, and which clients hold the lock.
+ *
+ * Each client has a lease L and one key with that lease. L is written in hexadecimal.
+ *
+ *     NAME/L             a writer; etcd's own clients use this form
+ *     NAME/shared-L      a reader
+ *     NAME/limitN-L      one of at most N holders
+ *
+ * The queue is all keys below NAME/, ordered by the revision that created them. That revision is
+ * the client's fencing token. Any other key below NAME/ is foreign. It counts as a writer, as it
+ * does for etcd's clients, but no operation on the lock may change it.
+ *
+ * Rules
+ *   1  A writer holds the lock when no earlier key exists.
+ *   2  A reader holds it when all earlier keys are readers.
+ *   3  A limited client holds it when all earlier keys have its limit, and are fewer than that.
+ *   4  A reader or limited client is refused when an earlier key has another limit. Readers count
+ *      as a limit of their own. A refused client removes its key.
+ *
+ * A decision depends on earlier keys only, and the set of earlier keys can only shrink. So a holder
+ * stays a holder, and a waiter has to decide again only after a deletion.
+ *
+ * The caller gets the queue from one linearizable read that includes its own key, and watches from
+ * the revision of that read. tests/unit/durable_queue_test.c searches all small queues. */
+#ifndef TN_LOCKS_DURABLE_QUEUE_H
+#define TN_LOCKS_DURABLE_QUEUE_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+/* What a key adds to the name, with the terminator: "/limit4294967295--8000000000000000". */
+#define TN_DURABLE_SUFFIX_BYTES 40U
+
+#define TN_DURABLE_LIMIT_MAX UINT32_MAX
+
+/* As `blocker`: the deletion of any earlier key admits the client. */
+#define TN_DURABLE_ANY_KEY SIZE_MAX
+
+enum tn__durable_kind {
+    TN_DURABLE_WRITER = 0,
+    TN_DURABLE_READER,
+    TN_DURABLE_LIMITED,
+    TN_DURABLE_FOREIGN,
+};
+
+struct tn__durable_mode {
+    enum tn__durable_kind kind;
+    uint32_t limit; /* LIMITED: the number of holders, at least 1. Otherwise 0 */
+};
+
+enum tn__durable_verdict { TN_DURABLE_HOLDS, TN_DURABLE_WAITS, TN_DURABLE_REFUSED };
+
+struct tn__durable_decision {
+    enum tn__durable_verdict verdict;
+    /* WAITS: the position of a key that must be deleted first, or TN_DURABLE_ANY_KEY.
+     * REFUSED: the position of the first key with another limit. */
+    size_t blocker;
+};
+
+/* Write the part of a client's key that follows the name, such as "/shared-7f". Returns its
+ * length. */
+size_t tn__durable_suffix(char suffix[TN_DURABLE_SUFFIX_BYTES], struct tn__durable_mode mode,
+                          int64_t lease);
+
+/* The length of the name of the only lock that this key can belong to: the bytes before its last
+ * slash. 0: there is none. */
+size_t tn__durable_name_bytes(const char *key, size_t key_bytes);
+
+/* What a key with this lease is in the queue of the name that is its first `name_bytes` bytes.
+ * The key of NAME/PART is foreign to NAME, and so is a key that does not name its own lease. */
+struct tn__durable_mode tn__durable_parse(const char *key, size_t key_bytes, size_t name_bytes,
+                                          int64_t lease);
+
+/* Decide for the client at `position`. For a writer, the key just before it is enough of the
+ * queue. */
+struct tn__durable_decision tn__durable_decide(const struct tn__durable_mode *queue,
+                                               size_t position);
+
+#endif

@@ -1,0 +1,22 @@
+/* The clients that wait for a lock at this node, for operators. */
+#ifndef TN_LOCKS_LEASE_WAITERS_H
+#define TN_LOCKS_LEASE_WAITERS_H
+
+#include <stdint.h>
+
+#include "locks/lease_clients.h"
+
+/* The texts are borrowed until the next call that changes the clients. */
+struct tn__lease_waiter {
+    const char *label;
+    const char *address;
+    uint8_t label_bytes;
+    uint8_t address_bytes;
+};
+
+/* Fill in the first waiters of a name, in the order of their queue. Returns how many. */
+uint32_t tn__lease_waiters(const struct tn__lease_clients *clients, uint8_t table, const char *name,
+                           uint32_t name_bytes, struct tn__lease_waiter *waiters,
+                           uint32_t capacity);
+
+#endif
