@@ -24,13 +24,13 @@ json_t *tn__holders_collect(struct tn__tool *tool, const json_t *status, const c
 /* Add the clients of the other members to a lock, and remove its name from `collected`. */
 void tn__holders_merge(json_t *lock, json_t *collected);
 
-/* `answer` is the current endpoint's page of /v1/leases at `url`. While it lacks a holder that the owner may know,
- * repeat the request with ask=1, for at most a fifth of --timeout. */
+/* `answer` is the current endpoint's page of /v1/leases at `url`. While it lacks a holder that the
+ * owner may know, repeat the request with ask=1, for at most a fifth of --timeout. */
 void tn__holders_ask_owners(struct tn__tool *tool, const char *url, const json_t *collected,
                             json_t **answer);
 
-/* The same for an answer of /v1/who, which has no ask=1. `url` is of /v1/leases, with the lock's name
- * as its prefix. */
+/* The same for an answer of /v1/who, which has no ask=1. `url` is of /v1/leases, with the lock's
+ * name as its prefix. */
 void tn__holders_ask_owner(struct tn__tool *tool, const char *url, const json_t *collected,
                            json_t *lock);
 

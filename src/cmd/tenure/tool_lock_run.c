@@ -8,8 +8,8 @@
  *      |                                                    |   ^
  *      +-- signal --> end, status 128 + number              +---+ locked again after a fault
  *
- * The guardian is forked before any connection is opened. So the command inherits what this program was
- * given and nothing more, and no copy of a connection outlives this process. */
+ * The guardian is forked before any connection is opened. So the command inherits what this program
+ * was given and nothing more, and no copy of a connection outlives this process. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>

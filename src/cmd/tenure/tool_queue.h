@@ -37,8 +37,8 @@ const char *tn__queue_mode_text(char text[TN_QUEUE_MODE_BYTES], struct tn__durab
  * Each is {"name", "holders", "waiters"}.
  *
  * With `member` NULL the reads are linearizable, and a failure is the command's status. Otherwise
- * `member` is the current endpoint's answer to /v1/status, and the locks are an addition to tenure's
- * own: they come from that member's copy of the store, and a failure is only a warning. */
+ * `member` is the current endpoint's answer to /v1/status, and the locks are an addition to
+ * tenure's own: they come from that member's copy of the store, and a failure is only a warning. */
 int tn__queue_find(struct tn__tool *tool, const char *name, bool is_prefix, const json_t *member,
                    json_t *locks);
 
