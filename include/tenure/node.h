@@ -19,9 +19,9 @@
  * new and releases its leases. on_log() is different: it runs on any thread that has something to
  * say, and several calls can run at once.
  *
- * Child processes. After fork() the child must not call any function of this library before it
- * starts another program with exec(). The data directory stays locked while the child has not done
- * that, even if the node is closed.
+ * Child processes. A child of fork() must not use its parent's nodes, leases and groups, not even
+ * to close them. It keeps neither the lock of the data directory nor the node's ports, so the
+ * member can start again while the child runs.
  *
  * Memory. Functions copy the options, texts and names that they get. The pointers that a callback
  * gets are valid until it returns. tn_node_close() frees a node, and tn_node_lease_close() frees a

@@ -176,6 +176,9 @@ static int open_socket(struct tn__listener **listener, const struct tn__listener
     status = made->file < 0 ? made->file : uv_tcp_open(&made->tcp, made->file);
     bool is_taken = status == 0;
     status = is_taken ? uv_listen((uv_stream_t *)&made->tcp, BACKLOG, on_connection) : status;
+    if (status == 0 && net->on_listen != NULL && net->on_listen(made->file) != 0) {
+        status = UV_ENOMEM;
+    }
     if (status == 0) {
         *listener = made;
         return 0;

@@ -54,7 +54,8 @@ struct tn__ports;
 
 struct tn__net {
     uv_loop_t *loop;
-    struct tn__ports *ports; /* while a node opens: keeps the sockets of listeners; else NULL */
+    struct tn__ports *ports;    /* while a node opens: keeps the sockets of listeners; else NULL */
+    int (*on_listen)(int file); /* gets each listening socket; fails for memory only. May be NULL */
     uint64_t bytes_in;
     uint64_t bytes_out;
     uint64_t reads_count;

@@ -28,6 +28,7 @@
 #include "base/plain.h"
 #include "os/clock.h"
 #include "os/entropy.h"
+#include "os/fork.h"
 #include "os/standard_streams.h"
 #include "os/thread.h"
 
@@ -324,6 +325,7 @@ static int open_loop(struct tn_node *node, struct tn__ports *ports, char *why, s
     if (error == 0) {
         node->net->loop = &node->loop;
         node->net->ports = ports;
+        node->net->on_listen = tn__fork_close_in_child;
     }
     return error;
 }

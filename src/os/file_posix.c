@@ -19,6 +19,7 @@
 #include <tenure/error.h>
 
 #include "base/assert.h"
+#include "os/fork.h"
 
 /* The largest single transfer; the kernel's own limit is just below 2^31. */
 #define TRANSFER_BYTES_MAX ((size_t)1 << 30)
@@ -302,7 +303,7 @@ static int posix_lock(void *context, tn__file file)
     do {
         status = flock((int)file, LOCK_EX | LOCK_NB);
     } while (status != 0 && errno == EINTR);
-    return status == 0 ? TN_OK : tn__file_posix_error(errno);
+    return status == 0 ? tn__fork_close_in_child((int)file) : tn__file_posix_error(errno);
 }
 
 /* The kernel gives a write lease only to the one descriptor of a file. An opening through /proc
