@@ -16,15 +16,28 @@ computed from the clock of this machine, and counted from before the request was
 returns False before another client can get the lock, also after a lost connection, a crash of the
 server or a suspended machine. docs/python.md has more, docs/api.md has the calls.
 """
+from __future__ import annotations
+
+import asyncio
+import atexit
+import contextlib
+import encodings.idna  # noqa: F401 (a child hangs if it is forked while a thread imports this)
+import functools
 import http.client
 import json
 import logging
+import os
+import queue
 import secrets
+import signal
 import socket
 import ssl
+import sys
 import threading
 import time
 import urllib.parse
+import weakref
+from typing import Any, Callable, Iterator
 
 __all__ = ["Client", "Error", "Lock", "LockLost", "LockTaken"]
 
@@ -37,7 +50,10 @@ _CLOCK = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
 _SILENCE = 10.0
 _WAIT_MAX = 86400.0
 
-# After these errors another server, or the same one a little later, can grant the lock.
+# A caller that gives up a wait stays so many seconds for the server to confirm it.
+_GIVE_UP_SECONDS = 1.0
+
+# After these errors, and each with status 503, another server or a later request can succeed.
 _PASSING = {"busy", "joining", "limit", "no_quorum", "repeated", "slow", "stopping"}
 _FOR_LOCKS = {b"[-]node", b"[-]latest-data", b"[-]majority", b"[-]data-dir"}  # checks of /readyz
 
@@ -53,6 +69,10 @@ class Error(Exception):
         super().__init__(message)
         self.code = code
 
+    def __reduce__(self) -> tuple:
+        """For pickle, by which multiprocessing returns the exception of a worker."""
+        return type(self), (self.code, str(self)), self.__dict__
+
 
 class LockTaken(Error):
     """Another client has the lock, and the wait is over."""
@@ -60,6 +80,121 @@ class LockTaken(Error):
 
 class LockLost(Error):
     """The lock has ended before the program has released it."""
+
+
+class _Transient(Error):
+    """Another server, or the same one a little later, may not have this error."""
+
+
+# ---- Threads and processes --------------------------------------------------------------------
+
+
+class _Latch:
+    """An event that stays set. It has no mutex, so a signal handler may set it.
+
+    set() stores `is_set`, then reads the listeners. A listener adds itself, then reads `is_set`.
+    So each listener is called, perhaps twice.
+    """
+
+    def __init__(self) -> None:
+        self.is_set = False
+        self._listeners: list[Callable[[], None]] = []
+
+    def set(self) -> None:
+        self.is_set = True
+        for listener in list(self._listeners):
+            listener()
+
+    @contextlib.contextmanager
+    def calling(self, listener: Callable[[], None]) -> Iterator[None]:
+        self._listeners.append(listener)
+        try:
+            if self.is_set:
+                listener()
+            yield
+        finally:
+            self._listeners.remove(listener)
+
+    def wait(self, timeout: float | None = None) -> bool:
+        wakes: queue.SimpleQueue = queue.SimpleQueue()
+        with self.calling(lambda: wakes.put(None)), contextlib.suppress(queue.Empty):
+            wakes.get(timeout=None if timeout is None else max(0.0, timeout))
+        return self.is_set
+
+    async def wait_async(self, timeout: float | None = None) -> None:
+        loop, woken = asyncio.get_running_loop(), asyncio.Event()
+
+        def wake() -> None:
+            with contextlib.suppress(RuntimeError):  # the loop is closed
+                loop.call_soon_threadsafe(woken.set)
+
+        timer = None if timeout is None else loop.call_later(timeout, woken.set)
+        try:
+            with self.calling(wake):
+                await woken.wait()
+        finally:
+            if timer is not None:
+                timer.cancel()
+
+
+class _Thread(threading.Thread):
+    """A thread of this module. `claim` is set in the thread that calls on_lost."""
+
+    def __init__(self, target: Callable[[], None], claim: _Claim | None = None) -> None:
+        super().__init__(target=target, name="tenure", daemon=True)
+        self.claim = claim
+
+
+_exiting = _Latch()  # the interpreter runs its exit functions
+_running: set[_Claim] = set()  # the claims of this process whose thread runs
+_connections: weakref.WeakSet = weakref.WeakSet()
+
+
+def _caller() -> object:
+    """The running asyncio task, or else the thread."""
+    try:
+        return asyncio.current_task() or threading.current_thread()
+    except RuntimeError:  # no event loop
+        return threading.current_thread()
+
+
+def _ended(code: str, message: str) -> BaseException:
+    """The exception for a call that was ended from outside. When the interpreter ends, a daemon
+    thread gets SystemExit, which ends it without a traceback."""
+    thread = threading.current_thread()
+    if _exiting.is_set and thread.daemon and not isinstance(thread, _Thread):
+        return SystemExit()
+    return Error(code, message)
+
+
+def _at_exit() -> None:
+    """Give up all waits. Release the locks too, unless a daemon thread may still work under one:
+    then they end with their time."""
+    _exiting.set()
+    is_alone = all(isinstance(thread, _Thread) or thread is threading.current_thread()
+                   for thread in threading.enumerate())
+    ends = [(claim, now() + claim.release()) for claim in list(_running)
+            if is_alone or not claim.held()]
+    for claim, end in ends:
+        claim.finished.wait(end - now())
+
+
+def _in_child() -> None:
+    """Drop the parent's sockets. Else the server would keep the waits of a parent that has died.
+    The descriptors stay in use, because their objects close them later."""
+    _running.clear()
+    for connection in list(_connections):
+        if connection.sock is not None and connection.sock.fileno() >= 0:
+            with open(os.devnull, "rb") as null:
+                os.dup2(null.fileno(), connection.sock.fileno(), inheritable=False)
+    _connections.clear()
+
+
+atexit.register(_at_exit)
+os.register_at_fork(after_in_child=_in_child)
+
+
+# ---- Servers ----------------------------------------------------------------------------------
 
 
 class _Server:
@@ -78,8 +213,12 @@ class _Server:
     def connect(self, timeout):
         """A connection that is not made yet. Proxies in the environment are not used."""
         if self._context is None:
-            return http.client.HTTPConnection(*self._address, timeout=timeout)
-        return http.client.HTTPSConnection(*self._address, timeout=timeout, context=self._context)
+            connection = http.client.HTTPConnection(*self._address, timeout=timeout)
+        else:
+            connection = http.client.HTTPSConnection(*self._address, timeout=timeout,
+                                                     context=self._context)
+        _connections.add(connection)
+        return connection
 
     def is_healthy(self, timeout):
         """Can this server grant locks now? They need no store, and no vote of this member."""
@@ -96,26 +235,18 @@ class _Server:
             connection.close()
 
 
-def _send(connection, path, body):
-    """Send a request. Returns the time before that: from it the server's `valid_ms` counts."""
-    sent = now()
-    connection.request("POST", path, json.dumps(body).encode())
-    return sent
-
-
-def _receive(connection):
+def _answer(response: http.client.HTTPResponse) -> dict:
     """The answer as a dictionary. An error of the server is raised."""
-    response = connection.getresponse()
-    data = response.read()
     try:
-        answer = json.loads(data)
+        answer = json.loads(response.read())
     except ValueError:
-        answer = {}
-    if response.status != 200 or not isinstance(answer, dict):
-        answer = answer if isinstance(answer, dict) else {}
-        message = answer.get("message", f"status {response.status}, and no answer of tenured")
-        raise Error(answer.get("error", "busy"), message)
-    return answer
+        answer = None
+    if response.status == 200 and isinstance(answer, dict):
+        return answer
+    answer = answer if isinstance(answer, dict) else {}
+    code = answer.get("error", "busy")
+    message = answer.get("message", f"status {response.status}, and no answer of tenured")
+    raise (_Transient if code in _PASSING or response.status == 503 else Error)(code, message)
 
 
 class Client:
@@ -137,7 +268,7 @@ class Client:
         self.servers = [_Server(endpoint.strip(), context) for endpoint in endpoints.split(",")]
 
     def lock(self, name, *, wait=None, table=None, ttl=None, label=None, on_lost=None):
-        """A lock, to be used in a `with` statement, or with acquire() and release().
+        """A lock, for `with` or `async with`, or for acquire() and release().
 
         wait      how many seconds to wait for it; 0 tries once. [no limit]
         table     the lease table: it decides how soon others can get the lock of a program that
@@ -157,173 +288,396 @@ class Client:
         leader crashes, the next one takes over within about a second."""
         return self.lock(name, table="leader", **options)
 
+    def _post(self, connection: http.client.HTTPConnection, path: str, body: dict,
+              patience: float | None = None) -> tuple[dict, float]:
+        """Make a call. Returns the answer, and the time before the request was sent, from which the
+        time of a lock counts. `patience` replaces the connection's timeout for the answer."""
+        sent = now()
+        connection.request("POST", path, json.dumps(body).encode())
+        if patience is not None:
+            connection.sock.settimeout(patience)
+        return _answer(connection.getresponse()), sent
+
+
+# ---- Lock objects -----------------------------------------------------------------------------
+
 
 class Holding:
-    """A lock in a `with` statement, which reports a loss. tenure_node.py has another kind."""
+    """What all kinds of locks have in common. tenure_node.py has another kind.
 
-    name = ""
-    _trouble = "its time is over"
-
-    def __init__(self):
-        self._released = threading.Event()
-
-    def __enter__(self):
-        self.acquire()
-        return self
-
-    def __exit__(self, kind, *_):
-        lost = not self.held() and not self._released.is_set()
-        self.release()
-        if lost and kind is None:
-            raise self._loss()
-
-    def check(self, seconds=0.0):
-        """Raise LockLost unless the lock is held, for so many seconds more."""
-        if not self.held(seconds):
-            raise self._loss()
-
-    def _loss(self):
-        return LockLost("lost", f'the lock "{self.name}" is not held any more: {self._trouble}')
-
-
-class Lock(Holding):
-    """A lock, for one use: see Client.lock().
-
-    One thread renews the lock, when half of its time is over. If its server does not answer or is
-    stopped, the thread asks the others: a server that stops gives its locks to another one.
+    Each acquire() makes a claim of its own, which competes with those of other threads, tasks and
+    processes as with any other client. A method refers to the claim of the thread or task that
+    calls it. For a caller without one it refers to the claim that was granted last.
     """
 
-    def __init__(self, client, body, wait, on_lost):
-        super().__init__()
-        self.name = body["name"]
-        self.token = 0  # the fencing token, higher than those before. 0: the servers offer none
-        self._client = client
-        self._body = {**body, "request_id": secrets.token_hex(16)}
-        self._wait = wait
-        self._on_lost = on_lost
-        self._until = 0.0        # on _CLOCK: no other client gets the lock before
-        self._margin = 0.0       # on_lost runs so many seconds before the end
-        self._id = None          # of the lock at its server
-        self._connection = None  # to that server
-        self._keeper = None
+    def __init__(self, name: str, new_claim: Callable[[], _Claim]) -> None:
+        self.name = name
+        self._new_claim = new_claim
+        self._claims: list[_Claim] = []  # until their release, or the end of their block
+        self._latest: _Claim | None = None
+
+    @property
+    def token(self) -> int:
+        """The fencing token, higher than those before. 0: the servers offer none."""
+        claim = self._current()
+        return 0 if claim is None else claim.token
 
     def held(self, seconds=0.0):
         """True: no other client has the lock now, or gets it in the next `seconds`."""
-        return now() + seconds < self._until and not self._released.is_set()
+        claim = self._current()
+        return claim is not None and claim.held(seconds)
 
     def remaining(self):
         """For how many seconds the lock is held without a further renewal."""
-        return 0.0 if self._released.is_set() else max(0.0, self._until - now())
+        claim = self._current()
+        return 0.0 if claim is None else claim.remaining()
 
-    # ---- Waiting ------------------------------------------------------------------------------
+    def check(self, seconds=0.0):
+        """Raise LockLost unless the lock is held, for so many seconds more."""
+        claim = self._current()
+        if claim is None:
+            raise LockLost("lost", f'the lock "{self.name}" is not held: acquire it first')
+        if not claim.held(seconds):
+            raise claim.loss()
 
     def acquire(self):
         """Wait for the lock. Raises LockTaken if another client has it when the wait is over, and
-        Error if no server can grant it."""
-        if self._keeper is not None:
-            raise Error("held", "a Lock is for one use: call Client.lock() again")
-        until = None if self._wait is None else now() + self._wait
+        Error if no server can grant it, or if release() has given the wait up."""
+        self._acquire(in_block=False)
+
+    def release(self):
+        """Let others have the lock. Stop all work that needs it before. If the lock is not held,
+        this gives up the waits of other threads for it."""
+        claim = self._own() or self._holder()
+        self._release([claim] if claim is not None else list(self._claims))
+
+    def __enter__(self):
+        self._acquire(in_block=True)
+        return self
+
+    def __exit__(self, kind, *_):
+        claims, loss = self._leave_block()
+        self._release(claims)
+        if loss is not None and kind is None:
+            raise loss
+
+    async def __aenter__(self) -> Holding:
+        claim = self._prepare()
+        try:
+            self._start(claim)
+            await claim.decided.wait_async()
+            self._accept(claim, in_block=True)
+        except BaseException as reason:
+            await self._release_async([claim], type(reason))
+            raise
+        return self
+
+    async def __aexit__(self, kind: type | None, *_: object) -> None:
+        claims, loss = self._leave_block()
+        await self._release_async(claims, kind)
+        if loss is not None and kind is None:
+            raise loss
+
+    def _own(self) -> _Claim | None:
+        caller = _caller()
+        for claim in self._claims[::-1]:
+            if claim.caller is caller:
+                return claim
+        claim = caller.claim if isinstance(caller, _Thread) else None
+        return claim if claim is not None and claim.lock is self else None
+
+    def _holder(self) -> _Claim | None:
+        return next((claim for claim in self._claims[::-1] if claim.held()), None)
+
+    def _current(self) -> _Claim | None:
+        claim = self._own()
+        if claim is None and len(self._claims) > 1:
+            claim = self._holder()
+        return claim or self._latest
+
+    def _prepare(self) -> _Claim:
+        former = self._own()
+        if former is not None and former.held():
+            raise Error("held", f'this thread or task has the lock "{self.name}" already: '
+                                "release it first")
+        if former is not None:
+            self._end(former)
+        return self._new_claim()
+
+    def _start(self, claim: _Claim) -> None:
+        self._claims.append(claim)
+        claim.start(self)
+
+    def _accept(self, claim: _Claim, in_block: bool) -> None:
+        if claim.released.is_set:
+            raise claim.cancellation()
+        if claim.failure is not None:
+            raise claim.failure
+        self._latest = claim
+        claim.in_block = in_block
+
+    def _acquire(self, in_block: bool) -> None:
+        claim = self._prepare()
+        try:
+            self._start(claim)
+            claim.decided.wait()
+            self._accept(claim, in_block)
+        except BaseException:  # also what a signal handler raises
+            self._release([claim])
+            raise
+
+    def _leave_block(self) -> tuple[list[_Claim], LockLost | None]:
+        """The claims that end with the caller's innermost block, and the loss to report. A block
+        has several if it has called release() and acquire()."""
+        caller = _caller()
+        claims = [claim for claim in self._claims[:] if claim.caller is caller]
+        if not any(claim.in_block for claim in claims):  # another thread or task has entered it
+            claims = [claim for claim in self._claims[:] if claim.in_block][:1]
+        while any(claim.in_block for claim in claims[1:]):
+            del claims[0]
+        is_lost = bool(claims) and not claims[-1].held() and not claims[-1].released.is_set
+        for claim in claims:
+            claim.in_block = False
+        return claims, claims[-1].loss() if is_lost else None
+
+    def _end(self, claim: _Claim) -> float:
+        seconds = claim.release()
+        if not claim.in_block:
+            with contextlib.suppress(ValueError):  # another thread has released it, too
+                self._claims.remove(claim)
+        return seconds
+
+    def _release(self, claims: list[_Claim]) -> None:
+        for claim, end in [(claim, now() + self._end(claim)) for claim in claims]:
+            if end > now():
+                claim.finished.wait(end - now())
+
+    async def _release_async(self, claims: list[_Claim], reason: type | None) -> None:
+        for claim, end in [(claim, now() + self._end(claim)) for claim in claims]:
+            if end > now() and reason is not GeneratorExit:  # a closed coroutine can't wait
+                await claim.finished.wait_async(end - now())
+
+
+class Lock(Holding):
+    """A lock that a server grants: see Client.lock()."""
+
+    def __init__(self, client, body, wait, on_lost):
+        super().__init__(body["name"], functools.partial(_LockClaim, client, body, wait, on_lost))
+
+
+# ---- Claims -----------------------------------------------------------------------------------
+
+
+class _Claim:
+    """One wait for a lock, and the tenure that follows it.
+
+    The claim's thread does all I/O: _obtain(), _keep(), _give_back(). Callers only set and wait for
+    latches, so a signal or a cancelled task cannot leave a step half done.
+
+        waiting --granted--> held --released, or its time is over--> giving back --> finished
+           '--failed, or released-------------------------------------^
+
+    1. held() is false before _give_back() begins, and never becomes true again.
+    2. held() is false in each process but the one that has made the claim, and only that process
+       sends requests for it.
+    """
+
+    TIME_OVER = "its time is over"
+    release_seconds = 10.0  # how long release() waits for _give_back()
+
+    def __init__(self, name: str, wait: float | None) -> None:
+        self.name = name
+        self.token = 0
+        self.lock: Holding | None = None
+        self.caller = _caller()
+        self.in_block = False
+        self.failure: Exception | None = None  # why the lock was not granted
+        self.decided = _Latch()   # acquire() may return
+        self.released = _Latch()  # by the program
+        self.finished = _Latch()  # the thread has ended
+        self._tries_once = wait == 0
+        self._wait_until = float("inf") if wait is None else now() + wait
+        self._is_granted = False
+        self._trouble = self.TIME_OVER
+        self._process = os.getpid()
+
+    def start(self, lock: Holding) -> None:
+        self.lock = lock
+        _Thread(self._run).start()
+
+    def held(self, seconds: float = 0.0) -> bool:
+        return self.remaining() > max(seconds, 0.0)
+
+    def remaining(self) -> float:
+        if self._process != os.getpid() or not self._is_granted:
+            return 0.0
+        left = self._deadline() - now()
+        return 0.0 if self.released.is_set else max(0.0, left)
+
+    def loss(self) -> LockLost:
+        reason = ("it belongs to the parent process" if self._process != os.getpid() else
+                  "it was released" if self.released.is_set else self._reason_of_loss())
+        return LockLost("lost", f'the lock "{self.name}" is not held any more: {reason}')
+
+    def cancellation(self) -> BaseException:
+        return _ended("cancelled", f'the wait for the lock "{self.name}" was given up')
+
+    def release(self) -> float:
+        """End the wait or the tenure. Returns how many seconds to wait for `finished`."""
+        if self._process != os.getpid() or sys.is_finalizing():  # the thread runs no more
+            self.released.is_set = True
+            return 0.0
+        seconds = 0.0 if self.released.is_set else _GIVE_UP_SECONDS
+        seconds = self.release_seconds if self.held() else seconds
+        self.released.set()
+        self.decided.set()
+        return seconds
+
+    def _run(self) -> None:
+        signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGPIPE])  # if the program has enabled it
+        _running.add(self)
+        try:
+            try:
+                self._obtain()
+                self._is_granted = True
+                self.decided.set()
+                self._keep()
+            finally:
+                self._is_granted = False
+                self._give_back()
+        except Exception as error:
+            if self.decided.is_set and not self.released.is_set:
+                _log.exception('the lock "%s" has ended by an error', self.name)
+            self.failure = error
+        finally:
+            _running.discard(self)
+            self.finished.set()
+            self.decided.set()
+
+    def _reason_of_loss(self) -> str:
+        return self._trouble
+
+    def _obtain(self) -> None:
+        """Return when the lock is granted, or raise. End soon when `released` is set."""
+        raise NotImplementedError
+
+    def _deadline(self) -> float:
+        """On _CLOCK: no other client gets the lock before."""
+        raise NotImplementedError
+
+    def _keep(self) -> None:
+        """Return when the lock is released or lost."""
+        raise NotImplementedError
+
+    def _give_back(self) -> None:
+        """Undo all that _obtain() has done, also if it has failed."""
+        raise NotImplementedError
+
+
+class _ServerClaim(_Claim):
+    """A claim at the servers of a Client. It is renewed when half of its time is over."""
+
+    def __init__(self, client: Client, name: str, wait: float | None,
+                 on_lost: Callable[[Holding], Any] | None) -> None:
+        super().__init__(name, wait)
+        self.release_seconds = 2 * client.timeout
+        self._client = client
+        self._on_lost = on_lost
+        self._until = 0.0
+        self._margin = 0.0  # on_lost runs so many seconds before the end
+        self._server = client.servers[0]
+        self._connection = self._server.connect(client.timeout)  # to _server, kept between calls
+
+    def start(self, lock: Holding) -> None:
+        if self._on_lost is not None:
+            _Thread(self._watch, self).start()
+        super().start(lock)
+
+    def _deadline(self) -> float:
+        return self._until
+
+    def _ask(self) -> None:
+        """Ask _server for the lock, and wait there. Return when it is granted, or raise."""
+        raise NotImplementedError
+
+    def _renew(self) -> None:
+        raise NotImplementedError
+
+    def _fail_over(self) -> None:
+        """Choose the server for the next renewal, after one has failed."""
+        raise NotImplementedError
+
+    def _obtain(self) -> None:
         pause = 0.2
         while True:
-            failure = self._ask_all(until)
+            failure = self._ask_all()
             if failure is None:
-                break
-            if until is not None and now() >= until:
+                return
+            if now() >= self._wait_until:
                 raise failure
             _log.warning('waiting for the lock "%s": %s', self.name, failure)
-            time.sleep(pause if until is None else min(pause, max(0.0, until - now())))
+            self.released.wait(min(pause, self._wait_until - now()))
             pause = min(2 * pause, 5.0)
-        self._keeper = threading.Thread(target=self._keep, daemon=True)
-        self._keeper.start()
-        if self._on_lost is not None:
-            threading.Thread(target=self._watch, daemon=True).start()
 
-    def _ask_all(self, until):
+    def _ask_all(self) -> Error | None:
         """Ask one server after the other. Returns None when the lock is held, else the reason."""
         failure = None
         for server in self._client.servers:
+            self._stop_if_released()
+            self._use(server)
             try:
-                grant, sent = self._ask(server, until)
-            except Error as error:
-                is_over = until is not None and until - now() < 1
-                if error.code in ("held", "timeout"):
-                    if is_over and server.is_healthy(self._client.timeout):
-                        raise LockTaken(error.code, str(error)) from None
-                elif error.code not in _PASSING:
-                    raise
-                failure = error
-            except (OSError, http.client.HTTPException) as error:
-                failure = failure or Error("unreachable", f"{server.endpoint}: {error!r}")
-            else:
-                self._id = grant["holding"]
-                self._connection = server.connect(self._client.timeout)
-                self._until = sent + grant["valid_ms"] / 1000
-                self._margin = min(self.remaining(), grant["ttl_ms"] / 1000) / 4
-                self.token = grant["token"]
-                if self.held():
+                self._ask()
+                if now() < self._until:
                     return None
                 failure = Error("slow", f"{server.endpoint}: the answer came too late")
+            except _Transient as error:
+                failure = Error(error.code, str(error))
+            except (OSError, http.client.HTTPException) as error:
+                failure = failure or Error("unreachable", f"{server.endpoint}: {error!r}")
+        self._stop_if_released()
         return failure
 
-    def _ask(self, server, until):
-        """Ask one server, and wait there. If it is silent, ask again on a new connection, which
-        takes over the place in the queue. So a server that has vanished is noticed."""
-        former = connection = None
-        try:
-            while True:
-                if former is not None:
-                    former.close()
-                former, connection = connection, server.connect(self._client.timeout)
-                wait = _WAIT_MAX if until is None else min(max(0.001, until - now()), _WAIT_MAX)
-                wait_ms = 0 if self._wait == 0 else int(wait * 1000)
-                sent = _send(connection, "/v1/acquire", {**self._body, "wait_ms": wait_ms})
-                connection.sock.settimeout(_SILENCE)
-                try:
-                    return _receive(connection), sent
-                except socket.timeout:
-                    if not server.is_healthy(self._client.timeout):
-                        raise
-        finally:
-            for one in (former, connection):
-                if one is not None:
-                    one.close()
+    def _stop_if_released(self) -> None:
+        if self.released.is_set:
+            raise Error("cancelled", "the wait was given up")
 
-    # ---- Holding ------------------------------------------------------------------------------
+    def _taken(self, message: str) -> LockTaken:
+        return LockTaken("held" if self._tries_once else "timeout", message)
 
-    def release(self):
-        """Let others have the lock. Stop all work that needs it before."""
-        held = self.held()
-        self._released.set()
-        if held:
-            self._keeper.join(2 * self._client.timeout)
-
-    def _keep(self):
-        """Renew the lock until it is released or lost, then release it at its server."""
+    def _keep(self) -> None:
         pause = self.remaining() / 2
-        while not self._released.wait(pause) and self.held():
+        while not self.released.wait(pause) and self.held():
             before = self._until
             try:
-                answer, sent = self._call("/v1/renew", self._step())
-                self._extend(answer, sent)
-                self._trouble = Holding._trouble
-            except (OSError, http.client.HTTPException, Error) as error:
+                self._renew()
+                self._trouble = self.TIME_OVER
+            except Exception as error:  # whatever it is, the time that was granted stays valid
                 self._trouble = str(error) or repr(error)
                 if getattr(error, "code", "") == "ending":  # by an operator
-                    self._released.wait(self.remaining())
+                    while self.held():
+                        self.released.wait(min(self.remaining(), 1.0))
                     break
-                self._follow()
+                self._fail_over()
             left = self.remaining()
-            pause = left / 2 if self._until > before else min(max(left / 8, 0.02), 1.0)
-        if not self._released.is_set():
-            _log.warning("%s", self._loss())
-        try:
-            self._call("/v1/release", self._client.timeout)
-        except (OSError, http.client.HTTPException, Error):
-            pass  # it ends by itself
-        self._connection.close()
+            pause = left / 2 if self._until > before else min(left, max(left / 8, 0.02), 1.0)
+        if not self.released.is_set:
+            _log.warning("%s", self.loss())
 
-    def _call(self, path, timeout):
-        """Call the lock's server. A kept connection may have ended: then make a new one."""
+    def _extend(self, until: float) -> None:
+        """What is lost stays lost, because another client may have had the lock since."""
+        if self.held():
+            self._until = max(self._until, until)
+
+    def _step(self) -> float:
+        """The time limit for a step of a call, so that others can be asked before the end."""
+        return min(self._client.timeout, max(self.remaining() / 4, 0.02))
+
+    def _use(self, server: _Server) -> None:
+        self._connection.close()
+        self._server, self._connection = server, server.connect(self._client.timeout)
+
+    def _call(self, path: str, body: dict, timeout: float) -> tuple[dict, float]:
+        """Call _server. A kept connection may have ended: then make a new one."""
         while True:
             connection = self._connection
             is_kept = connection.sock is not None
@@ -331,42 +685,152 @@ class Lock(Holding):
             if is_kept:
                 connection.sock.settimeout(timeout)
             try:
-                sent = _send(connection, path, {"holding": self._id})
-                return _receive(connection), sent
+                return self._client._post(connection, path, body)
             except (OSError, http.client.HTTPException):
                 connection.close()
                 if not is_kept:
                     raise
 
-    def _step(self):
-        """The time limit for a step of a call, so that others can be asked before the end."""
-        return min(self._client.timeout, max(self.remaining() / 4, 0.02))
+    @contextlib.contextmanager
+    def _interruptible(self, connection: http.client.HTTPConnection) -> Iterator[None]:
+        """Connect, and let release() end the calls on this connection."""
+        connection.connect()
+        sock, mutex = connection.sock, threading.RLock()
+        keeps_open = sock.makefile("rb", 0)  # so that no other file gets the descriptor's number
 
-    def _extend(self, answer, sent):
-        """What is lost stays lost, because another client may have had the lock since."""
-        if self.held():
-            self._until = max(self._until, sent + answer["valid_ms"] / 1000)
+        def shut_down() -> None:
+            with mutex, contextlib.suppress(OSError):
+                socket.socket.shutdown(sock, socket.SHUT_RDWR)  # below TLS
 
-    def _follow(self):
+        try:
+            with self.released.calling(shut_down):
+                yield
+        finally:
+            with mutex:
+                keeps_open.close()
+
+    def _watch(self) -> None:
+        """Call on_lost in time. The pauses are short, as they do not count a suspended machine."""
+        self.decided.wait()
+        while self.remaining() > self._margin:
+            self.finished.wait(min(self.remaining() - self._margin, 1.0))
+        if self.released.is_set or self.failure is not None:
+            return
+        result = self._on_lost(self.lock)
+        if asyncio.iscoroutine(result) and isinstance(self.caller, asyncio.Task):
+            asyncio.run_coroutine_threadsafe(result, self.caller.get_loop()).result()
+        elif asyncio.iscoroutine(result):
+            asyncio.run(result)
+
+
+class _LockClaim(_ServerClaim):
+    """A claim by the calls below /v1/. If its server does not answer or is stopped, it asks the
+    others: a server that stops gives its locks to another one."""
+
+    def __init__(self, client: Client, body: dict, wait: float | None,
+                 on_lost: Callable[[Holding], Any] | None) -> None:
+        super().__init__(client, body["name"], wait, on_lost)
+        self._body = {**body, "request_id": secrets.token_hex(16)}
+        self._id: str | None = None  # of the lock at _server
+        self._unanswered: _Server | None = None  # it may have granted the lock
+
+    def _ask(self) -> None:
+        self._id = None
+        try:
+            grant, sent = self._wait_at_server()
+        except Error as error:
+            if error.code not in ("held", "timeout"):
+                raise
+            is_over = self._wait_until - now() < 1
+            if not is_over or not self._server.is_healthy(self._client.timeout):
+                raise _Transient(error.code, str(error)) from None
+            if error.code == "held":
+                raise self._taken(str(error)) from None
+            grant, sent = self._try_at_last(str(error))
+        self._id, self.token = grant["holding"], grant["token"]
+        self._until = sent + grant["valid_ms"] / 1000
+        self._margin = min(self._until - now(), grant["ttl_ms"] / 1000) / 4
+
+    def _wait_at_server(self) -> tuple[dict, float]:
+        """If the server is silent, ask again on a new connection, which takes over the place in the
+        queue. So a server that has vanished is noticed."""
+        former = connection = None
+        try:
+            while True:
+                if former is not None:
+                    former.close()
+                former, connection = connection, self._server.connect(self._client.timeout)
+                wait = min(max(0.001, self._wait_until - now()), _WAIT_MAX)
+                with self._interruptible(connection):
+                    try:
+                        return self._acquire(connection, 0 if self._tries_once else wait, _SILENCE)
+                    except socket.timeout:
+                        if not self._server.is_healthy(self._client.timeout):
+                            raise
+        finally:
+            for one in (former, connection):
+                if one is not None:
+                    one.close()
+
+    def _try_at_last(self, message: str) -> tuple[dict, float]:
+        """The error "timeout" does not show that the lock has a holder: the wait may have been too
+        short for a vote. A single try shows it."""
+        try:
+            return self._acquire(self._connection, 0, self._client.timeout)
+        except socket.timeout:
+            raise _Transient("timeout", f'the members have not decided about "{self.name}" in '
+                                        "time: try again") from None
+        except Error as error:
+            if error.code == "held":
+                raise self._taken(message) from None
+            raise
+
+    def _acquire(self, connection: http.client.HTTPConnection, wait: float,
+                 patience: float) -> tuple[dict, float]:
+        self._stop_if_released()
+        self._unanswered = self._server
+        try:
+            grant = self._client._post(connection, "/v1/acquire",
+                                       {**self._body, "wait_ms": int(wait * 1000)}, patience)
+        except Error:
+            self._unanswered = None
+            raise
+        self._unanswered = None
+        return grant
+
+    def _renew(self) -> None:
+        answer, sent = self._call("/v1/renew", {"holding": self._id}, self._step())
+        self._extend(sent + answer["valid_ms"] / 1000)
+
+    def _fail_over(self) -> None:
         """Ask all servers for the lock, by the id of its request. The token that the program has
         stays valid, because the old time is not over."""
         for server in self._client.servers:
             connection = server.connect(self._step())
             try:
-                sent = _send(connection, "/v1/acquire", {**self._body, "wait_ms": 0})
-                grant = _receive(connection)
-            except (OSError, http.client.HTTPException, Error):
+                grant, sent = self._client._post(connection, "/v1/acquire",
+                                                 {**self._body, "wait_ms": 0})
+                holding, until = grant["holding"], sent + grant["valid_ms"] / 1000
+            except (OSError, http.client.HTTPException, Error, KeyError):
                 connection.close()
                 continue
             self._connection.close()
-            self._connection, self._id = connection, grant["holding"]
-            self._extend(grant, sent)
+            self._server, self._connection, self._id = server, connection, holding
+            self._extend(until)
             return
 
-    def _watch(self):
-        """Call on_lost in time. The pauses are short, as they do not count a suspended machine."""
-        while self.remaining() > self._margin:
-            if self._released.wait(min(self.remaining() - self._margin, 1.0)):
-                return
-        if not self._released.is_set():
-            self._on_lost(self)
+    def _give_back(self) -> None:
+        """A grant may have been on its way when the wait was given up. The same request returns
+        that lock, or else ends the wait."""
+        timeout = self._client.timeout
+        try:
+            if self._unanswered is not None and self.released.is_set:
+                self._use(self._unanswered)
+                grant, _ = self._call("/v1/acquire", {**self._body, "wait_ms": 0}, timeout)
+                self._id = grant["holding"]
+            if self._id is not None:
+                self._call("/v1/release", {"holding": self._id}, timeout)
+        except (OSError, http.client.HTTPException, Error) as error:
+            _log.debug('the lock "%s" is not released, and ends by itself: %r', self.name, error)
+        finally:
+            self._connection.close()

@@ -14,16 +14,20 @@ that is written in Python:
 An Error has the library's name in `code`, such as "TN_ERROR_BUSY": see tenure/error.h. Both this
 file and tenure.py must be beside your program, or installed by pip. docs/python.md has more.
 """
+from __future__ import annotations
+
 import atexit
+import contextlib
 import ctypes
 import functools
 import logging
 import os
+import sys
 import threading
 import time
-import weakref
+from typing import Any, Callable, Iterator
 
-from tenure import Error, Holding, LockTaken, now
+from tenure import Error, Holding, LockTaken, _Claim, _ended, _exiting, _Latch, _Thread, now
 
 __all__ = ["Group", "Node", "NodeLock"]
 
@@ -35,10 +39,17 @@ _RESULT_BYTES_MAX = 1 << 20
 _MACHINE = 1           # the id of the state machine in its group
 _RETRY = 1
 _BUSY = -3
+_CLOSED = -4
 _TIMEOUT = -5
 _NOT_FOUND = -9
+_UNKNOWN = -13
 _IO = -20
 _READ_LATEST = 1
+
+# When the wait for a lock is over and no owner is known, the members get so long for their vote.
+_VOTE_SECONDS = 2.0
+_REMOVED = ("TN_ERROR_REMOVED", "this member was removed from the cluster: close the node. To join "
+                                "again it needs an empty data directory")
 
 _pointer, _text, _size = ctypes.c_void_p, ctypes.c_char_p, ctypes.c_size_t
 _int, _u8, _u16, _u32, _u64 = (ctypes.c_int, ctypes.c_uint8, ctypes.c_uint16, ctypes.c_uint32,
@@ -71,6 +82,10 @@ _ProposeOptions = _struct("tn_propose_options", machine=_u32, register_client=_u
                           context=_pointer)
 _ProposalResult = _struct("tn_proposal_result", error=_int, repeated=_u32, slot=_u64,
                           bytes=_pointer, bytes_count=_size)
+_Member = _struct("tn_member", id=_u16, role=_u16, connected=_u8, may_stop=_u8, leaving=_u8,
+                  reserved=_u8, name=ctypes.c_char * 64, address=ctypes.c_char * 262)
+_Members = _struct("tn_members", cluster_id=_u8 * 16, version=_u32, count=_u32, list=_Member * 15,
+                   closed_group=ctypes.c_int32)
 
 _Size = _struct("tn_size", id=_u32, bytes=_u32)
 
@@ -83,6 +98,7 @@ _SIZES = {
     "tn_state_machine": (25, ctypes.sizeof(_Machine)),
     "tn_group_options": (26, ctypes.sizeof(_GroupOptions)),
     "tn_lease_view": (1, ctypes.sizeof(_View)),
+    "tn_members": (14, ctypes.sizeof(_Members)),
     "tn_lease_table_options": (4, 512),
     "tn_node_options": (9, 8192),
     "tn_node_tls": (10, 512),
@@ -95,8 +111,10 @@ _FUNCTIONS = {
     "tn_err_name": (_text, _int),
     "tn_node_options_parse_sized": (_int, _pointer, _pointer, _pointer, _pointer, _size),
     "tn_node_open_sized": (_int, _pointer, _pointer, _pointer, _size),
+    "tn_node_stop": (None, _pointer),
     "tn_node_close": (_int, _pointer),
     "tn_node_who_sized": (_int, _pointer, _text, _text, _pointer),
+    "tn_node_members_sized": (_int, _pointer, _pointer),
     "tn_node_lease_open_sized": (_int, _pointer, _text, _text, _pointer, _pointer),
     "tn_node_lease_wait": (_int, _pointer, _u64),
     "tn_node_lease_owned": (ctypes.c_bool, _pointer, _pointer, _pointer),
@@ -143,45 +161,161 @@ def _expect(error, why=b"", cause=None):
     """Raise what a function of the library has returned, unless that is 0."""
     if error != 0:
         name = _library().tn_err_name(error).decode()
-        raise Error(name, (why or _library().tn_strerror(error)).decode()) from cause
+        message = (why or _library().tn_strerror(error)).decode(errors="replace")
+        raise (_ended if error == _CLOSED else Error)(name, message) from cause
 
 
 def _nanoseconds(timeout):
     """For the library, where 0 is its own default. A time that has passed is a very short one."""
-    return max(1, int(timeout * 1e9))
+    return int(min(max(1, timeout * 1e9), 1 << 62))
+
+
+def _c_string(text: str) -> bytes:
+    if "\0" in text:
+        raise ValueError(f"{text!r} has a zero byte: leave it out")
+    return text.encode(errors="surrogateescape")
+
+
+def _as_bytes(value: Any, what: str) -> bytes:
+    try:
+        return value if isinstance(value, bytes) else bytes(memoryview(value))
+    except TypeError:
+        raise TypeError(f"{what} is of type {type(value).__name__}: make it bytes") from None
+
+
+# ---- Threads, signals and processes -----------------------------------------------------------
+#
+# A signal handler runs in the main thread between any two steps. It may raise an exception there,
+# or close the object that the main thread is using. So the main thread calls only functions of the
+# library that return at once, under _main_call. It leaves all others to a thread: _in_thread().
+
+_main_call = threading.RLock()
+_opening = threading.Lock()  # the parsed options belong to the library until the next call
+_executing = threading.local()  # `node`: whose state machine the library runs on this thread
+
+
+def _in_child() -> None:
+    """The threads that had these mutexes are gone."""
+    global _main_call, _opening
+    _main_call, _opening = threading.RLock(), threading.Lock()
+
+
+os.register_at_fork(after_in_child=_in_child)
+
+
+def _is_main() -> bool:
+    return threading.get_ident() == threading.main_thread().ident
+
+
+def _in_thread(function: Callable[[], Any], wait: bool = True) -> Any:
+    """Call a function that blocks. It runs to its end, also if a signal ends the caller's wait."""
+    if wait and not _is_main():
+        return function()
+    ended, results, errors = _Latch(), [], []
+
+    def run() -> None:
+        try:
+            results.append(function())
+        except BaseException as error:  # pylint: disable=broad-exception-caught
+            errors.append(error)
+        finally:
+            ended.set()
+
+    try:
+        _Thread(run).start()
+    except RuntimeError:  # Python 3.12 starts no thread at its end
+        if not wait:
+            raise
+        run()
+    if wait and ended.wait() and errors:
+        raise errors.pop()
+    return results[0] if wait else None
+
+
+class _Handle:
+    """A pointer to an object of the library, which is freed only when no call uses it.
+
+    A user adds itself, then reads `closed`. drain() sets `closed`, then reads the users.
+    """
+
+    def __init__(self, what: str) -> None:
+        self.pointer = _pointer()
+        self.closed = _Latch()
+        self._what = what
+        self._process = os.getpid()
+        self._users: list[None] = []
+
+    def is_here(self) -> bool:
+        return self._process == os.getpid()
+
+    def expect_open(self) -> None:
+        if not self.is_here():
+            raise Error("TN_ERROR_CLOSED", f"the {self._what} belongs to the parent process: a "
+                                           "child of fork() can't use it")
+        if self.closed.is_set:
+            raise _ended("TN_ERROR_CLOSED", f"the {self._what} is closed")
+
+    @contextlib.contextmanager
+    def use(self) -> Iterator[ctypes.c_void_p]:
+        """Not for the main thread."""
+        self._users.append(None)
+        try:
+            self.expect_open()
+            yield self.pointer
+        finally:
+            self._users.pop()
+
+    def call(self, function: Callable[..., Any], *arguments: Any) -> Any:
+        """Call a function that returns at once, with the pointer as its first argument."""
+        if not _is_main():
+            with self.use() as pointer:
+                return function(pointer, *arguments)
+        with _main_call:
+            self.expect_open()
+            return function(self.pointer, *arguments)
+
+    def drain(self) -> None:
+        """Refuse further calls, and wait for those that are under way."""
+        self.closed.set()
+        with _main_call:
+            pass
+        while self._users:
+            time.sleep(0.002)
+
+    def take(self) -> ctypes.c_void_p:
+        """The pointer, for freeing it. A second call returns NULL."""
+        self.drain()
+        pointer, self.pointer = self.pointer, _pointer()
+        return pointer
 
 
 class Node:
     """A member of a cluster inside this program. Its options are the flags of tenured(8), written
     as names: Node(name="a", peers="a=db1:2380,b=db2:2380", data_dir="a.tenure"). True stands for
-    a flag without a value. Close the node when no other thread uses it any more. Child processes
-    that are made by os.fork() or multiprocessing's "fork" cannot use it."""
+    a flag without a value, and None for a flag that is not given. All threads may use the node.
+    Child processes that are made by os.fork() or multiprocessing's "fork" cannot."""
 
-    _opening = threading.Lock()  # the parsed options belong to the library until the next call
     _words = []  # of all nodes: the library's messages begin with a name that lies among them
 
     def __init__(self, **flags):
+        if flags.get("data_dir") is False:
+            raise ValueError("data_dir=False: for no data directory write diskless=True")
         words = [b"tenure"]
         for name, value in flags.items():
             flag = "--" + name.replace("_", "-")
-            words.append((flag if value is True else f"{flag}={value}").encode())
-        count = _int(len(words))
-        argv = (_text * (len(words) + 1))(*words)
+            value = os.fsdecode(value) if isinstance(value, (bytes, os.PathLike)) else value
+            if value is not None:
+                words.append(_c_string(flag if value is True else f"{flag}={value}"))
         self._words.append(words)
-        options = ctypes.create_string_buffer(_SIZES["tn_node_options"][1])
-        why = ctypes.create_string_buffer(512)
-        self._node = _pointer()
-        self._process = os.getpid()
-        self._locks = weakref.WeakSet()
+        self._handle = _Handle("node")
         self._groups = []
-        with self._opening:
-            _expect(_library().tn_node_options_parse(options, ctypes.byref(count), argv, why,
-                                                     len(why)), why.value)
-            if count.value > 1:
-                raise ValueError(f"{argv[1].decode()}: tenured has no such option")
-            _expect(_library().tn_node_open(ctypes.byref(self._node), options, why, len(why)),
-                    why.value)
-        atexit.register(self.close)
+        self._changing = threading.RLock()  # while the node or one of its groups opens or closes
+        atexit.register(self._at_exit)
+        try:
+            _in_thread(functools.partial(self._open, words))
+        except BaseException as reason:
+            self._close(wait=isinstance(reason, Exception))
+            raise
 
     def __enter__(self):
         return self
@@ -191,39 +325,35 @@ class Node:
 
     def is_here(self):
         """False in a child process, which has none of the node's threads."""
-        return self._process == os.getpid()
+        return self._handle.is_here()
 
     def handle(self):
         """The node for a call of the library."""
-        if self._node is None or not self.is_here():
-            raise Error("TN_ERROR_CLOSED", "the node is closed, or belongs to the parent process")
-        return self._node
+        self._handle.expect_open()
+        return self._handle.pointer
 
     def close(self):
-        """Release all locks, close all groups, and stop the node."""
-        if self._node is None or not self.is_here():
-            return
-        for lock in list(self._locks):
-            lock.release()
-        for group in self._groups:
-            group.close()
-        node, self._node = self._node, None
-        _library().tn_node_close(node)
-        atexit.unregister(self.close)
+        """Release all locks, close all groups, and stop the node. Calls of other threads end with
+        an Error."""
+        self._close(wait=self._can_wait())
+
+    def removed(self) -> bool:
+        """True: this member was removed from the cluster, and serves no lock or group any more."""
+        members = _Members()
+        _expect(self._handle.call(_library().tn_node_members, ctypes.byref(members)))
+        return members.count == 0
 
     def who(self, name, table="names"):
         """What this node knows about a name: see struct tn_lease_view in tenure/lease.h."""
         view = _View()
-        error = _library().tn_node_who(self.handle(), table.encode(), name.encode(),
-                                       ctypes.byref(view))
+        error = self._handle.call(_library().tn_node_who, _c_string(table), _c_string(name),
+                                  ctypes.byref(view))
         _expect(0 if error == _NOT_FOUND else error)  # then the view shows the name as free
         return view
 
     def lock(self, name, *, wait=None, table="names"):
         """A lock that this node gets and renews: use it like one of Client.lock()."""
-        lock = NodeLock(self, name, wait, table)
-        self._locks.add(lock)
-        return lock
+        return NodeLock(self, name, wait, table)
 
     def lead(self, name, *, wait=None):
         """The leadership `name`, as Client.lead()."""
@@ -231,74 +361,147 @@ class Node:
 
     def group(self, machine, number=0):
         """Open a replicated log with a state machine: see Group."""
-        group = Group(self, machine, number)
-        self._groups.append(group)  # the library calls it until it is closed
-        return group
+        return Group(self, machine, number)
+
+    def _open(self, words: list[bytes]) -> None:
+        count = _int(len(words))
+        argv = (_text * (len(words) + 1))(*words)
+        options = ctypes.create_string_buffer(_SIZES["tn_node_options"][1])
+        why = ctypes.create_string_buffer(512)
+        with self._changing, _opening:
+            self._handle.expect_open()
+            _expect(_library().tn_node_options_parse(options, ctypes.byref(count), argv, why,
+                                                     len(why)), why.value)
+            if count.value > 1:
+                raise ValueError(f"{argv[1].decode()}: tenured has no such option")
+            _expect(_library().tn_node_open(ctypes.byref(self._handle.pointer), options, why,
+                                            len(why)), why.value)
+
+    def _can_wait(self) -> bool:
+        """False if closing would wait for the caller itself: for a call that a signal handler has
+        interrupted, for a state machine, or for the function of a read."""
+        return not (_main_call._is_owned() or self._is_executing() or
+                    any(group._mutex._is_owned() for group in list(self._groups)))
+
+    def _is_executing(self) -> bool:
+        return getattr(_executing, "node", None) is self
+
+    def _expect_member(self) -> None:
+        if self.removed():
+            raise Error(*_REMOVED)
+
+    def _at_exit(self) -> None:
+        _exiting.set()
+        self.close()
+
+    def _close(self, wait: bool) -> None:
+        if self.is_here() and not sys.is_finalizing():
+            self._handle.closed.set()
+            _in_thread(self._free, wait)
+
+    def _free(self) -> None:
+        with self._changing:
+            if self._handle.pointer:
+                _library().tn_node_stop(self._handle.pointer)  # ends the calls of other threads
+            pointer = self._handle.take()
+            for group in list(self._groups):
+                group._free()
+            if pointer:
+                _library().tn_node_close(pointer)
+            atexit.unregister(self._at_exit)
 
 
 class NodeLock(Holding):
-    """A lock of a node, for one use: see Node.lock(). The library renews it."""
+    """A lock of a node: see Node.lock(). The library renews it."""
 
     def __init__(self, node, name, wait, table):
-        super().__init__()
-        self.name = name
-        self.token = 0
+        super().__init__(name, functools.partial(_NodeClaim, node, name, wait, table))
+
+
+class _NodeClaim(_Claim):
+    """A claim with a lease of the library. Closing the node releases it."""
+
+    def __init__(self, node: Node, name: str, wait: float | None, table: str) -> None:
+        super().__init__(name, wait)
+        node._handle.expect_open()
         self._node = node
-        self._wait = wait
         self._table = table
         self._epoch = 0  # of the tenure: a later one of this node is another lock
-        self._lease = None
-        self._mutex = threading.Lock()  # the library frees the lease in release()
+        self._lease = _Handle("lock")
+        self._uses = contextlib.ExitStack()  # of the node, until the lease is freed
 
-    def acquire(self):
-        """Wait for the lock. Raises LockTaken if another one has it when the wait is over."""
-        until = None if self._wait is None else now() + self._wait
-        lease = _pointer()
+    def cancellation(self) -> BaseException:
+        if self._node._handle.closed.is_set:
+            return _ended("TN_ERROR_CLOSED", "the node is closed")
+        return super().cancellation()
+
+    def release(self) -> float:
+        seconds = super().release()
+        return 0.0 if _main_call._is_owned() else seconds  # _give_back() waits for that call
+
+    def _obtain(self) -> None:
+        node = self._uses.enter_context(self._node._handle.use())
+        self._uses.enter_context(self._node._handle.closed.calling(self.released.set))
         while True:
-            error = _library().tn_node_lease_open(self._node.handle(), self._table.encode(),
-                                                  self.name.encode(), None, ctypes.byref(lease))
+            self._node._expect_member()
+            error = _library().tn_node_lease_open(node, _c_string(self._table),
+                                                  _c_string(self.name), None,
+                                                  ctypes.byref(self._lease.pointer))
             if error != _BUSY:  # another thread or client of this node has the name
                 break
-            if until is not None and now() >= until:
-                raise LockTaken("held", f'"{self.name}" is in use at this node')
-            time.sleep(0.05)
+            self._end_wait_if_due()
+            self.released.wait(0.05)
         _expect(error)
-        self._lease = lease
-        try:
-            while True:
-                view = self._node.who(self.name, self._table)
-                if view.owned:
-                    break
-                # Short waits, because Python handles signals between them.
-                error = _library().tn_node_lease_wait(lease, 100_000_000)
-                _expect(0 if error == _TIMEOUT else error)
-                if error == _TIMEOUT and until is not None and now() >= until:
-                    raise LockTaken("timeout", f'"{self.name}" was not free in time')
-            self.token, self._epoch = view.token, view.epoch
-        except BaseException:
-            self.release()
-            raise
+        while not (view := self._node.who(self.name, self._table)).owned:
+            error = _library().tn_node_lease_wait(self._lease.pointer, 100_000_000)
+            _expect(0 if error == _TIMEOUT else error)
+            if error == _TIMEOUT:
+                self._node._expect_member()
+                self._end_wait_if_due()
+        self.token, self._epoch = view.token, view.epoch
 
-    def held(self, seconds=0.0):
-        """True: no other node or client has the lock now, or gets it in the next `seconds`."""
-        if not self._node.is_here():
-            return False
+    def _end_wait_if_due(self) -> None:
+        """Only a name with an owner is taken. Without one the members have not voted yet."""
+        if self.released.is_set:
+            raise Error("cancelled", "the wait was given up")
+        if now() < self._wait_until:
+            return
+        view = self._node.who(self.name, self._table)
+        if view.owned and not self._lease.pointer:
+            raise LockTaken("held", f'"{self.name}" is in use at this node')
+        if not view.owned and view.node != 0 and view.remaining > 0:
+            raise LockTaken("timeout", f'"{self.name}" was not free in time')
+        if not view.owned and now() >= self._wait_until + _VOTE_SECONDS:
+            raise Error("TN_ERROR_TIMEOUT", f'"{self.name}" has no known owner, but no majority '
+                        "has granted it in time. The members may be down, or have just started")
+
+    def _deadline(self) -> float:
         token, deadline = _u64(), _u64()
-        with self._mutex:
-            owned = self._lease is not None and _library().tn_node_lease_owned(
-                self._lease, ctypes.byref(token), ctypes.byref(deadline))
-            if not owned or token.value != self.token or now() + seconds >= deadline.value / 1e9:
-                return False
+        try:
+            owned = self._lease.call(_library().tn_node_lease_owned, ctypes.byref(token),
+                                     ctypes.byref(deadline))
             # Without a data directory all tokens are 0.
-            return token.value != 0 or \
-                self._node.who(self.name, self._table).epoch == self._epoch
+            is_same = owned and token.value == self.token and (
+                self.token != 0 or self._node.who(self.name, self._table).epoch == self._epoch)
+        except Error as error:
+            if error.code != "TN_ERROR_CLOSED":
+                raise
+            return 0.0
+        return deadline.value / 1e9 if is_same else 0.0
 
-    def release(self):
-        """Let others have the lock. Stop all work that needs it before."""
-        self._released.set()
-        with self._mutex:
-            lease, self._lease = self._lease, None
-            _library().tn_node_lease_close(lease)
+    def _reason_of_loss(self) -> str:
+        with contextlib.suppress(Error):  # the node has just been closed
+            if self._node.removed():
+                return _REMOVED[1]
+        return self.TIME_OVER
+
+    def _keep(self) -> None:
+        self.released.wait()
+
+    def _give_back(self) -> None:
+        with self._uses:
+            if lease := self._lease.take():
+                _library().tn_node_lease_close(lease)
 
 
 class Group:
@@ -306,70 +509,122 @@ class Group:
     same number.
 
     The machine is an object with the method execute(value). It gets the values of all members, in
-    the same order everywhere, and returns the result as bytes, or None. If it raises an exception,
-    this member logs it, and tries the same value again until it succeeds. So raise before the state
-    is changed.
+    the same order everywhere, and returns the result: at most 1 MiB of bytes, a str, which is
+    encoded as UTF-8, or None for an empty result. If it raises an exception, this member logs it,
+    and tries the same value again until it succeeds. So raise before the state is changed.
 
     With save(), which returns the whole state as bytes, and load(state), the log stays short.
     """
 
     def __init__(self, node, machine, number):
+        node._handle.expect_open()
+        self._node = node
         self._machine = machine
         self._fault = None  # what execute() has raised last, until it succeeds
-        self._mutex = threading.Lock()
-        self._group = _pointer()
+        self._mutex = threading.RLock()  # of the machine
+        self._handle = _Handle("group")
+        self._bad_results: dict[int, str] = {}  # by slot, from _execute() to propose()
         self._callbacks = _Machine(id=_MACHINE, execute=_EXECUTE(self._execute))  # used until close
         if hasattr(machine, "save"):
             self._callbacks.save = _SAVE(self._save)
             self._callbacks.load = _LOAD(self._load)
-        options = _GroupOptions(id=number, machines=ctypes.pointer(self._callbacks),
-                                machines_count=1)
-        why = ctypes.create_string_buffer(512)
-        _expect(_library().tn_group_open(node.handle(), ctypes.byref(options),
-                                         ctypes.byref(self._group), why, len(why)), why.value)
-
-    def _handle(self):
-        if self._group is None:
-            raise Error("TN_ERROR_CLOSED", "the group is closed")
-        return self._group
+        self._expect_not_executing()
+        try:
+            _in_thread(functools.partial(self._open, number))
+        except BaseException:
+            self.close()
+            raise
 
     def propose(self, value, timeout=10.0):
         """Have a value executed at all members. Returns the result of this member's machine. An
-        Error with the code TN_ERROR_UNKNOWN means that it may have been executed, or may be yet."""
+        Error with the code TN_ERROR_UNKNOWN means that it may have been executed, or may be yet.
+        With the code "bad_result" it was executed, and only the result can't be returned."""
+        value = _as_bytes(value, "the value")
         options = _ProposeOptions(machine=_MACHINE, timeout_ns=_nanoseconds(timeout))
         reply = (ctypes.c_char * _RESULT_BYTES_MAX)()
         result = _ProposalResult()
-        _expect(_library().tn_group_propose_wait(
-            self._handle(), value, len(value), ctypes.byref(options), reply, len(reply),
-            ctypes.byref(result)), cause=self._fault)
+        self._wait_for(_library().tn_group_propose_wait, value, len(value), ctypes.byref(options),
+                       reply, len(reply), ctypes.byref(result))
+        fault = self._bad_results.pop(result.slot, None)
+        if fault is not None:
+            raise Error("bad_result", f"the value was executed, but {fault}")
         return ctypes.string_at(reply, result.bytes_count)
 
     def read(self, function, timeout=10.0):
         """Return function(), called when the machine has all values that were committed before.
         Meanwhile no value is executed, so the function must not propose one."""
-        _expect(_library().tn_group_read_wait(self._handle(), _READ_LATEST, _nanoseconds(timeout),
-                                              None), cause=self._fault)
+        self._wait_for(_library().tn_group_read_wait, _READ_LATEST, _nanoseconds(timeout), None)
         with self._mutex:
             return function()
 
     def leads(self):
-        """Does this member lead the group now?"""
-        return _library().tn_group_is_leader(self._handle(), None, None)
+        """Does this member lead the group now? A child of fork() never does."""
+        return self._handle.is_here() and self._handle.call(_library().tn_group_is_leader, None,
+                                                            None)
 
     def checkpoint(self, timeout=10.0):
         """Save the state to the disk now. The group also does it by itself."""
-        _expect(_library().tn_group_checkpoint(self._handle(), _nanoseconds(timeout)))
+        self._wait_for(_library().tn_group_checkpoint, _nanoseconds(timeout))
 
     def close(self):
-        """Close the group. Its log stays on the disk."""
-        group, self._group = self._group, None
-        _library().tn_group_close(group)
+        """Close the group. Its log stays on the disk. This waits for the calls of other threads."""
+        if self._handle.is_here() and not sys.is_finalizing():
+            self._handle.closed.set()
+            _in_thread(self._free, self._node._can_wait())
+
+    def _open(self, number: int) -> None:
+        options = _GroupOptions(id=number, machines=ctypes.pointer(self._callbacks),
+                                machines_count=1)
+        why = ctypes.create_string_buffer(512)
+        with self._node._changing:
+            self._handle.expect_open()
+            node = self._node.handle()
+            self._node._groups.append(self)  # the library calls it until it is closed
+            _expect(_library().tn_group_open(node, ctypes.byref(options),
+                                             ctypes.byref(self._handle.pointer), why, len(why)),
+                    why.value)
+
+    def _free(self) -> None:
+        self._handle.drain()
+        with self._node._changing:
+            _library().tn_group_close(self._handle.take())
+            if self in self._node._groups:
+                self._node._groups.remove(self)
+
+    def _expect_not_executing(self) -> None:
+        if self._node._is_executing() or self._mutex._is_owned():
+            raise Error("TN_ERROR_WRONG_THREAD", "a state machine, or the function of read(), "
+                                                 "can't wait for the group: call this afterwards")
+
+    def _wait_for(self, function: Callable[..., int], *arguments: Any) -> None:
+        """Call a function of the library that waits for the group, and raise its error."""
+        def call() -> int:
+            with self._handle.use() as group:
+                return function(group, *arguments)
+
+        self._handle.expect_open()
+        self._expect_not_executing()
+        self._node._expect_member()
+        error = _in_thread(call)
+        if error != 0 and self._was_removed():
+            raise Error("TN_ERROR_UNKNOWN" if error == _UNKNOWN else _REMOVED[0], _REMOVED[1])
+        if error == _UNKNOWN and self._node._handle.closed.is_set:
+            raise _ended("TN_ERROR_UNKNOWN", "the node is closed; the value may yet be committed")
+        _expect(error, cause=self._fault)
+
+    def _was_removed(self) -> bool:
+        """No error here may hide the outcome of a proposal."""
+        try:
+            return self._node.removed()
+        except Error:  # the node is closed
+            return False
 
     # The library calls these on its own threads. An exception must not leave them: ctypes would
     # drop it, and return 0, as after a success.
 
     def _execute(self, _data, execution):
         entry = execution.contents
+        _executing.node = self._node
         try:
             value = ctypes.string_at(entry.bytes, entry.bytes_count)
             with self._mutex:
@@ -382,14 +637,23 @@ class Group:
             return _RETRY
         try:
             if reply is not None:
-                _expect(_library().tn_execution_reply(execution, reply, len(reply)))
-        except BaseException:  # pylint: disable=broad-exception-caught
-            _log.exception("slot %d was executed, and its result is left out", entry.slot)
+                self._reply(execution, reply)
+        except Exception as fault:  # pylint: disable=broad-exception-caught
+            if entry.proposed_here:
+                self._bad_results[entry.slot] = str(fault)
         return 0
 
+    def _reply(self, execution: Any, reply: Any) -> None:
+        reply = _as_bytes(reply.encode() if isinstance(reply, str) else reply, "its result")
+        if len(reply) > _RESULT_BYTES_MAX:
+            raise ValueError(f"its result has {len(reply)} bytes, and the limit is "
+                             f"{_RESULT_BYTES_MAX}: get long results with read()")
+        _expect(_library().tn_execution_reply(execution, reply, len(reply)))
+
     def _save(self, _data, _pinned, checkpoint):
+        _executing.node = self._node
         try:
-            state = self._machine.save()  # no value is executed meanwhile
+            state = _as_bytes(self._machine.save(), "the state")  # no value is executed meanwhile
             return _library().tn_checkpoint_write(checkpoint, state, len(state))
         except BaseException:  # pylint: disable=broad-exception-caught
             _log.exception("the state can't be saved")
@@ -397,6 +661,7 @@ class Group:
 
     def _load(self, _data, _group, checkpoint):
         buffer, count, state = ctypes.create_string_buffer(1 << 16), _size(1), bytearray()
+        _executing.node = self._node
         try:
             while count.value > 0:
                 _expect(_library().tn_checkpoint_read(checkpoint, buffer, len(buffer),

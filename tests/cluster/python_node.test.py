@@ -53,6 +53,8 @@ def layouts():
     for constant, value in (("TN_RESULT_BYTES_MAX", tenure_node._RESULT_BYTES_MAX),
                             ("TN_EXECUTE_RETRY", tenure_node._RETRY),
                             ("TN_ERROR_BUSY", tenure_node._BUSY),
+                            ("TN_ERROR_CLOSED", tenure_node._CLOSED),
+                            ("TN_ERROR_UNKNOWN", tenure_node._UNKNOWN),
                             ("TN_ERROR_TIMEOUT", tenure_node._TIMEOUT),
                             ("TN_ERROR_NOT_FOUND", tenure_node._NOT_FOUND),
                             ("TN_ERROR_IO", tenure_node._IO),
@@ -141,7 +143,9 @@ def machines(flags):
         suite.check("a_machine_executes_values", group.propose(b"a") == b"a")
         suite.check("an_exception_only_delays_a_value", group.propose(b"b") == b"a b" and
                     not register.troubles - {b"save"}, register.troubles)
-        suite.check("a_wrong_result_is_left_out", group.propose(b"no bytes") == b"" and
+        error = failure_of(lambda: group.propose(b"no bytes"))
+        suite.check("a_wrong_result_is_an_error",
+                    error is not None and error.code == "bad_result" and
                     register.values.count(b"no bytes") == 1, register.values)
         suite.check("reads_see_all_values", group.read(lambda: register.values[1:2]) == [b"b"])
         suite.check("one_node_leads", group.leads())

@@ -1,0 +1,158 @@
+#!/usr/bin/env python3
+"""python/tenure.py with threads, tasks, signals, fork() and the end of the interpreter."""
+import asyncio
+import json
+import os
+import pathlib
+import pickle
+import signal
+import sys
+import tempfile
+import threading
+import urllib.request
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "house"))
+import cluster  # noqa: E402
+import python_lock_uses  # noqa: E402
+import python_uses  # noqa: E402
+import tap  # noqa: E402
+from cluster import wait_for  # noqa: E402
+from fake_server import FakeServer, granted  # noqa: E402
+from python_uses import Call, failure_of, fork, program, status_of, tenure  # noqa: E402
+
+SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="python-client-"))
+suite = tap.Suite()
+
+
+class Locks:
+    def __init__(self, endpoint):
+        self.endpoint = endpoint
+        self.lock = self.rival = tenure.Client(endpoint).lock
+
+    def who(self, name):
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        with opener.open(f"http://{self.endpoint}/v1/who?name={name}") as response:
+            return json.load(response)
+
+    def waiting(self, name):
+        return self.who(name).get("waiting", 0) > 0
+
+
+class Answers(FakeServer):
+    """Its answer to each acquire is answer(body): a status and an object."""
+
+    def __init__(self, answer):
+        super().__init__(lambda _number, body: answer(body))
+
+    def handler(self):
+        class Handler(super().handler()):
+            def stream(self, answer):
+                self.answer(*answer)
+
+        return Handler
+
+
+def a_child_does_not_keep_the_wait_of_a_dead_parent(name, kind):
+    ends, keeps = os.pipe()
+
+    def parent():
+        os.close(keeps)
+        Call(kind.lock(name).acquire)
+        assert wait_for(lambda: kind.waiting(name))
+        fork(os.read, ends, 1)
+
+    with kind.rival(name):
+        assert status_of(fork(parent)) == 0
+        assert wait_for(lambda: not kind.waiting(name))
+
+
+def an_error_can_be_sent_to_another_process(name, kind):
+    """Else multiprocessing.Pool waits for ever for the result of the worker."""
+    with kind.rival(name):
+        error = pickle.loads(pickle.dumps(failure_of(kind.lock(name, wait=0).acquire)))
+    assert isinstance(error, tenure.LockTaken) and error.code == "held" and name in str(error)
+
+
+def the_end_of_the_program_releases_its_lock(name, kind):
+    assert program("import sys, tenure\n"
+                   "tenure.Client(sys.argv[1]).lock(sys.argv[2]).acquire()",
+                   kind.endpoint, name) == (0, "", "")
+    assert "holder" not in kind.who(name)
+
+
+def daemon_threads_end_quietly_and_keep_their_locks(name, kind):
+    assert program("import sys, tenure, threading, time\n"
+                   "lock = tenure.Client(sys.argv[1]).lock(sys.argv[2])\n"
+                   "def work():\n"
+                   "    with lock:\n"
+                   "        time.sleep(1000)\n"
+                   "for _ in range(3):\n"
+                   "    threading.Thread(target=work, daemon=True).start()\n"
+                   "while not lock.held():\n"
+                   "    time.sleep(0.01)", kind.endpoint, name) == (0, "", "")
+    assert "holder" in kind.who(name)
+
+
+def a_grant_on_its_way_is_given_back(name, _kind):
+    gave_up = threading.Event()
+    fake = Answers(lambda body: (gave_up.wait(), (200, granted()))[1])
+    lock = tenure.Client(fake.endpoint).lock(name)
+    call = Call(lock.acquire)
+    assert wait_for(lambda: fake.count("/v1/acquire"))
+    lock.release()
+    gave_up.set()
+    assert call.failure().code == "cancelled"
+    assert wait_for(lambda: fake.count("/v1/release") == 1), fake.calls
+
+
+def only_held_is_reported_as_held(name, _kind):
+    for status, code in ((503, "of_a_later_version"), (409, "of_a_later_version"),
+                         (503, "no_quorum"), (504, "timeout")):
+        for wait in (0, 0.01):
+            fake = Answers(lambda body: (status, {"error": code, "message": "no"}))
+            error = failure_of(tenure.Client(fake.endpoint).lock(name, wait=wait).acquire)
+            assert type(error) is tenure.Error and error.code == code, (code, wait, error)
+
+
+def an_unknown_503_leads_to_the_next_server(name, kind):
+    fake = Answers(lambda body: (503, {"error": "of_a_later_version", "message": "no"}))
+    with tenure.Client(f"{fake.endpoint},{kind.endpoint}").lock(name, wait=0):
+        pass
+
+
+def a_wait_too_short_for_a_vote_gets_a_free_lock(name, _kind):
+    fake = Answers(lambda body: (504, {"error": "timeout"}) if body["wait_ms"] else
+                   (200, granted()))
+    with tenure.Client(fake.endpoint).lock(name, wait=0.001):
+        pass
+
+
+def on_lost_may_be_a_coroutine_function(name, _kind):
+    fake = Answers(lambda body: (200, granted(valid_ms=2000)))
+    fake.renew = lambda number: (409, {"error": "ending", "message": "over"})
+
+    async def main():
+        told = asyncio.Queue()
+        async with tenure.Client(fake.endpoint).lock(name, on_lost=told.put) as lock:
+            assert await told.get() is lock
+            while lock.held():
+                await asyncio.sleep(0.02)
+
+    assert isinstance(failure_of(asyncio.run, main()), tenure.LockLost)
+
+
+def main():
+    signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # as many programs for the shell do
+    server = cluster.Cluster(1, lease="8s", scratch=SCRATCH).start_all().wait_ready()
+    python_uses.run(suite, [
+        *python_lock_uses.OF_CLIENTS, a_child_does_not_keep_the_wait_of_a_dead_parent,
+        the_end_of_the_program_releases_its_lock, an_error_can_be_sent_to_another_process,
+        daemon_threads_end_quietly_and_keep_their_locks], "lock", Locks(server.endpoints))
+    signal.signal(signal.SIGPIPE, signal.SIG_IGN)  # for the fake server
+    python_uses.run(suite, [
+        a_grant_on_its_way_is_given_back, only_held_is_reported_as_held,
+        an_unknown_503_leads_to_the_next_server, a_wait_too_short_for_a_vote_gets_a_free_lock,
+        on_lost_may_be_a_coroutine_function], "fake server", Locks(server.endpoints))
+
+
+cluster.play(main, suite, SCRATCH)

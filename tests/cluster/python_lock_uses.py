@@ -1,0 +1,169 @@
+"""What holds for each kind of lock of the Python modules.
+
+A use gets a name, and a kind of lock with: lock(name, **options); rival(name, **options), a lock of
+another client; waiting(name), which is true when a client waits for the name.
+"""
+import asyncio
+import contextlib
+import os
+import threading
+import time
+
+from cluster import wait_for
+from python_uses import (Call, failure_of, fork, interrupt, is_interrupted, signal_when, status_of,
+                         tenure)
+
+
+def is_free(name, kind):
+    """The wait is shorter than the leases of the tests, so a lock that was left behind shows."""
+    with kind.rival(name, wait=4):
+        return True
+
+
+def is_taken(name, kind):
+    return isinstance(failure_of(kind.rival(name, wait=0).acquire), tenure.LockTaken)
+
+
+def threads_take_turns_with_one_object(name, kind):
+    lock, steps = kind.lock(name), []
+
+    def work():
+        for _ in range(2):
+            with lock:
+                steps.append(lock.token)
+                time.sleep(0.01)
+                lock.check()
+                steps.append(lock.token)
+
+    assert [call.failure() for call in [Call(work) for _ in range(3)]] == [None] * 3
+    assert steps == sorted(steps) and len(set(steps)) == 6, steps
+
+
+def a_block_never_sees_or_ends_the_lock_of_another_thread(name, kind):
+    lock = kind.lock(name)
+    with lock:
+        token = lock.token
+        assert Call(lock.release).failure() is None
+        assert Call(lock.acquire).failure() is None
+        assert not lock.held() and lock.token == token
+    assert lock.held() and lock.token > token and is_taken(name, kind)
+    lock.release()
+
+
+def a_second_acquire_of_the_holder_is_refused(name, kind):
+    with kind.lock(name) as lock:
+        assert failure_of(lock.acquire) is not None and lock.held()
+
+
+def release_gives_up_a_wait(name, kind):
+    waiter = kind.lock(name)
+    with kind.rival(name):
+        call = Call(waiter.acquire)
+        assert wait_for(lambda: kind.waiting(name))
+        waiter.release()
+        assert call.failure().code == "cancelled"
+    assert not waiter.held() and is_free(name, kind)
+
+
+def an_interrupt_gives_up_a_wait(name, kind):
+    with kind.rival(name):
+        signal_when(lambda: kind.waiting(name), interrupt)
+        assert is_interrupted(kind.lock(name).acquire)
+        assert wait_for(lambda: not kind.waiting(name))
+    assert is_free(name, kind)
+
+
+def a_signal_handler_gives_up_a_wait(name, kind):
+    waiter = kind.lock(name)
+    with kind.rival(name):
+        signal_when(lambda: kind.waiting(name), waiter.release)
+        assert failure_of(waiter.acquire).code == "cancelled"
+    assert is_free(name, kind)
+
+
+def a_signal_handler_releases_at_any_moment(name, kind):
+    for _ in range(10):
+        with kind.lock(name) as lock:
+            signal_when(lambda: True, lock.release)
+            while lock.held():
+                pass
+    assert is_free(name, kind)
+
+
+def a_child_neither_has_nor_ends_the_lock(name, kind):
+    def child():
+        assert not lock.held() and isinstance(failure_of(lock.check), tenure.LockLost)
+        assert "parent" in str(failure_of(lock.__exit__, None, None, None))
+        lock.release()
+
+    with kind.lock(name) as lock:
+        assert status_of(fork(child)) == 0
+        assert lock.held() and is_taken(name, kind)
+
+
+def tasks_take_turns_with_one_object(name, kind):
+    lock, steps = kind.lock(name), []
+
+    async def work():
+        async with lock:
+            steps.append(lock.token)
+            await asyncio.sleep(0.01)  # it ends only if the waiting tasks leave the loop free
+            lock.check()
+            steps.append(lock.token)
+
+    async def main():
+        await asyncio.gather(*(work() for _ in range(4)))
+
+    asyncio.run(main())
+    assert steps == sorted(steps) and len(set(steps)) == 4, steps
+
+
+def a_cancelled_task_leaves_nothing_behind(name, kind):
+    async def stay():
+        async with kind.lock(name):
+            await asyncio.Event().wait()
+
+    async def cancel_after(awaitable):
+        task = asyncio.create_task(stay())
+        await awaitable
+        task.cancel()
+        with contextlib.suppress(asyncio.CancelledError):
+            await task
+        assert task.cancelled()
+
+    async def main():
+        async with kind.rival(name):
+            await cancel_after(asyncio.to_thread(wait_for, lambda: kind.waiting(name)))
+            assert wait_for(lambda: not kind.waiting(name))
+        for step in range(12):  # before, during and after the grant
+            await cancel_after(asyncio.sleep(step ** 2 / 5000))
+
+    asyncio.run(main())
+    assert is_free(name, kind)
+    assert wait_for(lambda: not any(one.name == "tenure" for one in threading.enumerate()))
+
+
+def forked_workers_take_turns_with_one_object(name, kind):
+    lock = kind.lock(name)
+    tokens, to_parent = os.pipe()
+
+    def work():
+        with lock:
+            os.write(to_parent, b"%d " % lock.token)
+            time.sleep(0.05)
+            os.write(to_parent, b"%d " % lock.token)
+
+    assert [status_of(child) for child in [fork(work) for _ in range(3)]] == [0] * 3
+    work()
+    assert status_of(fork(work)) == 0
+    steps = list(map(int, os.read(tokens, 1000).split()))
+    assert steps == sorted(steps) and len(set(steps)) == 5, steps
+
+
+OF_ALL_LOCKS = [
+    threads_take_turns_with_one_object, a_block_never_sees_or_ends_the_lock_of_another_thread,
+    a_second_acquire_of_the_holder_is_refused, release_gives_up_a_wait,
+    an_interrupt_gives_up_a_wait, a_signal_handler_gives_up_a_wait,
+    a_signal_handler_releases_at_any_moment, a_child_neither_has_nor_ends_the_lock,
+    tasks_take_turns_with_one_object, a_cancelled_task_leaves_nothing_behind]
+OF_CLIENTS = [*OF_ALL_LOCKS, forked_workers_take_turns_with_one_object]

@@ -1,0 +1,96 @@
+"""Runs uses of the Python modules, each in a process of its own, so that one may hang or crash."""
+import multiprocessing
+import os
+import pathlib
+import signal
+import sys
+import threading
+import traceback
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "python"))
+import cluster  # noqa: E402
+import tenure  # noqa: E402
+
+FORK = multiprocessing.get_context("fork")
+LIMIT = int(2 * cluster.PATIENCE)
+
+
+def fork(function, *arguments):
+    """The id of a child that calls the function. Its status is 0 if that has returned."""
+    sys.stdout.flush()
+    child = os.fork()
+    if child == 0:
+        signal.alarm(LIMIT)
+        try:
+            function(*arguments)
+        except BaseException:
+            print("# " + traceback.format_exc().strip().replace("\n", "\n# "), flush=True)
+            os._exit(1)
+        os._exit(0)
+    return child
+
+
+def status_of(child):
+    return os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
+
+
+def run(suite, uses, kind, *arguments):
+    """Each use gets its own name as the name of its lock."""
+    for use in uses:
+        name = use.__name__[-60:]
+        status = status_of(fork(use, name, *arguments))
+        suite.check(f"{kind}: {use.__name__}", status == 0, f"status {status}")
+
+
+def program(text, *arguments):
+    """Status, output and error output of a program that ends as programs do."""
+    return cluster.run([sys.executable, "-W", "ignore::DeprecationWarning", "-c", text, *arguments],
+                       env=cluster.environment(PYTHONPATH=os.path.dirname(tenure.__file__)))
+
+
+def failure_of(call, *arguments):
+    """The tenure.Error that a call raises; None without one."""
+    try:
+        call(*arguments)
+    except tenure.Error as error:
+        return error
+    return None
+
+
+class Call(threading.Thread):
+    """A call in a thread."""
+
+    def __init__(self, function, *arguments):
+        super().__init__(daemon=True)
+        self.call, self.raised = lambda: function(*arguments), None
+        self.start()
+
+    def run(self):
+        try:
+            self.call()
+        except BaseException as error:
+            self.raised = error
+
+    def failure(self):
+        """Wait for its end. Returns what it has raised."""
+        self.join(cluster.PATIENCE)
+        assert not self.is_alive(), "the call does not end"
+        return self.raised
+
+
+def signal_when(condition, handler):
+    """Run the handler in the main thread, by a signal, when the condition holds."""
+    signal.signal(signal.SIGUSR1, lambda *_: handler())
+    Call(lambda: cluster.wait_for(condition) and os.kill(os.getpid(), signal.SIGUSR1))
+
+
+def interrupt():
+    raise KeyboardInterrupt
+
+
+def is_interrupted(call, *arguments):
+    try:
+        call(*arguments)
+    except KeyboardInterrupt:
+        return True
+    return False
