@@ -20,14 +20,17 @@ from __future__ import annotations
 
 import asyncio
 import atexit
+import base64
 import contextlib
 import encodings.idna  # noqa: F401 (a child hangs if it is forked while a thread imports this)
 import functools
 import http.client
 import json
 import logging
+import math
 import os
 import queue
+import re
 import secrets
 import signal
 import socket
@@ -39,7 +42,7 @@ import urllib.parse
 import weakref
 from typing import Any, Callable, Iterator
 
-__all__ = ["Client", "Error", "Lock", "LockLost", "LockTaken"]
+__all__ = ["Client", "DurableLock", "Error", "Lock", "LockLost", "LockTaken"]
 
 _log = logging.getLogger("tenure")
 
@@ -50,12 +53,21 @@ _CLOCK = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
 _SILENCE = 10.0
 _WAIT_MAX = 86400.0
 
+_LIMIT_MAX = 2 ** 32 - 1  # of the holders of a durable lock
+_WRITER = ""  # the other kinds of durable locks are "shared" and "limitN"
+
 # A caller that gives up a wait stays so many seconds for the server to confirm it.
 _GIVE_UP_SECONDS = 1.0
 
 # After these errors, and each with status 503, another server or a later request can succeed.
 _PASSING = {"busy", "joining", "limit", "no_quorum", "repeated", "slow", "stopping"}
 _FOR_LOCKS = {b"[-]node", b"[-]latest-data", b"[-]majority", b"[-]data-dir"}  # checks of /readyz
+
+# Errors of the store have gRPC's numbers. All others get the code "store".
+_STORE_CODES = {3: "bad_request", 5: "not_found", 7: "forbidden", 8: "limit", 9: "conflict"}
+_STORE_PASSING = {1, 2, 4, 8, 10, 13, 14}
+# etcd reports these with status 400, although a new login helps.
+_LOGIN_NEEDED = ("user name is empty", "revision of auth store is old")
 
 
 def now():
@@ -84,6 +96,10 @@ class LockLost(Error):
 
 class _Transient(Error):
     """Another server, or the same one a little later, may not have this error."""
+
+
+class _LoginNeeded(Error):
+    """The request had no token, or one that is not valid any more."""
 
 
 # ---- Threads and processes --------------------------------------------------------------------
@@ -235,18 +251,65 @@ class _Server:
             connection.close()
 
 
-def _answer(response: http.client.HTTPResponse) -> dict:
-    """The answer as a dictionary. An error of the server is raised."""
+def _decode(text: bytes, status: int) -> dict:
+    """An answer, or a line of a stream, as a dictionary. An error of the server is raised."""
     try:
-        answer = json.loads(response.read())
+        answer = json.loads(text)
     except ValueError:
         answer = None
-    if response.status == 200 and isinstance(answer, dict):
+    if status == 200 and isinstance(answer, dict) and "error" not in answer:
         return answer
     answer = answer if isinstance(answer, dict) else {}
-    code = answer.get("error", "busy")
-    message = answer.get("message", f"status {response.status}, and no answer of tenured")
-    raise (_Transient if code in _PASSING or response.status == 503 else Error)(code, message)
+    answer = answer["error"] if isinstance(answer.get("error"), dict) else answer  # of a stream
+    message = answer.get("message", f"status {status}, and no answer of tenured")
+    number = answer.get("code", answer.get("grpc_code"))
+    if status == 401 or number == 16 or number == 3 and message.endswith(_LOGIN_NEEDED):
+        raise _LoginNeeded("unauthorized", message)
+    if number is not None:
+        code, passes = _STORE_CODES.get(number, "store"), number in _STORE_PASSING
+    else:
+        code = answer.get("error", "busy")
+        passes = code in _PASSING or status == 503
+    raise (_Transient if passes else Error)(code, message)
+
+
+def _answer(response: http.client.HTTPResponse) -> dict:
+    return _decode(response.read(), response.status)
+
+
+class _Login:
+    """A user's password and token, for all threads of a client."""
+
+    def __init__(self, user: str, password: str) -> None:
+        self.token: str | None = None  # None: log in first. "": the servers have no users
+        self._body = json.dumps({"name": user, "password": password}).encode()
+        self._mutexes: dict[int, threading.Lock] = {}  # by process: a child may inherit one locked
+
+    def __getstate__(self) -> dict:
+        return {**self.__dict__, "_mutexes": {}}
+
+    def renew(self, connection: http.client.HTTPConnection, refused: str | None) -> str:
+        """A token in place of `refused`. Checking a password is slow, so threads share a login."""
+        mutex = self._mutexes.setdefault(os.getpid(), threading.Lock())
+        is_locked = mutex.acquire(timeout=connection.timeout)  # its owner's server may be down
+        try:
+            if self.token == refused:
+                self.token = self._ask(connection)
+            return self.token
+        finally:
+            if is_locked:
+                mutex.release()
+
+    def _ask(self, connection: http.client.HTTPConnection) -> str:
+        connection.request("POST", "/v3/auth/authenticate", self._body)
+        try:
+            return _answer(connection.getresponse())["token"]
+        except Error as error:
+            if "authentication is not enabled" in str(error):
+                return ""
+            if "authentication failed" in str(error):
+                raise Error("unauthorized", f"{error}: check `user` and `password`") from None
+            raise
 
 
 class Client:
@@ -255,10 +318,16 @@ class Client:
     `ca`, a file with CA certificates (PEM), turns TLS on: then only servers with a certificate of
     these CAs are trusted. `certificate` and `key` are the files of this client. `timeout` is the
     longest time in seconds for each step of a call, such as making the connection.
+
+    With `user` and `password` the client logs in, and again when its login has ended. A client may
+    be used by all threads, and by children of fork().
     """
 
     def __init__(self, endpoints="127.0.0.1:2379", *, ca=None, certificate=None, key=None,
-                 timeout=5.0):
+                 timeout=5.0, user=None, password=None):
+        if (user is None) != (password is None):
+            raise ValueError("a login needs both `user` and `password`")
+        self._login = None if user is None else _Login(user, password)
         context = None
         if ca is not None or certificate is not None:
             context = ssl.create_default_context(cafile=ca)
@@ -288,15 +357,60 @@ class Client:
         leader crashes, the next one takes over within about a second."""
         return self.lock(name, table="leader", **options)
 
+    def durable_lock(self, name: str, *, wait: float | None = None, shared: bool = False,
+                     limit: int | None = None, ttl: float = 10, label: str | None = None,
+                     on_lost: Callable[[Holding], Any] | None = None) -> DurableLock:
+        """A lock in the key-value store, as of `tenure lock --durable`. It outlives the crash of a
+        server, and works with etcd, too. Waiters get it in their order.
+
+        shared    True: a reader, which holds the lock together with other readers
+        limit     one of at most so many holders. All of them must name the same limit
+        ttl       others get the lock so many seconds after this program has crashed. It is rounded
+                  up to whole seconds
+
+        Without `shared` and `limit` it is a writer, which excludes all others. The other options
+        are those of lock().
+        """
+        if not isinstance(name, str) or not name:
+            raise ValueError(f"name={name!r}: a lock needs a name, as a str")
+        if limit is not None and shared:
+            raise ValueError("a lock is shared or has a limit: leave one of them out")
+        if limit is not None and (type(limit) is not int or not 1 <= limit <= _LIMIT_MAX):
+            raise ValueError(f"limit={limit!r}: write a whole number from 1 to {_LIMIT_MAX}")
+        if not 0 < ttl < math.inf:
+            raise ValueError(f"ttl={ttl!r}: write a number of seconds above 0")
+        kind = "shared" if shared else _WRITER if limit is None else f"limit{limit}"
+        return DurableLock(name, functools.partial(_DurableClaim, self, name, wait, on_lost, kind,
+                                                   math.ceil(ttl), label or ""))
+
     def _post(self, connection: http.client.HTTPConnection, path: str, body: dict,
-              patience: float | None = None) -> tuple[dict, float]:
+              patience: float | None = None,
+              read: Callable[[http.client.HTTPResponse], Any] = _answer) -> tuple[Any, float]:
         """Make a call. Returns the answer, and the time before the request was sent, from which the
         time of a lock counts. `patience` replaces the connection's timeout for the answer."""
-        sent = now()
-        connection.request("POST", path, json.dumps(body).encode())
-        if patience is not None:
-            connection.sock.settimeout(patience)
-        return _answer(connection.getresponse()), sent
+        def send(token: str | None) -> tuple[Any, float]:
+            sent = now()
+            connection.request("POST", path, json.dumps(body).encode(),
+                               {"Authorization": token} if token else {})
+            if patience is not None:
+                connection.sock.settimeout(patience)
+            with connection.getresponse() as response:
+                return read(response), sent
+
+        login = self._login
+        token = None if login is None else login.token
+        if login is not None and token is None:
+            token = login.renew(connection, None)
+        try:
+            try:
+                return send(token)
+            except _LoginNeeded:
+                if login is None:
+                    raise
+                return send(login.renew(connection, token))
+        except _LoginNeeded as error:
+            advice = "" if login else ": give the Client `user` and `password`, or a certificate"
+            raise (_Transient if login else Error)(error.code, f"{error}{advice}") from None
 
 
 # ---- Lock objects -----------------------------------------------------------------------------
@@ -465,6 +579,10 @@ class Lock(Holding):
         super().__init__(body["name"], functools.partial(_LockClaim, client, body, wait, on_lost))
 
 
+class DurableLock(Holding):
+    """A lock in the key-value store: see Client.durable_lock()."""
+
+
 # ---- Claims -----------------------------------------------------------------------------------
 
 
@@ -496,7 +614,7 @@ class _Claim:
         self.released = _Latch()  # by the program
         self.finished = _Latch()  # the thread has ended
         self._tries_once = wait == 0
-        self._wait_until = float("inf") if wait is None else now() + wait
+        self._wait_until = math.inf if wait is None else now() + wait
         self._is_granted = False
         self._trouble = self.TIME_OVER
         self._process = os.getpid()
@@ -834,3 +952,197 @@ class _LockClaim(_ServerClaim):
             _log.debug('the lock "%s" is not released, and ends by itself: %r', self.name, error)
         finally:
             self._connection.close()
+
+
+def _base64(data: bytes) -> str:
+    return base64.b64encode(data).decode()
+
+
+class _DurableClaim(_ServerClaim):
+    """A claim in the key-value store: a lease L, and one key with it, whose value is the label.
+
+        NAME/L           a writer, as of etcd's clients. So is a key of any other form
+        NAME/shared-L    a reader
+        NAME/limitN-L    one of at most N holders           (L in hexadecimal)
+
+    The keys are in the order of their create_revision, which is the fencing token. Only earlier
+    keys decide who holds, and those can only vanish. So one linearizable read that shows the own
+    key decides for good. Each step can be repeated at any server.
+
+    A lease ends no sooner than its TTL after a renewal was sent. A thousandth is taken off for
+    clocks that run at other rates.
+    """
+
+    def __init__(self, client: Client, name: str, wait: float | None,
+                 on_lost: Callable[[Holding], Any] | None, kind: str, ttl: int, label: str) -> None:
+        super().__init__(client, name, wait, on_lost)
+        self._prefix = name.encode() + b"/"
+        self._kind = kind
+        self._ttl = ttl  # seconds; the server may raise it
+        self._label = label.encode()
+        self._lease = 0  # 0: there is none
+        self._has_put = False  # the key may exist
+
+    def _key(self) -> str:
+        return _base64(self._prefix + f"{self._kind}-{self._lease:x}".lstrip("-").encode())
+
+    def _all_keys(self) -> dict:
+        return {"key": _base64(self._prefix), "range_end": _base64(self._prefix[:-1] + b"0")}
+
+    def _kind_of(self, pair: dict) -> str:
+        lease = int(pair.get("lease", 0))
+        form = re.fullmatch(rb"(shared|limit([1-9][0-9]{0,9}))-%x" % lease,
+                            base64.b64decode(pair["key"])[len(self._prefix):])
+        is_valid = form is not None and lease != 0 and int(form[2] or 0) <= _LIMIT_MAX
+        return form[1].decode() if is_valid else _WRITER
+
+    def _ask(self) -> None:
+        self._until = 0.0  # the lease may have ended since a failure
+        while True:
+            self._stop_if_released()
+            if now() >= self._renewal_time():
+                self._have_lease()
+            if self.token == 0:
+                self._put_key()
+            earlier, revision = self._read_earlier_keys()
+            obstacle = self._obstacle(earlier)
+            if obstacle is None:
+                self._margin = min(self._until - now(), self._ttl) / 4
+                return
+            if now() >= self._wait_until:
+                raise self._taken(f'"{self.name}" is locked by another client')
+            self._await_deletion(obstacle, revision)
+
+    def _renewal_time(self) -> float:
+        return self._until - self._ttl * 2 / 3
+
+    def _waiting_step(self) -> float:
+        """The time limit for a step of a call, so that another server can renew the lease."""
+        timeout = self._client.timeout
+        return min(timeout, max(self._ttl / 3, 1.0)) if len(self._client.servers) > 1 else timeout
+
+    def _end_of_lease(self, answer: dict, sent: float) -> float:
+        """0: the lease has ended."""
+        ttl = int(answer.get("TTL", 0))
+        if ttl <= 0:
+            return 0.0
+        self._ttl = ttl
+        return sent + ttl * 0.999
+
+    def _renew_lease(self, timeout: float) -> float:
+        answer, sent = self._call("/v3/lease/keepalive", {"ID": str(self._lease)}, timeout)
+        return self._end_of_lease(answer["result"], sent)
+
+    def _have_lease(self) -> None:
+        self._until = self._renew_lease(self._waiting_step()) if self._lease != 0 else 0.0
+        if self._until != 0:
+            return
+        self._lease, self.token, self._has_put = secrets.randbits(63) | 1, 0, False
+        grant = {"ID": str(self._lease), "TTL": self._ttl}
+        try:
+            answer, sent = self._call("/v3/lease/grant", grant, self._waiting_step())
+            self._until = self._end_of_lease(answer, sent)
+        except Error as error:
+            if error.code != "conflict":  # it exists, as the request was repeated
+                raise
+            self._until = self._renew_lease(self._waiting_step())
+
+    def _put_key(self) -> None:
+        key = self._key()
+        self._has_put = True
+        try:
+            answer, _ = self._call("/v3/kv/txn", {
+                "compare": [{"key": key, "target": "CREATE", "create_revision": 0}],
+                "success": [{"request_put": {"key": key, "value": _base64(self._label),
+                                             "lease": str(self._lease)}}],
+                "failure": [{"request_range": {"key": key}}]}, self._waiting_step())
+        except Error as error:
+            if error.code == "not_found":  # the lease has just ended
+                raise _Transient(error.code, str(error)) from None
+            raise
+        self.token = int(answer["header"]["revision"] if answer.get("succeeded") else
+                         answer["responses"][0]["response_range"]["kvs"][0]["create_revision"])
+
+    def _read_earlier_keys(self) -> tuple[list[dict], int]:
+        """The keys before the own one, in their order, and the revision of the read."""
+        answer, _ = self._call("/v3/kv/range", {**self._all_keys(), "keys_only": True,
+                                                "max_create_revision": str(self.token)},
+                               self._waiting_step())
+        pairs = sorted(answer.get("kvs", []), key=lambda pair: int(pair["create_revision"]))
+        if not pairs or pairs.pop()["key"] != self._key():
+            self.token = 0
+            raise _Transient("lost", f'the place in the queue of "{self.name}" was lost: its lease '
+                                     "has ended, or its key was deleted")
+        return pairs, int(answer["header"]["revision"])
+
+    def _obstacle(self, earlier: list[dict]) -> dict | None:
+        """The key or the range in which a deletion must happen first. None: the lock is held."""
+        if self._kind == _WRITER:
+            return {"key": earlier[-1]["key"]} if earlier else None
+        kinds = [self._kind_of(pair) for pair in earlier]
+        for kind in kinds:
+            if kind not in (_WRITER, self._kind):
+                theirs, own = ("shared=True" if one == "shared" else f"limit={one[len('limit'):]}"
+                               for one in (kind, self._kind))
+                raise Error("conflict", f'"{self.name}" is in use with {theirs}, and this client '
+                                        f"has {own}: use the same for all clients of a name")
+        writers = [pair for pair, kind in zip(earlier, kinds) if kind == _WRITER]
+        if writers:
+            return {"key": writers[-1]["key"]}
+        is_full = self._kind != "shared" and len(earlier) >= int(self._kind[len("limit"):])
+        return self._all_keys() if is_full else None
+
+    def _await_deletion(self, keys: dict, revision: int) -> None:
+        """Return at a deletion after `revision`, or when a renewal or the wait's end is due."""
+        end = min(self._renewal_time(), self._wait_until)
+        connection = self._server.connect(self._waiting_step())
+
+        def read(response: http.client.HTTPResponse) -> None:
+            if response.status != 200:
+                _answer(response)
+            while now() < end:
+                if connection.sock is not None:
+                    connection.sock.settimeout(max(0.001, end - now()))
+                line = response.readline()
+                result = _decode(line, 200).get("result", {}) if line else {"canceled": True}
+                if result.get("canceled"):  # the next read shows why, or makes up for the events
+                    self.released.wait(min(0.2, end - now()))
+                if result.get("canceled") or result.get("events"):
+                    return
+
+        watch = {"create_request": {**keys, "start_revision": str(revision + 1),
+                                    "filters": ["NOPUT"]}}
+        with contextlib.closing(connection), self._interruptible(connection), \
+                contextlib.suppress(socket.timeout):
+            self._client._post(connection, "/v3/watch", watch, max(0.001, end - now()), read)
+
+    def _renew(self) -> None:
+        """The key is read as well. `tenure unlock --force` writes to it."""
+        until = self._renew_lease(self._step())
+        pairs = until and self._call("/v3/kv/range", {"key": self._key()},
+                                     self._step())[0].get("kvs")
+        if not pairs or int(pairs[0]["create_revision"]) != self.token:
+            self._until = 0.0
+            raise Error("ending", "its lease has ended, or its key was deleted")
+        if int(pairs[0]["version"]) > 1:
+            raise Error("ending", "an operator has ended it")
+        self._extend(until)
+
+    def _fail_over(self) -> None:
+        servers = self._client.servers
+        self._use(servers[(servers.index(self._server) + 1) % len(servers)])
+
+    def _give_back(self) -> None:
+        """The key goes with its lease. A put that is still on its way then fails."""
+        count = len(self._client.servers)
+        for _ in range(count if self._has_put else 0):
+            try:
+                self._call("/v3/lease/revoke", {"ID": str(self._lease)},
+                           max(self._client.timeout / count, min(self._client.timeout, 1.0)))
+                break
+            except (OSError, http.client.HTTPException, Error) as error:
+                if getattr(error, "code", "") == "not_found":
+                    break
+                _log.debug('the lock "%s" is not released yet: %r', self.name, error)
+                self._fail_over()
+        self._connection.close()
