@@ -11,6 +11,8 @@ servers of a tenure cluster for locks:
             lock.check()                    # raises LockLost if the lock is over
             store(part, token=lock.token)   # the storage refuses smaller tokens
 
+`async with` works, too. Client.durable_lock() has readers, writers and a limit of N holders.
+
 A lock is a lease: it ends by itself, unless a thread of this module renews it in time. The end is
 computed from the clock of this machine, and counted from before the request was sent. So held()
 returns False before another client can get the lock, also after a lost connection, a crash of the
@@ -331,6 +333,10 @@ class Client:
         context = None
         if ca is not None or certificate is not None:
             context = ssl.create_default_context(cafile=ca)
+        if ca is not None:
+            # Python 3.13 refuses a CA without the extension keyUsage, as `openssl req -x509` makes
+            # it. The servers, the tool and earlier versions of Python accept it.
+            context.verify_flags &= ~ssl.VERIFY_X509_STRICT
         if certificate is not None:
             context.load_cert_chain(certificate, key)
         self.timeout = timeout

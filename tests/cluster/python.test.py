@@ -161,7 +161,7 @@ def secure():
     one.start_all()
     identity = {"certificate": file["client.pem"], "key": file["client.key"]}
     client = tenure.Client(one.endpoint(0), ca=file["ca.pem"], **identity)
-    with client.lock("tls") as lock:
+    with client.lock("tls", wait=cluster.PATIENCE) as lock:
         suite.check("certificates_are_used", lock.held())
     for name, options in (("a_server_of_another_authority", {"ca": file["stranger.pem"]}),
                           ("the_system_s_authorities_do_not_count", {})):
