@@ -20,7 +20,7 @@ import python_lock_uses  # noqa: E402
 import python_uses  # noqa: E402
 import tap  # noqa: E402
 from cluster import wait_for  # noqa: E402
-from python_uses import Call, failure_of, program, tenure  # noqa: E402
+from python_uses import Call, failure_of, fork, program, status_of, tenure  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="python-durable-"))
 SHARED, TWO, WRITER = {"shared": True}, {"limit": 2}, {}
@@ -191,6 +191,7 @@ def a_client_logs_in_and_again_when_its_token_has_ended(name, store):
 
 
 def holder_and_waiter_outlive_their_server(name, members):
+    members.wait_ready()
     store, client = Store(members.endpoint(1)), tenure.Client(members.endpoints)
     waiter = client.durable_lock(name)
     with client.durable_lock(name) as lock:
@@ -212,11 +213,10 @@ def wrong_options_are_refused(_name):
 
 
 USES = [
-    *python_lock_uses.OF_CLIENTS, keys_have_the_agreed_form,
+    python_lock_uses.release_gives_up_a_wait, keys_have_the_agreed_form,
     readers_share_and_do_not_pass_a_writer, at_most_so_many_hold, another_limit_is_refused,
     a_key_of_another_form_is_a_writer, a_wait_ends_in_time_and_without_its_key,
     a_waiter_without_its_key_queues_again, a_lock_is_renewed_until_an_operator_ends_it,
-    the_end_of_the_program_removes_its_key,
     a_client_logs_in_and_again_when_its_token_has_ended]  # the last: it turns authentication on
 
 
@@ -230,10 +230,16 @@ def main():
         suite.skip("etcd", "it is not installed")
     (SCRATCH / "three").mkdir()
     three = cluster.Cluster(3, scratch=SCRATCH / "three").start_all()
-    for server, port in ports.items():
-        assert wait_for(lambda: etcd_pair.is_ready(port))
-        python_uses.run(suite, USES, server, Store(f"127.0.0.1:{port}"))
-    python_uses.run(suite, [holder_and_waiter_outlive_their_server], "members", three.wait_ready())
+    assert all(wait_for(lambda: etcd_pair.is_ready(port)) for port in ports.values())
+    stores = {server: Store(f"127.0.0.1:{port}") for server, port in ports.items()}
+    crash = fork(holder_and_waiter_outlive_their_server, "crash", three)
+    python_uses.run(suite, [use for use in python_lock_uses.OF_CLIENTS if use not in USES] +
+                    [the_end_of_the_program_removes_its_key], "tenured", stores["tenured"])
+    for use in USES:
+        children = {server: fork(use, use.__name__, store) for server, store in stores.items()}
+        for server, child in children.items():
+            suite.check(f"{server}: {use.__name__}", status_of(child) == 0)
+    suite.check("holder_and_waiter_outlive_their_server", status_of(crash) == 0)
     python_uses.run(suite, [wrong_options_are_refused], "no server")
 
 

@@ -47,6 +47,7 @@ TITLES_WITHOUT_RECIPE = {
     ],
     "PYTHON": [  # tests/cluster/python.test.py
         "A lock that is lost is always reported", "A server that is stopped", "TLS",
+        "Threads, signals and fork()",  # tests/cluster/python_client.test.py
     ],
     "KUBERNETES": [  # as above
         "Try it on one machine", "Start the store", "Start the API server", "Use it",

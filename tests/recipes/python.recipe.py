@@ -62,12 +62,15 @@ def pip_installs_the_modules(machines, scratch):
     return ""
 
 
+@PYTHON.tests("Durable locks", "asyncio")
 def three_clients_take_the_lock_in_turn(machines, scratch):
     servers = [host.start([cluster.TENURED, "--name", name, "--peers", PEERS, "--insecure",
                            "--listen-client", f"{host.name}:2379", "--data-dir", "/var/lib/tenure"],
                           log="/var/log/tenured.log") for name, host in zip("abc", machines)]
     storage = scratch / "storage"
     program = STORAGE.format(path=str(storage)) + PYTHON.block("nightly-backup")
+    program += "\n".join(["", PYTHON.block("durable_lock"), PYTHON.block("async with"),
+                          "import asyncio", "asyncio.run(report())"])
     statuses = [one.wait(PATIENCE) for one in [start(host, program) for host in machines]]
     for server in servers:
         server.terminate()
