@@ -21,7 +21,9 @@ import contextlib
 import ctypes
 import functools
 import logging
+import mmap
 import os
+import queue
 import sys
 import threading
 import time
@@ -191,13 +193,14 @@ def _as_bytes(value: Any, what: str) -> bytes:
 
 _main_call = threading.RLock()
 _opening = threading.Lock()  # the parsed options belong to the library until the next call
+_idle: list[queue.SimpleQueue] = []  # of each thread of _in_thread() that waits for a function
 _executing = threading.local()  # `node`: whose state machine the library runs on this thread
 
 
 def _in_child() -> None:
-    """The threads that had these mutexes are gone."""
-    global _main_call, _opening
-    _main_call, _opening = threading.RLock(), threading.Lock()
+    """The parent's threads are gone, and may have had the mutexes."""
+    global _main_call, _opening, _idle
+    _main_call, _opening, _idle = threading.RLock(), threading.Lock(), []
 
 
 os.register_at_fork(after_in_child=_in_child)
@@ -205,6 +208,17 @@ os.register_at_fork(after_in_child=_in_child)
 
 def _is_main() -> bool:
     return threading.get_ident() == threading.main_thread().ident
+
+
+def _serve(jobs: queue.SimpleQueue) -> None:
+    """Run jobs until none comes for a moment. A new thread for each one would be slow."""
+    while True:
+        try:
+            jobs.get(timeout=0.1)()
+            _idle.append(jobs)
+        except queue.Empty:
+            with contextlib.suppress(ValueError):  # the main thread has just chosen this one
+                return _idle.remove(jobs)
 
 
 def _in_thread(function: Callable[[], Any], wait: bool = True) -> Any:
@@ -222,11 +236,16 @@ def _in_thread(function: Callable[[], Any], wait: bool = True) -> Any:
             ended.set()
 
     try:
-        _Thread(run).start()
-    except RuntimeError:  # Python 3.12 starts no thread at its end
-        if not wait:
-            raise
-        run()
+        _idle.pop().put(run)
+    except IndexError:
+        jobs: queue.SimpleQueue = queue.SimpleQueue()
+        jobs.put(run)
+        try:
+            _Thread(functools.partial(_serve, jobs)).start()
+        except RuntimeError:  # Python 3.12 starts no thread at its end
+            if not wait:
+                raise
+            run()
     if wait and ended.wait() and errors:
         raise errors.pop()
     return results[0] if wait else None
@@ -309,6 +328,7 @@ class Node:
         self._words.append(words)
         self._handle = _Handle("node")
         self._groups = []
+        self._member_until = 0.0
         self._changing = threading.RLock()  # while the node or one of its groups opens or closes
         atexit.register(self._at_exit)
         try:
@@ -387,8 +407,11 @@ class Node:
         return getattr(_executing, "node", None) is self
 
     def _expect_member(self) -> None:
-        if self.removed():
-            raise Error(*_REMOVED)
+        """The question costs a turn of the loop, so its answer counts for a moment."""
+        if now() >= self._member_until:
+            if self.removed():
+                raise Error(*_REMOVED)
+            self._member_until = now() + 0.1
 
     def _at_exit(self) -> None:
         _exiting.set()
@@ -541,7 +564,8 @@ class Group:
         With the code "bad_result" it was executed, and only the result can't be returned."""
         value = _as_bytes(value, "the value")
         options = _ProposeOptions(machine=_MACHINE, timeout_ns=_nanoseconds(timeout))
-        reply = (ctypes.c_char * _RESULT_BYTES_MAX)()
+        pages = mmap.mmap(-1, _RESULT_BYTES_MAX, mmap.MAP_PRIVATE)  # only those in use cost time
+        reply = (ctypes.c_char * _RESULT_BYTES_MAX).from_buffer(pages)
         result = _ProposalResult()
         self._wait_for(_library().tn_group_propose_wait, value, len(value), ctypes.byref(options),
                        reply, len(reply), ctypes.byref(result))
