@@ -113,6 +113,8 @@ enum tn_reason {
     TN_REASON_DURATIONS,         /* a member has other durations or another drift bound */
     TN_REASON_CONFIGURATION,     /* a member has another version of the voters, for long */
     TN_REASON_CEILING,           /* F4: the ceiling cannot be written: no answers above it */
+    TN_REASON_CONTENDED,         /* L2: votes for an attempt of `node` are in the way, for
+                                    `remaining` more. It is not known to have won */
 };
 
 struct tn_notice {
@@ -146,6 +148,19 @@ enum tn_request_kind {
                                `ceiling`, and new `members`. Give all nodes the same, in order */
 };
 
+/* H5: how a request treats other members that wait for the name. */
+enum tn_turn {
+    TN_TURN_NONE = 0, /* it ignores them */
+    /* ACQUIRE: inform the other members at once that this node waits.
+     * REOPEN: if a member with `priority` or a better one waits, hand over to it, and wait with this
+     * priority. The notice is RELEASED then.
+     * RELEASE: if a member waits, hand over to it. */
+    TN_TURN_WAIT,
+    /* ACQUIRE: if another node seems to own the name, ask the members now, so that the notice FAILED
+     * can confirm it (L2). No owner yields to the priority of a node that only tries (H3). */
+    TN_TURN_TRY,
+};
+
 struct tn_request {
     uint8_t kind; /* enum tn_request_kind */
     uint8_t table;
@@ -163,7 +178,7 @@ struct tn_request {
      * now. */
     tn_time not_before;
     tn_node_id members[TN_MEMBERS_MAX]; /* VOTERS: the id of the member at each place */
-    uint16_t reserved_end;
+    uint16_t turn;                      /* ACQUIRE, REOPEN, RELEASE: enum tn_turn */
     char name[TN_NAME_BYTES_MAX];
 };
 

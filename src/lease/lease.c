@@ -13,6 +13,7 @@
 #include "base/random.h"
 #include "base/sizes.h"
 #include "lease/lease_machine.h"
+#include "lease/lease_turns.h"
 #include "lease/quorum.h"
 
 #define LEASE_INCIDENT_INTERVAL_NS TN_SECOND
@@ -378,6 +379,14 @@ static uint64_t *reject_message(struct tn__lease_turn *turn, const struct tn_mes
 
 static void on_message(struct tn__lease_turn *turn, const struct tn_message *message)
 {
+    if (tn__lease_turns_is_hint(message)) { /* H5 */
+        uint32_t slot =
+            tn__lease_table_find(tn__lease_table_at(turn->lease, message->table), turn->key);
+        if (slot != TN__SLOT_NONE) {
+            tn__lease_turns_note(turn, message, slot);
+        }
+        return;
+    }
     if (!follow_counter(turn, message->ballot.counter)) {
         return;
     }

@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "lease/lease_machine.h"
+#include "lease/lease_turns.h"
 #include "lease/quorum.h"
 
 /* A4: is this acceptor silent, and which counter says so? NULL: it answers. */
@@ -197,6 +198,7 @@ void tn__lease_on_prepare(struct tn__lease_turn *turn, const struct tn_message *
     }
     report(sent, acceptor, turn->now);
     sent->after = after; /* F1 */
+    tn__lease_turns_note(turn, message, slot);
     if (sent->kind == TN_MESSAGE_CLOSED) {
         consider_yielding(turn, message, table, slot);
     }
@@ -239,6 +241,7 @@ void tn__lease_on_accept(struct tn__lease_turn *turn, const struct tn_message *m
         break;
     }
     sent->after = after; /* F1 */
+    tn__lease_turns_note(turn, message, slot);
 }
 
 /* Does this release end an attempt in flight? An attempt that has sent Accept goes on, because its
@@ -271,6 +274,7 @@ static void wake_contender(struct tn__lease_turn *turn, const struct tn_message 
     } else if (contender->place != TN__CONTENDER_WAITING) {
         return;
     }
+    contender->refusals.attempt = 0; /* L2: those on their way may name the released lease */
     tn_time wake = turn->now;
     if (message->successor == tn__lease_self(turn->lease)) {
         contender->stand_back_until = 0; /* H1 before H2: the owner asks for it */
@@ -313,6 +317,7 @@ void tn__lease_on_release(struct tn__lease_turn *turn, const struct tn_message *
     }
     struct tn__lease_contender *contender = tn__lease_table_contender(table, name);
     if (contender != NULL && turn->event->from != lease->self) {
+        tn__lease_turns_note(turn, message, slot);
         wake_contender(turn, message, table, contender);
     }
 }

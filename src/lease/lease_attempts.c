@@ -12,6 +12,7 @@
 #include "base/numbers.h"
 #include "base/random.h"
 #include "lease/lease_machine.h"
+#include "lease/lease_refusals.h"
 #include "lease/quorum.h"
 
 #define FAILURES_WIDEN_MAX 4U
@@ -65,6 +66,22 @@ static void count_failure(struct tn__lease_contender *contender, bool of_another
     contender->held = of_another ? 1 : 0;
 }
 
+static void report_failure(struct tn__lease_turn *turn, uint32_t table,
+                           struct tn__lease_contender *contender, enum tn_reason reason,
+                           tn_time remaining)
+{
+    struct tn_notice *notice = tn__lease_notify(turn, table, contender->name, TN_NOTICE_FAILED);
+    notice->reason = (uint8_t)reason;
+    notice->remaining = remaining;
+    if (reason == TN_REASON_HELD || reason == TN_REASON_CONTENDED) {
+        notice->ballot = contender->refusals.lease;
+        notice->node = tn_ballot_node(notice->ballot);
+    }
+    if (reason == TN_REASON_HELD) {
+        contender->refusals.attempt = 0;
+    }
+}
+
 /* An attempt has ended without the lease: say so, and wait before the next (P5). */
 static void attempt_failed(struct tn__lease_turn *turn, uint32_t table,
                            struct tn__lease_contender *contender, enum tn_reason reason,
@@ -79,14 +96,17 @@ static void attempt_failed(struct tn__lease_turn *turn, uint32_t table,
     bool trace = tn_ballot_node(in_the_way) == tn__lease_self(lease);
     count_failure(contender, reason == TN_REASON_HELD && !trace);
     if (!holds) { /* a renewal that fails changes nothing, so there is nothing to say yet */
-        struct tn_notice *notice = tn__lease_notify(turn, table, contender->name, TN_NOTICE_FAILED);
-        notice->reason = (uint8_t)reason;
-        notice->node = tn_ballot_node(in_the_way);
-        notice->ballot = in_the_way;
-        notice->remaining = hint;
+        if (reason == TN_REASON_HELD || (reason == TN_REASON_OUTBID && hint != 0)) { /* L2 */
+            reason = tn__lease_refusals_confirm(turn, table, contender) ? TN_REASON_HELD
+                                                                        : TN_REASON_CONTENDED;
+        }
+        report_failure(turn, table, contender, reason, hint);
     }
     tn_time wait = tn__lease_back_off(turn, table, contender) + (holds ? 0 : hint); /* P5 */
     tn__lease_attempt_wait(turn, table, contender, turn->now + wait);
+    if (contender->refusals.is_due != 0 && reason != TN_REASON_HELD) {
+        (void)tn__lease_refusals_probe(turn, table, contender);
+    }
 }
 
 /* ---- Starting ------------------------------------------------------------------------------- */
@@ -153,7 +173,9 @@ static void send_prepare(struct tn__lease_turn *turn, uint32_t table,
     message->lease = contender->proposer.heir_of;         /* H4 */
     message->durations = tn__lease_table_at(turn->lease, table)->durations;
     message->remaining = tn__lease_named_time(turn, table, contender->proposer.attempt_deadline);
-    message->priority = contender->priority;
+    /* H3: no owner yields to a node that is gone after one refusal. */
+    message->priority =
+        contender->turn == TN_TURN_TRY ? TN__LEASE_PRIORITY_MAX : contender->priority;
     message->after = after;
 }
 
@@ -176,6 +198,7 @@ void tn__lease_attempt_start(struct tn__lease_turn *turn, uint32_t table,
     }
     lease->counter_seen = counter;
     lease->counters.attempts++;
+    contender->refusals = (struct tn__lease_refusals){.attempt = counter};
     struct tn_ballot ballot = {.counter = counter, .restart_word = lease->restart_word};
     tn__lease_proposer_start(proposer, ballot, &lease->change.newest, turn->now,
                              tn__lease_table_attempt_ns(place, turn->now)); /* P1 */
@@ -212,10 +235,15 @@ static void lease_activated(struct tn__lease_turn *turn, uint32_t table,
 
     contender->failures = 0;
     contender->held = 0;
+    contender->passed_to = 0;
     lease->counters.tenures += opened;
     lease->counters.renewals += !opened;
     if (opened) { /* M1: a new epoch; standing of an older one counts no more */
         contender->epoch = lease->counters.tenures;
+        struct tn__lease_learner *learner = tn__lease_table_learner(place, contender->name);
+        if (learner != NULL) { /* L1: the former owner may have sent no release (H4) */
+            *learner = (struct tn__lease_learner){0};
+        }
     }
     struct tn_notice *notice =
         tn__lease_notify(turn, table, contender->name,
@@ -275,6 +303,18 @@ static bool is_forsaken(const struct tn__lease_table *table,
     return proposer->phase != TN__LEASE_IDLE && proposer->attempt_deadline <= table->forsaken;
 }
 
+/* L2: an attempt ends as soon as it cannot win, so the answer that confirms an owner may come later.
+ * A node that takes turns may have a try that waits for it. */
+static void confirm_late(struct tn__lease_turn *turn, uint32_t table,
+                         struct tn__lease_contender *contender, tn_time remaining)
+{
+    if (contender->turn != TN_TURN_NONE && contender->place == TN__CONTENDER_WAITING &&
+        contender->proposer.lease_deadline == 0 &&
+        tn__lease_refusals_confirm(turn, table, contender)) {
+        report_failure(turn, table, contender, TN_REASON_HELD, remaining);
+    }
+}
+
 void tn__lease_on_answer(struct tn__lease_turn *turn, const struct tn_message *message)
 {
     struct tn_lease *lease = turn->lease;
@@ -306,10 +346,14 @@ void tn__lease_on_answer(struct tn__lease_turn *turn, const struct tn_message *m
     if (tn__lease_is_inherited(message->lease, contender->proposer.heir_of)) {
         answer.remaining = 0;
     }
+    bool names_lease = tn__lease_refusals_count(turn, message, contender);
     enum tn__lease_outcome outcome = give_to_proposer(&contender->proposer, message, &answer);
     switch (outcome) {
     case TN__LEASE_NOTHING:
         lease->counters.late++;
+        if (names_lease) {
+            confirm_late(turn, message->table, contender, answer.remaining);
+        }
         break;
     case TN__LEASE_COUNTED:
         break;
@@ -374,6 +418,7 @@ void tn__lease_give_away(struct tn__lease_turn *turn, uint32_t table,
     /* H4: the giver stands back, also if it asks for the name again. Its own lease is open to its
      * Prepare, which would outbid the heir's attempt. */
     contender->wanted = 0;
+    contender->turn = TN_TURN_NONE;
     contender->heir_of = (struct tn_ballot){0};
     contender->stand_back_until = turn->now + 2 * place->options.back_off_ns;
     tn__lease_attempt_wait(turn, table, contender, turn->now);

@@ -4,6 +4,8 @@
  *   lease_answers.c     the acceptor's side: Prepare, Accept, Release, and Learn     A1-A4 F1 L1
  *   lease_attempts.c    the proposer's side: start, answers, retry, renewal          P1-P5 H2 H3
  *   lease_requests.c    what the embedding program asks for                          P6 H1 H2
+ *   lease_refusals.c    whether refusals show an owner                               L2
+ *   lease_turns.c       members that wait for one name take turns                    H5
  *   lease_voters.c      the voters change                                            J1-J10
  *   lease_view.c        who, next, status, counters, check
  *
@@ -22,6 +24,8 @@
 #include "lease/ceiling.h"
 #include "lease/lease_table.h"
 #include "lease/voter_change.h"
+
+#define TN__LEASE_PRIORITY_MAX 15U /* H3: the least preferred */
 
 /* What is known of one member's process. */
 struct tn__lease_member {

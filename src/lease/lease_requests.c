@@ -4,9 +4,9 @@
  * and a request about a name this node does not contend for changes nothing. */
 #include "base/assert.h"
 #include "lease/lease_machine.h"
+#include "lease/lease_refusals.h"
+#include "lease/lease_turns.h"
 #include "lease/quorum.h"
-
-#define REQUEST_PRIORITY_MAX 15U
 
 static bool request_names_one(const struct tn_request *request)
 {
@@ -68,6 +68,41 @@ static void inherit(struct tn__lease_turn *turn, const struct tn_request *reques
     }
 }
 
+/* L2: this node's own vote is in the way. That alone does not show an owner. */
+static void report_vote(struct tn__lease_turn *turn, uint32_t table, uint32_t slot,
+                        tn_time remaining)
+{
+    struct tn_notice *notice = tn__lease_notify(turn, table, slot, TN_NOTICE_FAILED);
+    notice->ballot =
+        tn__lease_table_name(tn__lease_table_at(turn->lease, table), slot)->acceptor.accepted;
+    bool has_won = tn_ballot_same_owner(notice->ballot, tn__lease_announced(turn, table, slot));
+    notice->reason = has_won ? TN_REASON_HELD : TN_REASON_CONTENDED;
+    notice->node = tn_ballot_node(notice->ballot);
+    notice->remaining = remaining;
+}
+
+static void begin_contending(struct tn__lease_turn *turn, const struct tn_request *request,
+                             struct tn__lease_contender *contender)
+{
+    struct tn__lease_table *table = tn__lease_table_at(turn->lease, request->table);
+    uint32_t slot = contender->name;
+    if (contender->place != TN__CONTENDER_NOWHERE && contender->place != TN__CONTENDER_WAITING) {
+        return;
+    }
+    tn_time remaining = known_remaining(turn, table, slot, contender->heir_of);
+    if (remaining == 0 && contender->priority == 0 && turn->now >= contender->stand_back_until &&
+        !tn__lease_turns_is_second(turn, request->table, contender)) {
+        tn__lease_table_place(table, contender, TN__CONTENDER_NOWHERE, 0);
+        tn__lease_attempt_start(turn, request->table, contender);
+        return;
+    }
+    if (remaining != 0) {
+        report_vote(turn, request->table, slot, remaining);
+    }
+    tn_time wait = remaining + tn__lease_back_off(turn, request->table, contender);
+    tn__lease_attempt_wait(turn, request->table, contender, turn->now + wait);
+}
+
 static void acquire(struct tn__lease_turn *turn, const struct tn_request *request)
 {
     struct tn__lease_table *table = tn__lease_table_at(turn->lease, request->table);
@@ -83,29 +118,21 @@ static void acquire(struct tn__lease_turn *turn, const struct tn_request *reques
     if (!tn_ballot_is_none(request->heir_of)) {
         inherit(turn, request, contender);
     }
-    if (contender->wanted != 0) {
-        return; /* already tried for or held: asking again changes nothing but the priority */
-    }
+    bool was_wanted = contender->wanted != 0;
     contender->wanted = 1;
-    if (contender->place != TN__CONTENDER_NOWHERE && contender->place != TN__CONTENDER_WAITING) {
+    if (request->turn == TN_TURN_WAIT || (request->turn == TN_TURN_TRY && !was_wanted)) {
+        contender->turn = (uint8_t)request->turn;
+    }
+    if (request->turn == TN_TURN_TRY && tn__lease_refusals_probe(turn, request->table, contender)) {
         return;
     }
-    tn_time remaining = known_remaining(turn, table, slot, contender->heir_of);
-    if (remaining == 0 && contender->priority == 0 && turn->now >= contender->stand_back_until) {
-        tn__lease_table_place(table, contender, TN__CONTENDER_NOWHERE, 0);
-        tn__lease_attempt_start(turn, request->table, contender);
-        return;
+    if (!was_wanted) { /* else it is tried for or held already, and the attempts go on as they are */
+        begin_contending(turn, request, contender);
     }
-    if (remaining != 0) {
-        struct tn_notice *notice = tn__lease_notify(turn, request->table, slot, TN_NOTICE_FAILED);
-        const struct tn__lease_acceptor *acceptor = &tn__lease_table_name(table, slot)->acceptor;
-        notice->reason = TN_REASON_HELD;
-        notice->node = tn_ballot_node(acceptor->accepted);
-        notice->ballot = acceptor->accepted;
-        notice->remaining = remaining;
+    if (request->turn == TN_TURN_WAIT &&
+        (was_wanted || contender->place == TN__CONTENDER_WAITING)) {
+        tn__lease_turns_announce(turn, request->table, contender);
     }
-    tn_time wait = remaining + tn__lease_back_off(turn, request->table, contender);
-    tn__lease_attempt_wait(turn, request->table, contender, turn->now + wait);
 }
 
 /* Renew now, so that the next client's holding has a token of its own. */
@@ -116,6 +143,13 @@ static void reopen(struct tn__lease_turn *turn, const struct tn_request *request
         return; /* the next tenure has a token of its own */
     }
     tn_assert(contender->wanted != 0);
+    if (request->turn == TN_TURN_WAIT &&
+        tn__lease_turns_pass(turn, request->table, contender, request->priority, 0)) {
+        contender->turn = TN_TURN_WAIT; /* H5: this node waits for its next turn */
+        contender->priority = request->priority;
+        tn__lease_turns_announce(turn, request->table, contender);
+        return;
+    }
     contender->proposer.reopen = 1;
     if (contender->place == TN__CONTENDER_RENEWING) {
         tn__lease_attempt_start(turn, request->table, contender);
@@ -142,6 +176,15 @@ static void on_named_request(struct tn__lease_turn *turn, const struct tn_reques
         return;
     }
     contender->wanted = request->kind == TN_REQUEST_DROP;
+    contender->turn = TN_TURN_NONE;
+    contender->passed_to = 0;
+    if (request->kind == TN_REQUEST_RELEASE && request->turn == TN_TURN_WAIT) { /* H5 */
+        if (tn__lease_turns_pass(turn, request->table, contender, TN__LEASE_PRIORITY_MAX,
+                                 request->not_before)) {
+            return;
+        }
+        tn__lease_turns_withdraw(turn, request->table, contender);
+    }
     if (contender->wanted != 0) { /* H2: a node that gave up does not start for two leases */
         contender->stand_back_until = turn->now + 2 * table->options.proposer_ns;
     }
@@ -168,7 +211,7 @@ void tn__lease_on_request(struct tn__lease_turn *turn, const struct tn_request *
     if (request_names_one(request)) {
         tn_assert(request->table < turn->lease->tables_count);
         tn_assert(request->name_bytes >= 1 && request->name_bytes <= TN_NAME_BYTES_MAX);
-        tn_assert(request->priority <= REQUEST_PRIORITY_MAX);
+        tn_assert(request->priority <= TN__LEASE_PRIORITY_MAX);
     }
     switch ((enum tn_request_kind)request->kind) {
     case TN_REQUEST_ACQUIRE:

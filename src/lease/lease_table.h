@@ -65,6 +65,14 @@ enum tn__contender_place {
  * is silent for long (a restart wait, A4) is not asked sixteen times a lease. */
 #define TN__RESEND_LEVELS 4U
 
+/* L2: the answers to the last attempt that name a lease (lease_refusals.h). */
+struct tn__lease_refusals {
+    uint64_t attempt;       /* the counter of that attempt; 0: no more answers count */
+    struct tn_ballot lease; /* none: no answer has named one */
+    tn_member_set members;  /* that have named `lease` */
+    uint32_t is_due; /* 1: a try has come during the attempt, and needs the next one at once */
+};
+
 struct tn__lease_contender {
     struct tn__lease_proposer proposer;
     tn_time wake;             /* key in its queue */
@@ -74,16 +82,21 @@ struct tn__lease_contender {
     struct tn_ballot heir_of; /* H4: whose leases its attempts take over; none */
     struct tn__link queue;    /* in work, renewals or the free list */
     struct tn__link ending;   /* in endings */
-    uint32_t name;            /* slot */
-    tn_node_id successor;     /* H1, LEAVING: the node that the release will name; 0: none */
-    uint8_t place;            /* enum tn__contender_place */
+    struct tn__lease_refusals refusals;
+    tn_member_set waiting; /* H5: the other members that wait for the name */
+    uint32_t name;         /* slot */
+    tn_node_id successor;  /* H1, LEAVING: the node that the release will name; 0: none */
+    tn_node_id passed_to;  /* H5: the node whose release ends the stand-back; 0: none */
+    uint8_t place;         /* enum tn__contender_place */
     uint8_t wanted;
     uint8_t priority; /* H3 */
     uint8_t failures; /* attempts failed in a row: widens the random wait */
     uint8_t ends;     /* 1: in endings */
     uint8_t resends;  /* of the phase in flight, at most TN__RESEND_LEVELS - 1: which work queue */
     uint8_t held;     /* 1: the last attempt found the lease of another node */
-    uint8_t reserved[3];
+    uint8_t turn;     /* H5: enum tn_turn; TN_TURN_NONE while it is not wanted */
+    uint8_t priorities[TN_MEMBERS_MAX]; /* H5: of each member in `waiting`, by place */
+    uint8_t reserved[5];
 };
 
 /* H1: the node has handed the name over and does not want it. The contender only keeps the time

@@ -282,6 +282,8 @@ static int ask(struct tn_node_lease *lease, enum tn_request_kind kind, tn_node_i
         .name_bytes = lease->name_bytes,
         .priority = lease->priority,
         .successor = successor,
+        .turn =
+            kind == TN_REQUEST_ACQUIRE || kind == TN_REQUEST_RELEASE ? TN_TURN_WAIT : TN_TURN_NONE,
         .not_before = kind != TN_REQUEST_ACQUIRE && kind != TN_REQUEST_REOPEN ? lease->told : 0,
     };
     memcpy(request.name, lease->name, lease->name_bytes);

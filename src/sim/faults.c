@@ -58,6 +58,9 @@ static void one_request(void *context, uint64_t whom)
     } else if (kind == 6 && tn__faults_below(faults, 4) == 0) {
         request.kind = TN_REQUEST_FORSAKE;
     }
+    if (request.kind == TN_REQUEST_ACQUIRE || request.kind == TN_REQUEST_RELEASE) {
+        request.turn = TN_TURN_WAIT; /* H5, as the programs of real nodes */
+    }
     if (request.kind == TN_REQUEST_HAND_OVER) {
         request.successor = (tn_node_id)(1 + tn__faults_below(faults, faults->nodes_count));
     }

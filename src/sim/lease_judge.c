@@ -487,6 +487,13 @@ static void on_sent(struct tn__lease_judge *judge, const struct tn__sight *sight
     }
     struct named *mine = &judge->persons[sight->process].names[name];
     const struct tn_lease_table_options *table = table_of(judge, name);
+    if (message->ballot.counter >> 16 == 0 &&
+        (kind == TN_MESSAGE_PREPARE || kind == TN_MESSAGE_RELEASE)) {
+        return; /* H5: a hint, which belongs to no attempt */
+    }
+    if (message->ballot.counter >> 16 == 0) {
+        BROKEN("H5", "the ballot of a hint is answered or proposed", message->ballot);
+    }
     bool grants = kind == TN_MESSAGE_PROMISE || kind == TN_MESSAGE_ACCEPTED;
     bool asks = kind == TN_MESSAGE_PREPARE || kind == TN_MESSAGE_ACCEPT;
     bool is_answer = grants || kind == TN_MESSAGE_CLOSED || kind == TN_MESSAGE_REJECTED ||

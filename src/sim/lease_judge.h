@@ -21,6 +21,7 @@
  *   F1       nothing leaves for a ballot at or above the ceiling that is durable
  *   A5       a process is said to have ended only when it has
  *   P6       no Release leaves before the time that clients were told
+ *   H5       the ballot of a hint is in no other message
  *   J1       the voters of two versions that follow each other differ in one
  *   J2       a node answers for the version that it votes in, and for no other
  *   J3       a node asks a version only after it has executed its record

@@ -169,6 +169,9 @@ static void tell_lease(struct tn__story *story, const struct tn_notice *notice)
         LOSE("does not get the lease: %s",
              notice->reason == TN_REASON_HELD
                  ? PHRASE("node %u has it for %s more", notice->node, SECONDS(notice->remaining))
+             : notice->reason == TN_REASON_CONTENDED
+                 ? PHRASE("a vote for node %u lasts %s more", notice->node,
+                          SECONDS(notice->remaining))
                  : lease_reasons[notice->reason]);
         break;
     case TN_NOTICE_INCIDENT:

@@ -1,0 +1,74 @@
+/* What refusals show about the owner of a name; the header has the rule. */
+#include "lease/lease_refusals.h"
+
+#include "lease/quorum.h"
+
+struct tn_ballot tn__lease_announced(const struct tn__lease_turn *turn, uint32_t table,
+                                     uint32_t slot)
+{
+    const struct tn__lease_learner *learner =
+        tn__lease_table_learner(tn__lease_table_at(turn->lease, table), slot);
+    bool knows = learner != NULL && tn__lease_learner_knows(learner, turn->now);
+    return knows ? learner->lease : (struct tn_ballot){0};
+}
+
+bool tn__lease_refusals_count(const struct tn__lease_turn *turn, const struct tn_message *answer,
+                              struct tn__lease_contender *contender)
+{
+    struct tn__lease_refusals *refusals = &contender->refusals;
+    if (tn_ballot_is_none(answer->lease) || answer->ballot.counter != refusals->attempt) {
+        return false;
+    }
+    if (!tn_ballot_equal(answer->lease, refusals->lease) &&
+        !tn__lease_refusals_confirm(turn, answer->table, contender)) {
+        refusals->lease = answer->lease;
+        refusals->members = 0;
+    }
+    if (tn_ballot_equal(answer->lease, refusals->lease)) {
+        refusals->members |= tn__member_bit(turn->event->from);
+    }
+    return true;
+}
+
+bool tn__lease_refusals_confirm(const struct tn__lease_turn *turn, uint32_t table,
+                                const struct tn__lease_contender *contender)
+{
+    const struct tn_lease *lease = turn->lease;
+    const struct tn__lease_refusals *refusals = &contender->refusals;
+    bool is_own = tn_ballot_node(refusals->lease) == tn__lease_self(lease) &&
+                  refusals->lease.restart_word == lease->restart_word;
+    if (is_own || (refusals->members & ~tn__member_bit(lease->self)) == 0) {
+        return false;
+    }
+    tn_member_set voters = lease->change.newest.voters;
+    return tn__quorum_reached(refusals->members & voters, voters) ||
+           tn_ballot_same_owner(refusals->lease, tn__lease_announced(turn, table, contender->name));
+}
+
+/* Where owners inform the learners, a vote alone is not enough: it may belong to an attempt in
+ * flight, which a Prepare would outbid. */
+static bool expects_other_owner(const struct tn__lease_turn *turn, uint32_t table, uint32_t slot)
+{
+    const struct tn__lease_table *names = tn__lease_table_at(turn->lease, table);
+    const struct tn__lease_acceptor *acceptor = &tn__lease_table_name(names, slot)->acceptor;
+    if (names->options.observe != TN_OBSERVE_OWNER) {
+        return !tn_ballot_is_none(tn__lease_announced(turn, table, slot));
+    }
+    return tn__lease_acceptor_is_live(acceptor, turn->now) &&
+           tn_ballot_node(acceptor->accepted) != tn__lease_self(turn->lease);
+}
+
+bool tn__lease_refusals_probe(struct tn__lease_turn *turn, uint32_t table,
+                              struct tn__lease_contender *contender)
+{
+    if (contender->proposer.lease_deadline != 0 ||
+        !expects_other_owner(turn, table, contender->name)) {
+        return false;
+    }
+    contender->stand_back_until = 0; /* H1: the successor has had its head start */
+    contender->refusals.is_due = contender->proposer.phase != TN__LEASE_IDLE;
+    if (contender->refusals.is_due == 0) {
+        tn__lease_attempt_wait(turn, table, contender, turn->now);
+    }
+    return true;
+}

@@ -1,0 +1,53 @@
+/* Members that wait for one name take turns (H5 in docs/lease.md).
+ *
+ * A Prepare shows that its sender wants the name, and with which priority. Each contender keeps
+ * these senders, whether it owns the name or not, so the next owner knows them too:
+ *
+ *                          Prepare of m
+ *     m does not wait  ------------------>  m waits
+ *                      <------------------
+ *           Accept or Release of m, or a Release that names m as the successor
+ *
+ * An owner whose client is done hands the name over (H1) to the next member that waits, in the
+ * cyclic order of places.
+ *
+ * A waiter's next attempt may be a lease time away. So it sends *hints*: a Prepare when it begins to
+ * wait, the same to each member that begins to contend later, and a Release when it gives up. Their
+ * ballot has the attempt number 0, which is below that of every attempt.
+ *
+ * Invariants
+ *   1  a hint changes no acceptor and no attempt. A release that knows no hints answers it as any
+ *      Prepare or Release with a low ballot, which outbids no attempt and clears no lease
+ *   2  safety does not depend on the set of waiting members: a wrong entry costs one stand-back */
+#ifndef TN_LEASE_LEASE_TURNS_H
+#define TN_LEASE_LEASE_TURNS_H
+
+#include "lease/lease_machine.h"
+
+/* Is this message a hint? It must not be given to the acceptor. */
+bool tn__lease_turns_is_hint(const struct tn_message *message);
+
+/* Update the set of waiting members for a Prepare, Accept or Release of the event's sender. */
+void tn__lease_turns_note(struct tn__lease_turn *turn, const struct tn_message *message,
+                          uint32_t slot);
+
+/* If the contender waits in turn, inform the other members of that. */
+void tn__lease_turns_announce(struct tn__lease_turn *turn, uint32_t table,
+                              const struct tn__lease_contender *contender);
+
+/* Does the contender wait in turn, and has this node just promised an attempt of another member? That
+ * one came first. A Prepare would outbid it, and its votes could block the name for a lease time. */
+bool tn__lease_turns_is_second(const struct tn__lease_turn *turn, uint32_t table,
+                               const struct tn__lease_contender *contender);
+
+/* The contender stops waiting: inform the other members, if no other Release will do that. */
+void tn__lease_turns_withdraw(struct tn__lease_turn *turn, uint32_t table,
+                              const struct tn__lease_contender *contender);
+
+/* If the contender owns the name and another member with `priority` or a better one waits, hand the
+ * name over to it, as tn__lease_give_up() does. Returns true then. */
+bool tn__lease_turns_pass(struct tn__lease_turn *turn, uint32_t table,
+                          struct tn__lease_contender *contender, uint8_t priority,
+                          tn_time not_before);
+
+#endif

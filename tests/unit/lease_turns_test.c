@@ -1,0 +1,194 @@
+/* H5 and L2 over real drivers: members take turns, and only a confirmed owner is called one. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "support/lease_world.h"
+
+#define D_P (10 * TN_SECOND)
+#define NAME "n"
+
+static struct lease_world *three(enum tn_observe observe)
+{
+    const struct tn_lease_table_options table = {
+        .proposer_ns = D_P, .names_max = 64, .observe = observe};
+    return world_new(3, &table, true);
+}
+
+static void submit(struct lease_world *world, uint32_t node, enum tn_request_kind kind,
+                   enum tn_turn turn, uint8_t priority)
+{
+    const struct tn_request request = {.kind = (uint8_t)kind,
+                                       .name_bytes = 1,
+                                       .priority = priority,
+                                       .turn = (uint16_t)turn,
+                                       .name = NAME};
+    world_submit(world, node, &request);
+}
+
+/* The request and all that follows from it, while no time passes. */
+static void in_turn(struct lease_world *world, uint32_t node, enum tn_request_kind kind,
+                    uint8_t priority)
+{
+    submit(world, node, kind, TN_TURN_WAIT, priority);
+    world_run(world, world->now);
+}
+
+static void deliver_to(struct lease_world *world, uint32_t from, uint32_t to)
+{
+    for (uint32_t i = 0; i < world->mail_count;) {
+        if (world->mail[i].from == from && world->mail[i].to == to) {
+            world_deliver(world, i);
+        } else {
+            i++;
+        }
+    }
+}
+
+static void H5_the_name_goes_round_the_members_that_wait(void **state)
+{
+    (void)state;
+    struct lease_world *world = three(TN_OBSERVE_ONLINE);
+    for (uint32_t node = 0; node < 3; node++) {
+        in_turn(world, node, TN_REQUEST_ACQUIRE, 0);
+    }
+    for (uint32_t turn = 0; turn < 9; turn++) {
+        assert_true(world_owns(world, turn % 3, NAME));
+        in_turn(world, turn % 3, TN_REQUEST_REOPEN, 0);
+    }
+    world_free(world);
+}
+
+static void H5_a_program_that_releases_and_acquires_again_lets_the_other_one_in(void **state)
+{
+    (void)state;
+    struct lease_world *world = three(TN_OBSERVE_OWNER);
+    in_turn(world, 0, TN_REQUEST_ACQUIRE, 0);
+    in_turn(world, 1, TN_REQUEST_ACQUIRE, 0);
+    for (uint32_t turn = 0; turn < 6; turn++) {
+        assert_true(world_owns(world, turn % 2, NAME));
+        submit(world, turn % 2, TN_REQUEST_RELEASE, TN_TURN_WAIT, 0);
+        in_turn(world, turn % 2, TN_REQUEST_ACQUIRE, 0);
+    }
+    world_free(world);
+}
+
+static void H5_a_better_priority_goes_first(void **state)
+{
+    (void)state;
+    struct lease_world *world = three(TN_OBSERVE_ONLINE);
+    in_turn(world, 0, TN_REQUEST_ACQUIRE, 0);
+    in_turn(world, 1, TN_REQUEST_ACQUIRE, 5);
+    in_turn(world, 2, TN_REQUEST_ACQUIRE, 3);
+    in_turn(world, 0, TN_REQUEST_REOPEN, 2);
+    assert_true(world_owns(world, 0, NAME));
+    in_turn(world, 0, TN_REQUEST_REOPEN, 3);
+    assert_true(world_owns(world, 2, NAME));
+    world_free(world);
+}
+
+static void H5_a_member_that_has_given_up_gets_no_turn(void **state)
+{
+    (void)state;
+    struct lease_world *world = three(TN_OBSERVE_ONLINE);
+    in_turn(world, 0, TN_REQUEST_ACQUIRE, 0);
+    in_turn(world, 1, TN_REQUEST_ACQUIRE, 0);
+    in_turn(world, 1, TN_REQUEST_RELEASE, 0);
+    in_turn(world, 0, TN_REQUEST_REOPEN, 0);
+    assert_int_equal(world_count(world, 0, TN_NOTICE_REOPENED), 1);
+    world_free(world);
+}
+
+static void H5_a_waiter_that_has_crashed_costs_one_stand_back(void **state)
+{
+    (void)state;
+    struct lease_world *world = three(TN_OBSERVE_ONLINE);
+    in_turn(world, 0, TN_REQUEST_ACQUIRE, 0);
+    in_turn(world, 1, TN_REQUEST_ACQUIRE, 0);
+    world_crash(world, 1);
+    in_turn(world, 0, TN_REQUEST_REOPEN, 0);
+    world_run(world, world->now + D_P / 10);
+    in_turn(world, 0, TN_REQUEST_REOPEN, 0);
+    assert_true(world_owns(world, 0, NAME));
+    world_free(world);
+}
+
+/* With one member down, a single vote for an attempt that was outbid blocks the name for D_A. */
+static void H5_a_waiter_does_not_outbid_an_attempt_that_came_first(void **state)
+{
+    (void)state;
+    struct lease_world *world = three(TN_OBSERVE_ONLINE);
+    world_crash(world, 2);
+    submit(world, 0, TN_REQUEST_ACQUIRE, TN_TURN_WAIT, 0);
+    deliver_to(world, 0, 1);
+    in_turn(world, 1, TN_REQUEST_ACQUIRE, 0);
+    assert_true(world_owns(world, 0, NAME));
+    in_turn(world, 0, TN_REQUEST_RELEASE, 0);
+    assert_true(world_owns(world, 1, NAME));
+    world_free(world);
+}
+
+static void L2_a_vote_for_an_attempt_that_has_lost_shows_no_owner(void **state)
+{
+    (void)state;
+    struct lease_world *world = three(TN_OBSERVE_ONLINE);
+    world_crash(world, 2);
+    world_request(world, 0, TN_REQUEST_ACQUIRE, NAME);
+    deliver_to(world, 0, 1);
+    world_request(world, 1, TN_REQUEST_ACQUIRE, NAME);
+    world_run(world, world->now + D_P / 2);
+    assert_false(world_owns(world, 0, NAME) || world_owns(world, 1, NAME));
+    assert_int_equal(world_last(world, 1, TN_NOTICE_FAILED)->reason, TN_REASON_CONTENDED);
+    world_free(world);
+}
+
+static void L2_a_try_finds_the_owner_at_once_and_does_not_unseat_it(void **state)
+{
+    (void)state;
+    for (uint32_t observe = TN_OBSERVE_ONLINE; observe <= TN_OBSERVE_OWNER; observe++) {
+        struct lease_world *world = three(observe);
+        submit(world, 0, TN_REQUEST_ACQUIRE, TN_TURN_NONE, 5);
+        world_run(world, world->now + D_P);
+        submit(world, 1, TN_REQUEST_ACQUIRE, TN_TURN_TRY, 0);
+        world_run(world, world->now);
+        const struct tn_notice *failed = world_last(world, 1, TN_NOTICE_FAILED);
+        assert_true(failed->reason == TN_REASON_HELD && failed->node == 1);
+        in_turn(world, 1, TN_REQUEST_RELEASE, 0);
+        world_run(world, world->now + 2 * D_P);
+        assert_int_equal(world_count(world, 0, TN_NOTICE_RELEASED), 0);
+        world_free(world);
+    }
+}
+
+static void L2_a_try_gets_a_name_whose_release_its_member_has_missed(void **state)
+{
+    (void)state;
+    struct lease_world *world = three(TN_OBSERVE_ONLINE);
+    in_turn(world, 0, TN_REQUEST_ACQUIRE, 0);
+    world->cut = 1U << 1;
+    in_turn(world, 0, TN_REQUEST_RELEASE, 0);
+    world->cut = 0;
+    submit(world, 1, TN_REQUEST_ACQUIRE, TN_TURN_TRY, 0);
+    world_run(world, world->now);
+    assert_true(world_owns(world, 1, NAME));
+    world_free(world);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(H5_the_name_goes_round_the_members_that_wait),
+        cmocka_unit_test(H5_a_program_that_releases_and_acquires_again_lets_the_other_one_in),
+        cmocka_unit_test(H5_a_better_priority_goes_first),
+        cmocka_unit_test(H5_a_member_that_has_given_up_gets_no_turn),
+        cmocka_unit_test(H5_a_waiter_that_has_crashed_costs_one_stand_back),
+        cmocka_unit_test(H5_a_waiter_does_not_outbid_an_attempt_that_came_first),
+        cmocka_unit_test(L2_a_vote_for_an_attempt_that_has_lost_shows_no_owner),
+        cmocka_unit_test(L2_a_try_finds_the_owner_at_once_and_does_not_unseat_it),
+        cmocka_unit_test(L2_a_try_gets_a_name_whose_release_its_member_has_missed),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
