@@ -370,18 +370,24 @@ static uint32_t check_clients_queue(const struct tn__lease_clients *clients,
                                     const struct tn__clients_name *name, uint32_t slot)
 {
     uint32_t count = 0;
+    uint32_t trying = 0;
+    uint32_t patient = 0;
+    uint32_t with[TN__CLIENT_PRIORITIES] = {0};
     uint32_t next = name->queue.first;
     while (next != 0) {
         const struct tn__client *waiter = tn__clients_client(clients, next - 1);
         tn_assert(!tn__lock_is_none(waiter->id) && waiter->name == slot); /* 3 */
         tn_assert(waiter->since == 0 && waiter->told == 0);               /* 3 */
-        tn_assert(waiter->tries == 0 || count == 0);                      /* 4 */
-        tn_assert(waiter->tries == 0 || name->phase != TN__CLIENTS_HELD); /* 4 */
+        trying += waiter->tries != 0 && waiter->verdict == TN__CLIENT_OK;
+        patient += waiter->tries == 0;
+        with[waiter->priority]++;
         count++;
         tn_assert(count <= name->waiting);
         next = waiter->link.next;
     }
-    tn_assert(count == name->waiting);
+    tn_assert(count == name->waiting && trying == name->trying && patient == name->patient); /* 4 */
+    tn_assert(trying == 0 || name->phase != TN__CLIENTS_HELD);                               /* 4 */
+    tn_assert(memcmp(with, name->waiting_with, sizeof(with)) == 0);                          /* 4 */
     return count;
 }
 

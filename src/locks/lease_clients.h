@@ -31,6 +31,12 @@
  *       is over may go on under its old token.
  *   C8  Each lock and each wait takes a place of its table at this node. No client can take more
  *       places than it leaves free (base/shares.h).
+ *   C10 A try is refused as HELD only when the name has an owner: a client of this node, or a node
+ *       that the members have confirmed (L2). While attempts of several nodes block each other, the
+ *       try stays in the queue and the machine tries again. It ends as UNDECIDED after
+ *       TN__CLIENT_TRY_LEASES lease times.
+ *   C11 After each lock the name goes to another member that waits, unless a waiter of this node
+ *       has a better priority (H5). The machine reports that as RELEASED, and the queue waits again.
  *
  * A holder must renew. Its end is `ttl_ns` after the grant or the last renewal, or, when the
  * connection of its session is closed, the last time that it was told.
@@ -39,7 +45,7 @@
  *   1  HELD exactly if the name has a holder
  *   2  a name in use has a holder or a queue
  *   3  every client in use stands in exactly one queue or holds exactly one name
- *   4  a try waits only at the head of its queue, and not while a client holds
+ *   4  while a client holds, each try in the queue has its verdict; the counts of a queue are right
  *   5  what a holder was told lies within the node's lease as of then, and within its own end
  *   6  every client in use is in the heap of ends
  *   7  every client in use has a place, and is found by its request if it has one
@@ -69,6 +75,11 @@
 /* A wait or a lock without renewal longer than a day is a mistake; below 10 ms it is noise. */
 #define TN__CLIENT_TTL_NS_MIN (10 * TN_MILLISECOND)
 #define TN__CLIENT_TTL_NS_MAX (86400 * TN_SECOND)
+
+/* C10: attempts that collide block a name for one lease time, and seldom collide again. */
+#define TN__CLIENT_TRY_LEASES 6U
+
+#define TN__CLIENT_PRIORITIES 16U
 
 struct tn__lease_clients; /* Opaque. */
 
@@ -104,6 +115,7 @@ enum tn__client_verdict {
     TN__CLIENT_HELD,       /* another owner or another client holds */
     TN__CLIENT_TIMEOUT,    /* the wait's limit passed */
     TN__CLIENT_NO_QUORUM,  /* a majority did not answer */
+    TN__CLIENT_UNDECIDED,  /* C10: attempts of several nodes have blocked each other */
     TN__CLIENT_FULL,       /* the members have no room for another name */
     TN__CLIENT_BUSY,       /* this node has no room for another client */
     TN__CLIENT_LIMIT,      /* C8: this client has as many places as are free */
@@ -178,11 +190,11 @@ struct tn__client_acquire {
     tn_time now;               /* of the receipt */
     tn_time wait_ns;           /* 0: try */
     tn_time ttl_ns;            /* within TN__CLIENT_TTL_NS_*; 0: the table's D_P */
-    tn_time remaining;         /* of the lease the learner knows of; 0: none known */
+    tn_time remaining;         /* of the lease of `node` */
     struct tn__lock_id secret; /* fresh bits of a cryptographic source */
     uint64_t client;           /* C7: stands for the client's name */
     uint64_t request;          /* a seeded hash of the request's id; 0: it has none */
-    tn_node_id node;           /* the owner that the learner knows of */
+    tn_node_id node;           /* C10: an owner that is certain, and is no client; 0: none */
     uint8_t table;
     uint8_t priority; /* H3, at most 15 */
     uint8_t name_bytes;
@@ -303,6 +315,7 @@ void tn__lease_clients_who(const struct tn__lease_clients *clients, uint8_t tabl
     X(refused_held, "acquires refused: held by another")                                           \
     X(refused_timeout, "acquires refused: the wait was over")                                      \
     X(refused_no_quorum, "acquires refused: no majority answered")                                 \
+    X(refused_undecided, "acquires refused: attempts of several members blocked each other")       \
     X(refused_full, "acquires refused: the members have no room for the name")                     \
     X(refused_busy, "acquires refused: this node has no room for the client")                      \
     X(refused_limit, "acquires refused: the client has as many names as are free")                 \

@@ -7,7 +7,7 @@
 
 /* ---- Acquire ----------------------------------------------------------------------------- */
 
-/* A try is answered at once where the answer is known. */
+/* C10: a try is refused at once only if the name is certain to have an owner. */
 static enum tn__client_verdict refuse_now(const struct tn__clients_turn *turn, uint32_t slot,
                                           const struct tn__client_acquire *acquire,
                                           struct tn__client_answer *refused)
@@ -19,7 +19,7 @@ static enum tn__client_verdict refuse_now(const struct tn__clients_turn *turn, u
         return acquire->wait_ns == 0 && held ? TN__CLIENT_HELD : TN__CLIENT_OK;
     }
     const struct tn__clients_name *name = tn__clients_name(turn->clients, slot);
-    if (acquire->wait_ns == 0) {
+    if (acquire->wait_ns == 0 && name->phase != TN__CLIENTS_ASKED) {
         if (name->holder != TN__NO_CLIENT) {
             tn_time end = tn__clients_client(turn->clients, name->holder)->end;
             refused->remaining = end > turn->now ? end - turn->now : 0;
@@ -58,11 +58,16 @@ static void enqueue(struct tn__clients_turn *turn, const struct tn__client_acqui
     client->name = slot;
     client->ttl_ns = acquire->ttl_ns != 0 ? acquire->ttl_ns : lease;
     client->tries = acquire->wait_ns == 0;
+    client->priority = acquire->priority;
+    client->asked = turn->now;
     tn__clients_describe(client, acquire);
     tn__index_list_append(&name->queue, tn__clients_links(turn->clients), added);
     name->waiting++;
+    name->trying += client->tries;
+    name->patient += client->tries == 0;
+    name->waiting_with[client->priority]++;
     turn->clients->status.waiting++;
-    /* A try ends with its first attempt, D_P at the latest; the other half is for getting there. */
+    /* An attempt ends after D_P at the latest; the other half is for getting there. */
     tn_time wait = client->tries ? 2 * lease : acquire->wait_ns;
     tn__clients_end_at(turn->clients, added, turn->now + wait);
 }
@@ -139,7 +144,7 @@ static void check_acquire(const struct tn__lease_clients *clients,
     tn_assert(acquire->address_bytes <= TN__CLIENT_ADDRESS_BYTES_MAX);
     tn_assert(acquire->client_bytes <= TN__CLIENT_NAME_BYTES_MAX);
     tn_assert(acquire->request_bytes <= TN_LOCK_REQUEST_BYTES_MAX);
-    tn_assert(acquire->priority <= 15);
+    tn_assert(acquire->priority < TN__CLIENT_PRIORITIES);
     tn_assert(acquire->wait_ns <= TN__CLIENT_TTL_NS_MAX);
     tn_assert(acquire->ttl_ns == 0 || acquire->ttl_ns >= TN__CLIENT_TTL_NS_MIN);
     tn_assert(acquire->ttl_ns <= TN__CLIENT_TTL_NS_MAX);
@@ -183,10 +188,13 @@ enum tn__client_verdict tn__lease_clients_acquire(struct tn__lease_clients *clie
     place->lock = tn__clients_client(clients, added)->id;
     place->position = name->waiting + (name->holder != TN__NO_CLIENT);
     enqueue(&turn, acquire, slot, added);
-    bool preferred = name->phase == TN__CLIENTS_ASKED && acquire->priority < name->priority;
-    if (first || preferred) {
-        name->priority = acquire->priority;
-        tn__clients_request(&turn, name, TN_REQUEST_ACQUIRE);
+    bool preferred = acquire->priority < name->priority;
+    /* The members are asked for each try (C10), and informed of the first client that waits (C11). */
+    bool is_news = acquire->wait_ns == 0 || name->patient == 1;
+    if (name->phase == TN__CLIENTS_ASKED && (first || preferred || is_news)) {
+        name->priority = first || preferred ? acquire->priority : name->priority;
+        tn__clients_request(&turn, name, TN_REQUEST_ACQUIRE)->turn =
+            acquire->wait_ns == 0 ? TN_TURN_TRY : TN_TURN_WAIT;
     }
     return TN__CLIENT_OK;
 }

@@ -2,7 +2,7 @@
  *
  *   lease_clients.c         memory, indexes, ends, views, check                        C7 C8
  *   lease_clients_calls.c   what clients and operators ask for                         C1-C3 C6
- *   lease_clients_turns.c   whose turn it is: notices of the machine, ends             C1-C6
+ *   lease_clients_turns.c   whose turn it is: notices of the machine, ends             C1-C6 C10 C11
  *   lease_clients_moves.c   locks that go to another member, or come from one          C9 */
 #ifndef TN_LOCKS_LEASE_CLIENTS_INTERNAL_H
 #define TN_LOCKS_LEASE_CLIENTS_INTERNAL_H
@@ -41,6 +41,7 @@ struct tn__client {
     uint64_t cookie;
     uint64_t token;
     tn_time received; /* of the request that its time counts from (C2) */
+    tn_time asked;    /* when it came into the queue */
     tn_time told;     /* the latest time it was told, on this node's clock (C1); 0: none */
     tn_time since;    /* when it was granted; 0: it waits */
     tn_time ttl_ns;   /* its end is so long after the grant or the last renewal */
@@ -54,6 +55,7 @@ struct tn__client {
     uint8_t verdict;      /* what its wait ends with, if it ends now; OK: that its time is over */
     uint8_t lost;         /* holder: the node lost the lease; it stays until its time is over */
     uint8_t tries;        /* waiter: it does not wait */
+    uint8_t priority;     /* waiter: H3 */
     uint8_t is_deferred;  /* waiter: a lease with little time left was not granted to it */
     uint8_t label_bytes;
     uint8_t address_bytes;
@@ -71,15 +73,20 @@ struct tn__client {
 
 /* One name in use. */
 struct tn__clients_name {
-    tn_time node_deadline;       /* of the node's lease; 0: it does not own the name */
-    uint64_t token;              /* of the latest activation */
-    struct tn__index_list queue; /* of clients */
-    uint32_t holder;             /* slot of a client, or TN__NO_CLIENT */
-    uint32_t waiting;            /* clients in the queue */
-    uint32_t next;               /* index + 1: in its bucket, or in the free list */
-    tn_node_id successor;        /* HANDED_OVER: to which member */
-    uint8_t ending;              /* C6: OK, or why the lock ends: HANDED_OVER, FORCED */
-    uint8_t phase;               /* enum tn__clients_phase */
+    tn_time node_deadline; /* of the node's lease; 0: it does not own the name */
+    uint64_t token;        /* of the latest activation */
+    tn_time blocked_ns;    /* C10: how long the votes of another attempt block the name; 0: the last
+                           attempt has not failed because of another one */
+    struct tn__index_list queue;                  /* of clients */
+    uint32_t holder;                              /* slot of a client, or TN__NO_CLIENT */
+    uint32_t waiting;                             /* clients in the queue */
+    uint32_t trying;                              /* tries in the queue that have no verdict yet */
+    uint32_t patient;                             /* clients in the queue that are no tries */
+    uint32_t waiting_with[TN__CLIENT_PRIORITIES]; /* clients in the queue, by priority */
+    uint32_t next;        /* index + 1: in its bucket, or in the free list */
+    tn_node_id successor; /* HANDED_OVER: to which member */
+    uint8_t ending;       /* C6: OK, or why the lock ends: HANDED_OVER, FORCED */
+    uint8_t phase;        /* enum tn__clients_phase */
     uint8_t table;
     uint8_t priority; /* as the machine was told */
     uint8_t name_bytes;
@@ -183,8 +190,10 @@ void tn__clients_end_waiting(struct tn__clients_turn *turn, uint32_t waiter);
 /* The name has no holder: it is the next client's turn, or the name goes out of use. */
 void tn__clients_turn_over(struct tn__clients_turn *turn, uint32_t name);
 
-/* A client that does not wait, at the head of the queue, is refused: the name has a holder. */
-void tn__clients_end_try(struct tn__clients_turn *turn, uint32_t name);
+/* C10: refuse all tries in the queue. `node` and `remaining` are those of struct tn__client_answer.
+ * The name may go out of use, unless it has a holder. */
+void tn__clients_end_tries(struct tn__clients_turn *turn, uint32_t name,
+                           enum tn__client_verdict verdict, tn_node_id node, tn_time remaining);
 
 /* ---- lease_clients_moves.c --------------------------------------------------------------- */
 

@@ -160,7 +160,7 @@ enum tn__client_verdict tn__lease_clients_take(struct tn__lease_clients *clients
     name->priority = 0; /* C5 */
     clients->status.holding++;
     clients->status.taken++;
-    tn__clients_end_try(&turn, slot);
+    tn__clients_end_tries(&turn, slot, TN__CLIENT_HELD, 0, holder->told - turn.now);
     tn__clients_request(&turn, name, TN_REQUEST_ACQUIRE)->heir_of = lock->heir_of;
     return TN__CLIENT_OK;
 }

@@ -1,4 +1,4 @@
-/* Whose turn it is: notices of the machine, ends. The rules C1 to C6 are in lease_clients.h. */
+/* Whose turn it is: notices of the machine, ends. The rules are in lease_clients.h. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -9,7 +9,7 @@
 /* What one timer step ends at most; each may yield one answer and two requests. */
 #define ENDS_PER_STEP 16U
 
-_Static_assert(ENDS_PER_STEP + 2 <= TN__CLIENT_ANSWERS_MAX, "answers of a step must fit");
+_Static_assert(ENDS_PER_STEP + 4 <= TN__CLIENT_ANSWERS_MAX, "answers of a step must fit");
 _Static_assert(2 * ENDS_PER_STEP + 4 <= TN__CLIENT_REQUESTS_MAX, "requests of a step must fit");
 
 struct tn__clients_turn tn__clients_begin(struct tn__lease_clients *clients, tn_time now,
@@ -57,7 +57,10 @@ struct tn_request *tn__clients_request(struct tn__clients_turn *turn,
     struct tn_request *asked = &turn->output->requests[turn->output->requests_count++];
     *asked = (struct tn_request){
         .kind = (uint8_t)kind, .table = name->table, .name_bytes = name->name_bytes};
-    asked->priority = kind == TN_REQUEST_ACQUIRE ? name->priority : 0;
+    if (kind == TN_REQUEST_ACQUIRE) {
+        asked->priority = name->priority;
+        asked->turn = name->trying > 0 && name->patient == 0 ? TN_TURN_TRY : TN_TURN_WAIT;
+    }
     memcpy(asked->name, name->name, name->name_bytes);
     return asked;
 }
@@ -110,6 +113,27 @@ void tn__clients_tell_time(struct tn__clients_turn *turn, const struct tn__clien
     holder->told = tn__larger(holder->told, tn__smaller(wanted, name->node_deadline));
 }
 
+static void dequeue(struct tn__clients_turn *turn, struct tn__clients_name *name, uint32_t slot)
+{
+    const struct tn__client *client = tn__clients_client(turn->clients, slot);
+    tn__index_list_remove(&name->queue, tn__clients_links(turn->clients), slot);
+    name->waiting--;
+    name->trying -= client->tries != 0 && client->verdict == TN__CLIENT_OK;
+    name->patient -= client->tries == 0;
+    name->waiting_with[client->priority]--;
+    turn->clients->status.waiting--;
+}
+
+/* Of a queue that is not empty. */
+static uint8_t best_priority(const struct tn__clients_name *name)
+{
+    uint8_t priority = 0;
+    while (priority + 1U < TN__CLIENT_PRIORITIES && name->waiting_with[priority] == 0) {
+        priority++;
+    }
+    return priority;
+}
+
 /* C4: grant the name to its next client, under the token of the activation that was waited for. */
 static void grant_to_next(struct tn__clients_turn *turn, uint32_t slot)
 {
@@ -118,8 +142,7 @@ static void grant_to_next(struct tn__clients_turn *turn, uint32_t slot)
     tn_assert(name->node_deadline != 0 && name->priority == 0); /* C5 */
     uint32_t next = tn__index_list_first(&name->queue);
     struct tn__client *client = tn__clients_client(turn->clients, next);
-    tn__index_list_remove(&name->queue, tn__clients_links(turn->clients), next);
-    name->waiting--;
+    dequeue(turn, name, next);
     name->holder = next;
     name->phase = TN__CLIENTS_HELD;
     client->tries = 0;
@@ -127,10 +150,10 @@ static void grant_to_next(struct tn__clients_turn *turn, uint32_t slot)
     client->token = name->token;
     tn__clients_tell_time(turn, name, client);
     tn__clients_end_at(turn->clients, next, turn->now + client->ttl_ns);
-    turn->clients->status.waiting--;
     turn->clients->status.holding++;
     turn->clients->status.granted++;
     tn__clients_answer(turn, client, TN__CLIENT_GRANTED, TN__CLIENT_OK);
+    tn__clients_end_tries(turn, slot, TN__CLIENT_HELD, 0, client->ttl_ns);
 }
 
 void tn__clients_turn_over(struct tn__clients_turn *turn, uint32_t slot)
@@ -147,7 +170,7 @@ void tn__clients_turn_over(struct tn__clients_turn *turn, uint32_t slot)
         }
         owned = false;
     } else if (name->waiting == 0) {
-        tn__clients_request(turn, name, TN_REQUEST_RELEASE);
+        tn__clients_request(turn, name, TN_REQUEST_RELEASE)->turn = TN_TURN_WAIT; /* C11 */
     }
     name->ending = TN__CLIENT_OK;
     name->successor = 0;
@@ -157,7 +180,9 @@ void tn__clients_turn_over(struct tn__clients_turn *turn, uint32_t slot)
     }
     name->phase = owned ? TN__CLIENTS_REOPENING : TN__CLIENTS_ASKED;
     if (owned) {
-        tn__clients_request(turn, name, TN_REQUEST_REOPEN); /* C4 */
+        struct tn_request *reopen = tn__clients_request(turn, name, TN_REQUEST_REOPEN); /* C4 */
+        reopen->turn = TN_TURN_WAIT;                                                    /* C11 */
+        reopen->priority = best_priority(name);
     }
 }
 
@@ -178,9 +203,7 @@ void tn__clients_end_waiting(struct tn__clients_turn *turn, uint32_t waiter)
     tn_assert(!tn__lock_is_none(client->id) && client->since == 0);
     uint32_t slot = client->name;
     struct tn__clients_name *name = tn__clients_name(turn->clients, slot);
-    tn__index_list_remove(&name->queue, tn__clients_links(turn->clients), waiter);
-    name->waiting--;
-    turn->clients->status.waiting--;
+    dequeue(turn, name, waiter);
     tn__clients_drop(turn->clients, waiter);
     if (name->waiting == 0 && name->holder == TN__NO_CLIENT) {
         tn__clients_turn_over(turn, slot);
@@ -192,6 +215,7 @@ void tn__clients_count_refusal(struct tn__lease_clients *clients, enum tn__clien
     clients->status.refused_held += verdict == TN__CLIENT_HELD;
     clients->status.refused_timeout += verdict == TN__CLIENT_TIMEOUT;
     clients->status.refused_no_quorum += verdict == TN__CLIENT_NO_QUORUM;
+    clients->status.refused_undecided += verdict == TN__CLIENT_UNDECIDED;
     clients->status.refused_full += verdict == TN__CLIENT_FULL;
     clients->status.refused_busy += verdict == TN__CLIENT_BUSY;
     clients->status.refused_limit += verdict == TN__CLIENT_LIMIT;
@@ -208,11 +232,37 @@ static void fail_waiting(struct tn__clients_turn *turn, uint32_t waiter,
     tn__clients_end_waiting(turn, waiter);
 }
 
-void tn__clients_end_try(struct tn__clients_turn *turn, uint32_t slot)
+/* The wait ends with this verdict when the timer gets to it. */
+static void set_verdict(struct tn__clients_turn *turn, uint32_t slot,
+                        enum tn__client_verdict verdict)
 {
-    uint32_t first = tn__index_list_first(&tn__clients_name(turn->clients, slot)->queue);
-    if (first != TN__INDEX_NONE && tn__clients_client(turn->clients, first)->tries != 0) {
-        fail_waiting(turn, first, TN__CLIENT_HELD);
+    struct tn__client *waiter = tn__clients_client(turn->clients, slot);
+    tn__clients_name(turn->clients, waiter->name)->trying -=
+        waiter->tries != 0 && waiter->verdict == TN__CLIENT_OK;
+    waiter->verdict = (uint8_t)verdict;
+    tn__clients_end_at(turn->clients, slot, turn->now);
+}
+
+/* Tries stay for a short time, so they are found from the end of the queue. The oldest one is
+ * answered now, and the others by the timer, because the output of a step is bounded. */
+void tn__clients_end_tries(struct tn__clients_turn *turn, uint32_t slot,
+                           enum tn__client_verdict verdict, tn_node_id node, tn_time remaining)
+{
+    const struct tn__clients_name *name = tn__clients_name(turn->clients, slot);
+    uint32_t oldest = TN__NO_CLIENT;
+    for (uint32_t next = name->queue.last; name->trying > 0;) {
+        tn_assert(next != 0);
+        struct tn__client *waiter = tn__clients_client(turn->clients, next - 1);
+        if (waiter->tries != 0 && waiter->verdict == TN__CLIENT_OK) {
+            oldest = next - 1;
+            waiter->node = node;
+            waiter->remaining = remaining;
+            set_verdict(turn, oldest, verdict);
+        }
+        next = waiter->link.previous;
+    }
+    if (oldest != TN__NO_CLIENT) {
+        fail_waiting(turn, oldest, verdict);
     }
 }
 
@@ -254,6 +304,7 @@ static void name_activated(struct tn__clients_turn *turn, uint32_t slot,
     struct tn__clients_name *name = tn__clients_name(turn->clients, slot);
     name->node_deadline = notice->deadline;
     name->token = notice->token;
+    name->blocked_ns = 0;
     if (name->phase == TN__CLIENTS_HELD) {
         tn__clients_own(turn, name);
         return;
@@ -304,14 +355,12 @@ static void fail_all(struct tn__clients_turn *turn, struct tn__clients_name *nam
 {
     uint32_t next = name->queue.first;
     while (next != 0) {
-        struct tn__client *waiter = tn__clients_client(turn->clients, next - 1);
-        waiter->verdict = TN__CLIENT_FULL;
-        tn__clients_end_at(turn->clients, next - 1, turn->now);
-        next = waiter->link.next;
+        set_verdict(turn, next - 1, TN__CLIENT_FULL);
+        next = tn__clients_client(turn->clients, next - 1)->link.next;
     }
 }
 
-/* An attempt failed, or another owner was heard of: a try has its answer. */
+/* An attempt has failed: the tries may have their answer (C10). */
 static void attempt_over(struct tn__clients_turn *turn, uint32_t slot,
                          const struct tn_notice *notice)
 {
@@ -319,19 +368,34 @@ static void attempt_over(struct tn__clients_turn *turn, uint32_t slot,
     if (name->phase != TN__CLIENTS_ASKED) {
         return;
     }
+    bool is_contended = notice->reason == TN_REASON_CONTENDED || notice->reason == TN_REASON_OUTBID;
+    tn_time at_least =
+        tn__larger(name->blocked_ns, turn->clients->options.proposer_ns[name->table]);
+    name->blocked_ns = is_contended ? tn__larger(at_least, notice->remaining) : 0;
     if (notice->reason == TN_REASON_FULL) {
         fail_all(turn, name);
-        return;
+    } else if (notice->reason == TN_REASON_HELD) {
+        tn__clients_end_tries(turn, slot, TN__CLIENT_HELD, notice->node, notice->remaining);
+    } else if (!is_contended) { /* else the machine goes on trying */
+        tn__clients_end_tries(turn, slot, TN__CLIENT_NO_QUORUM, 0, 0);
     }
-    uint32_t first = tn__index_list_first(&name->queue);
-    struct tn__client *waiter = tn__clients_client(turn->clients, first);
-    if (waiter->tries == 0 || notice->reason == TN_REASON_OUTBID) {
-        return; /* the machine goes on trying */
+}
+
+/* C10: the owner's announcement may be older than a try, so the members must confirm it. */
+static void confirm_owner(struct tn__clients_turn *turn, const struct tn__clients_name *name)
+{
+    if (name->phase == TN__CLIENTS_ASKED && name->trying > 0) {
+        tn__clients_request(turn, name, TN_REQUEST_ACQUIRE)->turn = TN_TURN_TRY;
     }
-    bool held = notice->reason == TN_REASON_HELD || notice->kind == TN_NOTICE_LEARNED;
-    waiter->node = held ? notice->node : 0;
-    waiter->remaining = held ? notice->remaining : 0;
-    fail_waiting(turn, first, held ? TN__CLIENT_HELD : TN__CLIENT_NO_QUORUM);
+}
+
+/* C11: the name has gone to another member, so the queue competes with its own priority again. */
+static void compete_again(struct tn__clients_turn *turn, struct tn__clients_name *name)
+{
+    if (name->phase == TN__CLIENTS_ASKED && name->priority != best_priority(name)) {
+        name->priority = best_priority(name);
+        tn__clients_request(turn, name, TN_REQUEST_ACQUIRE);
+    }
 }
 
 void tn__lease_clients_notice(struct tn__lease_clients *clients, const struct tn_notice *notice,
@@ -362,15 +426,18 @@ void tn__lease_clients_notice(struct tn__lease_clients *clients, const struct tn
     case TN_NOTICE_RELEASED:
         if (tn__clients_name(clients, slot)->ending == TN__CLIENT_MOVED) { /* C9 */
             tn__clients_moved(&turn, slot, notice);
-            break;
+        } else if (lose_name(&turn, slot)) {
+            compete_again(&turn, tn__clients_name(clients, slot));
         }
-        /* fall through */
+        break;
     case TN_NOTICE_LOST:
         (void)lose_name(&turn, slot);
         break;
     case TN_NOTICE_FAILED:
-    case TN_NOTICE_LEARNED:
         attempt_over(&turn, slot, notice);
+        break;
+    case TN_NOTICE_LEARNED:
+        confirm_owner(&turn, tn__clients_name(clients, slot));
         break;
     case TN_NOTICE_FREED:
     case TN_NOTICE_INCIDENT:
@@ -380,6 +447,21 @@ void tn__lease_clients_notice(struct tn__lease_clients *clients, const struct tn
 }
 
 /* ---- Ends -------------------------------------------------------------------------------- */
+
+/* C10: the time of a try is over. It goes on if other attempts are in its way. */
+static void end_try(struct tn__clients_turn *turn, uint32_t slot)
+{
+    const struct tn__client *client = tn__clients_client(turn->clients, slot);
+    const struct tn__clients_name *name = tn__clients_name(turn->clients, client->name);
+    tn_time limit = client->asked + TN__CLIENT_TRY_LEASES * name->blocked_ns;
+    if (name->blocked_ns == 0) {
+        fail_waiting(turn, slot, TN__CLIENT_NO_QUORUM);
+    } else if (turn->now < limit) {
+        tn__clients_end_at(turn->clients, slot, limit);
+    } else {
+        fail_waiting(turn, slot, TN__CLIENT_UNDECIDED);
+    }
+}
 
 static void end_client(struct tn__clients_turn *turn, uint32_t slot)
 {
@@ -396,10 +478,11 @@ static void end_client(struct tn__clients_turn *turn, uint32_t slot)
         return;
     }
     enum tn__client_verdict verdict = (enum tn__client_verdict)client->verdict;
-    if (verdict == TN__CLIENT_OK) {
-        verdict = client->tries ? TN__CLIENT_NO_QUORUM : TN__CLIENT_TIMEOUT;
+    if (verdict == TN__CLIENT_OK && client->tries != 0) {
+        end_try(turn, slot);
+    } else {
+        fail_waiting(turn, slot, verdict != TN__CLIENT_OK ? verdict : TN__CLIENT_TIMEOUT);
     }
-    fail_waiting(turn, slot, verdict);
 }
 
 void tn__lease_clients_timer(struct tn__lease_clients *clients, tn_time now,

@@ -155,6 +155,7 @@
     X(LIMIT, "limit", 429)                                                                         \
     X(BUSY, "busy", 503)                                                                           \
     X(NO_QUORUM, "no_quorum", 503)                                                                 \
+    X(UNDECIDED, "undecided", 503)                                                                 \
     X(STOPPING, "stopping", 503)                                                                   \
     X(JOINING, "joining", 503)                                                                     \
     X(TIMEOUT, "timeout", 504)                                                                     \

@@ -417,8 +417,8 @@ void tn__api_acquire(struct tn__api_call *call)
     }
     struct tn_lease_view view;
     (void)tn_lease_who(api->node->lease, wish.name.table, wish.name.text, wish.name.bytes,
-                       call->now, &view);    /* unknown: the view says free */
-    bool held = !view.owned || view.leaving; /* by another member, or until it is released here */
+                       call->now, &view); /* unknown: the view says free */
+    bool held = view.leaving; /* until it is released here. C10: another owner is only a hint */
     const char *address = tn__stream_remote(connection->stream);
     struct tn__client_acquire acquire = {
         .cookie = connection->slot,

@@ -13,10 +13,13 @@ static const struct {
 } refusals[] = {
     [TN__CLIENT_HELD] = {TN_API_ERROR_HELD, false, NULL},
     [TN__CLIENT_TIMEOUT] = {TN_API_ERROR_TIMEOUT, true,
-                            " was still locked when wait_ms was over. Try again."},
+                            " could not be locked before wait_ms was over. Try again."},
     [TN__CLIENT_NO_QUORUM] = {TN_API_ERROR_NO_QUORUM, true,
                               " can't be locked now: a majority of the members did not answer. "
                               "GET /v1/status shows which are connected."},
+    [TN__CLIENT_UNDECIDED] = {TN_API_ERROR_UNDECIDED, true,
+                              " can't be locked now: several members have tried at once, and none "
+                              "is known to have won. Try again."},
     [TN__CLIENT_FULL] = {TN_API_ERROR_BUSY, true,
                          " can't be locked: the members have no room for another name. "
                          "Release names, or raise --names-max."},
