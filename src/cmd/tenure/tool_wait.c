@@ -29,6 +29,9 @@
 /* After a server's own limit of a wait its last word gets this long to arrive. */
 #define LAST_WORD_NS TN_SECOND
 
+/* The status of a try that the members could not decide: EX_TEMPFAIL of sysexits.h. */
+#define STATUS_UNDECIDED 75
+
 #define HEALTH_NS TN_SECOND
 #define PAUSE_NS_MIN (200 * TN_MILLISECOND)
 #define PAUSE_NS_MAX (5 * TN_SECOND)
@@ -113,6 +116,21 @@ static bool is_ill(struct tn__keeper *keeper)
     return fault != NULL;
 }
 
+/* Does the current server answer, and report nothing that keeps it from granting locks? */
+static bool is_healthy(const struct tn__keeper *keeper)
+{
+    struct tn__http_answer answer;
+    struct tn__http *node = &keeper->tool->nodes[keeper->tool->current];
+    if (tn__http_call(node, "GET", "/readyz", NULL, tn__clock_now() + HEALTH_NS, &answer) !=
+        TN_OK) {
+        return false;
+    }
+    bool healthy =
+        answer.status == 200 || (answer.status == 503 && find_lock_fault(answer.body) == NULL);
+    free(answer.body);
+    return healthy;
+}
+
 /* The server has the request, and did not answer in time. */
 static enum tn__keeper_outcome undecided(struct tn__keeper *keeper)
 {
@@ -140,6 +158,10 @@ static enum tn__keeper_outcome judge(struct tn__keeper *keeper, int http_status,
         return tn__keeper_decide(
             keeper, TN_WAIT_LOCKED, TN_TOOL_LOCKED, error,
             "\"%s\" is locked by another client. To wait for it, leave out --wait 0", keeper->name);
+    }
+    if (strcmp(error, "undecided") == 0) {
+        return tn__keeper_decide(keeper, TN_WAIT_REFUSED, STATUS_UNDECIDED, error, "%.400s",
+                                 message);
     }
     if (strcmp(error, "timeout") == 0) {
         char why[sizeof(keeper->why)];
@@ -181,14 +203,19 @@ static enum tn__keeper_outcome take_grant(struct tn__keeper *keeper, const json_
 }
 
 /* Read the session's lines until the lock is granted or the wait is over. Unknown events are passed
- * over. */
-static enum tn__keeper_outcome read_session(struct tn__keeper *keeper, tn_time sent, tn_time until)
+ * over. `outwaits`: go on after `until` while the server is healthy. */
+static enum tn__keeper_outcome read_session(struct tn__keeper *keeper, tn_time sent, tn_time until,
+                                            bool outwaits)
 {
     char text[8192];
     struct tn__http *session = &keeper->session;
+    tn_time silence = tn__clock_now() + SILENCE_NS;
     for (;;) {
-        tn_time silence = tn__clock_now() + SILENCE_NS;
         int result = tn__http_line(session, text, sizeof(text), silence < until ? silence : until);
+        if (result == TN_ERROR_TIMEOUT && outwaits && until < silence && is_healthy(keeper)) {
+            until = tn__clock_now() + keeper->tool->timeout;
+            continue;
+        }
         if (result == TN_ERROR_TIMEOUT) {
             return undecided(keeper);
         }
@@ -199,6 +226,7 @@ static enum tn__keeper_outcome read_session(struct tn__keeper *keeper, tn_time s
             return ended ? tn__keeper_broken(keeper, TN_ERROR_CLOSED, why)
                          : tn__keeper_broken(keeper, result, session->why);
         }
+        silence = tn__clock_now() + SILENCE_NS;
         json_t *line = json_loads(text, 0, NULL);
         const char *event = tn__tool_text(line, "event", "");
         enum tn__keeper_outcome outcome = TN_WAIT_ELSEWHERE;
@@ -263,10 +291,15 @@ static enum tn__keeper_outcome ask(struct tn__keeper *keeper, tn_time wait, tn_t
     }
     if (head.status == 200 && !keeper->detached) {
         bool long_wait = wait == SESSION_WAIT_NS;
+        /* If tries collide, the members need a lease time more to decide, and the server limits
+         * that. The holder of a lock that moves has no such time. */
+        bool outwaits = wait == 0 && keeper->state != TN_KEEPER_LOCKED &&
+                        !tn__flag_given(&keeper->tool->options, "timeout");
         return read_session(keeper, head.sent,
                             wait == 0   ? answer_by
                             : long_wait ? TN_TIME_NEVER
-                                        : tn__clock_now() + wait + LAST_WORD_NS);
+                                        : tn__clock_now() + wait + LAST_WORD_NS,
+                            outwaits);
     }
     result = tn__http_rest(session, tn__clock_now() + keeper->tool->timeout, &head);
     if (result != TN_OK) {
