@@ -9,11 +9,13 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "locks/lease_clients.h"
 #include "sim/world_internal.h"
 
 #define REQUESTS_ROOM 256U
-#define PLACES 32U /* of clients at one node */
+#define PLACES 32U                                         /* of clients at one node */
+#define SCRIPTED ((uint32_t)(TN_LOCK_SCRIPTED_NAME - 'x')) /* the number of that name */
+
+_Static_assert(SCRIPTED >= TN_LOCK_NAMES_MAX, "no random client uses the name of scripts");
 
 enum state {
     IDLE = 0,
@@ -58,12 +60,13 @@ struct tn__lock_clients {
     struct tn__world *world;
     struct tn__lock_clients_options options;
     uint64_t random;
-    uint64_t tokens[TN_LOCK_NAMES_MAX]; /* the last one of each name */
+    uint64_t tokens[SCRIPTED + 1]; /* the last one of each name */
     struct client clients[TN_LOCK_CLIENTS_MAX];
     struct desk desks[TN_MEMBERS_MAX];
     struct gift gifts[GIFTS_MAX];
     uint32_t gifts_count; /* ever given; the newest ones are kept */
     bool is_stopped;
+    struct tn__lock_listener listener; /* of scripted clients */
 };
 
 static uint64_t below(struct tn__lock_clients *clients, uint64_t bound)
@@ -85,7 +88,7 @@ static void take_time(struct tn__lock_clients *clients, struct client *client, t
     tn_time until = client->sent + (clients->options.overstays != 0 ? 2 : 1) * real;
     client->until = until > client->until ? until : client->until;
     tn_time now = clients->world->now;
-    for (uint32_t i = 0; i < clients->options.count && client->until > now; i++) {
+    for (uint32_t i = 0; i < TN_LOCK_CLIENTS_MAX && client->until > now; i++) {
         const struct client *other = &clients->clients[i];
         if (other != client && other->name == client->name && other->until > now) {
             tn__world_object(clients->world, client->process, "lock.C1",
@@ -119,6 +122,10 @@ static void take_answer(struct tn__lock_clients *clients, const struct tn__clien
     } else if (answer->kind != TN__CLIENT_LEAVING) {
         /* It may act until its time is over all the same. */
         client->state = client->token != 0 && client->state == WAITING ? MOVING : IDLE;
+    }
+    if (client->name == SCRIPTED) {
+        clients->listener.answered(clients->listener.context, (uint32_t)(client - clients->clients),
+                                   answer);
     }
 }
 
@@ -199,6 +206,10 @@ static void see(void *context, const struct tn__sight *sight)
         plan_timer(clients, sight->process);
     } else if (sight->kind == TN_SIGHT_LEASE) {
         struct tn__lease_clients_output output;
+        if (sight->lease->kind == TN_NOTICE_OPENED &&
+            sight->lease->name[0] == TN_LOCK_SCRIPTED_NAME) {
+            clients->listener.opened(clients->listener.context);
+        }
         tn__lease_clients_notice(desk->queue, sight->lease, sight->local, &output);
         take_output(clients, sight->process, &output);
     }
@@ -221,6 +232,7 @@ static void ask(struct tn__lock_clients *clients, struct client *client, tn_time
     client->state = WAITING;
     uint64_t secret = tn__random_next(&clients->random);
     client->request = is_new ? secret | 1 : client->request;
+    bool has_priority = is_new && client->name != SCRIPTED && below(clients, 5) == 0;
     struct tn__client_acquire call = {
         .cookie = (uint64_t)client->calls * TN_LOCK_CLIENTS_MAX + number,
         .now = tn__world_local(world, process),
@@ -229,7 +241,7 @@ static void ask(struct tn__lock_clients *clients, struct client *client, tn_time
         .secret = {.high = number + 1, .low = secret},
         .client = number + 1,
         .request = client->request,
-        .priority = is_new && below(clients, 5) == 0 ? (uint8_t)below(clients, 3) : 0,
+        .priority = has_priority ? (uint8_t)below(clients, 3) : 0,
         .name_bytes = 1,
         .client_bytes = 1,
         .request_bytes = sizeof(client->request),
@@ -245,7 +257,8 @@ static void ask(struct tn__lock_clients *clients, struct client *client, tn_time
     struct tn__lease_clients_output output;
     if (tn__lease_clients_acquire(clients->desks[process].queue, &call, &place, &refused,
                                   &output) != TN__CLIENT_OK) {
-        client->state = is_new ? IDLE : MOVING;
+        refused.kind = TN__CLIENT_FAILED;
+        take_answer(clients, &refused);
     }
     client->lock = place.lock;
     take_output(clients, process, &output);
@@ -388,6 +401,9 @@ struct tn__lock_clients *tn__lock_clients_new(struct tn__world *world,
     clients->options = *options;
     clients->random = options->seed;
     uint32_t rho = world->options.lease.drift_ppm;
+    for (uint32_t i = options->count; i < TN_LOCK_CLIENTS_MAX; i++) {
+        clients->clients[i].rate_ppm = 1000000;
+    }
     for (uint32_t i = 0; i < options->count; i++) {
         clients->clients[i].rate_ppm = 1000000 - rho + (uint32_t)below(clients, 2ULL * rho + 1);
         tn__world_wake(world, world->now + below(clients, options->think_ns), step, clients, i);
@@ -409,4 +425,31 @@ void tn__lock_clients_free(struct tn__lock_clients *clients)
 void tn__lock_clients_stop(struct tn__lock_clients *clients)
 {
     clients->is_stopped = true;
+}
+
+/* ---- Scripts --------------------------------------------------------------------------------- */
+
+void tn__lock_clients_listen(struct tn__lock_clients *clients,
+                             const struct tn__lock_listener *listener)
+{
+    clients->listener = *listener;
+}
+
+void tn__lock_clients_acquire(struct tn__lock_clients *clients, uint32_t number, uint32_t process,
+                              tn_time wait_ns, tn_time ttl_ns)
+{
+    tn_assert(clients->is_stopped && clients->listener.answered != NULL &&
+              number < TN_LOCK_CLIENTS_MAX);
+    struct client *client = &clients->clients[number];
+    client->process = process;
+    client->name = SCRIPTED;
+    client->until = client->token = 0;
+    tn__lease_clients_use_time(clients->desks[process].queue, 0,
+                               clients->world->processes[process].replica->lease_ns[0]);
+    ask(clients, client, wait_ns, ttl_ns);
+}
+
+void tn__lock_clients_leave(struct tn__lock_clients *clients, uint32_t number)
+{
+    leave(clients, &clients->clients[number], false);
 }

@@ -17,10 +17,12 @@
 #ifndef TN_SIM_LOCK_CLIENTS_H
 #define TN_SIM_LOCK_CLIENTS_H
 
+#include "locks/lease_clients.h"
 #include "sim/world.h"
 
 #define TN_LOCK_CLIENTS_MAX 16U
 #define TN_LOCK_NAMES_MAX 2U
+#define TN_LOCK_SCRIPTED_NAME 'z' /* the random clients use the letters before it */
 
 struct tn__lock_clients_options {
     uint64_t seed;
@@ -40,5 +42,23 @@ void tn__lock_clients_free(struct tn__lock_clients *clients);
 
 /* No client asks for anything any more. */
 void tn__lock_clients_stop(struct tn__lock_clients *clients);
+
+/* After the stop a script may drive the clients (lock_trials.h). They lock TN_LOCK_SCRIPTED_NAME,
+ * and are judged as before. The listener's functions must not call those below. */
+struct tn__lock_listener {
+    void *context;
+    void (*answered)(void *context, uint32_t client, const struct tn__client_answer *answer);
+    void (*opened)(void *context); /* a node has begun a tenure of that name */
+};
+
+void tn__lock_clients_listen(struct tn__lock_clients *clients,
+                             const struct tn__lock_listener *listener);
+
+/* The client asks a process that runs. wait_ns 0: it tries once. */
+void tn__lock_clients_acquire(struct tn__lock_clients *clients, uint32_t client, uint32_t process,
+                              tn_time wait_ns, tn_time ttl_ns);
+
+/* The client releases its lock, or gives up its wait. */
+void tn__lock_clients_leave(struct tn__lock_clients *clients, uint32_t client);
 
 #endif

@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/random.h"
+#include "sim/lock_trials.h"
 #include "sim/members_judge.h"
 
 #define EVENTS_MAX_DEFAULT 20000U
@@ -26,6 +27,7 @@ struct tn__simulation {
     struct tn__members_judge *members;
     struct tn__faults *faults;
     struct tn__lock_clients *locks;
+    struct tn__lock_trials *lock_trials;
     struct tn__log_clients *clients;
     struct tn__service_judge *service;
     struct tn__service_clients *callers;
@@ -175,6 +177,24 @@ static void await_steadiness(struct tn__simulation *simulation)
         tn__world_object(simulation->world, TN_WORLD_NONE, "steady",
                          "owners change although nothing is wrong");
     }
+}
+
+static void try_locks(struct tn__simulation *simulation)
+{
+    const struct tn__swarm *swarm = &simulation->swarm;
+    if (has_failed(simulation) || swarm->locks.count == 0) {
+        return;
+    }
+    const struct tn__lock_trials_options options = {
+        .seed = swarm->locks.seed,
+        .delay_ns = swarm->faults.delay_ns / 2 * 3 + 1,
+        .jitter_ns = swarm->faults.delay_ns,
+        .lease_ns = stretched(simulation, table_of(simulation)->acceptor_ns)};
+    simulation->lock_trials = tn__lock_trials_new(simulation->world, simulation->locks, &options);
+    tn__lock_trials_alone(simulation->lock_trials);
+    tn__lock_trials_race(simulation->lock_trials);
+    tn__lock_trials_race(simulation->lock_trials);
+    tn__lock_trials_queue(simulation->lock_trials);
 }
 
 static bool are_settled(const struct tn__simulation *simulation)
@@ -480,6 +500,7 @@ static void run_calm(struct tn__simulation *simulation)
     come_to_rest(simulation, "liveness", "converged");
     await_owners(simulation, "liveness");
     await_steadiness(simulation);
+    try_locks(simulation);
     if (simulation->swarm.world.store != 0) {
         run_trial(simulation);
     }
@@ -561,6 +582,7 @@ void tn__simulation_run(const struct tn__simulation_request *request,
     tn__log_judge_free(simulation.logs);
     tn__faults_free(simulation.faults);
     tn__lock_clients_free(simulation.locks);
+    free(simulation.lock_trials);
     free(simulation.clients);
     tn__service_judge_free(simulation.service);
     free(simulation.callers);

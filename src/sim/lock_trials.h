@@ -1,0 +1,46 @@
+/* Trials of what locks promise while nothing fails: one winner, turns, and no needless wait.
+ *
+ * A trial drives the clients of lock_clients.h on a name that no other client uses, and runs the
+ * world until they have their answers. It judges only by these answers, by the notices that open a
+ * tenure, and by real time.
+ *
+ *   lock.winner  several clients try a free name once: exactly one gets it
+ *   lock.held    a client is told "held" only if a member has won the name during the trial
+ *   lock.turns   while clients take a name again and again, each one gets its turn, and a member
+ *                that waits is overtaken only a few times by each other member
+ *   lock.fast    a name that no other client wants is granted after two round trips, also when a
+ *                client of another member has tried it or waited for it before
+ *   lock.wait    a wait for a name that stays held ends at its limit, with a timeout
+ *
+ * Relies on: all voters run, no frame is lost, and the random clients have been stopped. */
+#ifndef TN_SIM_LOCK_TRIALS_H
+#define TN_SIM_LOCK_TRIALS_H
+
+#include "sim/lock_clients.h"
+
+struct tn__lock_trials_options {
+    uint64_t seed;
+    tn_time delay_ns; /* the longest time that a frame travels */
+    /* How much sooner another frame may arrive. A trial waits so long after a release, so that no
+     * later frame overtakes it. */
+    tn_time jitter_ns;
+    tn_time lease_ns; /* the longest real time for which a vote excludes other members */
+};
+
+struct tn__lock_trials; /* Opaque. */
+
+/* The trials get the answers of the clients from now on. Give them back with free(). */
+struct tn__lock_trials *tn__lock_trials_new(struct tn__world *world,
+                                            struct tn__lock_clients *clients,
+                                            const struct tn__lock_trials_options *options);
+
+/* lock.fast, lock.wait */
+void tn__lock_trials_alone(struct tn__lock_trials *trials);
+
+/* lock.winner, lock.held */
+void tn__lock_trials_race(struct tn__lock_trials *trials);
+
+/* lock.turns */
+void tn__lock_trials_queue(struct tn__lock_trials *trials);
+
+#endif
