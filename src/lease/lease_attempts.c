@@ -233,6 +233,11 @@ static void lease_activated(struct tn__lease_turn *turn, uint32_t table,
     tn_assert(proposer->phase == TN__LEASE_IDLE);
     tn_assert(tn_ballot_node(proposer->active) == tn__lease_self(lease));
 
+    struct tn__lease_learner *learner =
+        opened ? tn__lease_table_learner(place, contender->name) : NULL;
+    if (learner != NULL) { /* L1: the former owner may have sent no release (H4) */
+        *learner = (struct tn__lease_learner){0};
+    }
     contender->failures = 0;
     contender->held = 0;
     contender->passed_to = 0;
@@ -240,10 +245,6 @@ static void lease_activated(struct tn__lease_turn *turn, uint32_t table,
     lease->counters.renewals += !opened;
     if (opened) { /* M1: a new epoch; standing of an older one counts no more */
         contender->epoch = lease->counters.tenures;
-        struct tn__lease_learner *learner = tn__lease_table_learner(place, contender->name);
-        if (learner != NULL) { /* L1: the former owner may have sent no release (H4) */
-            *learner = (struct tn__lease_learner){0};
-        }
     }
     struct tn_notice *notice =
         tn__lease_notify(turn, table, contender->name,

@@ -58,11 +58,29 @@ static bool expects_other_owner(const struct tn__lease_turn *turn, uint32_t tabl
            tn_ballot_node(acceptor->accepted) != tn__lease_self(turn->lease);
 }
 
+/* J3: a member that does not vote makes no attempts. The announcement is all that it can know. */
+static void report_announced(struct tn__lease_turn *turn, uint32_t table, uint32_t slot)
+{
+    const struct tn__lease_learner *learner =
+        tn__lease_table_learner(tn__lease_table_at(turn->lease, table), slot);
+    if (learner != NULL) {
+        struct tn_notice *notice = tn__lease_notify(turn, table, slot, TN_NOTICE_FAILED);
+        notice->reason = TN_REASON_HELD;
+        notice->node = tn_ballot_node(learner->lease);
+        notice->ballot = learner->lease;
+        notice->remaining = learner->until - turn->now;
+    }
+}
+
 bool tn__lease_refusals_probe(struct tn__lease_turn *turn, uint32_t table,
                               struct tn__lease_contender *contender)
 {
     if (contender->proposer.lease_deadline != 0 ||
         !expects_other_owner(turn, table, contender->name)) {
+        return false;
+    }
+    if ((turn->lease->change.newest.voters & tn__member_bit(turn->lease->self)) == 0) {
+        report_announced(turn, table, contender->name);
         return false;
     }
     contender->stand_back_until = 0; /* H1: the successor has had its head start */

@@ -23,7 +23,8 @@ bool tn__lease_refusals_confirm(const struct tn__lease_turn *turn, uint32_t tabl
                                 const struct tn__lease_contender *contender);
 
 /* A try needs a confirmed owner. If this node expects one, the contender's next attempt is due now,
- * or as soon as the one in flight has failed without confirming it. Returns true then. */
+ * or as soon as the one in flight has failed without confirming it. Returns true then. A member
+ * that does not vote reports the announced owner instead. */
 bool tn__lease_refusals_probe(struct tn__lease_turn *turn, uint32_t table,
                               struct tn__lease_contender *contender);
 

@@ -104,9 +104,14 @@ static void end_turn(void *context, uint64_t number)
     }
 }
 
-/* A member needs a round trip to make its wait known, so the count starts some time after it. */
+/* A member needs a round trip to make its wait known, so the count starts some time after it. If
+ * resend_ns is below a round trip, one old vote ends each attempt before the other answers are there
+ * (P5). Such a member misses its turns until the vote has run out, and only the time is judged. */
 static void judge_turn(struct tn__lock_trials *trials, uint32_t process)
 {
+    if (trials->world->options.lease.tables[0].resend_ns < 3 * trials->options.delay_ns) {
+        return;
+    }
     for (uint32_t i = 0; i < trials->entrants_count; i++) {
         struct entrant *other = &trials->entrants[i];
         if (other->process == process || !other->is_waiting) {

@@ -177,6 +177,23 @@ static void L2_a_try_gets_a_name_whose_release_its_member_has_missed(void **stat
     world_free(world);
 }
 
+static void L2_a_member_that_does_not_vote_answers_a_try_with_the_announced_owner(void **state)
+{
+    (void)state;
+    struct lease_world *world = three(TN_OBSERVE_ONLINE);
+    const struct tn_request without_third = {
+        .kind = TN_REQUEST_VOTERS, .configuration = 2, .voters = 3};
+    for (uint32_t node = 0; node < 3; node++) {
+        world_submit(world, node, &without_third);
+    }
+    world_run(world, world->now + D_P);
+    in_turn(world, 0, TN_REQUEST_ACQUIRE, 0);
+    submit(world, 2, TN_REQUEST_ACQUIRE, TN_TURN_TRY, 0);
+    const struct tn_notice *failed = world_last(world, 2, TN_NOTICE_FAILED);
+    assert_true(failed != NULL && failed->reason == TN_REASON_HELD && failed->node == 1);
+    world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -189,6 +206,7 @@ int main(void)
         cmocka_unit_test(L2_a_vote_for_an_attempt_that_has_lost_shows_no_owner),
         cmocka_unit_test(L2_a_try_finds_the_owner_at_once_and_does_not_unseat_it),
         cmocka_unit_test(L2_a_try_gets_a_name_whose_release_its_member_has_missed),
+        cmocka_unit_test(L2_a_member_that_does_not_vote_answers_a_try_with_the_announced_owner),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
