@@ -13,6 +13,7 @@
 #include "base/random.h"
 #include "lease/lease_machine.h"
 #include "lease/lease_refusals.h"
+#include "lease/lease_turns.h"
 #include "lease/quorum.h"
 
 #define FAILURES_WIDEN_MAX 4U
@@ -369,6 +370,9 @@ void tn__lease_on_answer(struct tn__lease_turn *turn, const struct tn_message *m
         break;
     case TN__LEASE_ABANDONED:
         attempt_failed(turn, message->table, contender, reason_of(message), message->lease);
+        if (message->kind == TN_MESSAGE_REFUSED) { /* H5: to the others its Accept ended its wait */
+            tn__lease_turns_announce(turn, message->table, contender);
+        }
         break;
     }
 }

@@ -131,6 +131,23 @@ static void H5_a_waiter_does_not_outbid_an_attempt_that_came_first(void **state)
     world_free(world);
 }
 
+static void H5_a_member_whose_accept_was_refused_still_gets_its_turn(void **state)
+{
+    (void)state;
+    struct lease_world *world = three(TN_OBSERVE_ONLINE);
+    submit(world, 0, TN_REQUEST_ACQUIRE, TN_TURN_WAIT, 0);
+    submit(world, 1, TN_REQUEST_ACQUIRE, TN_TURN_WAIT, 0);
+    deliver_to(world, 1, 0);
+    deliver_to(world, 0, 2);
+    deliver_to(world, 2, 0);
+    deliver_to(world, 1, 2);
+    world_run(world, world->now);
+    assert_true(world_owns(world, 1, NAME));
+    in_turn(world, 1, TN_REQUEST_REOPEN, 0);
+    assert_true(world_owns(world, 0, NAME));
+    world_free(world);
+}
+
 static void L2_a_vote_for_an_attempt_that_has_lost_shows_no_owner(void **state)
 {
     (void)state;
@@ -203,6 +220,7 @@ int main(void)
         cmocka_unit_test(H5_a_member_that_has_given_up_gets_no_turn),
         cmocka_unit_test(H5_a_waiter_that_has_crashed_costs_one_stand_back),
         cmocka_unit_test(H5_a_waiter_does_not_outbid_an_attempt_that_came_first),
+        cmocka_unit_test(H5_a_member_whose_accept_was_refused_still_gets_its_turn),
         cmocka_unit_test(L2_a_vote_for_an_attempt_that_has_lost_shows_no_owner),
         cmocka_unit_test(L2_a_try_finds_the_owner_at_once_and_does_not_unseat_it),
         cmocka_unit_test(L2_a_try_gets_a_name_whose_release_its_member_has_missed),
