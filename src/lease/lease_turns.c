@@ -9,7 +9,7 @@ bool tn__lease_turns_is_hint(const struct tn_message *message)
            message->ballot.counter == tn_ballot_node(message->ballot);
 }
 
-static tn_member_set other_members(const struct tn_lease *lease)
+static tn_member_set hint_receivers(const struct tn_lease *lease)
 {
     return tn__members_all(lease->members_count) & ~tn__member_bit(lease->self);
 }
@@ -41,7 +41,7 @@ static void announce_to(struct tn__lease_turn *turn, uint32_t table,
 void tn__lease_turns_announce(struct tn__lease_turn *turn, uint32_t table,
                               const struct tn__lease_contender *contender)
 {
-    announce_to(turn, table, contender, other_members(turn->lease));
+    announce_to(turn, table, contender, hint_receivers(turn->lease));
 }
 
 bool tn__lease_turns_is_second(const struct tn__lease_turn *turn, uint32_t table,
@@ -61,7 +61,7 @@ bool tn__lease_turns_is_second(const struct tn__lease_turn *turn, uint32_t table
 void tn__lease_turns_withdraw(struct tn__lease_turn *turn, uint32_t table,
                               const struct tn__lease_contender *contender)
 {
-    tn_member_set to = other_members(turn->lease);
+    tn_member_set to = hint_receivers(turn->lease);
     if (to != 0 && contender->proposer.phase == TN__LEASE_IDLE &&
         contender->proposer.lease_deadline == 0) {
         (void)send_hint(turn, table, contender->name, TN_MESSAGE_RELEASE, to);
