@@ -14,6 +14,7 @@
 #ifndef TENURE_EVENT_H
 #define TENURE_EVENT_H
 
+#include <tenure/export.h>
 #include <tenure/types.h>
 
 #ifdef __cplusplus
@@ -76,7 +77,7 @@ struct tn_record {
     /* A4: the restart wait of each table, for the next start; 0: there is no such table. After a
      * change of the durations it is the longer of the old and the new one, until that time has
      * passed once. */
-    union {
+    TN_EXTENSION union {
         tn_time restart_wait_ns[TN_TABLES_MAX];
         tn_time quarantine_ns[TN_TABLES_MAX]; /* its former name */
     };

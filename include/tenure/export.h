@@ -8,4 +8,11 @@
 #define TN_EXPORT
 #endif
 
+/* Marks an anonymous union, so that it compiles as C99 and as C++ with -Wpedantic. */
+#if defined(__GNUC__)
+#define TN_EXTENSION __extension__
+#else
+#define TN_EXTENSION
+#endif
+
 #endif

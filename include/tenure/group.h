@@ -98,7 +98,7 @@ struct tn_group_options {
     /* For a single node with a damaged log. 1: continue with the part of the log that can be read.
      * The last committed values may be missing, and this cannot always be detected. Clients with
      * once-only ids may need new ids. [0: the group opens, but commits nothing new] */
-    union {
+    TN_EXTENSION union {
         uint32_t accept_loss;
         TN_FORMER_GROUP_OPTIONS
     };
@@ -334,7 +334,7 @@ struct tn_group_status {
     uint64_t checkpoint_bytes;    /* of its file */
     uint64_t log_bytes;           /* executed since: a restart executes so much again */
     uint32_t checkpoint_obstacle; /* enum tn_checkpoint_obstacle */
-    union {
+    TN_EXTENSION union {
         uint32_t halt;     /* enum tn_halt */
         uint32_t reserved; /* an earlier name */
     };

@@ -42,7 +42,7 @@ struct tn_lease_table_options {
     tn_time acceptor_ns;
     /* The restart wait (D_Q): how long a node does not vote after a restart.
      * [tn_lease_exclusion_ns(), the least that is safe (T3)] */
-    union {
+    TN_EXTENSION union {
         tn_time restart_wait_ns;
         tn_time quarantine_ns; /* its former name */
     };
@@ -70,7 +70,7 @@ struct tn_lease_options {
     uint64_t ceiling;       /* F1: the ceiling from the node file. */
     /* A4: the restart wait of each table, from the last record in the node file; 0: none. After a
      * change of durations, the node waits for the longer of the old and the new time. */
-    union {
+    TN_EXTENSION union {
         tn_time former_restart_wait_ns[TN_TABLES_MAX];
         tn_time former_quarantine_ns[TN_TABLES_MAX]; /* its former name */
     };
@@ -170,7 +170,7 @@ TN_SIZED bool tn_lease_next(const struct tn_lease *lease, uint32_t table, uint32
 struct tn_lease_counters {
 #define TN_LEASE_COUNTER_FIELD(name, sentence) uint64_t name;
 #define TN_LEASE_COUNTER_WAITING(name, sentence)                                                   \
-    union {                                                                                        \
+    TN_EXTENSION union {                                                                           \
         uint64_t name;                                                                             \
         uint64_t quarantined; /* its former name */                                                \
     };
@@ -191,7 +191,7 @@ struct tn_lease_status {
     tn_member_set voters;   /* of the newest version, by place */
     uint32_t reserved;
     /* A4: the end of the longest restart wait, on this node's clock. */
-    union {
+    TN_EXTENSION union {
         tn_time restart_wait_end;
         tn_time quarantine_end; /* its former name */
     };

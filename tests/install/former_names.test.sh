@@ -45,7 +45,7 @@ int main(void)
     return errors == 1 && group.accept_loss == 0 && group.on_notice == NULL ? 0 : 1;
 }
 END
-echo "1..2"
+echo "1..6"
 number=0
 for compiler in "gcc -x c -std=c17" "g++ -x c++ -std=c++17"; do
     number=$((number + 1))
@@ -55,5 +55,20 @@ for compiler in "gcc -x c -std=c17" "g++ -x c++ -std=c++17"; do
         echo "ok $number - former_names_as_${words[2]}"
     else
         echo "not ok $number - former_names_as_${words[2]}"
+    fi
+done
+
+# The anonymous unions of these names must not stop a strict build.
+for compiler in "gcc -x c -std=c99" "clang -x c -std=c99" "g++ -x c++ -std=c++11" \
+    "clang++ -x c++ -std=c++11"; do
+    number=$((number + 1))
+    read -ra words <<<"$compiler"
+    if ! command -v "${words[0]}" >/dev/null; then
+        echo "ok $number - strict_build_with_${words[0]} # SKIP it is not installed"
+    elif "${words[@]}" -Wall -Wextra -Wpedantic -Werror -Iinclude -fsyntax-only - \
+        <<<"#include <tenure/tenure.h>"; then
+        echo "ok $number - strict_build_with_${words[0]}"
+    else
+        echo "not ok $number - strict_build_with_${words[0]}"
     fi
 done
