@@ -73,21 +73,25 @@ struct tn_leader_change {
 
 struct tn_group_options {
     uint32_t id; /* 0 to 65533, unique within the node. The two ids above belong to tenure */
-    /* enum tn_log_mode. The same at all members, and at each opening. Members do not compare it. If
-     * it differs, the group can stall. [LEASED] */
+    /* enum tn_log_mode. The group records it together with `window_slots`: see there. [LEASED] */
     uint32_t mode;
     /* LEASED: the lease table for the leader's election. The leader is the owner of the name
      * "log/ID". An operator can hand it over to another member. The old leader then waits for two
-     * lease times before it is a candidate again. [the node's last table] */
+     * lease times before it is a candidate again. Give all members the same table, and change it
+     * only while the group is closed at all of them. From feature level 3 on, a member leads only
+     * if a majority has its table, and members that differ report it. [the node's last table] */
     const char *lease_table;
     const struct tn_state_machine *machines; /* copied; keep `data` until the group is closed */
     uint32_t machines_count;                 /* at most TN_MACHINES_MAX */
-    /* Slots in flight at once (alpha): a power of two, 8 to 16384. It must be the same at all
-     * members, and at each opening: it decides from which slot on a new member votes. Members do
-     * not compare it. If it differs while the members change, they disagree on who votes: the
-     * change may not end, and after two changes committed values can be lost. A group that has a
-     * checkpoint keeps the window and the mode that are in it, and warns if the options differ.
-     * [1024] */
+    /* Slots in flight at once (alpha): a power of two, 8 to 16384. It decides from which slot on a
+     * new member votes. So a group records its window and its mode, and keeps both for ever. A
+     * member with other options uses the recorded ones, and warns.
+     *
+     * A group that is founded at feature level 3 records the options of one founder. An older group
+     * records them at that level, when all members have it open with the same ones. While members
+     * differ, they report who does, and the group's members do not change. Until there is a record
+     * (`log.recorded` in the status), give the same options at each opening: with another window, a
+     * member misreads earlier changes of the members, and committed values can be lost. [1024] */
     uint32_t window_slots;
     uint64_t value_bytes_max; /* of one value that is proposed here. [TN_VALUE_BYTES_DEFAULT] */
     uint32_t waiting_max;     /* proposals that may wait (N6). [4 * window_slots] */
@@ -246,6 +250,8 @@ TN_EXPORT void tn_group_leader(const struct tn_group *group, struct tn_leader *l
  * when your program hands over, closes the group or stops the node. It also ends with the process:
  * if it is killed, another node may lead at once. So `deadline` is for this process alone. Once a
  * program has asked for a `deadline`, an operator's hand-over takes up to one lease time.
+ * From feature level 3 on, a member whose machines are stuck or far behind those of another voter
+ * gives up the lead within three lease times, and is no candidate until it has caught up.
  * `version` and `deadline` may be NULL. */
 TN_EXPORT bool tn_group_is_leader(const struct tn_group *group, uint64_t *version,
                                   tn_time *deadline);
@@ -345,8 +351,16 @@ TN_SIZED int tn_group_status(struct tn_group *group, struct tn_group_status *sta
 
 /* Read the committed value of a slot from the log [not callback]. The function copies up
  * to `capacity` bytes to `bytes`. `count` gets the length of the value, `machine` the id of its
- * machine. Errors: TN_ERROR_NOT_FOUND (not committed at this member yet, or no longer in the log);
- * TN_ERROR_IO; TN_ERROR_DAMAGED; TN_ERROR_WRONG_THREAD. */
+ * machine.
+ *
+ * A value that had no effect is shown as an empty one of TN_MACHINE_NONE: a repeated request, or
+ * one that was refused for its once-only id or its `leader_version`. This member knows that when it
+ * has executed the slot. So for a value with either option the function waits for the execution,
+ * up to 10 s. Limit: a checkpoint of feature level 1 or 2 does not have this knowledge. After a
+ * start from it, each value before it is shown as it was proposed.
+ *
+ * Errors: TN_ERROR_NOT_FOUND (not committed at this member yet, not executed in time, or no longer
+ * in the log); TN_ERROR_IO; TN_ERROR_DAMAGED; TN_ERROR_WRONG_THREAD. */
 TN_EXPORT int tn_group_value(struct tn_group *group, uint64_t slot, void *bytes, size_t capacity,
                              size_t *count, uint32_t *machine);
 
@@ -366,8 +380,9 @@ TN_EXPORT int tn_group_checkpoint(struct tn_group *group, tn_time timeout_ns);
 /* Keep the log from `slot` on, also when a checkpoint is made [any]. This lasts until the next
  * call, or until the group is closed. 0: keep only what the group needs. A program that reads the
  * log with tn_group_value() needs this. It holds the log of this member only. A member that lacks
- * slots which the others have deleted copies a checkpoint, and its log then begins after that one.
- * So hold the log at all members. Errors: TN_ERROR_NOT_FOUND (the log begins later already, and
+ * slots which the others have deleted copies a checkpoint, and its log goes on after that one. The
+ * held slots that it had stay readable while they are held, but it never gets those in between. So
+ * hold the log at all members. Errors: TN_ERROR_NOT_FOUND (the log begins later already, and
  * nothing has changed), TN_ERROR_CLOSED. */
 TN_EXPORT int tn_group_hold(struct tn_group *group, uint64_t slot);
 

@@ -125,7 +125,13 @@ struct tn_log_configuration {
  * slot is governed by the last one whose first_slot is not above it. */
 struct tn_log_configurations {
     uint32_t count;
-    uint32_t reserved;
+    TN_EXTENSION union {
+        /* 1: the log has recorded its window and mode, so they do not come from the options (G7).
+         * The record is a CONFIGURATION with both of them: the one that founds the group, or the
+         * first one of version 0. */
+        uint32_t recorded;
+        uint32_t reserved; /* an earlier name */
+    };
     struct tn_log_configuration list[TN_LOG_CONFIGURATIONS_MAX];
 };
 
@@ -168,6 +174,10 @@ enum tn_log_message_kind {
                               committed */
     TN_LOG_CHECKPOINT_PIECE, /* id; slot: number of the piece; one entry: its bytes; none: it has no
                                 such file */
+    /* G7, S4. Not for the log machine either. count: the sender's settings; slot: the last one that
+     * it has executed, or 0 if it can't lead */
+    TN_LOG_STATUS_QUERY, /* the receiver answers with a STATUS */
+    TN_LOG_STATUS,
     TN_LOG_MESSAGE_KINDS_END,
 };
 
@@ -534,7 +544,10 @@ struct tn_log_status {
     /* The leader: the members that vote now, as their answers to its heartbeats say. 0: this node
      * does not lead. */
     tn_member_set able;
-    uint32_t reserved_last;
+    TN_EXTENSION union {
+        uint32_t recorded;      /* 1: the log has recorded `window_slots` and `mode` (G7) */
+        uint32_t reserved_last; /* an earlier name */
+    };
 };
 
 TN_SIZED void tn_log_status(const struct tn_log *log, tn_time now, struct tn_log_status *status);

@@ -65,4 +65,13 @@
 /* The ranges of a transaction that can write may have any length. */
 #define TN_FEATURE_LONG_ANSWERS 2U
 
+/* A group records its window and its mode, and its members compare them (replica/settings.h). */
+#define TN_FEATURE_GROUP_SETTINGS 3U
+
+/* A member that lags in execution leaves the lead to another one (replica/lag.h). */
+#define TN_FEATURE_LAG_QUERIES 3U
+
+/* A checkpoint has the last slot of each machine, and the slots whose values were skipped. */
+#define TN_FEATURE_CHECKPOINT_SLOTS 3U
+
 #endif

@@ -10,6 +10,7 @@
 
 #include "base/assert.h"
 #include "base/sizes.h"
+#include "log/log_enlarge.h"
 #include "log/log_machine.h"
 
 /* ---- Memory ---------------------------------------------------------------------------------- */
@@ -71,6 +72,50 @@ static void place_rings(struct tn_log *log)
     log->forgets_at = layout.forgets;
     log->forgets_capacity = layout.forgets_capacity;
     tn_assert(log->own.capacity >= log->options.waiting_max);
+}
+
+/* The options with rings for the largest window that the log has shown. */
+static struct tn_log_options enlarged_options(const struct tn_log *log)
+{
+    struct tn_log_options options = log->options;
+    for (uint32_t i = 0; i < log->configurations.count; i++) {
+        tn__log_options_fit_window(&options, log->configurations.list[i].window_slots);
+    }
+    return options;
+}
+
+size_t tn__log_enlarged_size(const struct tn_log *log)
+{
+    const struct tn_log_options options = enlarged_options(log);
+    return options.retain_slots > log->options.retain_slots ? layout_of(&options).end : 0;
+}
+
+/* The rings of slots and proposals use their first `places` only, so they are copied as they are.
+ * The ring of sums uses all of its memory. */
+struct tn_log *tn__log_enlarge(void *memory, const struct tn_log *former)
+{
+    struct tn_log *log = memory;
+    tn_assert(((uintptr_t)memory & (TN_CACHE_LINE_BYTES - 1)) == 0);
+    *log = *former;
+    log->options = enlarged_options(former);
+    log->acceptor.capacity = log->proposer.capacity = log->options.retain_slots;
+    const struct layout from = layout_of(&former->options);
+    const struct layout to = layout_of(&log->options);
+    log->proposals_at = to.proposals;
+    log->sums_at = to.sums;
+    log->own.at = to.own;
+    log->guests.at = to.guests;
+    log->reads.at = to.reads;
+    log->forgets_at = to.forgets;
+    log->forgets_capacity = to.forgets_capacity;
+    memcpy(tn__log_slots(log), tn__log_slots(former), from.proposals - from.slots);
+    memcpy(tn__log_proposals(log), tn__log_proposals(former), from.sums - from.proposals);
+    memcpy(tn__log_part(log, to.own), tn__log_part(former, from.own), from.end - from.own);
+    for (uint64_t slot = 0; slot < 2ULL * log->acceptor.capacity; slot++) {
+        *tn__log_sum(log, slot) = *tn__log_sum(former, slot);
+    }
+    log->deadline = 0; /* more slots may be proposed or fetched now */
+    return log;
 }
 
 static void begin_quietly(struct tn_log *log)
@@ -349,6 +394,8 @@ static void settle(struct tn__log_turn *turn, bool calm)
     enum steadiness steadiness = UNSTEADY;
     if (log->stopped == 0) {
         tn__log_commit(turn);
+    }
+    if (log->stopped == 0) {
         steadiness = calm ? steadiness_of(turn) : UNSTEADY;
         settle_work(turn, steadiness);
         settle_age(log);

@@ -67,6 +67,17 @@ static void commit_one(struct tn__log_turn *turn)
     tn_assert(log->learner.committed <= log->acceptor.highest);
 }
 
+/* G7: the next slot records another window than this member has read the log with. The entry is
+ * written, so the next start finds it. */
+static bool is_next_contradicting(const struct tn_log *log)
+{
+    uint64_t slot = tn__log_committed(log) + 1;
+    const struct tn_log_value *value =
+        &tn__log_slot_at(&log->acceptor, tn__log_slots(log), slot)->value;
+    return value->kind == TN_LOG_VALUE_CONFIGURATION &&
+           tn__log_configuration_contradicts(&log->configurations, slot, value);
+}
+
 void tn__log_commit(struct tn__log_turn *turn)
 {
     struct tn_log *log = turn->log;
@@ -75,6 +86,10 @@ void tn__log_commit(struct tn__log_turn *turn)
     effects->commit_first = effects->entries_count;
     while (effects->commit_count < TN_LOG_RUN_MAX && tn__log_entries_room(turn) > 0 &&
            is_next_committed(log, turn->now)) {
+        if (is_next_contradicting(log)) {
+            tn__log_stop(turn, TN_LOG_REASON_STOPPED);
+            break;
+        }
         commit_one(turn);
         effects->commit_count++;
     }

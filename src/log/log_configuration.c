@@ -68,10 +68,49 @@ static bool is_legal(const struct tn_log_configuration *last, uint64_t slot,
            value->version > last->version && is_sound_configuration(value);
 }
 
+bool tn__log_configuration_is_record(uint64_t slot, const struct tn_log_value *value)
+{
+    uint32_t window = value->window_slots;
+    return value->kind == TN_LOG_VALUE_CONFIGURATION && (slot == 1 || value->version == 0) &&
+           window >= TN__LOG_WINDOW_MIN && window <= TN_LOG_WINDOW_MAX &&
+           (window & (window - 1)) == 0 && value->mode != 0 && value->mode <= TN_LOG_MODE_FREE;
+}
+
+/* In a group that has its members from the options, slot 1 may hold an ordinary change. */
+static bool is_first_record(const struct tn_log_configurations *configurations, uint64_t slot,
+                            const struct tn_log_value *value)
+{
+    const struct tn_log_configuration *last = newest(configurations);
+    return configurations->recorded == 0 && tn__log_configuration_is_record(slot, value) &&
+           (last->voters == TN_LOG_UNFOUNDED || value->version <= last->version);
+}
+
+bool tn__log_configuration_contradicts(const struct tn_log_configurations *configurations,
+                                       uint64_t slot, const struct tn_log_value *value)
+{
+    const struct tn_log_configuration *last = newest(configurations);
+    bool has_changed = last->first_slot > 2; /* the founders govern from slot 1 or 2 on */
+    return is_first_record(configurations, slot, value) && has_changed &&
+           value->window_slots != last->window_slots;
+}
+
+void tn__log_configurations_set(struct tn_log_configurations *configurations, uint32_t window_slots,
+                                uint32_t mode)
+{
+    for (uint32_t i = 0; i < configurations->count; i++) {
+        configurations->list[i].window_slots = window_slots;
+        configurations->list[i].mode = mode;
+    }
+}
+
 bool tn__log_configuration_learn(struct tn_log_configurations *configurations, uint64_t slot,
                                  const struct tn_log_value *value)
 {
     tn_assert(value->kind == TN_LOG_VALUE_CONFIGURATION);
+    if (is_first_record(configurations, slot, value)) { /* G7 */
+        tn__log_configurations_set(configurations, value->window_slots, value->mode);
+        configurations->recorded = 1;
+    }
     const struct tn_log_configuration last = *newest(configurations);
     bool founds = slot == 1 && last.voters == TN_LOG_UNFOUNDED; /* G5 */
     struct tn_log_value survivor = *value;

@@ -7,11 +7,18 @@
  * legal only once the one before it governs (G2), or a smaller window could make it govern before
  * that one. The first configuration of an unfounded group governs at once (G5).
  *
+ * G7: the window decides what each change means, so all members must read the log with the same
+ * one. At first it is that of the options. The *record* is a value that names the window and the
+ * mode of the whole log: slot 1 of an unfounded group, or else the first one of version 0.
+ *
  * Invariants: 1 <= count; first slots and versions rise strictly; no set of voters is empty. */
 #ifndef TN_LOG_LOG_CONFIGURATION_H
 #define TN_LOG_LOG_CONFIGURATION_H
 
 #include <tenure/log.h>
+
+/* The least window that options or a record may name. */
+#define TN__LOG_WINDOW_MIN 8U
 
 void tn__log_configurations_init(struct tn_log_configurations *configurations,
                                  const struct tn_log_configuration *first);
@@ -44,6 +51,18 @@ tn__log_configuration_at(const struct tn_log_configurations *configurations, uin
  * full loses its oldest element, which governs only slots that are long committed. */
 bool tn__log_configuration_learn(struct tn_log_configurations *configurations, uint64_t slot,
                                  const struct tn_log_value *value);
+
+/* G7: is this value a record of the window and the mode? Only the first one in a log counts. */
+bool tn__log_configuration_is_record(uint64_t slot, const struct tn_log_value *value);
+
+/* G7: the value is the record, and changes of the members were read with another window. So the
+ * list may be wrong, and the log must be read again. */
+bool tn__log_configuration_contradicts(const struct tn_log_configurations *configurations,
+                                       uint64_t slot, const struct tn_log_value *value);
+
+/* Give all configurations this window and this mode. */
+void tn__log_configurations_set(struct tn_log_configurations *configurations, uint32_t window_slots,
+                                uint32_t mode);
 
 /* N2: the last slot that may be proposed, the prefix up to `committed` being known: none whose
  * configuration could still be changed by a slot after it. */

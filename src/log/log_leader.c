@@ -89,8 +89,10 @@ void tn__log_stop(struct tn__log_turn *turn, enum tn_log_reason reason)
 static struct tn_log_ballot next_ballot(const struct tn_log *log)
 {
     const struct tn_log_configuration *now = tn__log_now(log);
+    /* G7: a member may have led with a token before it has learned that the group is free. */
+    uint64_t free_token = log->configurations.recorded != 0 ? log->seen.token : 0;
     struct tn_log_ballot ballot = {
-        .token = now->mode == TN_LOG_MODE_LEASED ? log->token : 0, /* N1 */
+        .token = now->mode == TN_LOG_MODE_LEASED ? log->token : free_token, /* N1 */
         .attempt = 1,
         .restart_word = log->options.restart_word,
         .mode_number = now->mode_number,

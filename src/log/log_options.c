@@ -5,9 +5,9 @@
 #include "base/assert.h"
 #include "base/sizes.h"
 #include "base/text.h"
+#include "log/log_configuration.h"
 
 #define WINDOW_SLOTS_DEFAULT 1024U
-#define WINDOW_SLOTS_MIN 8U
 #define RETAIN_SLOTS_MAX (64U * TN_LOG_WINDOW_MAX)
 #define LOG_DRIFT_PPM_DEFAULT 500U
 #define WAITING_MAX_MAX (1U << 24)
@@ -90,7 +90,7 @@ static const char *nodes_fault(const struct tn_log_options *options)
 
 static const char *window_fault(const struct tn_log_options *options)
 {
-    if (!is_power_of_two(options->window_slots) || options->window_slots < WINDOW_SLOTS_MIN ||
+    if (!is_power_of_two(options->window_slots) || options->window_slots < TN__LOG_WINDOW_MIN ||
         options->window_slots > TN_LOG_WINDOW_MAX) {
         return "window_slots must be a power of two from 8 to 16384";
     }

@@ -123,6 +123,7 @@ void tn__own_log_status(const struct tn_log *log, tn_time now, struct tn_log_sta
         .learners = config->learners,
         .age_ns = age_of(log, now),
         .window_slots = config->window_slots,
+        .recorded = log->configurations.recorded,
     };
     for (uint32_t i = 0; i < log->options.nodes_count; i++) {
         if (i != tn__log_self(log) && log->peers[i].committed > status->ahead) {

@@ -174,6 +174,7 @@ static int open_on_loop(struct tn_node *node, void *argument)
         .latest = &group->latest,
         .table = group->mode == TN_LOG_MODE_LEASED ? group->table : -1,
         .priority = (uint8_t)group->priority,
+        .leased_table = (uint8_t)group->table,
         .decides_members = group->id == TN_CLUSTER_GROUP,
         .recovery = &groups->store.recovery,
     };

@@ -12,8 +12,8 @@
 
 #include "base/text.h"
 #include "convert/former_groups.h"
-#include "log/log_configuration.h"
 #include "node/group_name.h"
+#include "node/node_group_settings.h"
 #include "node/node_groups.h"
 #include "os/clock.h"
 
@@ -256,48 +256,17 @@ static int recover(struct tn_group *group, const struct tn_group_options *option
                : error;
 }
 
-/* G2: the window and the mode of a group do not change with the options of a later opening. A
- * checkpoint has both, and so has a group that this process has closed. `known` is NULL without
- * these: then only a promise with a token shows that a lease has led the group. */
-static void keep_window_and_mode(struct tn_group *group, const struct tn_log_configuration *known,
-                                 struct tn_log_ballot promise, struct tn_log_options *log)
+/* G7: the window and the mode of a group do not change with the options of a later opening. */
+static void keep_settings(struct tn_group *group, const struct tn__recovery_group *found,
+                          bool has_checkpoint, struct tn__system_state *state,
+                          struct tn_log_options *log)
 {
-    uint32_t mode = promise.token != 0 ? TN_LOG_MODE_LEASED : log->mode;
-    mode = known != NULL ? known->mode : mode;
-    if (known != NULL && known->window_slots != log->window_slots) {
-        tn__node_log(group->node, TN_LEVEL_WARNING,
-                     "group %u: window_slots is %u, but the group has %u, and keeps that. Give all "
-                     "members the group's value",
-                     group->id, log->window_slots, known->window_slots);
-        log->window_slots = known->window_slots;
-        while (log->retain_slots < 4 * log->window_slots) {
-            log->retain_slots *= 2;
-        }
-    }
-    if (mode != log->mode) {
-        bool is_leased = mode == TN_LOG_MODE_LEASED;
-        tn__node_log(group->node, TN_LEVEL_WARNING,
-                     "group %u: mode is %s, but the group is %s, and stays so. Give all members "
-                     "the group's mode",
-                     group->id, is_leased ? "free" : "leased", is_leased ? "leased" : "free");
-        /* Without its lease the group would have no leader. A lease does a free group no harm. */
-        group->mode = log->mode = TN_LOG_MODE_LEASED;
-    }
-}
-
-/* `state` is that of the checkpoint, or else of an empty log. */
-static void follow_former_openings(struct tn_group *group, const struct tn__recovery_group *found,
-                                   bool has_checkpoint, struct tn__system_state *state,
-                                   struct tn_log_options *log)
-{
-    const struct tn_log_configuration *known = has_checkpoint ? &state->configurations.list[0]
-                                               : found->is_proven
-                                                   ? &found->recovered.configurations.list[0]
-                                                   : NULL;
-    keep_window_and_mode(group, known, found->recovered.promise, log);
-    if (!has_checkpoint) {
-        tn__log_configurations_begin(&state->configurations, log);
-    }
+    const struct tn__settings wanted = {.window_slots = log->window_slots,
+                                        .mode = (uint8_t)log->mode};
+    tn__settings_recover(found, has_checkpoint, state, log);
+    const struct tn__settings kept = {.window_slots = log->window_slots,
+                                      .mode = (uint8_t)log->mode};
+    tn__group_use_settings(group, &wanted, &kept);
 }
 
 int tn__group_recover(struct tn_group *group, const struct tn_group_options *options, char *why,
@@ -317,7 +286,7 @@ int tn__group_recover(struct tn_group *group, const struct tn_group_options *opt
         tn__system_state_init(&state, &tn__node_memory, &log, TN_ONCE_CLIENTS_MAX);
         error = open_checkpoint(group, &state, &from, why, why_size);
         if (error == 0) {
-            follow_former_openings(group, found, from != NULL, &state, &log);
+            keep_settings(group, found, from != NULL, &state, &log);
             error = recover(group, options, &log, &state, from, cursor, why, why_size);
         }
         if (group->executor == NULL) {

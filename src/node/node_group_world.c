@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "base/random.h"
 #include "node/group_name.h"
-#include "node/node_groups.h"
+#include "node/node_group_settings.h"
 #include "node/node_store_fault.h"
 
 /* ---- Records, commits, notices --------------------------------------------------------------- */
@@ -91,6 +91,10 @@ static void log_incident(const struct tn_group *group, const struct tn_log_notic
         [TN_LOG_REASON_DISK_FULL] = "no space for the log: nothing is accepted until there is some",
         [TN_LOG_REASON_DAMAGED] = "its log is damaged: it does not vote until all that it may have "
                                   "held is fetched from the others",
+        [TN_LOG_REASON_STOPPED] =
+            "the next slot records another window_slots than this member has read the log with, "
+            "so it has stopped. Start it again: it then uses the recorded one. If it stops again, "
+            "its checkpoint has the wrong window: replace the member",
     };
     const char *sentence = notice->reason < sizeof(sentences) / sizeof(sentences[0])
                                ? sentences[notice->reason]
@@ -241,6 +245,8 @@ void tn__groups_world(struct tn__replica_world *world)
     world->notify_log = world_notify;
     world->transfer_failed = tn__store_transfer_failed;
     world->stalled = tn__store_stalled;
+    world->differs = tn__group_differs;
+    world->enlarge = tn__group_enlarge;
     world->stray = world_stray;
     world->rekey = world_rekey;
 }

@@ -293,7 +293,7 @@ struct tn_group {
     struct tn__groups *groups;
     struct tn_group *next; /* loop: in groups->first */
     uint32_t id;
-    uint32_t mode;
+    _Atomic uint32_t mode; /* of the options, until the log shows another one */
     uint32_t priority;
     int32_t table; /* LEASED: of the lease */
     uint32_t calls_max;

@@ -440,6 +440,7 @@ void tn__members_begin_leases(const struct tn__roster *roster, uint32_t self,
 /* ---- Foundings (G5) -------------------------------------------------------------------------- */
 
 #define FOUNDING_HEAD_BYTES 16U
+#define FOUNDING_SETTINGS_BYTES 4U
 
 uint32_t tn__founding_write(uint8_t *bytes, const struct tn__roster *roster, const uint32_t *groups,
                             uint32_t count)
@@ -456,18 +457,28 @@ uint32_t tn__founding_write(uint8_t *bytes, const struct tn__roster *roster, con
     return FOUNDING_HEAD_BYTES + 4 * count;
 }
 
+uint32_t tn__founding_add_settings(uint8_t *bytes, uint32_t length, uint32_t window_slots,
+                                   uint32_t mode)
+{
+    _Static_assert(TN_LOG_WINDOW_MAX <= UINT16_MAX, "two bytes");
+    tn_assert(length + FOUNDING_SETTINGS_BYTES <= TN_ROSTER_BYTES_MAX);
+    tn__put_u16(bytes + length, (uint16_t)window_slots);
+    tn__put_u16(bytes + length + 2, (uint16_t)mode);
+    return length + FOUNDING_SETTINGS_BYTES;
+}
+
 /* How many groups this value names; 0: it is no such value. */
 static uint32_t count_groups(const uint8_t *bytes, size_t length)
 {
     bool is_list = length >= FOUNDING_HEAD_BYTES && tn__get_u16(bytes) == 0;
     uint32_t count = is_list ? tn__get_u16(bytes + 2) : 0;
-    return count <= TN_CLUSTER_GROUPS_MAX && length == FOUNDING_HEAD_BYTES + 4 * (size_t)count
-               ? count
-               : 0;
+    size_t keys_end = FOUNDING_HEAD_BYTES + 4 * (size_t)count;
+    bool fits = length == keys_end || length == keys_end + FOUNDING_SETTINGS_BYTES;
+    return count <= TN_CLUSTER_GROUPS_MAX && fits ? count : 0;
 }
 
 static int execute_founding(struct tn__cluster_log *cluster_log, const uint8_t *bytes,
-                            uint32_t count)
+                            size_t length, uint32_t count)
 {
     const struct tn__memory *memory = cluster_log->memory;
     if (tn__get_u32(bytes + 4) < cluster_log->decided) {
@@ -485,6 +496,11 @@ static int execute_founding(struct tn__cluster_log *cluster_log, const uint8_t *
                                       .count = count};
     for (uint32_t i = 0; i < count; i++) {
         founding->groups[i] = tn__get_u32(bytes + FOUNDING_HEAD_BYTES + 4 * (size_t)i);
+    }
+    size_t keys_end = FOUNDING_HEAD_BYTES + 4 * (size_t)count;
+    if (length > keys_end) {
+        founding->window_slots = tn__get_u16(bytes + keys_end);
+        founding->mode = bytes[keys_end + 2];
     }
     while (!atomic_compare_exchange_weak(&cluster_log->foundings, &founding->next, founding)) {
     }
@@ -586,7 +602,7 @@ static int execute_change(void *data, const struct tn_execution *execution)
     const struct tn__memory *memory = cluster_log->memory;
     uint32_t groups = count_groups(execution->bytes, execution->bytes_count);
     if (groups > 0) {
-        return execute_founding(cluster_log, execution->bytes, groups);
+        return execute_founding(cluster_log, execution->bytes, execution->bytes_count, groups);
     }
     if (execution->bytes_count == TN_LEVEL_VALUE_BYTES &&
         tn__get_u32(execution->bytes) == LEVEL_VALUE_MARK) {

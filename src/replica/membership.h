@@ -192,7 +192,8 @@ void tn__members_recover(const struct tn__roster *from, uint32_t place, uint64_t
  *
  * A value is a roster, or a list of new groups and who founds them: 2 bytes zero, the number of
  * groups 2, the version of the newest roster 4, its voters 4, its learners 4, the key of each group
- * 4 (little-endian). A roster never begins with zeros.
+ * 4 (little-endian). From feature level 3 on, the window 2 and the mode 2 of these groups follow
+ * (G7). A roster never begins with zeros.
  *
  * Or it is a feature level (levels.h): 2 bytes zero, 2 bytes 0xff, the version of the roster whose
  * members know the level 4, the level 4. It is void if a newer roster was decided before it (U3).
@@ -217,6 +218,8 @@ struct tn__founding {
     uint32_t version;          /* of the roster that founds them; and its: */
     tn_member_set voters;
     tn_member_set learners;
+    uint16_t window_slots; /* G7: of the groups; 0: each member takes both from its options */
+    uint8_t mode;
     uint32_t count;
     uint32_t groups[]; /* keys */
 };
@@ -251,6 +254,10 @@ void tn__level_value_write(uint8_t bytes[TN_LEVEL_VALUE_BYTES], uint32_t level, 
  * Returns its length. */
 uint32_t tn__founding_write(uint8_t *bytes, const struct tn__roster *roster, const uint32_t *groups,
                             uint32_t count);
+
+/* G7: append the window and the mode of the groups to such a value. Returns its new length. */
+uint32_t tn__founding_add_settings(uint8_t *bytes, uint32_t length, uint32_t window_slots,
+                                   uint32_t mode);
 
 /* Put the foundings since the last call before the older ones in *all, which the caller frees.
  * False: there is none. */

@@ -80,6 +80,7 @@
 #include "replica/proposals.h"
 #include "replica/reads.h"
 #include "replica/recovery.h"
+#include "replica/settings.h"
 #include "replica/stall.h"
 #include "replica/sweep.h"
 
@@ -121,6 +122,11 @@ struct tn__replica_world {
      * TN_STALL_HANDS_OVER. May be NULL. */
     void (*stalled)(void *context, uint32_t group, enum tn__stall_verdict verdict, tn_time waits_ns,
                     tn_node_id successor);
+    /* G7: `member` has stated other settings. 0: the log has, and they count. May be NULL. */
+    void (*differs)(void *context, uint32_t group, tn_node_id member,
+                    const struct tn__settings *own, const struct tn__settings *other);
+    /* G7: move the log machine to so many bytes (log_enlarge.h). NULL: no memory. May be NULL. */
+    struct tn_log *(*enlarge)(void *context, uint32_t group, size_t bytes);
     /* A member has sent a message for a group that is not here. May be NULL. */
     void (*stray)(void *context, uint32_t member, uint32_t group);
     /* The group has no record yet, and has the key `to` from now on (replica_foundings.c). NULL: a
@@ -194,6 +200,7 @@ struct tn__replica_group_options {
     struct tn__latest *latest; /* with an executor: for tn_group_current() */
     int32_t table;             /* the lease table with the lease that leads the group; -1: none */
     uint8_t priority;          /* of this node's requests for the lease (H3) */
+    uint8_t leased_table;      /* with `table` -1: the one to use if the log is recorded as leased */
     /* This group is the cluster log. Its state machine is tn__replica_cluster_machine(). */
     bool decides_members;
     const struct tn__recovery *recovery; /* of all groups; NULL: nothing is known of closed ones */
@@ -232,6 +239,7 @@ struct tn__replica_group {
     uint64_t record;   /* number of the leader record that waits for a slot; 0: none does */
     tn_time record_at; /* when to look if the leader record is executed; NEVER: it is */
     struct tn__stall stall;
+    struct tn__comparison comparison;
 };
 
 struct tn__replica_members {

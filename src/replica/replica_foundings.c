@@ -11,6 +11,9 @@
  *                              |no
  *                              '--> have the cluster log name it, and look again
  *
+ * From feature level 3 on, that slot also names the window and the mode with which its proposer has
+ * opened the group, and slot 1 records them (G7).
+ *
  * Each founder gives slot 1 to its own machine. A member that comes later gets it from another one,
  * as any committed slot (C2). Until then the group has no voters, so nothing can be decided in it.
  * A restart finds slot 1 on the disk. The groups of a converted cluster have no such slot: their
@@ -44,7 +47,9 @@ static void found_group(struct tn__replica_group *group, const struct tn__foundi
                                        .value = {.kind = TN_LOG_VALUE_CONFIGURATION,
                                                  .voters = founding->voters,
                                                  .learners = founding->learners,
-                                                 .version = founding->version}};
+                                                 .version = founding->version,
+                                                 .window_slots = founding->window_slots,
+                                                 .mode = founding->mode}};
     struct tn_log_event event = {.kind = TN_LOG_EVENT_FOUND, .entries = &first, .entries_count = 1};
     tn__replica_event(group->replica, group, &event);
     tn__replica_look(group->replica, group, 0); /* it may lead now */
@@ -82,26 +87,52 @@ static bool is_founder(const struct tn__replica *replica, const struct tn__found
                              founding->version);
 }
 
-/* Have the cluster log name these groups. `are_former`: they begin with the cluster's founders. */
-static void name_groups(struct tn__replica *replica, const uint32_t *groups, uint32_t count,
-                        bool are_former)
+/* The groups that one value of the cluster log names. They have the other fields in common. */
+struct unnamed_groups {
+    uint32_t keys[TN_CLUSTER_GROUPS_MAX];
+    uint32_t count;
+    bool are_former; /* they begin with the cluster's founders */
+    struct tn__settings settings;
+};
+
+/* A group that does not fit in is named by a later value. */
+static void add_unnamed(struct unnamed_groups *unnamed, const struct tn__replica_group *group,
+                        bool is_former)
+{
+    const struct tn__settings *settings = &group->comparison.own;
+    if (unnamed->count == 0) {
+        unnamed->are_former = is_former;
+        unnamed->settings = *settings;
+    }
+    if (unnamed->count < TN_CLUSTER_GROUPS_MAX && is_former == unnamed->are_former &&
+        tn__settings_are_equal(settings, &unnamed->settings)) {
+        unnamed->keys[unnamed->count++] = group->id;
+    }
+}
+
+/* Have the cluster log name these groups. */
+static void name_groups(struct tn__replica *replica, const struct unnamed_groups *unnamed)
 {
     struct tn__roster roster = replica->members.roster;
     const struct tn__members_view view = tn__replica_view(replica);
-    if (tn__quorum_reached(view.connected & roster.voters, roster.voters)) {
-        uint8_t bytes[TN_ENVELOPE_BYTES_MIN + TN_ROSTER_BYTES_MAX];
-        roster.voters = are_former ? 0 : roster.voters;
-        uint32_t length = tn__founding_write(bytes + TN_ENVELOPE_BYTES_MIN, &roster, groups, count);
-        (void)tn__replica_decide(replica, bytes, TN_ENVELOPE_BYTES_MIN + length);
+    if (!tn__quorum_reached(view.connected & roster.voters, roster.voters)) {
+        return;
     }
+    uint8_t bytes[TN_ENVELOPE_BYTES_MIN + TN_ROSTER_BYTES_MAX];
+    uint8_t *value = bytes + TN_ENVELOPE_BYTES_MIN;
+    roster.voters = unnamed->are_former ? 0 : roster.voters;
+    uint32_t length = tn__founding_write(value, &roster, unnamed->keys, unnamed->count);
+    if (!unnamed->are_former && tn__replica_level(replica) >= TN_FEATURE_GROUP_SETTINGS) {
+        length = tn__founding_add_settings(value, length, unnamed->settings.window_slots,
+                                           unnamed->settings.mode);
+    }
+    (void)tn__replica_decide(replica, bytes, TN_ENVELOPE_BYTES_MIN + length);
 }
 
 bool tn__replica_found_groups(struct tn__replica *replica)
 {
     struct tn__replica_members *members = &replica->members;
-    uint32_t unknown[TN_CLUSTER_GROUPS_MAX];
-    uint32_t count = 0;
-    bool are_former = false; /* of the groups in `unknown`; the other kind comes next */
+    struct unnamed_groups unnamed = {0};
     bool all = true;
     if (tn__foundings_take(&members->cluster_log, &members->foundings)) {
         members->proposed_until = 0; /* a value was decided: the next one need not wait */
@@ -116,15 +147,13 @@ bool tn__replica_found_groups(struct tn__replica *replica)
         const struct tn__founding *founding = tn__founding_of(members->foundings, group->id);
         if (founding != NULL && !is_founded(group) && is_founder(replica, founding)) {
             found_group(group, founding);
-        } else if (founding == NULL && count < TN_CLUSTER_GROUPS_MAX &&
-                   (count == 0 || is_former == are_former)) {
-            are_former = is_former;
-            unknown[count++] = group->id;
+        } else if (founding == NULL) {
+            add_unnamed(&unnamed, group, is_former);
         }
         all = all && is_founded(group);
     }
-    if (count > 0) {
-        name_groups(replica, unknown, count, are_former);
+    if (unnamed.count > 0) {
+        name_groups(replica, &unnamed);
     }
     return all;
 }

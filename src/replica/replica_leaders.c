@@ -39,8 +39,9 @@
 #include "base/bytes.h"
 #include "base/crc32c.h"
 #include "base/random.h"
+#include "lease/quorum.h"
 #include "log/log_outrun.h"
-#include "replica/replica.h"
+#include "replica/replica_status.h"
 
 /* ---- Names ----------------------------------------------------------------------------------- */
 
@@ -118,11 +119,17 @@ void tn__replica_look(struct tn__replica *replica, struct tn__replica_group *gro
 }
 
 /* A member that cannot vote or lead must not keep the lease from the others. */
-static bool is_fit(const struct tn__replica *replica, const struct tn__replica_group *group,
-                   tn_time now)
+bool tn__replica_is_fit(const struct tn__replica_group *group)
 {
+    const struct tn__replica *replica = group->replica;
+    const struct tn__comparison *comparison = &group->comparison;
     struct tn_log_status status;
-    tn_log_status(group->log, now, &status);
+    tn_log_status(group->log, replica->now, &status);
+    tn_member_set same_table = status.voters & ~tn__comparison_other_tables(comparison);
+    if (comparison->own.mode != TN_LOG_MODE_LEASED || status.voters == 0 ||
+        !tn__quorum_reached(same_table, status.voters)) {
+        return false; /* G7 */
+    }
     uint32_t self = replica->frames.options.self;
     bool votes = (status.voters >> self & 1U) != 0 &&
                  tn__members_means(&replica->members.roster, self, status.configuration);
@@ -151,7 +158,7 @@ static tn_node_id find_ahead(const struct tn__replica *replica,
     return 0;
 }
 
-/* A full or failed disk has answered, and is_fit() covers it. */
+/* A full or failed disk has answered, and tn__replica_is_fit() covers it. */
 static bool waits_for_disk(const struct tn__replica_group *group)
 {
     return group->line.appended > group->line.durable && group->replica->disk == TN_LOG_DISK_SOUND;
@@ -293,7 +300,7 @@ static void look_at_lease(struct tn__replica *replica, struct tn__replica_group 
     const struct tn_lease_view view = view_lease(group, replica->now, &request);
     tn_node_id faster;
     bool fit = look_at_stall(group, view.owned != 0, &faster) != TN_STALL_STANDS_ASIDE &&
-               is_fit(replica, group, replica->now);
+               tn__replica_is_fit(group);
     request.successor = fit && view.owned != 0 ? find_ahead(replica, group) : 0;
     request.successor = faster != 0 ? faster : request.successor;
     group->look_at = TN_TIME_NEVER;

@@ -12,6 +12,7 @@
 
 #include "base/assert.h"
 #include "base/random.h"
+#include "replica/replica_status.h"
 
 /* ---- Groups ---------------------------------------------------------------------------------- */
 
@@ -174,6 +175,12 @@ int tn__replica_add(struct tn__replica *replica, const struct tn__replica_group_
         .look_at = TN_TIME_NEVER,
         .holders_before = replica->notes->holders_until, /* this group's, or later */
     };
+    struct tn_log_status status;
+    tn_log_status(group->log, now, &status);
+    group->comparison.own = (struct tn__settings){
+        .window_slots = status.window_slots,
+        .mode = (uint8_t)status.mode,
+        .table = options->table >= 0 ? (uint8_t)options->table : options->leased_table};
     if (group->executor != NULL && tn__replica_calls_open(group) != TN_OK) {
         return TN_ERROR_NO_MEMORY;
     }
@@ -320,6 +327,9 @@ static void post_all(struct tn__replica *replica, struct tn__replica_group *grou
         if (message->kind == TN_LOG_HEARTBEAT_ANSWER && group->id == replica->members.group &&
             tn__replica_is_mute(replica)) {
             message->flags |= TN_LOG_FLAG_MUTE;
+        }
+        if (message->kind == TN_LOG_PREPARE) {
+            tn__replica_stamp_prepare(group, message);
         }
         struct tn__outbox_slot *kept;
         tn_member_set now =

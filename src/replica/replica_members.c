@@ -30,7 +30,7 @@
 #include "base/random.h"
 #include "lease/lease_voters.h"
 #include "lease/quorum.h"
-#include "replica/replica.h"
+#include "replica/replica_status.h"
 
 /* Between two looks while something is to be done. */
 #define LOOK_NS (100 * TN_MILLISECOND)
@@ -181,6 +181,7 @@ static void change_place(struct tn__replica *replica, uint32_t place, tn_node_id
     for (uint32_t i = 0; i < replica->groups_count; i++) {
         struct tn__replica_group *group = &replica->groups[replica->order[i]];
         struct tn_log_event event = {.kind = TN_LOG_EVENT_MEMBER, .from = place, .number = id};
+        tn__comparison_forget(&group->comparison, place);
         if (group->presence == TN__GROUP_HERE) {
             tn__replica_event(replica, group, &event);
         }
@@ -291,8 +292,7 @@ void tn__replica_want_cluster_log(struct tn__replica *replica)
     }
 }
 
-/* Propose a value of this node. No caller waits for the result. */
-static void propose_value(struct tn__replica_group *group, const struct tn_log_value *value)
+void tn__replica_propose_value(struct tn__replica_group *group, const struct tn_log_value *value)
 {
     struct tn__replica *replica = group->replica;
     struct tn_log_entry entry = {.value = *value};
@@ -328,7 +328,7 @@ int tn__replica_decide(struct tn__replica *replica, uint8_t *bytes, uint32_t len
     if (value.handle == 0) {
         return TN_ERROR_NO_MEMORY;
     }
-    propose_value(group, &value);
+    tn__replica_propose_value(group, &value);
     members->proposed_until = replica->now + PROPOSAL_NS;
     tn__replica_look_at_members(replica, members->proposed_until);
     return TN_ERROR_BUSY;
@@ -408,13 +408,15 @@ void tn__replica_compare_members(struct tn__replica_group *group)
         return; /* the members are fixed, or a look comes anyway */
     }
     const struct tn_log_configuration newest = newest_of(group);
-    if (!is_of_roster(group->replica, &newest)) {
+    const struct tn__settings *own = &group->comparison.own;
+    if (!is_of_roster(group->replica, &newest) || newest.window_slots != own->window_slots ||
+        newest.mode != own->mode) {
         tn__replica_look_at_members(group->replica, group->replica->now);
     }
 }
 
-/* Have the group follow the roster. True: it does so. */
-static bool follow_roster(struct tn__replica_group *group, bool is_coordinator_now)
+/* Have the group follow the roster, if its members agree (G7). True: it does so. */
+static bool follow_roster(struct tn__replica_group *group, bool is_coordinator_now, bool agree)
 {
     const struct tn__replica *replica = group->replica;
     const struct tn__roster *roster = &replica->members.roster;
@@ -442,11 +444,12 @@ static bool follow_roster(struct tn__replica_group *group, bool is_coordinator_n
         value.version = newest.version;
     }
     /* A damaged voter comes back with the help of the present voters only (W3). */
-    bool may_change = may_lead || tn__quorum_reached(status.able & value.voters, value.voters);
+    bool may_change =
+        may_lead || (agree && tn__quorum_reached(status.able & value.voters, value.voters));
     /* What waits for a leader need not be proposed again. At a leader, proposals of programs may
      * wait all the time. */
     if (in_force && may_change && (leads || (may_lead && status.waiting == 0))) {
-        propose_value(group, &value);
+        tn__replica_propose_value(group, &value);
     }
     return follows && in_force;
 }
@@ -669,15 +672,18 @@ void tn__replica_do_members(struct tn__replica *replica)
     tn__replica_do_levels(replica, coordinates);
     tn_maybe(tn__replica_found_groups(replica)); /* else the group does not follow the roster */
     bool follow = tn__replica_closed_group(replica) == TN_NO_GROUP;
+    bool all_agree = true;
     for (uint32_t i = 0; i < replica->groups_count; i++) {
         struct tn__replica_group *group = &replica->groups[replica->order[i]];
         if (group->presence == TN__GROUP_HERE && group->proposals != NULL) {
-            follow = follow_roster(group, coordinates) && follow;
+            bool agree = tn__replica_follow_settings(group, coordinates);
+            all_agree = all_agree && agree;
+            follow = follow_roster(group, coordinates, agree) && follow;
             tn__replica_look(replica, group, replica->now); /* who has a vote now may lead */
         }
     }
     members->is_followed = follow;
-    if (next_roster(replica, &view, follow, &roster)) {
+    if (next_roster(replica, &view, follow && all_agree, &roster)) {
         (void)tn__replica_propose_members(replica, &roster);
     }
     if (!follow || !is_settled(replica)) {

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "replica/replica_status.h"
 #include "wire/log_codec.h"
 
 /* The payloads of the message that was read go into one block, which the group's list holds, and
@@ -67,6 +68,11 @@ enum tn__frame_fault tn__replica_take_messages(struct tn__replica *replica, uint
             replica->world.stray(replica->world.context, member, message.group);
         }
         message.from = (uint8_t)member;
+        if (group != NULL && message.kind >= TN_LOG_STATUS_QUERY) {
+            tn__replica_take_status(group, &message);
+            counters->log_messages_in += 1;
+            continue;
+        }
         if (group != NULL && message.kind >= TN_LOG_CHECKPOINT_ASK) {
             tn__replica_transfer_message(group, &message, replica->payloads[0],
                                          message.entries_count > 0 ? replica->entries[0].value.bytes
@@ -78,7 +84,7 @@ enum tn__frame_fault tn__replica_take_messages(struct tn__replica *replica, uint
             tn__replica_transfer_message(group, &message, NULL, 0);
         }
         if (group == NULL || !tn__replica_counts(group, member, message.kind) ||
-            !take_payloads(replica, group, message.entries_count)) {
+            !tn__replica_admits(group, &message) || !take_payloads(replica, group, message.entries_count)) {
             counters->log_messages_stray += 1;
             continue;
         }

@@ -62,6 +62,7 @@ static void take_over(struct tn__replica_group *group, const struct tn_log_recov
     if (status.retained == found->committed + 1) {
         tn__replica_drop_log(group, status.retained);
     }
+    tn__replica_compare_members(group);
     tn__replica_look_executed(group);
 }
 

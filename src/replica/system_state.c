@@ -4,8 +4,8 @@
  *   from feature level 2 on: 2^64 - 1, which is no slot; the level
  *   slot, checksum
  *   leader: node, version, token
- *   number of configurations; of each: first slot, voters, learners, version, window, mode, number
- *     of the mode
+ *   number of configurations, + 2^32 if the log has recorded its window and mode (from level 3 on);
+ *     of each: first slot, voters, learners, version, window, mode, number of the mode
  *   from feature level 2 on: the highest id that a program can't choose
  *   number of clients; of each, the one that was idle the longest first: id, sequence, slot, flags
  *     (1: its result is lost; 2: the id is chosen), bytes of the result; then the result */
@@ -44,6 +44,9 @@ void tn__system_state_advance(struct tn__system_state *state, const struct tn_lo
     state->checksum = tn_log_checksum(state->checksum, entry->slot, &entry->value);
     if (entry->value.kind == TN_LOG_VALUE_CONFIGURATION) {
         tn_maybe(tn__log_configuration_learn(&state->configurations, entry->slot, &entry->value));
+        if (state->configurations.recorded != 0 && state->level < TN_FEATURE_GROUP_SETTINGS) {
+            state->level = TN_FEATURE_GROUP_SETTINGS; /* a record has no envelope that says so */
+        }
     }
     if (state->configurations.count > 1) {
         tn__log_configuration_trim(&state->configurations, entry->slot + 1);
@@ -58,6 +61,7 @@ void tn__system_state_advance(struct tn__system_state *state, const struct tn_lo
 #define CLIENT_WORDS 5U
 #define CLIENT_RESULT_LOST 1U
 #define CLIENT_CHOSEN 2U
+#define RECORDED_FLAG (1ULL << 32)
 
 static int write_words(struct tn_checkpoint *to, const uint64_t *words, size_t count)
 {
@@ -67,9 +71,9 @@ static int write_words(struct tn_checkpoint *to, const uint64_t *words, size_t c
 static int save_configurations(const struct tn_log_configurations *configurations,
                                struct tn_checkpoint *to)
 {
-    uint64_t count = configurations->count;
+    uint64_t count = configurations->count | (configurations->recorded != 0 ? RECORDED_FLAG : 0);
     int error = write_words(to, &count, 1);
-    for (uint32_t i = 0; i < count && error == TN_OK; i++) {
+    for (uint32_t i = 0; i < configurations->count && error == TN_OK; i++) {
         const struct tn_log_configuration *one = &configurations->list[i];
         const uint64_t words[CONFIGURATION_WORDS] = {
             one->first_slot,   one->voters, one->learners,   one->version,
@@ -155,6 +159,10 @@ static int load_configurations(struct tn__system_state *state, struct tn_checkpo
     struct tn_log_configurations *configurations = &state->configurations;
     uint64_t count;
     int error = read_words(from, &count, 1);
+    if (error == TN_OK && state->level >= TN_FEATURE_GROUP_SETTINGS) {
+        configurations->recorded = (count & RECORDED_FLAG) != 0;
+        count &= ~RECORDED_FLAG;
+    }
     if (error == TN_OK && (count < 1 || count > TN_LOG_CONFIGURATIONS_MAX)) {
         error = TN_ERROR_DAMAGED;
     }
@@ -264,7 +272,11 @@ static void keep_newer(const struct tn__system_state *state, struct tn__system_s
     }
     const struct tn_log_value first = {
         .kind = TN_LOG_VALUE_CONFIGURATION, .version = 1, .voters = 1};
+    const struct tn_log_configuration kept = found->list[0];
+    uint32_t recorded = found->recorded;
     loaded->configurations = state->configurations;
+    loaded->configurations.recorded = recorded;
+    tn__log_configurations_set(&loaded->configurations, kept.window_slots, kept.mode); /* G7 */
     if (loaded->configurations.list[0].voters == TN_LOG_UNFOUNDED) { /* G5: slot 1 is in it */
         tn_maybe(tn__log_configuration_learn(&loaded->configurations, 1, &first));
         tn__log_configuration_trim(&loaded->configurations, loaded->slot + 1);
@@ -325,6 +337,7 @@ uint64_t tn__system_state_digest(const struct tn__system_state *state)
     digest = tn__random_next(&digest) ^ ((uint64_t)state->level << 32 | state->leader.node);
     digest = tn__random_next(&digest) ^ state->leader.version;
     digest = tn__random_next(&digest) ^ state->leader.token;
+    digest ^= state->configurations.recorded;
     for (uint32_t i = 0; i < state->configurations.count; i++) {
         const struct tn_log_configuration *one = &state->configurations.list[i];
         digest = tn__random_next(&digest) ^ one->first_slot;

@@ -388,6 +388,12 @@ static void see_status(struct tn__log_judge *judge, const struct tn__sight *sigh
         }
         slot->checksum = status.checksum;
     }
+    const struct tn__judged_group *judged = &judge->groups[group];
+    if (judged->recorded_in != 0 && status.committed >= judged->recorded_in &&
+        (status.recorded == 0 || status.window_slots != judged->window_slots ||
+         status.mode != judged->mode)) {
+        BROKEN("G7", "group %u has not the window and the mode of its record", group);
+    }
     uint64_t version = tn__world_leads(judge->world, sight->process, group);
     if (version != 0 && version != judge->groups[group].leader_version) {
         BROKEN("S1", "it leads as version %" PRIu64 ", and version %" PRIu64 " leads", version,
@@ -492,6 +498,7 @@ struct tn__log_judge *tn__log_judge_new(struct tn__world *world)
     }
     for (uint32_t g = 0; g < TN_WORLD_GROUPS_MAX; g++) {
         bool by_options = options->changes == 0 || tn__world_decides_members(options, g);
+        judge->groups[g].window_slots = options->log.window_slots;
         judge->groups[g].configurations_count = 1;
         judge->groups[g].configurations[0] = (struct tn__judged_configuration){
             .from = 1, .version = by_options ? 1 : 0, .voters = options->log.voters};

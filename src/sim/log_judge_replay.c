@@ -167,6 +167,13 @@ static void reconfigure(struct tn__log_judge *judge, struct tn__judged_group *gr
                         uint64_t number, const struct tn_log_value *value)
 {
     struct tn__judged_configuration *last = &group->configurations[group->configurations_count - 1];
+    if (group->recorded_in == 0 && value->window_slots != 0 && value->mode != 0 &&
+        (value->version == 0 || last->version == 0)) { /* G7 */
+        group->recorded_in = number;
+        group->window_slots = value->window_slots;
+        group->mode = value->mode;
+        group->level = TN_FEATURE_GROUP_SETTINGS > group->level ? TN_FEATURE_GROUP_SETTINGS : group->level;
+    }
     if (value->version > last->version && number >= last->from) {
         uint32_t voters = 0; /* a bit for each member id */
         for (uint32_t i = 0; i < TN_WORLD_NODES_MAX; i++) {
@@ -176,7 +183,7 @@ static void reconfigure(struct tn__log_judge *judge, struct tn__judged_group *gr
         }
         tn_assert(group->configurations_count < TN__JUDGED_CONFIGURATIONS_MAX);
         group->configurations[group->configurations_count++] = (struct tn__judged_configuration){
-            .from = number + (last->version == 0 ? 1 : judge->world->options.log.window_slots),
+            .from = number + (last->version == 0 ? 1 : group->window_slots),
             .version = value->version,
             .voters = voters};
     }

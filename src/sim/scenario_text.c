@@ -179,6 +179,8 @@ static const struct {
     [TN_LOG_LEASE_ENDED] = {"ended", ""},
     [TN_LOG_CHECKPOINT_ASK] = {"copy", ""},
     [TN_LOG_CHECKPOINT_PIECE] = {"piece", ""},
+    [TN_LOG_STATUS_QUERY] = {"status-query", ""},
+    [TN_LOG_STATUS] = {"status", ""},
 };
 
 const char *tn__story_kind(const struct tn__world_frame *frame)

@@ -1,0 +1,26 @@
+/* Memory for a window that the options did not name (G7).
+ *
+ * A machine gets its rings once, for the window of its options. If the log records a larger one,
+ * the machine stays safe: it proposes and accepts no slot beyond its rings. But it can't finish
+ * Phase 1 while another member reports such a slot. So its caller moves it to larger memory. */
+#ifndef TN_LOG_LOG_ENLARGE_H
+#define TN_LOG_LOG_ENLARGE_H
+
+#include <tenure/log.h>
+
+/* Raise `retain_slots` of completed options, if it is too small for this window. */
+static inline void tn__log_options_fit_window(struct tn_log_options *options, uint32_t window_slots)
+{
+    while (options->retain_slots < 2 * window_slots) {
+        options->retain_slots *= 2;
+    }
+}
+
+/* How many bytes the machine needs for the window of its log; 0: it has enough. */
+size_t tn__log_enlarged_size(const struct tn_log *log);
+
+/* Copy the machine to `memory`, between two steps. The memory has that size, is all zero, and is
+ * aligned to 64 bytes. The copy takes over all references, and the caller frees `former`. */
+struct tn_log *tn__log_enlarge(void *memory, const struct tn_log *former);
+
+#endif

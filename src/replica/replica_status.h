@@ -1,0 +1,34 @@
+/* The members of a group exchange their status: their settings (settings.h), and how far they have
+ * executed (lag.h). For replica*.c only.
+ *
+ *   a round of the comparison, or a member that is late --> STATUS_QUERY to all others --> STATUS
+ *
+ * Both messages have the same fields, and the receiver uses either. They may be lost, and nothing
+ * of them is written. A group with a record and without a fault sends none. */
+#ifndef TN_REPLICA_REPLICA_STATUS_H
+#define TN_REPLICA_REPLICA_STATUS_H
+
+#include "replica/replica.h"
+
+/* A STATUS_QUERY or a STATUS has come. */
+void tn__replica_take_status(struct tn__replica_group *group, const struct tn_log_message *message);
+
+/* G7: add the own settings to a PREPARE that is about to leave. */
+void tn__replica_stamp_prepare(const struct tn__replica_group *group,
+                               struct tn_log_message *message);
+
+/* G7: may this message reach the log machine? The settings of a PREPARE are noted and removed. */
+bool tn__replica_admits(struct tn__replica_group *group, struct tn_log_message *message);
+
+/* G7: use the recorded settings, compare with the other members, and propose the record when all
+ * agree. `coordinates`: this member acts for a free group without a leader. Returns false while the
+ * members of the group must not change. */
+bool tn__replica_follow_settings(struct tn__replica_group *group, bool coordinates);
+
+/* replica_members.c: propose a value of this node. No caller waits for the result. */
+void tn__replica_propose_value(struct tn__replica_group *group, const struct tn_log_value *value);
+
+/* replica_leaders.c: could this member lead the group now? */
+bool tn__replica_is_fit(const struct tn__replica_group *group);
+
+#endif
