@@ -8,6 +8,9 @@
 #include "node/node_group_settings.h"
 #include "node/node_store_fault.h"
 
+/* Between two warnings that the state machines of a group lag. */
+#define LAG_REPORT_NS (60 * TN_SECOND)
+
 /* ---- Records, commits, notices --------------------------------------------------------------- */
 
 static struct tn__groups *groups_of(void *context)
@@ -71,6 +74,24 @@ static void world_rekey(void *context, uint32_t id, uint32_t to)
     tn_assert(group != NULL);
     group->key = to;
     groups->store.recovery.groups[group->id]->key = to;
+}
+
+static void world_lags(void *context, uint32_t key, tn_node_id ahead)
+{
+    struct tn_group *group = tn__groups_find(groups_of(context), key);
+    char name[TN_MEMBER_NAME_BYTES_MAX + 1];
+    tn_assert(group != NULL); /* it has an executor */
+    if (group->node->now < group->lag_report_at) {
+        return;
+    }
+    group->lag_report_at = group->node->now + LAG_REPORT_NS;
+    tn__node_member_name(group->node, ahead, name);
+    tn__node_log(group->node, TN_LEVEL_WARNING,
+                 "%s: this member has executed slot %llu of %llu, and member %s is ahead. This "
+                 "member does not lead until it has caught up",
+                 tn__group_name(group->id).text,
+                 (unsigned long long)tn__executor_executed(group->executor),
+                 (unsigned long long)tn__executor_committed(group->executor), name);
 }
 
 static void log_incident(const struct tn_group *group, const struct tn_log_notice *notice)
@@ -245,6 +266,7 @@ void tn__groups_world(struct tn__replica_world *world)
     world->notify_log = world_notify;
     world->transfer_failed = tn__store_transfer_failed;
     world->stalled = tn__store_stalled;
+    world->lags = world_lags;
     world->differs = tn__group_differs;
     world->enlarge = tn__group_enlarge;
     world->stray = world_stray;

@@ -71,6 +71,7 @@
 #include "base/span.h"
 #include "replica/crash.h"
 #include "replica/frames.h"
+#include "replica/lag.h"
 #include "replica/latest.h"
 #include "replica/levels.h"
 #include "replica/log_writer.h"
@@ -122,6 +123,8 @@ struct tn__replica_world {
      * TN_STALL_HANDS_OVER. May be NULL. */
     void (*stalled)(void *context, uint32_t group, enum tn__stall_verdict verdict, tn_time waits_ns,
                     tn_node_id successor);
+    /* S4: this member is no candidate from now on, as `ahead` executes faster. May be NULL. */
+    void (*lags)(void *context, uint32_t group, tn_node_id ahead);
     /* G7: `member` has stated other settings. 0: the log has, and they count. May be NULL. */
     void (*differs)(void *context, uint32_t group, tn_node_id member,
                     const struct tn__settings *own, const struct tn__settings *other);
@@ -239,6 +242,7 @@ struct tn__replica_group {
     uint64_t record;   /* number of the leader record that waits for a slot; 0: none does */
     tn_time record_at; /* when to look if the leader record is executed; NEVER: it is */
     struct tn__stall stall;
+    struct tn__lag lag;
     struct tn__comparison comparison;
 };
 

@@ -26,6 +26,7 @@
 #include <tenure/error.h>
 
 #include "base/assert.h"
+#include "replica/replica_status.h"
 
 /* ---- The executor ---------------------------------------------------------------------------- */
 
@@ -50,6 +51,7 @@ void tn__replica_wake_executor(struct tn__replica_group *group, bool is_awaited)
     } else if (group->release_at == TN_TIME_NEVER) {
         group->release_at = replica->now + TN_REPLICA_LOOK_NS;
     }
+    tn__replica_watch_lag(group);
     replica->world.wake(replica->world.context, group->id, is_awaited || group->is_awaited);
 }
 
@@ -454,6 +456,7 @@ tn_time tn__replica_calls_deadline(const struct tn__replica_group *group)
     due = reads < due ? reads : due;
     due = transfer < due ? transfer : due;
     due = executor < due ? executor : due;
+    due = group->lag.check_at != 0 && group->lag.check_at < due ? group->lag.check_at : due;
     due = group->record_at < due ? group->record_at : due;
     return group->release_at < due ? group->release_at : due;
 }
@@ -467,6 +470,9 @@ void tn__replica_calls_timers(struct tn__replica_group *group)
     tn__proposals_timers(group->proposals, now);
     gather(group); /* calls may be gathered again */
     tn__reads_timers(&group->reads, now);
+    if (group->lag.check_at != 0 && group->lag.check_at <= now) {
+        tn__replica_check_lag(group);
+    }
     if (group->record_at <= now) {
         tn__replica_look_at_tenure(group);
     }

@@ -23,7 +23,7 @@
  *
  * A new leader first fetches what it lacks, and commits nothing meanwhile. If it lacks more than a
  * window, it gives the lease to a connected member that has it (E14). So does a leader whose disk
- * hangs (stall.h).
+ * hangs (stall.h). A member whose state machines lag is no candidate (lag.h).
  *
  * R6. While other members hold read leases, the lease of the group must not be released. Each
  * request for a release passes tn__replica_hold_back(). It makes the log machine end the read
@@ -133,7 +133,7 @@ bool tn__replica_is_fit(const struct tn__replica_group *group)
     uint32_t self = replica->frames.options.self;
     bool votes = (status.voters >> self & 1U) != 0 &&
                  tn__members_means(&replica->members.roster, self, status.configuration);
-    return votes && status.state != TN_LOG_STATE_STOPPED && status.state != TN_LOG_STATE_DAMAGED &&
+    return votes && !group->lag.lags && status.state != TN_LOG_STATE_STOPPED && status.state != TN_LOG_STATE_DAMAGED &&
            status.state != TN_LOG_STATE_BEHIND &&
            (group->executor == NULL || tn__executor_halted(group->executor) == TN_HALT_NONE) &&
            (replica->disk != TN_LOG_DISK_FULL ||

@@ -2,6 +2,7 @@
 #include "replica/replica_status.h"
 
 #include "base/assert.h"
+#include "base/numbers.h"
 #include "lease/quorum.h"
 #include "log/log_enlarge.h"
 
@@ -24,11 +25,12 @@ static void send_status(const struct tn__replica_group *group, enum tn_log_messa
                         tn_member_set to)
 {
     struct tn__replica *replica = group->replica;
+    bool can_lead = tn__replica_is_fit(group) && group->stall.verdict == TN_STALL_NONE;
     const struct tn_log_message message = {
         .kind = (uint8_t)kind,
         .group = group->id,
         .count = tn__settings_word(&group->comparison.own),
-        .slot = tn__replica_is_fit(group) ? tn__executor_executed(group->executor) : 0,
+        .slot = can_lead ? tn__executor_executed(group->executor) : 0,
     };
     tn_assert(tn__replica_level(replica) >= TN_FEATURE_GROUP_SETTINGS);
     to &= replica->frames.connected[TN_CHANNEL_BULK];
@@ -58,6 +60,9 @@ void tn__replica_take_status(struct tn__replica_group *group, const struct tn_lo
     if (!hear_settings(group, message)) {
         return;
     }
+    const struct tn__replica *replica = group->replica;
+    tn__lag_hear(&group->lag, replica->frames.options.members[message->from], message->slot,
+                 tn__executor_executed(group->executor), replica->now);
     if (message->kind == TN_LOG_STATUS_QUERY) {
         send_status(group, TN_LOG_STATUS, tn__member_bit(message->from));
     }
@@ -80,6 +85,42 @@ bool tn__replica_admits(struct tn__replica_group *group, struct tn_log_message *
     }
     return (message->kind != TN_LOG_PREPARE && message->kind != TN_LOG_ABORT) ||
            (tn__comparison_other_tables(&group->comparison) >> message->from & 1U) == 0;
+}
+
+/* ---- Lag ------------------------------------------------------------------------------------- */
+
+void tn__replica_watch_lag(struct tn__replica_group *group)
+{
+    const struct tn__replica *replica = group->replica;
+    uint64_t committed = tn__executor_committed(group->executor);
+    if (group->lag.check_at == 0 && group->table >= 0 &&
+        tn__replica_level(replica) >= TN_FEATURE_LAG_QUERIES &&
+        tn__executor_executed(group->executor) < committed) {
+        tn__lag_watch(&group->lag, committed, replica->now, replica->lease_ns[group->table]);
+    }
+}
+
+/* A member that has halted is no candidate anyway. */
+void tn__replica_check_lag(struct tn__replica_group *group)
+{
+    struct tn__replica *replica = group->replica;
+    struct tn_log_status status;
+    tn_log_status(group->log, replica->now, &status);
+    uint64_t executed = tn__executor_executed(group->executor);
+    uint64_t committed = tn__executor_halted(group->executor) == TN_HALT_NONE
+                             ? tn__larger(status.committed, status.ahead)
+                             : executed;
+    bool lagged = group->lag.lags;
+    if (tn__lag_check(&group->lag, executed, committed, replica->now,
+                      replica->lease_ns[group->table])) {
+        send_status(group, TN_LOG_STATUS_QUERY, find_other_members(replica));
+    }
+    if (group->lag.lags != lagged) {
+        tn__replica_look(replica, group, 0);
+    }
+    if (group->lag.lags && !lagged && replica->world.lags != NULL) {
+        replica->world.lags(replica->world.context, group->id, group->lag.ahead);
+    }
 }
 
 /* ---- Settings -------------------------------------------------------------------------------- */
@@ -129,7 +170,6 @@ static void adopt_settings(struct tn__replica_group *group, const struct tn_log_
     if (log != NULL) {
         group->log = log;
         group->reads.options.log = log;
-        tn__replica_follow(replica, group);
     } else if (bytes != 0) {
         tn__replica_look_at_members(replica, replica->now + TN_SETTINGS_ROUND_NS);
     }
@@ -161,6 +201,8 @@ bool tn__replica_follow_settings(struct tn__replica_group *group, bool coordinat
     struct tn_log_status status;
     tn_log_status(group->log, replica->now, &status);
     adopt_settings(group, &status);
+    tn__replica_watch_lag(group); /* the feature level may have risen while a machine was stuck */
+    tn__replica_follow(replica, group);
     if (tn__replica_level(replica) < TN_FEATURE_GROUP_SETTINGS || status.voters == 0 ||
         group->id == replica->members.group) { /* the settings of the cluster log are fixed */
         return true;

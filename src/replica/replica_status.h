@@ -25,6 +25,11 @@ bool tn__replica_admits(struct tn__replica_group *group, struct tn_log_message *
  * members of the group must not change. */
 bool tn__replica_follow_settings(struct tn__replica_group *group, bool coordinates);
 
+/* S4: the executor has work, so begin to check its progress. */
+void tn__replica_watch_lag(struct tn__replica_group *group);
+/* S4: group->lag.check_at has come. */
+void tn__replica_check_lag(struct tn__replica_group *group);
+
 /* replica_members.c: propose a value of this node. No caller waits for the result. */
 void tn__replica_propose_value(struct tn__replica_group *group, const struct tn_log_value *value);
 
