@@ -72,10 +72,11 @@ struct tn_state_machine {
                              size_t capacity);
     /* For machines with durable state of their own, such as a database file. Return the highest
      * slot whose effects the machine has itself stored durably; 0: none. At the start, the group
-     * gives the machine only the slots above it, and does not call load() if that covers the
-     * checkpoint. The group does not know the results of the slots that it has not executed again.
-     * If repeated requests need them, store them in the machine. Such a machine needs save() and
-     * load() too, or the log grows.
+     * gives the machine only the slots above it. It does not call load() if that covers the
+     * machine's last value in the checkpoint; below feature level 3, the checkpoint's slot. The
+     * group does not know the results of the slots that it has not executed again. If repeated
+     * requests need them, store them in the machine. Such a machine needs save() and load() too, or
+     * the log grows.
      *
      * The slot must be one of this group's log. If the log ends before it, a single node does not
      * open the group. A member of a cluster reports an error when it learns where the log ends, and

@@ -394,8 +394,6 @@ void tn__group_status(struct tn_group *group, struct tn_group_status *status)
 struct look {
     struct tn_group *group;
     struct tn_group_status *status;
-    uint64_t slot;
-    struct tn_log_value value;
 };
 
 static int status_on_loop(struct tn_node *node, void *argument)
@@ -417,110 +415,4 @@ int tn__own_group_status(struct tn_group *group, struct tn_group_status *status)
 uint32_t tn_group_id(const struct tn_group *group)
 {
     return group->id;
-}
-
-/* The value of a slot from memory, with a reference; or 0 with its kind NONE: it is in the store.
- */
-static int value_on_loop(struct tn_node *node, void *argument)
-{
-    struct look *look = argument;
-    struct tn_log_status status;
-    if (node->stopping || !look->group->here) {
-        return TN_ERROR_CLOSED;
-    }
-    tn_log_status(look->group->log, tn__clock_now(), &status);
-    if (look->slot == 0 || look->slot > status.committed || look->slot < status.retained) {
-        return TN_ERROR_NOT_FOUND;
-    }
-    if (tn_log_value(look->group->log, look->slot, &look->value) != 0) {
-        memset(&look->value, 0, sizeof(look->value));
-    } else if (look->value.handle != 0) {
-        tn__block_retain(tn__block_of(look->value.handle), 1);
-    }
-    return 0;
-}
-
-static int show_value(const struct tn_log_value *value, const void *payload, void *bytes,
-                      size_t capacity, size_t *count, uint32_t *machine)
-{
-    struct tn__log_envelope envelope;
-    uint32_t lead = value->kind == TN_LOG_VALUE_PAYLOAD
-                        ? tn__log_envelope_read(&envelope, payload, value->bytes)
-                        : 0;
-    *count = 0;
-    *machine = TN_MACHINE_NONE;
-    if (lead == 0) {
-        return 0; /* a no-op, or bytes that no machine would look at */
-    }
-    *machine = envelope.machine;
-    *count = value->bytes - lead;
-    size_t shown = *count < capacity ? *count : capacity;
-    if (shown > 0) {
-        memcpy(bytes, (const uint8_t *)payload + lead, shown);
-    }
-    return 0;
-}
-
-struct read_back {
-    struct tn__reading reading;
-    struct look *look;
-    sem_t done;
-    int error;
-};
-
-static void take_value(struct tn__reading *reading, int error, const struct tn_log_entry *entries,
-                       uint32_t count)
-{
-    struct read_back *back = (struct read_back *)(void *)reading;
-    back->error = error;
-    if (count > 0) {
-        back->look->value = entries[0].value;
-    }
-    if (back->look->value.handle != 0) {
-        tn__block_retain(tn__block_of(back->look->value.handle), 1);
-    }
-    (void)sem_post(&back->done);
-}
-
-/* The value of a slot from the store, with a reference. */
-static int read_back(struct look *look)
-{
-    struct read_back back = {.look = look,
-                             .reading = {.group = look->group->key,
-                                         .slot = look->slot,
-                                         .slot_end = look->slot + 1,
-                                         .take = take_value}};
-    (void)sem_init(&back.done, 0, 0);
-    if (!tn__readings_ask(&look->group->groups->readings, &back.reading)) {
-        return TN_ERROR_BUSY;
-    }
-    while (sem_wait(&back.done) != 0) {
-    }
-    return back.error;
-}
-
-int tn_group_value(struct tn_group *group, uint64_t slot, void *bytes, size_t capacity,
-                   size_t *count, uint32_t *machine)
-{
-    if (tn__node_is_served_here(group->node)) {
-        return TN_ERROR_WRONG_THREAD;
-    }
-    size_t count_here;
-    uint32_t machine_here;
-    count = count != NULL ? count : &count_here;
-    machine = machine != NULL ? machine : &machine_here;
-    struct look look = {.group = group, .slot = slot};
-    int error = tn__node_call(group->node, value_on_loop, &look, false);
-    if (error == 0 && look.value.kind == TN_LOG_VALUE_NONE) {
-        error = read_back(&look);
-    }
-    if (error != 0) {
-        return error;
-    }
-    const void *payload = look.value.handle == 0 ? NULL : tn__payload_bytes(look.value.handle);
-    error = show_value(&look.value, payload, bytes, capacity, count, machine);
-    if (look.value.handle != 0) {
-        tn__block_release(tn__block_of(look.value.handle));
-    }
-    return error;
 }

@@ -55,6 +55,14 @@ static void world_give_up(void *context, uint32_t id, uint64_t slot, uint64_t by
     tn__store_retain(&groups_of(context)->store, id, slot);
 }
 
+static void world_keep(void *context, uint32_t key, uint64_t end)
+{
+    struct tn__store *store = &groups_of(context)->store;
+    pthread_mutex_lock(&store->index);
+    tn__wal_keep(store->wal, key, end);
+    pthread_mutex_unlock(&store->index);
+}
+
 static void world_stray(void *context, uint32_t member, uint32_t id)
 {
     struct tn_node *node = context;
@@ -263,6 +271,7 @@ void tn__groups_world(struct tn__replica_world *world)
     world->read = world_read;
     world->save = world_save;
     world->give_up = world_give_up;
+    world->keep = world_keep;
     world->notify_log = world_notify;
     world->transfer_failed = tn__store_transfer_failed;
     world->stalled = tn__store_stalled;

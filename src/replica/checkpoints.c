@@ -117,6 +117,17 @@ bool tn__checkpoints_may_save(struct tn__checkpoints *checkpoints, uint64_t stor
     return may;
 }
 
+void tn__checkpoints_add_skipped(struct tn__checkpoints *checkpoints,
+                                 const struct tn__skipped_slots *skipped)
+{
+    tn_assert(state_of(checkpoints) == TN_CHECKPOINTS_SAVING);
+    if (checkpoints->job_error == TN_OK && checkpoints->job_level >= TN_FEATURE_CHECKPOINT_SLOTS &&
+        !tn__skipped_slots_copy(&checkpoints->job_skipped, skipped,
+                                &checkpoints->options.place.memory, checkpoints->job_slot)) {
+        checkpoints->job_error = TN_ERROR_NO_MEMORY;
+    }
+}
+
 bool tn__checkpoints_are_awaited(const struct tn__checkpoints *checkpoints)
 {
     enum tn__checkpoints_state state = state_of(checkpoints);
@@ -267,7 +278,36 @@ static int begin_written_file(struct tn__checkpoints *checkpoints,
     return error == TN_OK ? ended : error;
 }
 
-/* A group whose machines all save has no such part. */
+/* A part with the id of a machine and a slot in each pair. Without pairs there is no such part. */
+static int save_pairs(struct tn_checkpoint *to, uint32_t part, const void *pairs, size_t count)
+{
+    if (count == 0) {
+        return TN_OK;
+    }
+    int error = tn__checkpoint_begin_part(to, part);
+    error = error == TN_OK ? tn_checkpoint_write(to, pairs, count * sizeof(uint64_t[2])) : error;
+    int ended = tn__checkpoint_end_part(to);
+    return error == TN_OK ? ended : error;
+}
+
+static int save_last(const struct tn__checkpoints *checkpoints,
+                     const struct tn_state_machine *machines, uint32_t machines_count,
+                     const uint64_t *given)
+{
+    uint64_t pairs[TN_MACHINES_MAX][2];
+    size_t count = 0;
+    if (checkpoints->job_level < TN_FEATURE_CHECKPOINT_SLOTS) {
+        return TN_OK;
+    }
+    for (uint32_t i = 0; i < machines_count; i++) {
+        if (tn__machine_saves(&machines[i]) && machines[i].covered != NULL) {
+            pairs[count][0] = machines[i].id;
+            pairs[count++][1] = given[i];
+        }
+    }
+    return save_pairs(checkpoints->to, TN_CHECKPOINT_PART_LAST, pairs, count);
+}
+
 static int save_covered(struct tn__checkpoints *checkpoints,
                         const struct tn_state_machine *machines, uint32_t machines_count,
                         const uint64_t *given)
@@ -283,14 +323,7 @@ static int save_covered(struct tn__checkpoints *checkpoints,
             checkpoints->job_covered = tn__larger(checkpoints->job_covered, given[i]);
         }
     }
-    if (count == 0) {
-        return TN_OK;
-    }
-    int error = tn__checkpoint_begin_part(checkpoints->to, TN_CHECKPOINT_PART_COVERED);
-    error = error == TN_OK ? tn_checkpoint_write(checkpoints->to, pairs, count * sizeof(pairs[0]))
-                           : error;
-    int ended = tn__checkpoint_end_part(checkpoints->to);
-    return error == TN_OK ? ended : error;
+    return save_pairs(checkpoints->to, TN_CHECKPOINT_PART_COVERED, pairs, count);
 }
 
 void tn__checkpoints_begin(struct tn__checkpoints *checkpoints,
@@ -301,11 +334,13 @@ void tn__checkpoints_begin(struct tn__checkpoints *checkpoints,
     tn_assert(state_of(checkpoints) == TN_CHECKPOINTS_WANTED && checkpoints->to == NULL);
     tn_assert(machines_count <= TN_MACHINES_MAX);
     checkpoints->job_slot = state->slot;
+    checkpoints->job_level = state->level;
     checkpoints->job_executed = executed_bytes;
     checkpoints->failed_machine = 0;
     checkpoints->pinned_count = 0;
     int error = begin_written_file(checkpoints, state);
     error = error == TN_OK ? save_covered(checkpoints, machines, machines_count, given) : error;
+    error = error == TN_OK ? save_last(checkpoints, machines, machines_count, given) : error;
     for (uint32_t i = 0; i < machines_count && error == TN_OK; i++) {
         const struct tn_state_machine *machine = &machines[i];
         if (!tn__machine_saves(machine)) {
@@ -339,6 +374,18 @@ void tn__checkpoints_refuse(struct tn__checkpoints *checkpoints, int error)
 
 /* ---- The saver ------------------------------------------------------------------------------- */
 
+static int save_skipped(const struct tn__checkpoints *checkpoints)
+{
+    if (checkpoints->job_skipped.count == 0) {
+        return TN_OK;
+    }
+    int error = tn__checkpoint_begin_part(checkpoints->to, TN_CHECKPOINT_PART_SKIPPED);
+    error =
+        error == TN_OK ? tn__skipped_slots_save(&checkpoints->job_skipped, checkpoints->to) : error;
+    int ended = tn__checkpoint_end_part(checkpoints->to);
+    return error == TN_OK ? ended : error;
+}
+
 void tn__checkpoints_save(struct tn__checkpoints *checkpoints)
 {
     tn_assert(state_of(checkpoints) == TN_CHECKPOINTS_SAVING);
@@ -352,6 +399,8 @@ void tn__checkpoints_save(struct tn__checkpoints *checkpoints)
         }
     }
     checkpoints->pinned_count = 0;
+    error = error == TN_OK ? save_skipped(checkpoints) : error;
+    tn__skipped_slots_free(&checkpoints->job_skipped, &checkpoints->options.place.memory);
     error = error == TN_OK ? tn__checkpoint_finish(checkpoints->to) : error;
     if (checkpoints->to != NULL) {
         checkpoints->job_bytes = tn__checkpoint_bytes(checkpoints->to);
@@ -491,20 +540,18 @@ static int load_machine(struct tn_checkpoint *from, uint32_t group,
 }
 
 /* The place of the machine with this id; `machines_count`: there is none. */
-static uint32_t place_of_machine(const struct tn_state_machine *machines, uint32_t machines_count,
-                                 uint64_t id)
+static uint32_t place_of_machine(const struct tn__checkpoint_target *target, uint64_t id)
 {
     uint32_t place = 0;
-    while (place < machines_count && machines[place].id != id) {
+    while (place < target->machines_count && target->machines[place].id != id) {
         place++;
     }
     return place;
 }
 
-/* Check the machines against the part that save_covered() has written. */
-static int load_covered(struct tn_checkpoint *from, const struct tn_state_machine *machines,
-                        uint32_t machines_count, const uint64_t *covered, bool *is_foreign,
-                        uint32_t *machine)
+/* Read a part of save_pairs(). slots[i] is set for each machine i that it names. */
+static int load_pairs(struct tn_checkpoint *from, struct tn__checkpoint_target *target,
+                      uint64_t slots[TN_MACHINES_MAX])
 {
     uint64_t pairs[TN_MACHINES_MAX][2];
     size_t bytes = 0;
@@ -513,41 +560,75 @@ static int load_covered(struct tn_checkpoint *from, const struct tn_state_machin
         error = TN_ERROR_MALFORMED;
     }
     for (size_t pair = 0; error == TN_OK && pair < bytes / sizeof(pairs[0]); pair++) {
-        uint32_t i = place_of_machine(machines, machines_count, pairs[pair][0]);
-        *is_foreign = *is_foreign || i == machines_count;
-        if (i < machines_count && covered[i] < pairs[pair][1]) {
-            *machine = machines[i].id;
+        uint32_t i = place_of_machine(target, pairs[pair][0]);
+        if (i < target->machines_count) {
+            slots[i] = pairs[pair][1];
+        } else {
+            target->is_foreign = true;
+        }
+    }
+    return error;
+}
+
+/* Check the machines against the part that save_covered() has written. */
+static int load_covered(struct tn_checkpoint *from, struct tn__checkpoint_target *target)
+{
+    uint64_t needed[TN_MACHINES_MAX] = {0};
+    int error = load_pairs(from, target, needed);
+    for (uint32_t i = 0; error == TN_OK && i < target->machines_count; i++) {
+        if (target->covered[i] < needed[i]) {
+            target->machine = target->machines[i].id;
             error = TN_ERROR_OUT_OF_DATE;
         }
     }
     return error;
 }
 
-int tn__checkpoints_load(struct tn_checkpoint *from, uint32_t group,
-                         const struct tn_state_machine *machines, uint32_t machines_count,
-                         const uint64_t *covered, bool *is_foreign, uint32_t *machine)
+/* last[i]: no later value is in the state of machine i. A machine that has had no value is loaded
+ * in any case, as its state may not be the first one of the others. */
+static int load_part(struct tn_checkpoint *from, struct tn__checkpoint_target *target, uint32_t id,
+                     const uint64_t *last)
 {
-    uint64_t slot = tn__checkpoint_head(from)->slot;
+    uint32_t i = place_of_machine(target, id);
+    if (i == target->machines_count) {
+        target->is_foreign = true;
+        return TN_OK;
+    }
+    const struct tn_state_machine *machine = &target->machines[i];
+    if (machine->covered != NULL && target->given[i] != 0 && target->given[i] >= last[i]) {
+        return TN_OK;
+    }
+    int error = load_machine(from, target->group, machine);
+    if (error == TN_OK) {
+        target->given[i] = last[i];
+    } else {
+        target->machine = id;
+    }
+    return error;
+}
+
+int tn__checkpoints_load(struct tn_checkpoint *from, struct tn__checkpoint_target *target)
+{
+    uint64_t last[TN_MACHINES_MAX];
     uint32_t part = 0;
-    *is_foreign = false;
-    *machine = 0;
+    target->is_foreign = false;
+    target->machine = 0;
+    for (uint32_t i = 0; i < TN_MACHINES_MAX; i++) {
+        last[i] = tn__checkpoint_head(from)->slot;
+    }
     int error;
     while ((error = tn__checkpoint_next_part(from, &part)) == TN_OK) {
         if (part == TN_CHECKPOINT_PART_COVERED) {
-            error = load_covered(from, machines, machines_count, covered, is_foreign, machine);
-            if (error != TN_OK) {
-                return error;
-            }
-            continue;
+            error = load_covered(from, target);
+        } else if (part == TN_CHECKPOINT_PART_LAST) {
+            error = load_pairs(from, target, last);
+        } else if (part != TN_CHECKPOINT_PART_SKIPPED) {
+            error = load_part(from, target, part, last);
+        } else if (target->skipped != NULL) {
+            error = tn__skipped_slots_load(target->skipped, target->memory, from);
         }
-        uint32_t i = place_of_machine(machines, machines_count, part);
-        *is_foreign = *is_foreign || i == machines_count;
-        int failure = i < machines_count && covered[i] < slot
-                          ? load_machine(from, group, &machines[i])
-                          : TN_OK;
-        if (failure != TN_OK) {
-            *machine = part;
-            return failure;
+        if (error != TN_OK) {
+            return error;
         }
     }
     return error == TN_ERROR_NOT_FOUND ? TN_OK : error;

@@ -39,7 +39,8 @@
  *
  * A machine with durable state of its own may be ahead after a start (covered() in
  * state_machine.h). No checkpoint is made before the executor has reached that slot, as the machine
- * would save a later state than the others.
+ * would save a later state than the others. Such a machine does not know of the slots after its
+ * last value. So a checkpoint has the slot of that value, and a machine that has it is not loaded.
  *
  * Truncation (former.h). A program of release c710730 has machines with covered() and without
  * save(), and reports up to which slot their states are durable. From its first report on, the
@@ -60,6 +61,7 @@
 #include <tenure/limits.h>
 #include <tenure/state_machine.h>
 
+#include "replica/skipped_slots.h"
 #include "replica/system_state.h"
 #include "store/checkpoint.h"
 
@@ -103,6 +105,10 @@ struct tn__checkpoints {
     uint64_t executed_then; /* bytes that were executed before it, since the start */
     uint64_t asked;         /* a program wants a checkpoint of this slot or a later one; 0: none */
     uint64_t hold;          /* a program needs the log from this slot on; UINT64_MAX: none does */
+    /* K2: the last copied checkpoint has taken the place of the slots from `gap_first` to before
+     * `gap_end`. Held slots before them stay readable. Both 0: none was copied. */
+    uint64_t gap_first;
+    uint64_t gap_end;
     uint64_t truncated; /* the machines cover this slot, and the log above it stays; 0: no report */
     uint64_t state_bytes_most; /* the highest size of the state since it has last shrunk */
     bool has_shrunk;           /* the state, since the last checkpoint was wanted */
@@ -120,6 +126,8 @@ struct tn__checkpoints {
     uint64_t job_executed; /* bytes, since the start */
     uint64_t job_bytes;
     uint64_t job_covered; /* `truncated` must reach this slot */
+    uint32_t job_level;   /* the feature level of the group at `job_slot` */
+    struct tn__skipped_slots job_skipped; /* SAVING: a copy of the loop's */
     int job_error;
     uint32_t failed_machine; /* whose save() has failed; 0: none has */
     uint32_t pinned_count;
@@ -140,6 +148,10 @@ bool tn__checkpoints_look(struct tn__checkpoints *checkpoints, uint64_t executed
 /* One was begun, and the log has its slots on the disk: all up to `stored`. Then it is SAVING: have
  * tn__checkpoints_save() called. */
 bool tn__checkpoints_may_save(struct tn__checkpoints *checkpoints, uint64_t stored);
+
+/* It has just become SAVING, and the saver has not begun: the file is to have these slots (K4). */
+void tn__checkpoints_add_skipped(struct tn__checkpoints *checkpoints,
+                                 const struct tn__skipped_slots *skipped);
 
 /* The loop has to look again, as the executor or the log's disk is not done. */
 bool tn__checkpoints_are_awaited(const struct tn__checkpoints *checkpoints);
@@ -187,7 +199,7 @@ static inline bool tn__checkpoints_are_wanted(const struct tn__checkpoints *chec
 }
 
 /* Begin one at the slot of `state`. given[i]: the last slot that machine i has executed. It is read
- * only for machines that do not save. */
+ * only if a machine has covered(). */
 void tn__checkpoints_begin(struct tn__checkpoints *checkpoints,
                            const struct tn__system_state *state,
                            const struct tn_state_machine *machines, uint32_t machines_count,
@@ -237,14 +249,25 @@ void tn__checkpoints_received(struct tn__checkpoints *checkpoints, uint64_t slot
 /* None is being made [loop]. */
 bool tn__checkpoints_rest(const struct tn__checkpoints *checkpoints);
 
-/* Load the machines from the rest of the checkpoint. One that covers its slot by durable state of
- * its own is left alone: covered[i]. *is_foreign: it has the state of a machine that is not
- * registered here. Errors: those of load(), TN_ERROR_INVALID (the machine has no load(), or it has
- * not read all that save() wrote), TN_ERROR_OUT_OF_DATE (its state is not in the checkpoint, and it
- * covers too few slots); *machine: the id of the machine that has failed, or 0. */
-int tn__checkpoints_load(struct tn_checkpoint *from, uint32_t group,
-                         const struct tn_state_machine *machines, uint32_t machines_count,
-                         const uint64_t *covered, bool *is_foreign, uint32_t *machine);
+/* The machines that a checkpoint is loaded into. */
+struct tn__checkpoint_target {
+    uint32_t group;
+    uint32_t machines_count;
+    const struct tn_state_machine *machines;
+    const uint64_t *covered; /* by the durable state of each machine, at the start */
+    uint64_t *given;         /* the last slot that each one has; the load raises it */
+    struct tn__skipped_slots *skipped; /* an empty set that gets the checkpoint's; may be NULL */
+    const struct tn__memory *memory;   /* of `skipped` */
+    /* Results. */
+    bool is_foreign;  /* the checkpoint has the state of a machine that is not registered here */
+    uint32_t machine; /* the id of the machine that has failed, or 0 */
+};
+
+/* Load the machines from the rest of the checkpoint. One with covered() that has all its values
+ * already is left alone. Errors: those of load(), TN_ERROR_INVALID (the machine has no load(), or
+ * it has not read all that save() wrote), TN_ERROR_OUT_OF_DATE (its state is not in the checkpoint,
+ * and it covers too few slots). */
+int tn__checkpoints_load(struct tn_checkpoint *from, struct tn__checkpoint_target *target);
 
 /* Check the invariants [loop]. */
 void tn__checkpoints_check(const struct tn__checkpoints *checkpoints, uint64_t executed);

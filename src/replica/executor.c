@@ -375,7 +375,7 @@ static bool execute_payload(struct tn__executor *executor, const struct tn_log_v
 }
 
 /* False: not now, or the executor has halted. */
-static bool execute_entry(struct tn__executor *executor, const struct tn__executor_item *item)
+static bool execute_entry(struct tn__executor *executor, struct tn__executor_item *item)
 {
     const struct tn_log_entry *entry = &item->entry;
     tn_assert(entry->slot == tn__executor_executed(executor) + 1); /* P8: no gap, nothing twice */
@@ -389,6 +389,8 @@ static bool execute_entry(struct tn__executor *executor, const struct tn__execut
         (entry->value.handle != 0 && !execute_payload(executor, &entry->value, &call, &outcome))) {
         return false;
     }
+    item->is_skipped = outcome.answer != TN__LOG_ANSWER_EXECUTED &&
+                       outcome.answer != TN__LOG_ANSWER_NO_MACHINE;
     tn__system_state_advance(&executor->state, entry);
     if (entry->value.kind == TN_LOG_VALUE_CONFIGURATION || executor->state.level != level) {
         tn__executor_show_standing(executor, entry->slot);

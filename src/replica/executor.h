@@ -137,6 +137,7 @@ struct tn__executor_options {
 struct tn__executor_item {
     struct tn_log_entry entry;
     void *caller; /* NULL: no call waits for this entry here */
+    bool is_skipped; /* K4: the value had no effect. The executor sets it before `taken` */
 };
 
 #define TN_EXECUTOR_BLOCK_ITEMS 64U
@@ -227,6 +228,7 @@ struct tn__executor {
     uint64_t covered[TN_MACHINES_MAX]; /* by each machine's own durable state, at the start */
     uint64_t covered_most;
     uint64_t given[TN_MACHINES_MAX];    /* the last slot that each has executed, or `covered` */
+    struct tn__skipped_slots skipped;   /* the loop's: of the slots up to `passed` (K4) */
     struct tn__checkpoints checkpoints; /* of its owner at the time */
     struct tn__transfer transfer;       /* likewise */
 };
@@ -415,6 +417,9 @@ struct tn__executor_item *tn__executor_look(struct tn__executor *executor, uint3
 
 /* Halt, and have the loop look. The first reason stays [any]. */
 void tn__executor_halt(struct tn__executor *executor, enum tn_halt reason);
+
+/* The machines, as a checkpoint is loaded into them. */
+struct tn__checkpoint_target tn__executor_target(struct tn__executor *executor);
 
 /* A machine can't do its work now: when to try again. Each time the wait is longer. */
 tn_time tn__executor_put_off(struct tn__executor *executor, tn_time now);

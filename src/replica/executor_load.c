@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/numbers.h"
 
 static uint32_t loading_job(const struct tn__executor *executor)
 {
@@ -66,6 +67,11 @@ bool tn__executor_end_load(struct tn__executor *executor, struct tn_log_recovere
         return true;
     }
     tn_assert(slot == tn__executor_executed(executor) && slot > executor->queued);
+    /* Once a later slot is in the log's index, so is the record that has removed an earlier gap. */
+    struct tn__checkpoints *checkpoints = &executor->checkpoints;
+    uint64_t kept = tn__smaller(executor->passed, executor->readable);
+    checkpoints->gap_first = kept >= checkpoints->gap_end ? kept + 1 : checkpoints->gap_first;
+    checkpoints->gap_end = slot + 1;
     executor->queued = executor->passed = slot;
     if (slot > tn__executor_committed(executor)) {
         atomic_store_explicit(&executor->committed, slot, memory_order_release);
@@ -91,13 +97,10 @@ static int load(struct tn__executor *executor, struct tn_checkpoint *from,
                 struct tn__system_state *state)
 {
     struct tn__executor_loading *loading = &executor->loading;
-    bool is_foreign = false;
-    uint32_t machine = 0;
-    int error = tn__checkpoints_load(from, executor->options.group, executor->machines,
-                                     executor->options.machines_count, executor->covered,
-                                     &is_foreign, &machine);
+    struct tn__checkpoint_target target = tn__executor_target(executor);
+    int error = tn__checkpoints_load(from, &target);
     atomic_store(&loading->failure,
-                 error == TN_OK ? 0 : (uint64_t)machine << 32 | (uint32_t)-error);
+                 error == TN_OK ? 0 : (uint64_t)target.machine << 32 | (uint32_t)-error);
     if (error != TN_OK) {
         return error;
     }
@@ -115,7 +118,7 @@ static int load(struct tn__executor *executor, struct tn_checkpoint *from,
     loading->found = (struct tn_log_recovered){.committed = state->slot,
                                                .checksum = state->checksum,
                                                .configurations = state->configurations};
-    atomic_store_explicit(&executor->passed_over, is_foreign ? state->slot : 0,
+    atomic_store_explicit(&executor->passed_over, target.is_foreign ? state->slot : 0,
                           memory_order_relaxed);
     atomic_store_explicit(&executor->clients, state->once.count, memory_order_relaxed);
     atomic_store_explicit(&executor->stalled, false, memory_order_relaxed);

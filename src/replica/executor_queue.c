@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/numbers.h"
 
 #define ITEMS_MAX_DEFAULT 4096U
 #define BYTES_MAX_DEFAULT (64ULL << 20)
@@ -119,14 +120,24 @@ int tn__executor_new(struct tn__executor **executor, const struct tn__executor_o
     return TN_OK;
 }
 
+struct tn__checkpoint_target tn__executor_target(struct tn__executor *executor)
+{
+    return (struct tn__checkpoint_target){.group = executor->options.group,
+                                          .machines_count = executor->options.machines_count,
+                                          .machines = executor->machines,
+                                          .covered = executor->covered,
+                                          .given = executor->given};
+}
+
 int tn__executor_load(struct tn__executor *executor, struct tn_checkpoint *from, uint32_t *machine)
 {
-    bool is_foreign = false;
+    struct tn__checkpoint_target target = tn__executor_target(executor);
     tn_assert(executor->last.position == 0 && executor->state.slot > 0);
-    int error = tn__checkpoints_load(from, executor->options.group, executor->machines,
-                                     executor->options.machines_count, executor->covered,
-                                     &is_foreign, machine);
-    executor->passed_over = is_foreign ? executor->state.slot : 0;
+    target.skipped = &executor->skipped;
+    target.memory = &executor->options.memory;
+    int error = tn__checkpoints_load(from, &target);
+    *machine = target.machine;
+    executor->passed_over = target.is_foreign ? executor->state.slot : 0;
     return error;
 }
 
@@ -150,6 +161,7 @@ void tn__executor_free(struct tn__executor *executor)
         (void)allocate_block(executor, block, 0);
     }
     tn__system_state_free(&executor->state);
+    tn__skipped_slots_free(&executor->skipped, &executor->options.memory);
     if (executor->reply.bytes != NULL) {
         (void)allocate_block(executor, executor->reply.bytes, 0);
     }
@@ -168,7 +180,8 @@ struct tn__executor_item *tn__executor_item_at(struct tn__executor_place *place)
     return &place->block->items[index];
 }
 
-static void release_entries(struct tn__executor *executor, uint64_t end)
+/* Without memory for a skipped slot, the release stops there until the next call. */
+static void release_entries(struct tn__executor *executor, uint64_t end, bool closes)
 {
     const struct tn__executor_options *options = &executor->options;
     struct tn__executor_place *oldest = &executor->oldest;
@@ -177,6 +190,10 @@ static void release_entries(struct tn__executor *executor, uint64_t end)
         struct tn__executor_item *item = tn__executor_item_at(oldest);
         if (oldest->block != block) { /* the executor has taken an item of the next one */
             (void)allocate_block(executor, block, 0);
+        }
+        if (!closes && item->is_skipped &&
+            !tn__skipped_slots_add(&executor->skipped, &options->memory, item->entry.slot)) {
+            return;
         }
         if (item->caller != NULL) {
             options->passed(options->context, item->caller, false);
@@ -258,7 +275,7 @@ void tn__executor_commit(struct tn__executor *executor, const struct tn_log_entr
     tn_assert(count > 0 && entries[0].slot == committed + 1); /* P8 */
     tn_assert(write >= executor->write);
     executor->write = write;
-    release_entries(executor, tn__executor_taken(executor));
+    release_entries(executor, tn__executor_taken(executor), false);
     atomic_store_explicit(&executor->committed, committed + count, memory_order_release);
     if (executor->queued == committed && !executor->loading.is_under_way) {
         queue_entries(executor, entries, count);
@@ -312,7 +329,7 @@ static void read_entries_back(struct tn__executor *executor, tn_time now)
 
 uint64_t tn__executor_turn(struct tn__executor *executor, tn_time now)
 {
-    release_entries(executor, tn__executor_taken(executor));
+    release_entries(executor, tn__executor_taken(executor), false);
     tn__executor_release_reads(executor);
     read_entries_back(executor, now);
     return executor->passed;
@@ -375,7 +392,12 @@ bool tn__executor_wants_checkpoint(struct tn__executor *executor, tn_time now, u
 
 bool tn__executor_may_save(struct tn__executor *executor)
 {
-    return tn__checkpoints_may_save(&executor->checkpoints, executor->readable);
+    uint64_t stored = tn__smaller(executor->readable, executor->passed); /* K4: `skipped` has it */
+    bool may = tn__checkpoints_may_save(&executor->checkpoints, stored);
+    if (may) {
+        tn__checkpoints_add_skipped(&executor->checkpoints, &executor->skipped);
+    }
+    return may;
 }
 
 void tn__executor_stop(struct tn__executor *executor)
@@ -385,7 +407,7 @@ void tn__executor_stop(struct tn__executor *executor)
 
 void tn__executor_close(struct tn__executor *executor)
 {
-    release_entries(executor, executor->last.position);
+    release_entries(executor, executor->last.position, true);
     tn__executor_close_reads(executor);
     tn__checkpoints_close(&executor->checkpoints);
     tn__transfer_close(&executor->transfer);

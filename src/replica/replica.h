@@ -114,6 +114,9 @@ struct tn__replica_world {
     /* K1: the log does not need the slots of the group below this one any more. Before more is
      * given up, the log of all groups needs about `bytes`. */
     void (*give_up)(void *context, uint32_t group, uint64_t slot, uint64_t bytes);
+    /* K2: the next copied checkpoint leaves the slots below `end` in the log, until they are given
+     * up. NULL: nothing is held in this world. */
+    void (*keep)(void *context, uint32_t group, uint64_t end);
     /* STATE, INCIDENT or CHECKPOINT_NEEDED: for people and programs. May be NULL. */
     void (*notify_log)(void *context, uint32_t group, const struct tn_log_notice *notice);
     /* K2: the group's checkpoint of this slot could not be read for another member. Slot 0: the

@@ -6,12 +6,16 @@
  *          world.give_up <--the record is durable-- RETAIN <-- the log before it, less a tail
  *
  * While another member copies a checkpoint, and until it has caught up, the log is kept from the
- * slot of that checkpoint on (K2). */
+ * slot of that checkpoint on (K2).
+ *
+ * The log machine of a member that has copied a checkpoint begins after it. Held slots before the
+ * gap stay in the store, for the program alone. */
 #include "replica/replica.h"
 
 #include <tenure/error.h>
 
 #include "base/assert.h"
+#include "base/numbers.h"
 #include "base/random.h"
 
 void tn__replica_look_at_checkpoint(struct tn__replica_group *group)
@@ -53,6 +57,9 @@ void tn__replica_shorten_log(struct tn__replica_group *group)
  * disk needs the space at once. */
 void tn__replica_drop_log(struct tn__replica_group *group, uint64_t slot)
 {
+    struct tn__executor *executor = group->executor;
+    slot = tn__smaller(slot, executor->checkpoints.hold);
+    tn__skipped_slots_trim(&executor->skipped, slot);
     group->give_up = slot;
     group->given_up_by = group->line.appended;
     tn__replica_drop_due(group);
@@ -144,10 +151,14 @@ bool tn__replica_hold(struct tn__replica *replica, uint32_t group, uint64_t slot
     if (here != NULL) {
         tn_log_status(here->log, replica->now, &status);
     }
-    if (here == NULL || slot < status.retained) {
+    if (here == NULL || slot < tn__smaller(status.retained, here->executor->checkpoints.hold)) {
         return false;
     }
+    bool had_older = here->executor->checkpoints.hold < status.retained; /* K2 */
     here->executor->checkpoints.hold = slot;
+    if (had_older) {
+        tn__replica_drop_log(here, status.retained);
+    }
     tn__replica_shorten_log(here);
     tn__replica_follow(replica, here);
     return true;

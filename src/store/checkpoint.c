@@ -646,7 +646,7 @@ int tn__checkpoint_next_part(struct tn_checkpoint *from, uint32_t *part)
     int error = next_piece(from, &from->part);
     from->state = error == 0 ? READING_PART : READING;
     *part = from->part;
-    bool is_later =
-        error == 0 && *part >= TN_MACHINE_RESERVED_MIN && *part != TN_CHECKPOINT_PART_COVERED;
-    return is_later ? TN_ERROR_VERSION : error;
+    bool is_known = *part < TN_MACHINE_RESERVED_MIN || *part == TN_CHECKPOINT_PART_COVERED ||
+                    *part == TN_CHECKPOINT_PART_LAST || *part == TN_CHECKPOINT_PART_SKIPPED;
+    return error == 0 && !is_known ? TN_ERROR_VERSION : error;
 }

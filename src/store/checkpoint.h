@@ -61,6 +61,11 @@
 /* The part for machines that do not save. For each: its id, and the slot that it must cover. */
 #define TN_CHECKPOINT_PART_COVERED TN_MACHINE_SYSTEM
 
+/* From feature level 3 on. LAST, before the machines: the id of each one that saves, and the slot
+ * of its last value. SKIPPED: the slots of the writer's log whose values had no effect. */
+#define TN_CHECKPOINT_PART_LAST (TN_MACHINE_RESERVED_MIN + 8U)
+#define TN_CHECKPOINT_PART_SKIPPED (TN_MACHINE_RESERVED_MIN + 9U)
+
 struct tn__checkpoint_head {
     uint8_t cluster_id[16];
     uint8_t id[TN_CHECKPOINT_ID_BYTES]; /* random, another one for each file */

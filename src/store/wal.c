@@ -501,6 +501,11 @@ void tn__wal_retain(struct tn__wal *wal, uint32_t group, uint64_t slot)
     publish_needed(wal);
 }
 
+void tn__wal_keep(struct tn__wal *wal, uint32_t group, uint64_t end)
+{
+    tn__wal_index_keep(&wal->index, group, end);
+}
+
 void tn__wal_expect(struct tn__wal *wal, uint64_t bytes)
 {
     __atomic_store_n(&wal->expected, bytes, __ATOMIC_RELAXED);

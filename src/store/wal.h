@@ -215,6 +215,10 @@ void tn__wal_slots_end(struct tn__wal_slots *slots);
  * tn__wal_prepare() gives up the segments that are not needed any more. */
 void tn__wal_retain(struct tn__wal *wal, uint32_t group, uint64_t slot);
 
+/* K2: a record with `passed` leaves the group's slots below `end` in the index. They are committed.
+ * Only tn__wal_retain() or the next start removes them. It uses the index. */
+void tn__wal_keep(struct tn__wal *wal, uint32_t group, uint64_t end);
+
 /* How long the log becomes before more of it is given up. Files that it does not need until then
  * are removed, and not kept to be used again. Without this call all are kept [any thread]. */
 void tn__wal_expect(struct tn__wal *wal, uint64_t bytes);

@@ -320,11 +320,62 @@ void tn__wal_index_retain(struct tn__wal_index *index, uint32_t group, uint64_t 
     }
 }
 
+void tn__wal_index_keep(struct tn__wal_index *index, uint32_t group, uint64_t end)
+{
+    struct tn__wal_runs *runs = group_find(index, group);
+    if (runs != NULL) {
+        runs->keep_end = end;
+    }
+}
+
+/* Remove the slots from `from` to before `end`. Room for 2 was reserved. */
+static void remove_slots(struct tn__wal_index *index, struct tn__wal_runs *runs, uint64_t from,
+                         uint64_t end)
+{
+    uint64_t first = run_bound(runs, from);
+    uint64_t last = first;
+    while (last < runs->end && runs->items[last].slot_first < end) {
+        uncount_run(index, &runs->items[last++]);
+    }
+    if (last == first) {
+        return;
+    }
+    struct tn__wal_run pieces[2];
+    uint64_t count = 0;
+    pieces[count] = run_cut(runs->items[first], 0, from);
+    count += pieces[count].count > 0;
+    pieces[count] = run_cut(runs->items[last - 1], end, UINT64_MAX);
+    count += pieces[count].count > 0;
+    tn_assert(runs->end - last + first + count <= runs->capacity);
+    memmove(&runs->items[first + count], &runs->items[last],
+            (runs->end - last) * sizeof(runs->items[0]));
+    memcpy(&runs->items[first], pieces, count * sizeof(pieces[0]));
+    runs->end = runs->end - last + first + count;
+    for (uint64_t i = 0; i < count; i++) {
+        count_run(index, &pieces[i]);
+    }
+}
+
+/* K2: a copied checkpoint has taken the place of the slots up to `slot`. */
+static int pass_slots(struct tn__wal_index *index, uint32_t group, uint64_t slot, uint64_t segment)
+{
+    struct tn__wal_runs *runs = group_find(index, group);
+    if (runs == NULL || runs->keep_end == 0) {
+        tn__wal_index_retain(index, group, slot + 1);
+        return TN_OK;
+    }
+    int error = runs->keep_end <= slot ? tn__wal_index_reserve(index, group, segment, 2) : TN_OK;
+    if (error == TN_OK && runs->keep_end <= slot) {
+        remove_slots(index, runs, runs->keep_end, slot + 1);
+    }
+    return error;
+}
+
 int tn__wal_index_record(struct tn__wal_index *index, const struct tn__wal_record *record,
                          struct tn__wal_place place)
 {
     if (record->kind == TN_LOG_RECORD_LEARN && record->count == 0) {
-        tn__wal_index_retain(index, record->group, record->slot_first + 1);
+        return pass_slots(index, record->group, record->slot_first, place.segment);
     }
     if (record->count == 0) {
         return TN_OK;

@@ -31,6 +31,7 @@ struct tn__wal_runs {
     uint64_t end;
     uint64_t capacity;
     uint64_t slot_end; /* no run has this slot or a higher one */
+    uint64_t keep_end; /* a copied checkpoint does not end the slots below this one */
 };
 
 struct tn__wal_segment_runs {
@@ -63,9 +64,12 @@ int tn__wal_index_reserve(struct tn__wal_index *index, uint32_t group, uint64_t 
 void tn__wal_index_add(struct tn__wal_index *index, uint32_t group, const struct tn__wal_run *run);
 
 /* The record is newer than all before it. Its entries are the values of their slots now. A LEARN
- * without entries ends what older ones say up to its slot (K2). Errors: TN_ERROR_NO_MEMORY. */
+ * without entries ends what older ones say from `keep_end` up to its slot (K2). Errors: TN_ERROR_NO_MEMORY. */
 int tn__wal_index_record(struct tn__wal_index *index, const struct tn__wal_record *record,
                          struct tn__wal_place place);
+
+/* Set `keep_end` of the group, if it has runs. */
+void tn__wal_index_keep(struct tn__wal_index *index, uint32_t group, uint64_t end);
 
 /* The segment is there, with or without runs. Errors: TN_ERROR_NO_MEMORY. */
 int tn__wal_index_segment(struct tn__wal_index *index, uint64_t number);
