@@ -125,8 +125,8 @@ struct tn__checkpoints {
     uint64_t job_slot;
     uint64_t job_executed; /* bytes, since the start */
     uint64_t job_bytes;
-    uint64_t job_covered; /* `truncated` must reach this slot */
-    uint32_t job_level;   /* the feature level of the group at `job_slot` */
+    uint64_t job_covered;                 /* `truncated` must reach this slot */
+    uint32_t job_level;                   /* the feature level of the group at `job_slot` */
     struct tn__skipped_slots job_skipped; /* SAVING: a copy of the loop's */
     int job_error;
     uint32_t failed_machine; /* whose save() has failed; 0: none has */
@@ -254,8 +254,8 @@ struct tn__checkpoint_target {
     uint32_t group;
     uint32_t machines_count;
     const struct tn_state_machine *machines;
-    const uint64_t *covered; /* by the durable state of each machine, at the start */
-    uint64_t *given;         /* the last slot that each one has; the load raises it */
+    const uint64_t *covered;           /* by the durable state of each machine, at the start */
+    uint64_t *given;                   /* the last slot that each one has; the load raises it */
     struct tn__skipped_slots *skipped; /* an empty set that gets the checkpoint's; may be NULL */
     const struct tn__memory *memory;   /* of `skipped` */
     /* Results. */

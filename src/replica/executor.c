@@ -389,8 +389,8 @@ static bool execute_entry(struct tn__executor *executor, struct tn__executor_ite
         (entry->value.handle != 0 && !execute_payload(executor, &entry->value, &call, &outcome))) {
         return false;
     }
-    item->is_skipped = outcome.answer != TN__LOG_ANSWER_EXECUTED &&
-                       outcome.answer != TN__LOG_ANSWER_NO_MACHINE;
+    item->is_skipped =
+        outcome.answer != TN__LOG_ANSWER_EXECUTED && outcome.answer != TN__LOG_ANSWER_NO_MACHINE;
     tn__system_state_advance(&executor->state, entry);
     if (entry->value.kind == TN_LOG_VALUE_CONFIGURATION || executor->state.level != level) {
         tn__executor_show_standing(executor, entry->slot);

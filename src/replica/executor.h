@@ -136,7 +136,7 @@ struct tn__executor_options {
 
 struct tn__executor_item {
     struct tn_log_entry entry;
-    void *caller; /* NULL: no call waits for this entry here */
+    void *caller;    /* NULL: no call waits for this entry here */
     bool is_skipped; /* K4: the value had no effect. The executor sets it before `taken` */
 };
 

@@ -206,7 +206,7 @@ struct tn__replica_group_options {
     struct tn__latest *latest; /* with an executor: for tn_group_current() */
     int32_t table;             /* the lease table with the lease that leads the group; -1: none */
     uint8_t priority;          /* of this node's requests for the lease (H3) */
-    uint8_t leased_table;      /* with `table` -1: the one to use if the log is recorded as leased */
+    uint8_t leased_table; /* with `table` -1: the one to use if the log is recorded as leased */
     /* This group is the cluster log. Its state machine is tn__replica_cluster_machine(). */
     bool decides_members;
     const struct tn__recovery *recovery; /* of all groups; NULL: nothing is known of closed ones */

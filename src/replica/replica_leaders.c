@@ -133,8 +133,8 @@ bool tn__replica_is_fit(const struct tn__replica_group *group)
     uint32_t self = replica->frames.options.self;
     bool votes = (status.voters >> self & 1U) != 0 &&
                  tn__members_means(&replica->members.roster, self, status.configuration);
-    return votes && !group->lag.lags && status.state != TN_LOG_STATE_STOPPED && status.state != TN_LOG_STATE_DAMAGED &&
-           status.state != TN_LOG_STATE_BEHIND &&
+    return votes && !group->lag.lags && status.state != TN_LOG_STATE_STOPPED &&
+           status.state != TN_LOG_STATE_DAMAGED && status.state != TN_LOG_STATE_BEHIND &&
            (group->executor == NULL || tn__executor_halted(group->executor) == TN_HALT_NONE) &&
            (replica->disk != TN_LOG_DISK_FULL ||
             tn__replica_is_alone(replica)); /* W4: they may not be */

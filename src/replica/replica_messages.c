@@ -84,7 +84,8 @@ enum tn__frame_fault tn__replica_take_messages(struct tn__replica *replica, uint
             tn__replica_transfer_message(group, &message, NULL, 0);
         }
         if (group == NULL || !tn__replica_counts(group, member, message.kind) ||
-            !tn__replica_admits(group, &message) || !take_payloads(replica, group, message.entries_count)) {
+            !tn__replica_admits(group, &message) ||
+            !take_payloads(replica, group, message.entries_count)) {
             counters->log_messages_stray += 1;
             continue;
         }

@@ -58,7 +58,8 @@ static void take_over(struct tn__replica_group *group, const struct tn_log_recov
     const struct tn__checkpoints *checkpoints = &group->executor->checkpoints;
     if (replica->world.keep != NULL) {
         replica->world.keep(replica->world.context, group->id,
-                            checkpoints->hold < checkpoints->gap_first ? checkpoints->gap_first : 0);
+                            checkpoints->hold < checkpoints->gap_first ? checkpoints->gap_first
+                                                                       : 0);
     }
     struct tn_log_event event = {.kind = TN_LOG_EVENT_CHECKPOINT, .recovered = found};
     tn__replica_event(replica, group, &event);

@@ -1,4 +1,4 @@
-/* Upgrades (fault.C10). The members of a cluster that changes begin with the program of the first
+/* Upgrades (fault.C10). The members of a cluster that changes begin with the program of an earlier
  * feature level. Now and then an operator restarts one, mostly with the newest program, and
  * sometimes with the former one. After healing all get the newest one. */
 #include "sim/faults_internal.h"
@@ -19,7 +19,7 @@ void tn__faults_upgrade(void *context, uint64_t whom)
     }
     uint32_t process = (uint32_t)tn__faults_below(faults, faults->nodes_count);
     bool goes_back = tn__faults_below(faults, 2ULL * faults->nodes_count) == 0;
-    uint32_t wanted = goes_back ? TN_FEATURE_LEVEL_FIRST : TN_FEATURE_LEVEL;
+    uint32_t wanted = goes_back ? world->options.level : TN_FEATURE_LEVEL;
     const struct tn__world_process *chosen = &world->processes[process];
     if (chosen->level_known != wanted && chosen->node_file.record.level <= wanted) {
         world->counts.returns += goes_back;

@@ -111,9 +111,11 @@ static tn_time draw_timeout(struct tn__log_clients *clients)
 static void answer_read(struct tn__log_clients *clients, struct client *client, uint64_t slot)
 {
     uint8_t key = tn__log_judge_operation(clients->judge, client->name)->command.key;
-    const struct tn__registers *state =
-        &clients->world->processes[client->process].groups[client->group].registers;
-    tn__log_judge_read(clients->judge, client->process, client->name, state->values[key], slot);
+    const struct tn__world_group *group =
+        &clients->world->processes[client->process].groups[client->group];
+    slot = slot > group->covered ? slot : group->covered; /* its own state may be ahead */
+    tn__log_judge_read(clients->judge, client->process, client->name, group->registers.values[key],
+                       slot);
     clients->world->counts.answers++;
     finish(clients, client);
 }

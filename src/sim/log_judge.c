@@ -9,7 +9,7 @@
 
 #include "base/assert.h"
 #include "check/growing_array.h"
-#include "replica/replica.h"
+#include "replica/replica_values.h"
 #include "sim/log_judge_internal.h"
 
 #define SLOTS_SANE 1000000U
@@ -212,6 +212,18 @@ static void see_recovered(struct tn__log_judge *judge, const struct tn__sight *s
                                      .executed = found->applied};
 }
 
+/* A machine with covered() was not given each value again, so some results may be unknown. */
+static bool has_lost_results(const struct tn__log_judge *judge, const struct tn__once *once)
+{
+    const struct tn__once_client *client = NULL;
+    while (judge->world->options.covers != 0 && (client = tn__once_next(once, client)) != NULL) {
+        if (client->result.unknown) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* What this process has executed (inv.P6), or loaded from a checkpoint (K1), is the state after
  * that slot: of the registers, and of the system, however far the log machine is. */
 static void judge_state(struct tn__log_judge *judge, const struct tn__sight *sight, uint32_t group,
@@ -220,12 +232,15 @@ static void judge_state(struct tn__log_judge *judge, const struct tn__sight *sig
     const struct tn__world_group *own = &judge->world->processes[sight->process].groups[group];
     const struct tn__system_state *system = tn__executor_state(own->executor);
     uint64_t number = judge->groups[group].nodes[sight->process].executed;
-    uint64_t digest = tn__system_state_digest(system);
+    uint64_t ahead = number > own->covered ? number : own->covered;
+    const struct tn__registers expected = tn__judged_slot_at(judge, group, ahead)->state;
     struct tn__judged_slot *slot = tn__judged_slot_at(judge, group, number);
+    uint64_t digest =
+        has_lost_results(judge, &system->once) ? slot->digest : tn__system_state_digest(system);
     if (number > judge->groups[group].replayed || system->slot != number ||
         (slot->checksum != 0 && slot->checksum != system->checksum) ||
         (slot->digest != 0 && slot->digest != digest) ||
-        memcmp(&slot->state, &own->registers, sizeof(slot->state)) != 0) {
+        memcmp(&expected, &own->registers, sizeof(expected)) != 0) {
         BROKEN(rule, "the state after slot %" PRIu64 " is not that of the others", number);
     }
     slot->digest = digest;
@@ -481,6 +496,30 @@ void tn__log_judge_see(void *context, const struct tn__sight *sight)
     /* What a process does that was started wrongly counts for no member. */
     if (judged[sight->kind] != NULL && !tn__world_is_mistaken(judge->world, sight->process)) {
         judged[sight->kind](judge, sight);
+    }
+}
+
+void tn__log_judge_readers(struct tn__log_judge *judge)
+{
+    struct tn__world *world = judge->world;
+    if (world->options.level < TN_FEATURE_CHECKPOINT_SLOTS || world->options.store != 0) {
+        return;
+    }
+    for (uint32_t i = 0; i < world->nodes_count * world->options.groups_count; i++) {
+        uint32_t process = i % world->nodes_count;
+        uint32_t g = i / world->nodes_count;
+        const struct tn__replica *replica = world->processes[process].replica;
+        bool is_open = replica != NULL && tn__replica_here(replica, g) != NULL;
+        for (uint64_t slot = 1; is_open && slot <= judge->groups[g].replayed; slot++) {
+            enum tn__slot_effect effect = tn__replica_slot_effect(replica, g, slot);
+            bool was_skipped = judge->groups[g].slots[slot].told != TN__LOG_ANSWER_EXECUTED;
+            if (effect == (was_skipped ? TN_SLOT_EXECUTED : TN_SLOT_SKIPPED)) {
+                tn__world_object(world, process, "K4",
+                                 "a reader of group %u sees " SLOT " otherwise than its machine", g,
+                                 slot);
+                return;
+            }
+        }
     }
 }
 

@@ -25,6 +25,8 @@
  *   S1       a process that says that it leads is the last that the log has named
  *   S2       a command for one leader is executed only under that leader
  *   C2       only committed values are sent to members that lag
+ *   G7       a member that has the record uses its window and its mode, whatever its options are
+ *   K4       a reader of the log sees a value only if it had an effect
  *   Reads 3  a quorum read shows the state at its slot (and its place in time)
  *
  * Every completed operation has a slot. After the run: in the order of slots none comes before one
@@ -86,6 +88,9 @@ void tn__log_judge_read(struct tn__log_judge *judge, uint32_t process, uint64_t 
                         uint64_t value, uint64_t slot);
 
 struct tn__log_operation *tn__log_judge_operation(const struct tn__log_judge *judge, uint64_t name);
+
+/* K4: each slot that a process shows to a reader is shown with its effect, or as skipped. */
+void tn__log_judge_readers(struct tn__log_judge *judge);
 
 /* After the run: every history, by the log's order and by search (check/linear.h). */
 void tn__log_judge_histories(struct tn__log_judge *judge);

@@ -90,7 +90,7 @@ struct tn__judged_group {
     uint32_t level;      /* the highest feature level of an envelope */
     struct tn__judged_configuration configurations[TN__JUDGED_CONFIGURATIONS_MAX];
     uint32_t configurations_count;
-    uint32_t founded_by; /* G5: by the members of this version; 0: not yet, or by the options */
+    uint32_t founded_by;   /* G5: by the members of this version; 0: not yet, or by the options */
     uint64_t recorded_in;  /* G7: the slot of the record; 0: there is none */
     uint32_t window_slots; /* of the record, or else of the world's options */
     uint32_t mode;         /* of the record */

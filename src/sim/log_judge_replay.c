@@ -172,7 +172,8 @@ static void reconfigure(struct tn__log_judge *judge, struct tn__judged_group *gr
         group->recorded_in = number;
         group->window_slots = value->window_slots;
         group->mode = value->mode;
-        group->level = TN_FEATURE_GROUP_SETTINGS > group->level ? TN_FEATURE_GROUP_SETTINGS : group->level;
+        group->level =
+            TN_FEATURE_GROUP_SETTINGS > group->level ? TN_FEATURE_GROUP_SETTINGS : group->level;
     }
     if (value->version > last->version && number >= last->from) {
         uint32_t voters = 0; /* a bit for each member id */
@@ -277,7 +278,10 @@ static void see_done(struct tn__log_judge *judge, const struct tn__sight *sight,
     uint32_t told = outcome->repeated == 1   ? TN__LOG_ANSWER_REPEATED
                     : outcome->repeated == 2 ? TN__LOG_ANSWER_NO_RESULT
                                              : TN__LOG_ANSWER_EXECUTED;
-    if (slot->told != told || result != (told == TN__LOG_ANSWER_NO_RESULT ? 0 : slot->answer)) {
+    bool may_be_lost = judge->world->options.covers != 0 && slot->told == TN__LOG_ANSWER_REPEATED;
+    bool is_lost = may_be_lost && told == TN__LOG_ANSWER_NO_RESULT; /* covered() allows that */
+    if ((slot->told != told && !is_lost) ||
+        result != (told == TN__LOG_ANSWER_NO_RESULT ? 0 : slot->answer)) {
         BROKEN("N4", COMMAND " was told another result than slot %" PRIu64 " has", name,
                outcome->slot);
         return;

@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/random.h"
+#include "sim/lead_judge.h"
 #include "sim/lock_trials.h"
 #include "sim/members_judge.h"
 
@@ -18,6 +19,7 @@
 #define CRC_OFFSET 12U /* of a frame's checksum, which stands for all its bytes */
 #define STEADY_LEASES 10U
 #define RETRY_NS (2 * TN_SECOND) /* a failed write is tried again after a second (F4) */
+#define VARIED_PLACES_MAX 3072U  /* slots and waiting proposals that world_options.c can draw */
 #define PATIENCE_NS (60 * TN_SECOND)
 
 struct tn__simulation {
@@ -279,8 +281,9 @@ static bool are_equal(const struct tn__simulation *simulation)
 static bool is_memory_free(const struct tn__simulation *simulation)
 {
     const struct tn__world_options *options = &simulation->world->options;
-    uint64_t most = 64 + (uint64_t)options->groups_count *
-                             (2ULL * options->log.retain_slots + 2ULL * options->log.waiting_max);
+    uint64_t places = options->varies != 0 ? VARIED_PLACES_MAX
+                                           : options->log.retain_slots + options->log.waiting_max;
+    uint64_t most = 64 + 2 * places * options->groups_count;
     uint32_t i = 0;
     while (i < simulation->world->nodes_count && simulation->world->processes[i].blocks <= most) {
         i++;
@@ -314,6 +317,7 @@ static void come_to_rest(struct tn__simulation *simulation, const char *live, co
     await_equality(simulation, are_equal, equal);
     await(simulation, PATIENCE_NS, is_memory_free, "memory",
           "payloads are held that nothing refers to");
+    tn__log_judge_readers(simulation->logs);
 }
 
 /* ---- etcd's server --------------------------------------------------------------------------- */
@@ -482,6 +486,18 @@ static void run_trial(struct tn__simulation *simulation)
 
 /* ---- A run ----------------------------------------------------------------------------------- */
 
+static void try_leaders(struct tn__simulation *simulation)
+{
+    if (has_failed(simulation) || simulation->swarm.clients.count == 0) {
+        return;
+    }
+    const struct tn_lease_table_options *table = table_of(simulation);
+    tn_time waits = 2 * table->back_off_ns + 4 * simulation->swarm.faults.granularity;
+    tn__lead_judge_try(simulation->world, simulation->logs,
+                       stretched(simulation, table->proposer_ns),
+                       command_ns(&simulation->swarm) + stretched(simulation, waits));
+}
+
 static void run_calm(struct tn__simulation *simulation)
 {
     tn__lock_clients_stop(simulation->locks);
@@ -504,6 +520,7 @@ static void run_calm(struct tn__simulation *simulation)
     if (simulation->swarm.world.store != 0) {
         run_trial(simulation);
     }
+    try_leaders(simulation);
 }
 
 static void restart_all(struct tn__simulation *simulation)

@@ -7,6 +7,7 @@
  *     --> within 2 (D_P + D_Q) and the back-offs every name has an owner          (liveness)
  *     --> for ten lease times no owner changes                                    (steady)
  *     --> etcd's server: its clients are answered, then one trial (swarm.h), and all leases end
+ *     --> machines get stuck, and their group has a leader that can work            (S4)
  *     --> crash all nodes, start again, and once more                             (restart)
  * with the judges of leases and logs watching every step, and the histories of the clients judged
  * at the end. A run is a function of its request: two runs with the same hash over all events

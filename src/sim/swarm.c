@@ -302,6 +302,20 @@ static void draw_callers(uint64_t *random, struct tn__swarm *swarm)
     service->request_bytes_max = 4 * callers->value_bytes_max;
 }
 
+/* The programs of the members: their release, their options and their machines. A machine with
+ * covered() loses results, so the bound of their bytes would drop others than the judge does. */
+static void draw_programs(uint64_t *random, struct tn__swarm *swarm)
+{
+    struct tn__world_options *world = &swarm->world;
+    bool has_registers = world->groups_count > 0 && world->store == 0;
+    bool is_second = tn__random_below(random, 3) == 0;
+    world->varies = tn__random_below(random, 2) == 0 && has_registers;
+    world->covers = tn__random_below(random, 2) == 0 && has_registers && world->once_bytes_max == 0;
+    if (is_second && world->level == TN_FEATURE_LEVEL_FIRST) {
+        world->level += 1;
+    }
+}
+
 /* What the run is about, and how many nodes and groups it has. */
 static enum tn__workload draw_shape(uint64_t *random, const struct tn__swarm_request *request,
                                     struct tn__world_options *world)
@@ -368,6 +382,7 @@ void tn__swarm_draw(const struct tn__swarm_request *request, struct tn__swarm *s
         draw_store(&random, swarm);
         draw_callers(&random, swarm);
     }
+    draw_programs(&random, swarm);
 }
 
 static void print_callers(const struct tn__swarm *swarm, struct tn__text *text)
@@ -426,6 +441,8 @@ void tn__swarm_print(const struct tn__swarm *swarm, struct tn__text *text)
     tn__text_add(text, "\nfeature level %u, upgrades %u, names in a list %u", world->level,
                  faults->upgrades, world->listed_count);
     tn__text_add(text, ", new lease times %u", faults->retimes);
+    tn__text_add(text, "\noptions vary %u, machines with covered() %u", world->varies,
+                 world->covers);
     tn__text_add(text, "\nfaults");
     for (uint32_t i = 0; i < TN_FAULTS_COUNT; i++) {
         if ((faults->faults >> i & 1U) != 0) {

@@ -89,6 +89,8 @@ struct tn__world_options {
     uint32_t changes;      /* 1: members come and go, and the last group is the cluster log */
     uint32_t listed_count; /* so many of the first names run with the list of just these (G1) */
     uint32_t unopened; /* groups that programs have not yet, a bit each; tn__world_open_group() */
+    uint32_t varies;   /* 1: each opening of a group draws its own options (world_options.c) */
+    uint32_t covers;   /* 1: the registers have durable state of their own, and covered() */
     struct tn_log_options log;     /* what all machines have in common: window, durations */
     struct tn_lease_options lease; /* likewise: tables, drift; no tables: no leases */
     struct tn__world_service_options service; /* with `store` */
@@ -290,8 +292,15 @@ struct tn__world_clock {
     uint32_t rate_ppm;
 };
 
+/* What a machine with covered() has stored itself: its state after `slot`. */
+struct tn__world_database {
+    struct tn__registers registers;
+    uint64_t slot;
+};
+
 /* A data directory: its log and its node file. */
 struct tn__world_directory {
+    struct tn__world_database databases[TN_WORLD_GROUPS_MAX];
     struct tn__wal_position latest;  /* of entries in the last batch that had some */
     struct tn__wal_position vouched; /* in the one before: a later batch says that it was synced */
     struct tn__sim_disk *disk;
@@ -324,7 +333,12 @@ struct tn__world_group {
     struct tn__world_service *service; /* NULL: the group is no key-value store */
     struct tn_state_machine machine;   /* the registers, the members, or the store */
     struct tn__log_checked checked;
-    uint64_t token; /* of the process's tenure as its leader; 0: none */
+    uint64_t covered;    /* what covered() has returned at this opening */
+    uint64_t keep_slots; /* the options of this opening: of the log below a checkpoint; */
+    uint32_t mode;       /* enum tn_log_mode; */
+    uint8_t priority;    /* as a leader */
+    bool is_stuck;       /* the registers ask for a retry of each value */
+    uint64_t token;      /* of the process's tenure as its leader; 0: none */
     tn_time deadline;
 };
 
@@ -352,6 +366,7 @@ struct tn__world_process {
     uint32_t halvings;      /* of the lease time that it asks for; changed while it is down */
     uint32_t were_asked;    /* the values that `halvings` had at its starts, as bits */
     uint32_t level;         /* the feature level at which its directory began */
+    uint32_t window_slots;  /* of its programs' groups, but the cluster log; 0: the world's */
     uint32_t calling;       /* enum tn__calling: what its operator has added it as */
     uint32_t level_known;   /* by its program; a plan of faults changes it while it is down */
 

@@ -4,7 +4,8 @@
  *   executor begins a checkpoint --> planned: tn__checkpoints_save() --> tn__replica_saved()
  *
  * A crash may fall into the midst of a checkpoint. The machine of registers saves itself in two
- * ways: in groups with an even number between two executions, in the others from a copy. */
+ * ways: in groups with an even number between two executions, in the others from a copy. In a
+ * world that `covers`, it also stores its state by itself after some executions. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -25,7 +26,7 @@ static int execute(void *data, const struct tn_execution *execution)
     struct tn__world *world = group->process->world;
     struct tn__log_command command;
     uint8_t answer[8] = {0};
-    if (group->process->faults[TN_JOB_APPLY + group->index].fail_at != 0) {
+    if (group->process->faults[TN_JOB_APPLY + group->index].fail_at != 0 || group->is_stuck) {
         return TN_EXECUTE_RETRY;
     }
     if (tn__log_command_read(&command, execution->bytes, execution->bytes_count)) {
@@ -34,7 +35,18 @@ static int execute(void *data, const struct tn_execution *execution)
         tn__put_u64(answer, tn__registers_execute(&group->registers, &command));
         tn_assert(tn_execution_reply(execution, answer, sizeof(answer)) == TN_OK);
     }
+    if (world->options.covers != 0 && tn__random_below(&world->random, 4) == 0) {
+        group->process->data.databases[group->index] =
+            (struct tn__world_database){.registers = group->registers, .slot = execution->slot};
+    }
     return TN_EXECUTED;
+}
+
+static uint64_t covered(void *data, uint32_t index)
+{
+    const struct tn__world_group *group = data;
+    tn_maybe(index == group->index);
+    return group->covered;
 }
 
 static int execute_members(void *data, const struct tn_execution *execution)
@@ -78,6 +90,17 @@ static int save(void *data, void *pinned, struct tn_checkpoint *to)
     return tn_checkpoint_write(to, &saved, bytes_of(&saved));
 }
 
+/* K5: a machine with covered() is not loaded with a state that it has already. */
+static void judge_load(const struct tn__world_group *group, const struct tn__registers *saved)
+{
+    struct tn__world *world = group->process->world;
+    if (world->options.covers != 0 && world->options.level >= TN_FEATURE_CHECKPOINT_SLOTS &&
+        saved->executions > 0 && saved->executions <= group->registers.executions) {
+        tn__world_object(world, group->process->index, "K5",
+                         "a machine that has every value of a checkpoint is loaded from it");
+    }
+}
+
 static int load(void *data, uint32_t index, struct tn_checkpoint *from)
 {
     struct tn__world_group *group = data;
@@ -87,6 +110,7 @@ static int load(void *data, uint32_t index, struct tn_checkpoint *from)
     int error = tn_checkpoint_read(from, &saved, sizeof(saved), &count);
     if (error == TN_OK) {
         tn_assert(count == bytes_of(&saved));
+        judge_load(group, &saved.registers);
         group->registers = saved.registers;
     }
     return error;
@@ -220,6 +244,9 @@ int tn__sim_apply_open(struct tn__world_group *group, const struct tn__system_st
         machine->load = load;
         machine->pin = pins ? pin : NULL;
         machine->unpin = pins ? unpin : NULL;
+        machine->covered = options->covers != 0 ? covered : NULL;
+        group->registers = process->data.databases[group->index].registers;
+        group->covered = process->data.databases[group->index].slot;
     }
     struct tn__executor_options executor = {
         .group = group->index,
@@ -232,7 +259,7 @@ int tn__sim_apply_open(struct tn__world_group *group, const struct tn__system_st
                         .key = group->index,
                         .block_bytes = TN_CHECKPOINT_BLOCK_BYTES_MIN,
                         .log_bytes_min = bytes != 0 ? bytes : UINT64_MAX,
-                        .keep_slots = options->keep_slots,
+                        .keep_slots = group->keep_slots,
                         .slot = state->slot,
                         .bytes = from != NULL ? tn__checkpoint_bytes(from) : 0},
         .items_max = ITEMS_MAX,

@@ -54,6 +54,15 @@ static inline uint64_t tn__sim_random(struct tn__world_process *process)
 #define TN__GIVE(process, event, ...)                                                              \
     event((process)->replica, __VA_ARGS__, tn__sim_now(process), tn__sim_random(process))
 
+/* ---- world_options.c ------------------------------------------------------------------------- */
+
+/* Choose the options of this opening of a group, and replace those that the group keeps (G7).
+ * `options` are the world's. `state` is that of the checkpoint, or of an empty log. */
+void tn__sim_choose_options(struct tn__world_group *group, bool has_checkpoint,
+                            struct tn__system_state *state, struct tn_log_options *options);
+/* `enlarge` of the replica's world. */
+struct tn_log *tn__sim_enlarge(void *context, uint32_t group, size_t bytes);
+
 /* ---- world_process.c ------------------------------------------------------------------------- */
 
 /* A job of the process is to end then, by the clock of the world. */

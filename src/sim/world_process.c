@@ -265,6 +265,10 @@ static void watch_message(void *context, tn_member_set to, const struct tn_log_m
 
 static void watch_event(void *context, uint32_t group, const struct tn_log_event *event)
 {
+    if (event->kind == TN_LOG_EVENT_FOUND && event->entries[0].value.mode != 0) { /* G7 */
+        ((struct tn__world_process *)context)->world->options.modes[group] =
+            event->entries[0].value.mode;
+    }
     TN__TELL(context, .kind = TN_SIGHT_EVENT, .group = group, .word = event->kind, .event = event);
 }
 
@@ -295,7 +299,7 @@ void tn__sim_add_group(struct tn__world_group *group)
 {
     struct tn__world_process *process = group->process;
     const struct tn__world_options *wanted = &process->world->options;
-    bool is_led = process->lease != NULL && wanted->modes[group->index] == TN_LOG_MODE_LEASED;
+    bool is_led = process->lease != NULL && group->mode == TN_LOG_MODE_LEASED;
     const struct tn__replica_group_options added = {
         .id = group->index,
         .log = group->log,
@@ -303,6 +307,7 @@ void tn__sim_add_group(struct tn__world_group *group)
         .executor = group->executor,
         .latest = &group->latest,
         .table = is_led ? 0 : -1,
+        .priority = group->priority,
         .decides_members = tn__world_decides_members(wanted, group->index),
         .recovery = &process->recovery};
     if (group->log != NULL && (wanted->unopened >> group->index & 1U) == 0) {
@@ -345,6 +350,7 @@ static void open_replica(struct tn__world_process *process)
                   .read = tn__sim_store_load,
                   .save = tn__sim_save,
                   .give_up = tn__sim_store_give_up,
+                  .enlarge = tn__sim_enlarge,
                   .write_node_file = on_record,
                   .lease_time = tn__sim_on_lease_time,
                   .note = wanted->store != 0 ? tn__sim_service_on_note : NULL,

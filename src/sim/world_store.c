@@ -215,9 +215,7 @@ int tn__sim_store_open_group(struct tn__world_group *group)
     int error = tn__checkpoints_open(&from, &place, world->hello.cluster_id, group->index, &state,
                                      why, sizeof(why));
     if (error == TN_OK || error == TN_ERROR_NOT_FOUND || error == TN_ERROR_DAMAGED) {
-        const struct tn__recovery_group *found =
-            tn__recovery_group(&process->recovery, group->index);
-        tn__settings_recover(found, from != NULL, &state, &options);
+        tn__sim_choose_options(group, from != NULL, &state, &options);
         error =
             recover_group(group, &state, from, &options); /* K1: without a whole one from 1 on */
     }

@@ -140,11 +140,62 @@ static void a_checkpoint_of_a_later_version_halts_the_group(void **state)
     group_cluster_end(&cluster);
 }
 
+static int read_value(uint64_t slot)
+{
+    char text[16];
+    uint32_t machine = 0;
+    int error = tn_group_value(cluster.groups[2], slot, text, sizeof(text), NULL, &machine);
+    assert_true(error != TN_OK || machine == GROUP_MACHINE);
+    return error;
+}
+
+static void K4_held_slots_outlast_a_copied_checkpoint(void **state)
+{
+    (void)state;
+    group_cluster_make(&cluster, 3, TN_LOG_MODE_LEASED);
+    cluster.options.window_slots = 8;
+    group_cluster_start_all(&cluster);
+    add_many(1);
+    uint64_t first = atomic_load(&cluster.counters[0].slot);
+    add_many(1);
+    uint64_t second = atomic_load(&cluster.counters[0].slot);
+    add_many(20);
+    group_cluster_await_equal(&cluster, 22);
+    group_cluster_stop(&cluster, 2);
+    add_many(20);
+    uint64_t missed = atomic_load(&cluster.counters[0].slot);
+    add_many(60);
+    shorten_logs();
+    for (uint32_t i = 0; i < 2; i++) { /* so that nothing is copied before the hold */
+        assert_int_equal(tn_group_close(cluster.groups[i]), TN_OK);
+    }
+    group_cluster_start(&cluster, 2);
+    assert_int_equal(tn_group_hold(cluster.groups[2], first), TN_OK);
+    group_cluster_open(&cluster, 0);
+    group_cluster_open(&cluster, 1);
+    must_go_on(102);
+    assert_int_equal(atomic_load(&cluster.counters[2].loads), 1);
+    assert_int_equal(tn_group_checkpoint(cluster.groups[2], CLUSTER_PATIENCE_NS), TN_OK);
+    assert_int_equal(read_value(first), TN_OK);
+    assert_int_equal(read_value(missed), TN_ERROR_NOT_FOUND);
+    assert_int_equal(tn_group_hold(cluster.groups[2], second), TN_OK);
+    assert_int_equal(read_value(first), TN_ERROR_NOT_FOUND);
+    assert_int_equal(tn_group_hold(cluster.groups[2], first), TN_ERROR_NOT_FOUND);
+    assert_int_equal(read_value(second), TN_OK);
+    assert_int_equal(tn_group_hold(cluster.groups[2], 0), TN_OK);
+    assert_int_equal(read_value(second), TN_ERROR_NOT_FOUND);
+    group_cluster_stop(&cluster, 2);
+    group_cluster_start(&cluster, 2);
+    must_go_on(112);
+    group_cluster_end(&cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(K2_a_member_that_was_away_past_the_logs_end_comes_back),
         cmocka_unit_test(K2_a_member_whose_checkpoint_is_damaged_gets_another),
+        cmocka_unit_test(K4_held_slots_outlast_a_copied_checkpoint),
         cmocka_unit_test(a_machine_that_can_load_nothing_is_named),
         cmocka_unit_test(a_machine_that_fails_to_load_is_named_and_tried_again),
         cmocka_unit_test(a_checkpoint_of_a_later_version_halts_the_group),

@@ -26,6 +26,8 @@ static struct {
     struct answer answers[WITNESS_MACHINES + 1];
     struct answer last;
     uint64_t version;
+    uint64_t request_slot;    /* of a request with a once-only id */
+    uint64_t repetition_slot; /* of the same request once more */
 } earlier;
 
 static struct tn_group *group(void)
@@ -402,6 +404,44 @@ static void the_log_has_its_values_or_says_so(void)
     assert_int_equal(tn_group_hold(group(), 0), TN_OK);
 }
 
+static void repeat_a_request(uint32_t member)
+{
+    uint64_t client = stage_register(member);
+    struct tn_proposal_result first;
+    uint64_t sequence = 0;
+    AWAIT((first = request(member, WITNESS_PINNED, client, ++sequence, 0).result).repeated == 0);
+    earlier.request_slot = first.slot;
+    earlier.repetition_slot = request(member, WITNESS_PINNED, client, sequence, 0).result.slot;
+    assert_true(earlier.repetition_slot > earlier.request_slot);
+}
+
+static void repeat_a_request_at_c(void)
+{
+    AWAIT(tn_node_feature_level(stage.cluster.nodes[MEMBER_C].node) >= 3);
+    repeat_a_request(MEMBER_C);
+}
+
+static void check_the_request_and_its_repetition(void)
+{
+    struct order order;
+    size_t count = 1;
+    uint32_t machine = WITNESS_PINNED;
+    if (earlier.request_slot >= stage_status(stage.subject).log.retained) {
+        assert_int_equal(read_value(earlier.request_slot, &order), TN_OK);
+        assert_int_equal(tn_group_value(group(), earlier.repetition_slot, &order, sizeof(order),
+                                        &count, &machine),
+                         TN_OK);
+        assert_true(count == 0 && machine == TN_MACHINE_NONE);
+    }
+}
+
+static void a_reader_sees_no_repetition(void)
+{
+    check_the_request_and_its_repetition();
+    repeat_a_request(stage.subject);
+    check_the_request_and_its_repetition();
+}
+
 static void a_failed_checkpoint_changes_nothing(void)
 {
     (void)stage_write(stage.subject, WITNESS_PINNED, 0);
@@ -484,6 +524,7 @@ const struct promise promises_of_groups[] = {
     {"new values have their caller", NULL, new_values_have_their_caller, 0},
     {"the oldest result goes", fill_the_table_of_ids, the_oldest_result_goes, 0},
     {"a request is executed once", request_at_each_machine, a_request_is_executed_once, 0},
+    {"a reader sees no repetition", repeat_a_request_at_c, a_reader_sees_no_repetition, 0},
     {"a batch keeps its order", NULL, a_batch_keeps_its_order, 0},
     {"a retry stalls this member alone", NULL, a_retry_stalls_this_member_alone, 0},
     {"reads miss no write", NULL, reads_miss_no_write, 0},

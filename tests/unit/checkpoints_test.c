@@ -59,6 +59,14 @@ static int load(void *context, uint32_t group, struct tn_checkpoint *from)
     return tn_checkpoint_read(from, &machine->value, 4, &count);
 }
 
+static uint64_t covered_elsewhere(void *context, uint32_t group)
+{
+    (void)context;
+    (void)group;
+    fail_msg("only the executor calls covered()");
+    return 0;
+}
+
 static int set_up(void **unused)
 {
     (void)unused;
@@ -154,18 +162,22 @@ static void K1_a_start_has_the_state_of_the_slot(void **unused)
     assert_int_equal(state.checksum, 63);
     /* The first machine has durable state of its own, up to this slot. The second is new here. */
     const uint64_t covered[2] = {9, 8};
-    bool is_foreign;
-    uint32_t failed;
-    assert_int_equal(tn__checkpoints_load(from, 5, machines, 2, covered, &is_foreign, &failed), 0);
-    assert_false(is_foreign);
+    uint64_t given[2] = {9, 8};
+    machines[0].covered = machines[1].covered = covered_elsewhere;
+    struct tn__checkpoint_target target = {
+        .group = 5, .machines_count = 2, .machines = machines, .covered = covered, .given = given};
+    assert_int_equal(tn__checkpoints_load(from, &target), 0);
+    assert_false(target.is_foreign);
+    assert_int_equal(given[1], 9);
     assert_int_equal(data[0].value, 71);
     assert_int_equal(data[1].value, 80);
     tn__checkpoint_close(from);
     assert_int_equal(tn__checkpoints_open(&from, &place, checkpoints.options.cluster_id, 5, &state,
                                           why, sizeof(why)),
                      0);
-    assert_int_equal(tn__checkpoints_load(from, 5, machines, 1, covered, &is_foreign, &failed), 0);
-    assert_true(is_foreign);
+    target.machines_count = 1;
+    assert_int_equal(tn__checkpoints_load(from, &target), 0);
+    assert_true(target.is_foreign);
     tn__checkpoint_close(from);
     assert_int_equal(tn__checkpoints_open(&from, &place, checkpoints.options.cluster_id, 6, &state,
                                           why, sizeof(why)),
@@ -222,8 +234,12 @@ static void plain_data_is_saved_and_loaded_by_the_group(void **unused)
     for (uint32_t bytes = sizeof(plain) - 8; bytes <= sizeof(plain) + 8; bytes += 8) {
         struct tn_checkpoint *from;
         char why[200];
-        bool is_foreign;
-        uint32_t failed;
+        uint64_t given[2] = {0, 0};
+        struct tn__checkpoint_target target = {.group = 5,
+                                               .machines_count = 2,
+                                               .machines = machines,
+                                               .covered = covered,
+                                               .given = given};
         uint64_t loaded[4] = {7, 7, 7, 7};
         machines[0].data = loaded;
         machines[0].data_bytes = bytes;
@@ -231,7 +247,7 @@ static void plain_data_is_saved_and_loaded_by_the_group(void **unused)
                                               checkpoints.options.cluster_id, 5, &state, why,
                                               sizeof(why)),
                          0);
-        int error = tn__checkpoints_load(from, 5, machines, 2, covered, &is_foreign, &failed);
+        int error = tn__checkpoints_load(from, &target);
         assert_int_equal(error, bytes == sizeof(plain) ? 0 : TN_ERROR_INVALID);
         assert_int_equal(loaded[0], error == 0 ? 1 : 7); /* all of it, or nothing */
         assert_int_equal(loaded[2], error == 0 ? 3 : 7);

@@ -1,0 +1,150 @@
+/* See lead_judge.h. */
+#include "sim/lead_judge.h"
+
+#include "base/random.h"
+#include "lease/quorum.h"
+
+/* The judge polls so often in one lease time. */
+#define POLLS_IN_A_LEASE 32U
+
+struct trial {
+    struct tn__world *world;
+    struct tn__log_judge *judge;
+    uint32_t group;
+    tn_time lease_ns;
+    tn_time election_ns;
+};
+
+/* The process that leads and has executed all earlier slots; TN_WORLD_NONE: there is none. */
+static uint32_t find_leader(const struct trial *trial)
+{
+    const struct tn__world *world = trial->world;
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        if (world->processes[i].groups[trial->group].log != NULL &&
+            tn__world_leads(world, i, trial->group) != 0 &&
+            tn__world_log_status(world, i, trial->group).ready != 0) {
+            return i;
+        }
+    }
+    return TN_WORLD_NONE;
+}
+
+/* No slow job of the time before the healing is left. */
+static bool is_prompt(const struct trial *trial, const struct tn__world_process *process)
+{
+    bool is = process->writer.disk == TN_LOG_DISK_SOUND;
+    for (uint32_t job = TN_JOB_WRITE; job < TN_JOBS_END; job++) {
+        is = is && process->jobs[job].at <= trial->world->now + trial->election_ns;
+    }
+    return is;
+}
+
+/* The voters, if each of them could lead at feature level 3; else 0. */
+static tn_member_set find_sound_voters(const struct trial *trial, uint32_t leader)
+{
+    const struct tn__world *world = trial->world;
+    tn_member_set voters = tn__world_log_status(world, leader, trial->group).voters;
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        uint32_t state = tn__world_log_status(world, i, trial->group).state;
+        bool is_sound = state >= TN_LOG_STATE_FOLLOWER && state <= TN_LOG_STATE_UPDATING &&
+                        tn__world_runs(world, i) && is_prompt(trial, &world->processes[i]) &&
+                        tn__replica_level(world->processes[i].replica) >= TN_FEATURE_LAG_QUERIES;
+        if ((voters & tn__member_bit(i)) != 0 && !is_sound) {
+            return 0;
+        }
+    }
+    return voters;
+}
+
+static void set_stuck(const struct trial *trial, tn_member_set processes)
+{
+    for (uint32_t i = 0; i < trial->world->nodes_count; i++) {
+        trial->world->processes[i].groups[trial->group].is_stuck = (processes >> i & 1U) != 0;
+    }
+}
+
+/* Returns false if the value was not committed: then no machine is stuck on it. */
+static bool commit_at(const struct trial *trial, uint32_t process)
+{
+    const struct tn__log_operation operation = {
+        .group = trial->group,
+        .kind = TN_LOG_OPERATION_COMMAND,
+        .command = {.kind = TN_LOG_COMMAND_ADD, .argument = 1}};
+    uint64_t name = tn__log_judge_called(trial->judge, &operation);
+    const struct tn__log_command command = tn__log_judge_operation(trial->judge, name)->command;
+    tn__world_propose(trial->world, process, trial->group, &command, 1,
+                      &(struct tn__world_proposal){.timeout_ns = trial->election_ns});
+    tn__world_run(trial->world, trial->world->now + trial->election_ns);
+    return tn__log_judge_operation(trial->judge, name)->slot != 0;
+}
+
+static void poll_once(const struct trial *trial)
+{
+    tn__world_run(trial->world, trial->world->now + trial->lease_ns / POLLS_IN_A_LEASE);
+}
+
+static void try_one_stuck(const struct trial *trial, uint32_t leader, uint32_t stuck)
+{
+    struct tn__world *world = trial->world;
+    set_stuck(trial, tn__member_bit(stuck));
+    if (!commit_at(trial, leader)) {
+        return;
+    }
+    if (stuck != leader) {
+        tn__world_hand_over(world, leader, trial->group, world->processes[stuck].id);
+    }
+    tn_time until = world->now + 3 * trial->lease_ns + trial->election_ns;
+    while (find_leader(trial) == TN_WORLD_NONE || find_leader(trial) == stuck) {
+        if (world->now > until) {
+            tn__world_object(world, stuck, "S4", "group %u has no leader that can work",
+                             trial->group);
+            return;
+        }
+        poll_once(trial);
+    }
+    for (until = world->now + 2 * trial->lease_ns; world->now < until; poll_once(trial)) {
+        if (world->processes[stuck].groups[trial->group].token != 0) {
+            tn__world_object(world, stuck, "S4", "it is stuck, and leads group %u again",
+                             trial->group);
+            return;
+        }
+    }
+}
+
+static void try_all_stuck(const struct trial *trial, uint32_t leader)
+{
+    struct tn__world *world = trial->world;
+    uint64_t token = world->processes[leader].groups[trial->group].token;
+    set_stuck(trial, UINT32_MAX);
+    if (commit_at(trial, leader)) {
+        tn__world_run(world, world->now + 3 * trial->lease_ns);
+    }
+    if (world->processes[leader].groups[trial->group].token != token) {
+        tn__world_object(world, leader, "S4", "it gives up group %u, and no member is ahead of it",
+                         trial->group);
+    }
+}
+
+void tn__lead_judge_try(struct tn__world *world, struct tn__log_judge *judge, tn_time lease_ns,
+                        tn_time election_ns)
+{
+    const struct trial trial = {
+        .world = world,
+        .judge = judge,
+        .group = (uint32_t)tn__random_below(&world->random, world->options.groups_count),
+        .lease_ns = lease_ns,
+        .election_ns = election_ns};
+    uint32_t leader = find_leader(&trial);
+    tn_member_set voters = leader != TN_WORLD_NONE ? find_sound_voters(&trial, leader) : 0;
+    if (tn__members_in(voters) < 2) {
+        return;
+    }
+    uint32_t other = (uint32_t)__builtin_ctz(voters & ~tn__member_bit(leader));
+    uint64_t kind = tn__random_below(&world->random, 3);
+    if (kind < 2) {
+        try_one_stuck(&trial, leader, kind == 0 ? leader : other);
+    } else if (world->options.varies == 0) { /* else the lease may be on its way by priority (H3) */
+        try_all_stuck(&trial, leader);
+    }
+    set_stuck(&trial, 0);
+}

@@ -1,0 +1,166 @@
+/* A group records its window and its mode, and its members compare them (G7). */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include <tenure/error.h>
+
+#include "log/log_enlarge.h"
+#include "support/cluster_story.h"
+
+#define WINDOW_SLOTS 8U /* of the stories */
+#define OTHER_WINDOW_SLOTS 256U
+
+static void begin_at_level(struct story *story, uint32_t founders, uint32_t level)
+{
+    story_begin_unjudged(story, founders, 0);
+    story->judge = tn__log_judge_new(story->world);
+    for (uint32_t i = 0; i < STORY_PLACES; i++) {
+        story->world->processes[i].level = story->world->processes[i].level_known = level;
+    }
+}
+
+static struct tn_log_status status_of(const struct story *story, uint32_t process)
+{
+    return tn__world_log_status(story->world, process, 0);
+}
+
+/* The program of the newest release starts with this window. */
+static void restart_with(struct story *story, uint32_t process, uint32_t window_slots)
+{
+    tn__world_crash(story->world, process, TN_SIM_DISK_LOSE_ALL, 0);
+    story->world->processes[process].window_slots = window_slots;
+    story->world->processes[process].level_known = TN_FEATURE_LEVEL;
+    assert_int_equal(tn__world_start(story->world, process), TN_OK);
+}
+
+static void assert_recorded(const struct story *story, uint32_t processes, uint32_t window_slots)
+{
+    for (uint32_t i = 0; i < processes; i++) {
+        assert_int_equal(status_of(story, i).recorded, 1);
+        assert_int_equal(status_of(story, i).window_slots, window_slots);
+    }
+}
+
+static void grow_to_three(struct story *story)
+{
+    story_start(story, 1);
+    story_write_at(story, 0);
+    (void)story_join(story, "b");
+    (void)story_join(story, "c");
+    story_await_voters(story, 3);
+    story_pass(story, 5 * TN_SECOND);
+}
+
+/* With the larger window the founder would take itself for the only voter. */
+static void restart_the_founder_alone(struct story *story)
+{
+    tn__world_crash(story->world, 1, TN_SIM_DISK_LOSE_ALL, 0);
+    tn__world_crash(story->world, 2, TN_SIM_DISK_LOSE_ALL, 0);
+    restart_with(story, 0, OTHER_WINDOW_SLOTS);
+    assert_recorded(story, 1, WINDOW_SLOTS);
+    assert_int_equal(status_of(story, 0).voters, 7);
+}
+
+static void G7_a_new_group_keeps_its_window_without_a_checkpoint(void **state)
+{
+    (void)state;
+    struct story story;
+    begin_at_level(&story, 1, TN_FEATURE_GROUP_SETTINGS);
+    grow_to_three(&story);
+    restart_the_founder_alone(&story);
+    story_end(&story);
+}
+
+static void G7_founders_take_the_window_of_one_of_them(void **state)
+{
+    (void)state;
+    struct story story;
+    begin_at_level(&story, 3, TN_FEATURE_GROUP_SETTINGS);
+    for (uint32_t i = 0; i < 3; i++) {
+        story.world->processes[i].window_slots = OTHER_WINDOW_SLOTS >> 2 * i;
+    }
+    story_start(&story, 3);
+    story_write_at(&story, 1);
+    assert_recorded(&story, 3, status_of(&story, 0).window_slots);
+    for (uint32_t i = 0; i < 3; i++) {
+        assert_int_equal(tn__log_enlarged_size(story.world->processes[i].groups[0].log), 0);
+    }
+    story_end(&story);
+}
+
+/* A cluster that has grown at level 2 is upgraded. Its last member gets this window. */
+static void upgrade_a_grown_cluster(struct story *story, uint32_t last_window_slots)
+{
+    begin_at_level(story, 1, TN_FEATURE_GROUP_SETTINGS - 1);
+    grow_to_three(story);
+    for (uint32_t i = 0; i < 3; i++) {
+        assert_int_equal(status_of(story, 2).recorded, 0);
+        restart_with(story, i, i == 2 ? last_window_slots : WINDOW_SLOTS);
+        story_pass(story, 5 * TN_SECOND);
+    }
+    story_pass(story, 10 * TN_SECOND);
+    assert_int_equal(tn__replica_level(story->world->processes[0].replica), TN_FEATURE_LEVEL);
+}
+
+static void G7_an_old_group_records_what_all_members_state(void **state)
+{
+    (void)state;
+    struct story story;
+    upgrade_a_grown_cluster(&story, WINDOW_SLOTS);
+    assert_recorded(&story, 3, WINDOW_SLOTS);
+    restart_the_founder_alone(&story);
+    story_end(&story);
+}
+
+static void G7_members_that_differ_record_nothing_and_change_no_voters(void **state)
+{
+    (void)state;
+    struct story story;
+    upgrade_a_grown_cluster(&story, OTHER_WINDOW_SLOTS);
+    uint32_t version = status_of(&story, 0).configuration;
+    story.world->processes[3].level_known = TN_FEATURE_LEVEL;
+    (void)story_join(&story, "d");
+    story_pass(&story, 20 * TN_SECOND);
+    assert_int_equal(status_of(&story, 0).recorded, 0);
+    assert_int_equal(status_of(&story, 0).configuration, version);
+    assert_int_equal(story_roster(&story)->voters, 7);
+    restart_with(&story, 2, WINDOW_SLOTS);
+    story_await_voters(&story, 4);
+    story_write_at(&story, 3);
+    assert_recorded(&story, 4, WINDOW_SLOTS);
+    story_end(&story);
+}
+
+static void G7_a_newcomer_that_has_misread_the_log_stops_at_the_record(void **state)
+{
+    (void)state;
+    struct story story;
+    upgrade_a_grown_cluster(&story, WINDOW_SLOTS);
+    story.world->processes[3].window_slots = OTHER_WINDOW_SLOTS;
+    story.world->processes[3].level_known = TN_FEATURE_LEVEL;
+    (void)story_join(&story, "d");
+    story_pass(&story, 15 * TN_SECOND);
+    assert_int_equal(status_of(&story, 3).state, TN_LOG_STATE_STOPPED);
+    assert_int_equal(story_roster(&story)->voters, 7);
+    restart_with(&story, 3, OTHER_WINDOW_SLOTS);
+    story_await_voters(&story, 4);
+    story_write_at(&story, 3);
+    assert_recorded(&story, 4, WINDOW_SLOTS);
+    story_end(&story);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(G7_a_new_group_keeps_its_window_without_a_checkpoint),
+        cmocka_unit_test(G7_founders_take_the_window_of_one_of_them),
+        cmocka_unit_test(G7_an_old_group_records_what_all_members_state),
+        cmocka_unit_test(G7_members_that_differ_record_nothing_and_change_no_voters),
+        cmocka_unit_test(G7_a_newcomer_that_has_misread_the_log_stops_at_the_record),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
