@@ -151,7 +151,8 @@ static void note_members(struct tn__log_judge *judge, const uint8_t *bytes, uint
 {
     struct tn__roster roster;
     bool founds = tn__get_u16(bytes) == 0 && tn__get_u32(bytes + 4) == judge->rosters_count;
-    for (uint32_t at = 16; founds && at < count; at += 4) {
+    uint32_t keys_end = 16 + 4U * tn__get_u16(bytes + 2);
+    for (uint32_t at = 16; founds && at < count && at < keys_end; at += 4) {
         struct tn__judged_group *group = &judge->groups[tn__get_u32(bytes + at)];
         group->founded_by = group->founded_by == 0 ? judge->rosters_count : group->founded_by;
     }

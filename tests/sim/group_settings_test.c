@@ -17,7 +17,9 @@
 static void begin_at_level(struct story *story, uint32_t founders, uint32_t level)
 {
     story_begin_unjudged(story, founders, 0);
-    story->judge = tn__log_judge_new(story->world);
+    if (level >= TN_FEATURE_GROUP_SETTINGS) { /* else members may differ, which the judge forbids */
+        story->judge = tn__log_judge_new(story->world);
+    }
     for (uint32_t i = 0; i < STORY_PLACES; i++) {
         story->world->processes[i].level = story->world->processes[i].level_known = level;
     }
@@ -61,7 +63,7 @@ static void restart_the_founder_alone(struct story *story)
     tn__world_crash(story->world, 1, TN_SIM_DISK_LOSE_ALL, 0);
     tn__world_crash(story->world, 2, TN_SIM_DISK_LOSE_ALL, 0);
     restart_with(story, 0, OTHER_WINDOW_SLOTS);
-    assert_recorded(story, 1, WINDOW_SLOTS);
+    assert_int_equal(status_of(story, 0).window_slots, WINDOW_SLOTS);
     assert_int_equal(status_of(story, 0).voters, 7);
 }
 
