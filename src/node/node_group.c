@@ -387,6 +387,9 @@ void tn__group_status(struct tn_group *group, struct tn_group_status *status)
         status->leader_ns = tn__clock_now() - led_since;
     }
     status->log.applied = status->executed; /* its machine hears of it later, if at all */
+    if (status->log.retained < group->executor->skipped.shown_from) { /* K4 */
+        status->log.retained = group->executor->skipped.shown_from;
+    }
     status->calls = tn__group_calls(group);
     status->unknowns = atomic_load(&group->unknowns);
 }

@@ -376,7 +376,7 @@ void tn__checkpoints_refuse(struct tn__checkpoints *checkpoints, int error)
 
 static int save_skipped(const struct tn__checkpoints *checkpoints)
 {
-    if (checkpoints->job_skipped.count == 0) {
+    if (checkpoints->job_skipped.count == 0 && checkpoints->job_skipped.complete_from == 0) {
         return TN_OK;
     }
     int error = tn__checkpoint_begin_part(checkpoints->to, TN_CHECKPOINT_PART_SKIPPED);

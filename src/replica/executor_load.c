@@ -71,7 +71,7 @@ bool tn__executor_end_load(struct tn__executor *executor, struct tn_log_recovere
     struct tn__checkpoints *checkpoints = &executor->checkpoints;
     uint64_t kept = tn__smaller(executor->passed, executor->readable);
     checkpoints->gap_first = kept >= checkpoints->gap_end ? kept + 1 : checkpoints->gap_first;
-    checkpoints->gap_end = slot + 1;
+    checkpoints->gap_end = executor->skipped.complete_from = slot + 1;
     executor->queued = executor->passed = slot;
     if (slot > tn__executor_committed(executor)) {
         atomic_store_explicit(&executor->committed, slot, memory_order_release);

@@ -180,8 +180,7 @@ struct tn__executor_item *tn__executor_item_at(struct tn__executor_place *place)
     return &place->block->items[index];
 }
 
-/* Without memory for a skipped slot, the release stops there until the next call. */
-static void release_entries(struct tn__executor *executor, uint64_t end, bool closes)
+static void release_entries(struct tn__executor *executor, uint64_t end)
 {
     const struct tn__executor_options *options = &executor->options;
     struct tn__executor_place *oldest = &executor->oldest;
@@ -191,9 +190,8 @@ static void release_entries(struct tn__executor *executor, uint64_t end, bool cl
         if (oldest->block != block) { /* the executor has taken an item of the next one */
             (void)allocate_block(executor, block, 0);
         }
-        if (!closes && item->is_skipped &&
-            !tn__skipped_slots_add(&executor->skipped, &options->memory, item->entry.slot)) {
-            return;
+        if (item->is_skipped) {
+            tn__skipped_slots_add(&executor->skipped, item->entry.slot);
         }
         if (item->caller != NULL) {
             options->passed(options->context, item->caller, false);
@@ -213,7 +211,9 @@ static struct tn__executor_item *find_room(struct tn__executor *executor)
 {
     struct tn__executor_place *last = &executor->last;
     struct tn__executor_block *block = last->block;
-    if (last->position - executor->oldest.position >= executor->options.items_max) {
+    uint64_t used = last->position - executor->oldest.position;
+    if (used >= executor->options.items_max || /* each item may turn out to be skipped */
+        !tn__skipped_slots_reserve(&executor->skipped, &executor->options.memory, used + 1)) {
         return NULL;
     }
     if (last->position - block->first == TN_EXECUTOR_BLOCK_ITEMS) {
@@ -275,7 +275,7 @@ void tn__executor_commit(struct tn__executor *executor, const struct tn_log_entr
     tn_assert(count > 0 && entries[0].slot == committed + 1); /* P8 */
     tn_assert(write >= executor->write);
     executor->write = write;
-    release_entries(executor, tn__executor_taken(executor), false);
+    release_entries(executor, tn__executor_taken(executor));
     atomic_store_explicit(&executor->committed, committed + count, memory_order_release);
     if (executor->queued == committed && !executor->loading.is_under_way) {
         queue_entries(executor, entries, count);
@@ -329,7 +329,7 @@ static void read_entries_back(struct tn__executor *executor, tn_time now)
 
 uint64_t tn__executor_turn(struct tn__executor *executor, tn_time now)
 {
-    release_entries(executor, tn__executor_taken(executor), false);
+    release_entries(executor, tn__executor_taken(executor));
     tn__executor_release_reads(executor);
     read_entries_back(executor, now);
     return executor->passed;
@@ -407,7 +407,7 @@ void tn__executor_stop(struct tn__executor *executor)
 
 void tn__executor_close(struct tn__executor *executor)
 {
-    release_entries(executor, executor->last.position, true);
+    release_entries(executor, executor->last.position);
     tn__executor_close_reads(executor);
     tn__checkpoints_close(&executor->checkpoints);
     tn__transfer_close(&executor->transfer);

@@ -151,7 +151,8 @@ bool tn__replica_hold(struct tn__replica *replica, uint32_t group, uint64_t slot
     if (here != NULL) {
         tn_log_status(here->log, replica->now, &status);
     }
-    if (here == NULL || slot < tn__smaller(status.retained, here->executor->checkpoints.hold)) {
+    if (here == NULL || slot < here->executor->skipped.shown_from ||
+        slot < tn__smaller(status.retained, here->executor->checkpoints.hold)) {
         return false;
     }
     bool had_older = here->executor->checkpoints.hold < status.retained; /* K2 */

@@ -13,7 +13,7 @@ enum tn__slot_effect tn__replica_slot_effect(const struct tn__replica *replica, 
     struct tn_log_status status;
     tn_log_status(here->log, replica->now, &status);
     bool is_in_gap = slot >= checkpoints->gap_first && slot < checkpoints->gap_end;
-    if (slot == 0 || slot > status.committed || is_in_gap ||
+    if (slot == 0 || slot < executor->skipped.shown_from || slot > status.committed || is_in_gap ||
         (slot < status.retained && slot < checkpoints->hold)) {
         return TN_SLOT_ABSENT;
     }

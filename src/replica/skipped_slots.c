@@ -6,6 +6,7 @@
 #include <tenure/error.h>
 
 #include "base/assert.h"
+#include "base/numbers.h"
 #include "store/checkpoint.h"
 
 #define SKIPPED_CAPACITY_MIN 16U
@@ -29,16 +30,19 @@ static bool resize_skipped(struct tn__skipped_slots *skipped, const struct tn__m
     return slots != NULL;
 }
 
-bool tn__skipped_slots_add(struct tn__skipped_slots *skipped, const struct tn__memory *memory,
-                           uint64_t slot)
+bool tn__skipped_slots_reserve(struct tn__skipped_slots *skipped, const struct tn__memory *memory,
+                               size_t more)
 {
+    size_t needed = skipped->count + more;
+    return needed <= skipped->capacity ||
+           resize_skipped(skipped, memory, 2 * needed + SKIPPED_CAPACITY_MIN);
+}
+
+void tn__skipped_slots_add(struct tn__skipped_slots *skipped, uint64_t slot)
+{
+    tn_assert(skipped->count < skipped->capacity);
     tn_assert(skipped->count == 0 || skipped->slots[skipped->count - 1] < slot);
-    if (skipped->count == skipped->capacity &&
-        !resize_skipped(skipped, memory, 2 * skipped->capacity + SKIPPED_CAPACITY_MIN)) {
-        return false;
-    }
     skipped->slots[skipped->count++] = slot;
-    return true;
 }
 
 static size_t count_skipped_below(const struct tn__skipped_slots *skipped, uint64_t slot)
@@ -66,6 +70,8 @@ void tn__skipped_slots_trim(struct tn__skipped_slots *skipped, uint64_t first)
 {
     size_t removed = count_skipped_below(skipped, first);
     if (removed > 0) {
+        skipped->complete_from =
+            tn__larger(skipped->complete_from, skipped->slots[removed - 1] + 1);
         skipped->count -= removed;
         memmove(skipped->slots, skipped->slots + removed, skipped->count * sizeof(uint64_t));
     }
@@ -76,6 +82,7 @@ bool tn__skipped_slots_copy(struct tn__skipped_slots *copy, const struct tn__ski
 {
     size_t count = count_skipped_below(skipped, last + 1);
     tn_assert(copy->slots == NULL);
+    copy->complete_from = skipped->complete_from;
     if (count == 0) {
         return true;
     }
@@ -89,26 +96,36 @@ bool tn__skipped_slots_copy(struct tn__skipped_slots *copy, const struct tn__ski
 
 int tn__skipped_slots_save(const struct tn__skipped_slots *skipped, struct tn_checkpoint *to)
 {
-    return tn_checkpoint_write(to, skipped->slots, skipped->count * sizeof(uint64_t));
+    int error = tn_checkpoint_write(to, &skipped->complete_from, sizeof(uint64_t));
+    return error == TN_OK && skipped->count > 0
+               ? tn_checkpoint_write(to, skipped->slots, skipped->count * sizeof(uint64_t))
+               : error;
 }
 
 int tn__skipped_slots_load(struct tn__skipped_slots *skipped, const struct tn__memory *memory,
                            struct tn_checkpoint *from)
 {
+    uint64_t last = tn__checkpoint_head(from)->slot;
+    size_t bytes = 0;
+    int error = tn_checkpoint_read(from, &skipped->complete_from, sizeof(uint64_t), &bytes);
+    if (error != TN_OK || bytes != sizeof(uint64_t) || skipped->complete_from > last + 1) {
+        return error != TN_OK ? error : TN_ERROR_MALFORMED;
+    }
+    skipped->shown_from = skipped->complete_from;
     while (!tn__checkpoint_part_is_read(from)) {
         uint64_t slot = 0;
-        size_t bytes = 0;
-        int error = tn_checkpoint_read(from, &slot, sizeof(slot), &bytes);
+        error = tn_checkpoint_read(from, &slot, sizeof(slot), &bytes);
         if (error != TN_OK || bytes == 0) {
             return error;
         }
         uint64_t before = skipped->count > 0 ? skipped->slots[skipped->count - 1] : 0;
-        if (bytes != sizeof(slot) || slot <= before || slot > tn__checkpoint_head(from)->slot) {
+        if (bytes != sizeof(slot) || slot <= before || slot > last) {
             return TN_ERROR_MALFORMED;
         }
-        if (!tn__skipped_slots_add(skipped, memory, slot)) {
+        if (!tn__skipped_slots_reserve(skipped, memory, 1)) {
             return TN_ERROR_NO_MEMORY;
         }
+        tn__skipped_slots_add(skipped, slot);
     }
     return TN_OK;
 }

@@ -5,6 +5,9 @@
  * before a checkpoint is never executed again. So each member keeps these slots for as long as it
  * keeps their values, and writes them into its checkpoints.
  *
+ * A start may find slots again that were given up, as their segment was still needed. So a
+ * checkpoint also has the slot from which on its set is complete, and no earlier one is shown.
+ *
  * Invariant: the slots rise strictly. */
 #ifndef TN_REPLICA_SKIPPED_SLOTS_H
 #define TN_REPLICA_SKIPPED_SLOTS_H
@@ -18,20 +21,25 @@ struct tn__skipped_slots {
     uint64_t *slots;
     size_t count;
     size_t capacity;
+    uint64_t complete_from; /* earlier skipped slots may be missing */
+    uint64_t shown_from;    /* `complete_from` of the checkpoint that the start has loaded */
 };
 
 void tn__skipped_slots_free(struct tn__skipped_slots *skipped, const struct tn__memory *memory);
 
-/* Add a slot above all others. False: no memory. */
-bool tn__skipped_slots_add(struct tn__skipped_slots *skipped, const struct tn__memory *memory,
-                           uint64_t slot);
+/* Get memory for `more` further slots. False: there is none. */
+bool tn__skipped_slots_reserve(struct tn__skipped_slots *skipped, const struct tn__memory *memory,
+                               size_t more);
+
+/* Add a slot above all others. Its memory was reserved. */
+void tn__skipped_slots_add(struct tn__skipped_slots *skipped, uint64_t slot);
 
 bool tn__skipped_slots_have(const struct tn__skipped_slots *skipped, uint64_t slot);
 
 /* Remove the slots below `first`. */
 void tn__skipped_slots_trim(struct tn__skipped_slots *skipped, uint64_t first);
 
-/* Copy the slots up to `last` into the empty set `copy`. False: no memory. */
+/* Copy `complete_from` and the slots up to `last` into the empty set `copy`. False: no memory. */
 bool tn__skipped_slots_copy(struct tn__skipped_slots *copy, const struct tn__skipped_slots *skipped,
                             const struct tn__memory *memory, uint64_t last);
 
