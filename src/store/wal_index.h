@@ -64,7 +64,8 @@ int tn__wal_index_reserve(struct tn__wal_index *index, uint32_t group, uint64_t 
 void tn__wal_index_add(struct tn__wal_index *index, uint32_t group, const struct tn__wal_run *run);
 
 /* The record is newer than all before it. Its entries are the values of their slots now. A LEARN
- * without entries ends what older ones say from `keep_end` up to its slot (K2). Errors: TN_ERROR_NO_MEMORY. */
+ * without entries ends what older ones say from `keep_end` up to its slot (K2). Errors:
+ * TN_ERROR_NO_MEMORY. */
 int tn__wal_index_record(struct tn__wal_index *index, const struct tn__wal_record *record,
                          struct tn__wal_place place);
 
