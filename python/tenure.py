@@ -62,7 +62,7 @@ _WRITER = ""  # the other kinds of durable locks are "shared" and "limitN"
 _GIVE_UP_SECONDS = 1.0
 
 # After these errors, and each with status 503, another server or a later request can succeed.
-_PASSING = {"busy", "joining", "limit", "no_quorum", "repeated", "slow", "stopping"}
+_PASSING = {"busy", "joining", "limit", "no_quorum", "repeated", "slow", "stopping", "undecided"}
 _FOR_LOCKS = {b"[-]node", b"[-]latest-data", b"[-]majority", b"[-]data-dir"}  # checks of /readyz
 
 # Errors of the store have gRPC's numbers. All others get the code "store".

@@ -179,7 +179,10 @@ struct tn_request {
      * now. */
     tn_time not_before;
     tn_node_id members[TN_MEMBERS_MAX]; /* VOTERS: the id of the member at each place */
-    uint16_t turn;                      /* ACQUIRE, REOPEN, RELEASE: enum tn_turn */
+    TN_EXTENSION union {
+        uint16_t turn;         /* ACQUIRE, REOPEN, RELEASE: enum tn_turn */
+        uint16_t reserved_end; /* an earlier name */
+    };
     char name[TN_NAME_BYTES_MAX];
 };
 

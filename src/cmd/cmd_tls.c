@@ -143,9 +143,11 @@ static enum tn__http_tls_want want(struct tn__http *http, int result, const char
             snprintf(http->why, sizeof(http->why), "%.200s %s", http->endpoint, advice);
         } else if (verdict != X509_V_OK) {
             ERR_clear_error();
-            snprintf(http->why, sizeof(http->why),
-                     "the certificate of %s is not accepted: %s. Give the CA certificate with --ca",
-                     http->endpoint, X509_verify_cert_error_string(verdict));
+            snprintf(http->why, sizeof(http->why), "the certificate of %s is not accepted: %s. %s",
+                     http->endpoint, X509_verify_cert_error_string(verdict),
+                     verdict == X509_V_ERR_CERT_HAS_EXPIRED
+                         ? "Renew it, or its CA's, or correct this machine's date"
+                         : "Give the CA certificate with --ca");
         } else {
             fail(http, what, http->endpoint);
         }

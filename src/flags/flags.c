@@ -341,8 +341,8 @@ static bool read_flags(struct tn__flags *options, int argc, char **argv)
             options->rest_count = (uint32_t)(argc - at - 1);
             return true;
         }
-        bool fine = word[0] == '-' && word[1] != '\0' ? read_flag(options, argc, argv, &at)
-                                                      : read_argument(options, word);
+        bool is_flag = word[0] == '-' && word[1] != '\0' && (word[1] < '0' || word[1] > '9');
+        bool fine = is_flag ? read_flag(options, argc, argv, &at) : read_argument(options, word);
         if (!fine) {
             return false;
         }

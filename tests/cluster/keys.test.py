@@ -128,6 +128,7 @@ def leases(store):
     store.expect("txn_too", ["txn"], 0,
                  typed=f"if lease /leased = {shown}\nput /leased z --lease {shown}\n")
     suite.check(f"{store.name}: lease_too", store.run("lease", "ttl", shown)[0] == 0)
+    store.expect("a_negative_id_is_no_option", ["lease", "ttl", "-1"], 3, err="no lease -1:")
     for wrong in ("7f", "0x", "0x-1", "0x" + "1" * 17, str(2**63)):
         store.expect(f"wrong_id: {wrong}", ["lease", "ttl", wrong], 2, err="0x and hexadecimal")
     store.expect("the_highest_bit_is_the_sign", ["lease", "ttl", "0x" + "f" * 16], 3,

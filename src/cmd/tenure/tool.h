@@ -64,7 +64,6 @@ struct tn__tool {
     uint32_t current; /* the endpoint that answered last */
     const char *side; /* of migrate: "from" or "to"; NULL: the command has only one */
     json_t *user;     /* of --user: name and password; NULL: not known yet */
-    json_t *login;    /* of --user: the answer that has the token; NULL: none */
 };
 
 /* An answer of a node. */
@@ -86,6 +85,12 @@ void tn__tool_close(struct tn__tool *tool);
 /* If this option is given, which names a user: get a token for all endpoints. A status other than
  * TN_CMD_DONE comes after a complaint. */
 int tn__tool_login(struct tn__tool *tool, const char *option);
+
+/* The same for --user, unless the tool has a token. */
+static inline int tn__tool_ensure_login(struct tn__tool *tool)
+{
+    return *tn__http_token(&tool->nodes[0]) != '\0' ? TN_CMD_DONE : tn__tool_login(tool, "user");
+}
 
 /* Print how a command failed: on stderr for people, with --json as an object on stdout. Returns
  * `status`. */

@@ -184,7 +184,7 @@ int tn__queue_find(struct tn__tool *tool, const char *name, bool is_prefix, cons
         return TN_CMD_DONE;
     }
     json_t *names = json_object();
-    int status = tool->login != NULL ? TN_CMD_DONE : tn__tool_login(tool, "user");
+    int status = tn__tool_ensure_login(tool);
     if (status == TN_CMD_DONE) {
         status = is_prefix ? find_names(&search, name, names) : add_lock(&search, name, locks);
     }

@@ -72,7 +72,7 @@ int tn__queue_unlock_name(struct tn__tool *tool)
 {
     struct tn__tool_answer answer;
     struct tn__tool_queue queue;
-    int status = tool->login != NULL ? TN_CMD_DONE : tn__tool_login(tool, "user");
+    int status = tn__tool_ensure_login(tool);
     if (status == TN_CMD_DONE) {
         status = tn__tool_ask(tool, "/v3/kv/range", tn__queue_request(tool->name), &answer);
     }
@@ -112,7 +112,7 @@ int tn__queue_unlock_id(struct tn__tool *tool, const char *id)
                              "\"%.64s\" is no id that tenure lock --durable --detach has printed",
                              id);
     }
-    int status = tool->login != NULL ? TN_CMD_DONE : tn__tool_login(tool, "user");
+    int status = tn__tool_ensure_login(tool);
     if (status == TN_CMD_DONE) {
         status = tn__tool_ask(tool, "/v3/lease/timetolive",
                               json_pack("{s:I, s:b}", "ID", (json_int_t)lease, "keys", 1), &answer);

@@ -117,8 +117,8 @@ static void show(const struct tn__node_record *record, const struct recover_grou
     tn__cmd_print(stdout,
                   "\nLost for good: what the others have and %s has not, and all locks of "
                   "clients.\nDo this only if a majority of the members will never come back, and "
-                  "with the\nmember that has the most. Others that are left must stop. They can "
-                  "join again\nwith an empty data directory.\n",
+                  "with the\nmember that has the most. Others that are left must stop. To have "
+                  "them join\nagain, move their data directories aside, and keep those.\n",
                   own);
 }
 
