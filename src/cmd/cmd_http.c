@@ -57,6 +57,9 @@ int tn__http_open(struct tn__http *http, const char *endpoint, const struct tn__
     } else if (tn__address_is_unix(endpoint)) {
         http->secure = strncmp(endpoint, "unixs", 5) == 0;
     }
+    if (!http->secure && http->tls.login != NULL && http->tls.login->needs_tls) {
+        http->tls.login = NULL;
+    }
     if (!tn__flag_parse_address(endpoint, false, &http->address, http->why)) {
         return TN_ERROR_INVALID;
     }

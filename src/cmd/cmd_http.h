@@ -37,6 +37,7 @@ struct tn__http_login {
     /* The body of POST /v3/auth/authenticate, to be freed. NULL: there is no password. */
     char *(*make_request)(void *context);
     void *context;
+    bool needs_tls; /* a connection without TLS gets neither the password nor the token */
     char token[TN_HTTP_TOKEN_BYTES_MAX + 1]; /* "": none yet */
 };
 

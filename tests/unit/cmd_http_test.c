@@ -307,9 +307,25 @@ static void hosts_are_looked_up(void **state)
     tn__resolve_close(tn__resolve_open("localhost", 80));
 }
 
+static void a_login_that_needs_tls_is_not_used_without_it(void **state)
+{
+    (void)state;
+    static struct tn__http_login login = {.needs_tls = true, .token = "secret"};
+    static struct tn__http connection;
+    const struct tn__http_tls tls = {.login = &login};
+    assert_int_equal(tn__http_open(&connection, "http://127.0.0.1:1", &tls), TN_OK);
+    assert_null(connection.tls.login);
+    assert_string_equal(tn__http_token(&connection), "");
+    tn__http_close(&connection);
+    assert_int_equal(tn__http_open(&connection, "https://127.0.0.1:1", &tls), TN_OK);
+    assert_string_equal(tn__http_token(&connection), "secret");
+    tn__http_close(&connection);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_login_that_needs_tls_is_not_used_without_it),
         cmocka_unit_test_teardown(answers_come_over_a_kept_connection, stop_server),
         cmocka_unit_test_teardown(a_kept_connection_that_has_ended_is_made_anew, stop_server),
         cmocka_unit_test_teardown(a_fresh_connection_that_ends_early_is_an_error, stop_server),

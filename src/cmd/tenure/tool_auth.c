@@ -200,8 +200,11 @@ static struct login *attach_login(struct tn__tool *tool, const char *user)
     login->tool = tool;
     login->user = user;
     tool->tls.login = &login->http;
+    /* A member may advertise an http:// URL, although all endpoints have TLS. */
+    login->http.needs_tls = true;
     for (uint32_t i = 0; i < tool->nodes_count; i++) {
         tool->nodes[i].tls.login = &login->http;
+        login->http.needs_tls = login->http.needs_tls && tool->nodes[i].secure;
     }
     return login;
 }
