@@ -170,12 +170,12 @@ struct tn__etcd_family {
 
 /* What a call waits for. */
 enum tn__etcd_state {
-    TN_ETCD_NEW = 0,    /* for its request */
-    TN_ETCD_PARKED,     /* for the opening of the store */
-    TN_ETCD_FINDS_USER, /* for a read, as its token is not known here */
-    TN_ETCD_CATCHES_UP, /* for a read: its route has TN_ETCD_LATEST, or it seems to lack the right */
-    TN_ETCD_SERVED,     /* for nothing but its client, a change of the store, or the time */
-    TN_ETCD_READS,      /* for a read of its family */
+    TN_ETCD_NEW = 0,       /* for its request */
+    TN_ETCD_PARKED,        /* for the opening of the store */
+    TN_ETCD_FINDS_USER,    /* for a read, as its token is not known here */
+    TN_ETCD_CATCHES_UP,    /* for a read: its route has TN_ETCD_LATEST, or a right is missing */
+    TN_ETCD_SERVED,        /* for nothing but its client, a change of the store, or the time */
+    TN_ETCD_READS,         /* for a read of its family */
     TN_ETCD_CHECKS_RIGHTS, /* for a read, as its user seems to lack the rights for the command */
     TN_ETCD_PROPOSES,      /* for its command */
     TN_ETCD_RAISES_ALARM,  /* for the alarm NOSPACE, which is proposed instead of its command */

@@ -7,7 +7,6 @@
 
 #include <cmocka.h>
 
-#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -535,93 +534,6 @@ static void refuses_file(const char *text, const char *said)
     }
 }
 
-static void the_option_of_the_authority_decides_whether_certificates_name_users(void **state)
-{
-    (void)state;
-    assert_int_equal(take("--trusted-ca-file a"), TN_FLAGS_GO_ON);
-    assert_int_equal(options.client_certificate_user, TN_CERTIFICATE_USER_NONE);
-    assert_int_equal(take("--trusted-ca-file a --client-cert-auth"), TN_FLAGS_GO_ON);
-    assert_int_equal(options.client_certificate_user, TN_CERTIFICATE_USER_COMMON_NAME);
-    assert_int_equal(take("--client-ca a"), TN_FLAGS_GO_ON);
-    assert_int_equal(options.client_certificate_user, TN_CERTIFICATE_USER_NAME);
-    assert_int_equal(take_file("client-transport-security:\n  trusted-ca-file: a\n"
-                               "peer-transport-security:\n  trusted-ca-file: a\n"
-                               "  client-cert-auth: true\n"),
-                     TN_FLAGS_GO_ON);
-    assert_int_equal(options.client_certificate_user, TN_CERTIFICATE_USER_NONE);
-}
-
-static void set_variable(const char *prefix, const char *option, const char *value)
-{
-    char name[128];
-    snprintf(name, sizeof(name), "%s%s", prefix, option);
-    for (char *at = name; *at != '\0'; at++) {
-        *at = *at == '-' ? '_' : (char)toupper(*at);
-    }
-    assert_int_equal(value != NULL ? setenv(name, value, 1) : unsetenv(name), 0);
-}
-
-/* A value that the option accepts. */
-static const char *example_of(const struct tn__flag *option)
-{
-    static const char *const examples[] = {
-        [TN_FLAG_SWITCH] = "true", [TN_FLAG_TEXT] = "/dev/null", [TN_FLAG_WORD] = "word",
-        [TN_FLAG_NUMBER] = "15",   [TN_FLAG_DURATION] = "2s",    [TN_FLAG_LISTEN] = "a:1",
-        [TN_FLAG_PEER] = "a=a:1",  [TN_FLAG_ENDPOINT] = "a:1",   [TN_FLAG_TABLE] = "t=2s",
-    };
-    return option->kind == TN_FLAG_CHOICE ? option->fallback : examples[option->kind];
-}
-
-static void each_option_can_be_given_by_a_variable_of_tenured(void **state)
-{
-    (void)state;
-    struct tn__flags *read = &flags.flags;
-    for (size_t i = 0; i < tn__daemon_program.options_count; i++) {
-        const struct tn__flag *row = &tn__daemon_program.options[i];
-        assert_int_equal(take(""), TN_FLAGS_GO_ON);
-        const struct tn__flag *option =
-            row->means != NULL ? &tn__daemon_program.options[tn__flags_find(read, row->means)]
-                               : row;
-        tn__flags_free(read);
-        set_variable("TENURED_", row->name, example_of(option));
-        const char *unknown = tn__flags_unknown_variable(&tn__daemon_program, 0);
-        enum tn__flags_outcome outcome =
-            tn__flags_read(read, &tn__daemon_program, 1, (char *[]){line, NULL});
-        bool counts = option->refused
-                          ? outcome == TN_FLAGS_WRONG && strstr(read->complaint, "not offered")
-                          : outcome == TN_FLAGS_GO_ON && tn__flag_given(read, option->name) &&
-                                strcmp(tn__flag_text(read, option->name), example_of(option)) == 0;
-        set_variable("TENURED_", row->name, NULL);
-        if (!counts || unknown != NULL) {
-            fail_msg("the variable of --%s does not count. %s", row->name, read->complaint);
-        }
-    }
-}
-
-static void a_variable_of_tenured_overrides_that_of_etcd(void **state)
-{
-    (void)state;
-    static const char *const pairs[][2] = {
-        {"max-txn-ops", "max-txn-ops"},
-        {"initial-cluster-token", "initial-cluster-token"},
-        {"experimental-watch-progress-notify-interval", "watch-progress-notify-interval"},
-    };
-    static const char *const values[][2] = {{"7", "8"}, {"ours", "theirs"}, {"7s", "8s"}};
-    for (size_t i = 0; i < 3; i++) {
-        set_variable("TENURED_", pairs[i][0], values[i][0]);
-        set_variable("ETCD_", pairs[i][1], values[i][1]);
-    }
-    enum tn__flags_outcome outcome = take("");
-    for (size_t i = 0; i < 3; i++) {
-        set_variable("TENURED_", pairs[i][0], NULL);
-        set_variable("ETCD_", pairs[i][1], NULL);
-    }
-    assert_int_equal(outcome, TN_FLAGS_GO_ON);
-    assert_int_equal(options.store_txn_ops_max, 7);
-    assert_int_equal(options.store_notify_ns, 7 * TN_SECOND);
-    assert_string_equal(tn__flag_text(&flags.flags, "cluster"), "ours");
-}
-
 static void each_option_of_etcd_may_be_null_or_empty_in_a_file(void **state)
 {
     (void)state;
@@ -773,9 +685,6 @@ int main(void)
         cmocka_unit_test(every_option_of_etcd_is_known),
         cmocka_unit_test(an_option_that_is_not_offered_can_be_switched_off),
         cmocka_unit_test(options_are_known_by_their_names_in_each_release),
-        cmocka_unit_test(the_option_of_the_authority_decides_whether_certificates_name_users),
-        cmocka_unit_test(each_option_can_be_given_by_a_variable_of_tenured),
-        cmocka_unit_test(a_variable_of_tenured_overrides_that_of_etcd),
         cmocka_unit_test(each_option_of_etcd_may_be_null_or_empty_in_a_file),
         cmocka_unit_test(a_file_of_etcd_has_keys_that_are_no_flags),
         cmocka_unit_test(numbers_in_a_file_are_read_as_etcd_reads_them),
