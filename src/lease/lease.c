@@ -491,6 +491,7 @@ static void on_connected(struct tn__lease_turn *turn)
     }
     note_claim(turn);
     struct tn__lease_member *member = &turn->lease->known[turn->event->from];
+    member->connected_counter = member->counter;
     member->learn_table = 0;
     member->learn_slot = 0;
     member->learning = 1;

@@ -29,11 +29,12 @@
 
 /* What is known of one member's process. */
 struct tn__lease_member {
-    uint64_t restart_word; /* the latest seen; 0: none yet */
-    uint64_t counter;      /* the highest that its frames claimed, believed or not */
-    tn_time leaps_until;   /* its account of leaps is full again then (lease.c); past: it is full */
-    uint32_t doubled;      /* 1: two words were seen for one count of starts: it counts neither */
-    uint32_t learn_table;  /* a returning member is still to be told of our leases from here on */
+    uint64_t restart_word;      /* the latest seen; 0: none yet */
+    uint64_t counter;           /* the highest that its frames claimed, believed or not */
+    uint64_t connected_counter; /* L2: `counter` when the last connection to it was made */
+    tn_time leaps_until;  /* its account of leaps is full again then (lease.c); past: it is full */
+    uint32_t doubled;     /* 1: two words were seen for one count of starts: it counts neither */
+    uint32_t learn_table; /* a returning member is still to be told of our leases from here on */
     uint32_t learn_slot;
     uint32_t learning; /* 1: it is being told */
     tn_time differs;   /* since when its requests name another version (J8); 0: they do not */

@@ -30,6 +30,21 @@ bool tn__lease_refusals_count(const struct tn__lease_turn *turn, const struct tn
     return true;
 }
 
+/* Has this node been connected to the proposer of `ballot` since before that attempt? Then it gets
+ * an announcement if the attempt wins. */
+static bool gets_announcement(const struct tn_lease *lease, uint32_t table, struct tn_ballot ballot)
+{
+    for (uint32_t i = 0; i < lease->members_count; i++) {
+        const struct tn__lease_member *member = &lease->known[i];
+        if (lease->members[i] == tn_ballot_node(ballot)) {
+            return tn__lease_table_at(lease, table)->options.observe != TN_OBSERVE_OWNER &&
+                   member->restart_word == ballot.restart_word &&
+                   member->connected_counter < ballot.counter && ballot.counter <= member->counter;
+        }
+    }
+    return false;
+}
+
 bool tn__lease_refusals_confirm(const struct tn__lease_turn *turn, uint32_t table,
                                 const struct tn__lease_contender *contender)
 {
@@ -40,9 +55,12 @@ bool tn__lease_refusals_confirm(const struct tn__lease_turn *turn, uint32_t tabl
     if (is_own || (refusals->members & ~tn__member_bit(lease->self)) == 0) {
         return false;
     }
+    if (tn_ballot_same_owner(refusals->lease, tn__lease_announced(turn, table, contender->name))) {
+        return true;
+    }
     tn_member_set voters = lease->change.newest.voters;
-    return tn__quorum_reached(refusals->members & voters, voters) ||
-           tn_ballot_same_owner(refusals->lease, tn__lease_announced(turn, table, contender->name));
+    return !gets_announcement(lease, table, refusals->lease) &&
+           tn__quorum_reached(refusals->members & voters, voters);
 }
 
 /* Where owners inform the learners, a vote alone is not enough: it may belong to an attempt in

@@ -2,8 +2,9 @@
  *
  * A refusal names a lease that its sender has accepted. That is one vote, and the attempt that it
  * belongs to may have failed. An owner is confirmed only in these two cases:
- *   - a majority has named one and the same lease of another process
  *   - an owner has announced itself (L1), and another member has named a lease of that owner
+ *   - this node cannot expect an announcement, and a majority has named one and the same lease of
+ *     another process. This is weaker: the proposer may have given up before the last vote
  * Both need an answer that another member has sent after the attempt began. */
 #ifndef TN_LEASE_LEASE_REFUSALS_H
 #define TN_LEASE_LEASE_REFUSALS_H

@@ -25,6 +25,7 @@ struct entrant {
     uint32_t turns; /* locks that it was granted in this trial */
     bool is_waiting;
     bool is_holding;
+    bool has_lost;                   /* its member could not renew the lease */
     enum tn__client_verdict verdict; /* of its last answer */
     tn_time asked;
     tn_time answered;
@@ -104,12 +105,17 @@ static void end_turn(void *context, uint64_t number)
     }
 }
 
-/* A member needs a round trip to make its wait known, so the count starts some time after it. If
- * resend_ns is below a round trip, one old vote ends each attempt before the other answers are there
- * (P5). Such a member misses its turns until the vote has run out, and only the time is judged. */
+/* If resend_ns is below a round trip, one old vote ends each attempt before the other answers are
+ * there (P5). Until that vote has run out, its member misses turns and cannot renew. */
+static bool do_attempts_end_early(const struct tn__lock_trials *trials)
+{
+    return trials->world->options.lease.tables[0].resend_ns < 3 * trials->options.delay_ns;
+}
+
+/* A member needs a round trip to make its wait known, so the count starts some time after it. */
 static void judge_turn(struct tn__lock_trials *trials, uint32_t process)
 {
-    if (trials->world->options.lease.tables[0].resend_ns < 3 * trials->options.delay_ns) {
+    if (do_attempts_end_early(trials)) {
         return;
     }
     for (uint32_t i = 0; i < trials->entrants_count; i++) {
@@ -133,6 +139,7 @@ static void take_answer(void *context, uint32_t number, const struct tn__client_
     struct entrant *entrant = &trials->entrants[number];
     tn_assert(number < trials->entrants_count);
     if (!entrant->is_waiting) {
+        entrant->has_lost = answer->verdict == TN__CLIENT_LEASE_LOST;
         return;
     }
     entrant->is_waiting = false;
@@ -226,9 +233,10 @@ void tn__lock_trials_alone(struct tn__lock_trials *trials)
     const struct entrant *other = &trials->entrants[1];
     tn_time wait = draw(trials, 2) * options->lease_ns / 4;
     acquire(trials, 1, wait);
-    run_until(trials, are_answered, wait != 0 ? 2 * wait : TRY_LEASES * options->lease_ns);
-    bool is_timeout =
-        other->verdict == TN__CLIENT_TIMEOUT && other->answered > other->asked + wait / 2;
+    run_until(trials, are_answered,
+              wait != 0 ? 2 * (wait + options->step_ns) : TRY_LEASES * options->lease_ns);
+    bool is_timeout = other->verdict == TN__CLIENT_TIMEOUT &&
+                      other->answered + 2 * options->step_ns > other->asked + wait / 2;
     if (wait != 0 && !is_timeout && trials->world->violations.count == 0) {
         tn__world_object(trials->world, other->process, "lock.wait",
                          "a wait for a name that stays held does not end at its limit");
@@ -242,9 +250,11 @@ void tn__lock_trials_alone(struct tn__lock_trials *trials)
 static void judge_race(struct tn__lock_trials *trials)
 {
     uint32_t winners = 0;
+    uint32_t excused = 0; /* winners after which the name was free again */
     for (uint32_t i = 0; i < trials->entrants_count; i++) {
         const struct entrant *entrant = &trials->entrants[i];
         winners += entrant->turns;
+        excused += entrant->has_lost && do_attempts_end_early(trials);
         /* A majority grants a lease a moment before its owner has the answers. */
         if (entrant->verdict == TN__CLIENT_HELD &&
             entrant->answered + trials->options.delay_ns < trials->won) {
@@ -256,7 +266,7 @@ static void judge_race(struct tn__lock_trials *trials)
                              "a majority votes, and a try gets no answer or \"no majority\"");
         }
     }
-    if (winners != 1) {
+    if (winners == 0 || winners > 1 + excused) {
         tn__world_object(trials->world, TN_WORLD_NONE, "lock.winner",
                          "%u clients try a free name, and %u get it", trials->entrants_count,
                          winners);

@@ -24,6 +24,7 @@ struct tn__lock_trials_options {
     /* How much sooner another frame may arrive. A trial waits so long after a release, so that no
      * later frame overtakes it. */
     tn_time jitter_ns;
+    tn_time step_ns;  /* of the clocks */
     tn_time lease_ns; /* the longest real time for which a vote excludes other members */
 };
 

@@ -191,6 +191,7 @@ static void try_locks(struct tn__simulation *simulation)
         .seed = swarm->locks.seed,
         .delay_ns = swarm->faults.delay_ns / 2 * 3 + 1,
         .jitter_ns = swarm->faults.delay_ns,
+        .step_ns = swarm->faults.granularity,
         .lease_ns = stretched(simulation, table_of(simulation)->acceptor_ns)};
     simulation->lock_trials = tn__lock_trials_new(simulation->world, simulation->locks, &options);
     tn__lock_trials_alone(simulation->lock_trials);

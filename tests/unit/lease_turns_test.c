@@ -194,6 +194,25 @@ static void L2_a_try_gets_a_name_whose_release_its_member_has_missed(void **stat
     world_free(world);
 }
 
+static void L2_a_member_that_has_missed_the_owner_relies_on_a_majority(void **state)
+{
+    (void)state;
+    struct lease_world *world = three(TN_OBSERVE_ONLINE);
+    world->cut = 1U << 1;
+    in_turn(world, 0, TN_REQUEST_ACQUIRE, 0);
+    world->cut = 0;
+    const struct tn_event connected = {.kind = TN_EVENT_CONNECTED,
+                                       .now = world->now,
+                                       .restart_word = world->nodes[0].options.restart_word,
+                                       .counter = world_token(world, 0, NAME)};
+    tn__replica_lease(world->nodes[1].replica, &connected);
+    submit(world, 1, TN_REQUEST_ACQUIRE, TN_TURN_TRY, 0);
+    world_run(world, world->now);
+    const struct tn_notice *failed = world_last(world, 1, TN_NOTICE_FAILED);
+    assert_true(failed->reason == TN_REASON_HELD && failed->node == 1);
+    world_free(world);
+}
+
 static void L2_a_member_that_does_not_vote_answers_a_try_with_the_announced_owner(void **state)
 {
     (void)state;
@@ -224,6 +243,7 @@ int main(void)
         cmocka_unit_test(L2_a_vote_for_an_attempt_that_has_lost_shows_no_owner),
         cmocka_unit_test(L2_a_try_finds_the_owner_at_once_and_does_not_unseat_it),
         cmocka_unit_test(L2_a_try_gets_a_name_whose_release_its_member_has_missed),
+        cmocka_unit_test(L2_a_member_that_has_missed_the_owner_relies_on_a_majority),
         cmocka_unit_test(L2_a_member_that_does_not_vote_answers_a_try_with_the_announced_owner),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
