@@ -14,8 +14,8 @@ BEYOND_DEFAULT_TIMEOUT = 6  # seconds
 
 def try_once(*lines):
     server = FakeServer(lambda *_: iter([{"event": "queued"}, *lines]))
-    status, out, err = run([TENURE, "lock", "x", "--endpoints", server.endpoint, "--wait", "0", "--",
-                            "true"], 60)
+    status, out, err = run([TENURE, "lock", "x", "--endpoints", server.endpoint, "--wait", "0",
+                            "--", "true"], 60)
     server.stop()
     return status, out + err
 
