@@ -153,12 +153,12 @@ enum tn_request_kind {
 enum tn_turn {
     TN_TURN_NONE = 0, /* it ignores them */
     /* ACQUIRE: inform the other members at once that this node waits.
-     * REOPEN: if a member with `priority` or a better one waits, hand over to it, and wait with this
-     * priority. The notice is RELEASED then.
+     * REOPEN: if a member with `priority` or a better one waits, hand over to it, and wait with
+     * this priority. The notice is RELEASED then.
      * RELEASE: if a member waits, hand over to it. */
     TN_TURN_WAIT,
-    /* ACQUIRE: if another node seems to own the name, ask the members now, so that the notice FAILED
-     * can confirm it (L2). No owner yields to the priority of a node that only tries (H3). */
+    /* ACQUIRE: if another node seems to own the name, ask the members now, so that the notice
+     * FAILED can confirm it (L2). No owner yields to a node that only tries (H3). */
     TN_TURN_TRY,
 };
 

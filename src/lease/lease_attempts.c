@@ -305,7 +305,7 @@ static bool is_forsaken(const struct tn__lease_table *table,
     return proposer->phase != TN__LEASE_IDLE && proposer->attempt_deadline <= table->forsaken;
 }
 
-/* L2: an attempt ends as soon as it cannot win, so the answer that confirms an owner may come later.
+/* L2: an attempt ends as soon as it cannot win, so an owner may be confirmed by a later answer.
  * A node that takes turns may have a try that waits for it. */
 static void confirm_late(struct tn__lease_turn *turn, uint32_t table,
                          struct tn__lease_contender *contender, tn_time remaining)

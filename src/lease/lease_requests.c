@@ -126,7 +126,7 @@ static void acquire(struct tn__lease_turn *turn, const struct tn_request *reques
     if (request->turn == TN_TURN_TRY && tn__lease_refusals_probe(turn, request->table, contender)) {
         return;
     }
-    if (!was_wanted) { /* else it is tried for or held already, and the attempts go on as they are */
+    if (!was_wanted) { /* else it is tried for or held already, and the attempts go on */
         begin_contending(turn, request, contender);
     }
     if (request->turn == TN_TURN_WAIT &&

@@ -11,9 +11,9 @@
  * An owner whose client is done hands the name over (H1) to the next member that waits, in the
  * cyclic order of places.
  *
- * A waiter's next attempt may be a lease time away. So it sends *hints*: a Prepare when it begins to
- * wait, the same to each member that begins to contend later, and a Release when it gives up. Their
- * ballot has the attempt number 0, which is below that of every attempt.
+ * A waiter's next attempt may be a lease time away. So it sends *hints*: a Prepare when it begins
+ * to wait, the same to each member that begins to contend later, and a Release when it gives up.
+ * Their ballot has the attempt number 0, which is below that of every attempt.
  *
  * Invariants
  *   1  a hint changes no acceptor and no attempt. A release that knows no hints answers it as any
@@ -35,8 +35,8 @@ void tn__lease_turns_note(struct tn__lease_turn *turn, const struct tn_message *
 void tn__lease_turns_announce(struct tn__lease_turn *turn, uint32_t table,
                               const struct tn__lease_contender *contender);
 
-/* Does the contender wait in turn, and has this node just promised an attempt of another member? That
- * one came first. A Prepare would outbid it, and its votes could block the name for a lease time. */
+/* Does the contender wait in turn, and has this node just promised another member's attempt? A
+ * Prepare would outbid that attempt, and its votes could block the name for a lease time. */
 bool tn__lease_turns_is_second(const struct tn__lease_turn *turn, uint32_t table,
                                const struct tn__lease_contender *contender);
 

@@ -45,7 +45,7 @@
  *   1  HELD exactly if the name has a holder
  *   2  a name in use has a holder or a queue
  *   3  every client in use stands in exactly one queue or holds exactly one name
- *   4  while a client holds, each try in the queue has its verdict; the counts of a queue are right
+ *   4  while a client holds, each try in the queue has its verdict; a queue's counts are right
  *   5  what a holder was told lies within the node's lease as of then, and within its own end
  *   6  every client in use is in the heap of ends
  *   7  every client in use has a place, and is found by its request if it has one

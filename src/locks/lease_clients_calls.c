@@ -189,7 +189,7 @@ enum tn__client_verdict tn__lease_clients_acquire(struct tn__lease_clients *clie
     place->position = name->waiting + (name->holder != TN__NO_CLIENT);
     enqueue(&turn, acquire, slot, added);
     bool preferred = acquire->priority < name->priority;
-    /* The members are asked for each try (C10), and informed of the first client that waits (C11). */
+    /* The members are asked for each try (C10), and informed of the first waiter (C11). */
     bool is_news = acquire->wait_ns == 0 || name->patient == 1;
     if (name->phase == TN__CLIENTS_ASKED && (first || preferred || is_news)) {
         name->priority = first || preferred ? acquire->priority : name->priority;

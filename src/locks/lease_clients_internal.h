@@ -2,7 +2,7 @@
  *
  *   lease_clients.c         memory, indexes, ends, views, check                        C7 C8
  *   lease_clients_calls.c   what clients and operators ask for                         C1-C3 C6
- *   lease_clients_turns.c   whose turn it is: notices of the machine, ends             C1-C6 C10 C11
+ *   lease_clients_turns.c   whose turn it is: notices of the machine, ends             C1-C6 C10-11
  *   lease_clients_moves.c   locks that go to another member, or come from one          C9 */
 #ifndef TN_LOCKS_LEASE_CLIENTS_INTERNAL_H
 #define TN_LOCKS_LEASE_CLIENTS_INTERNAL_H

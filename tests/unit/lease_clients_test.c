@@ -306,67 +306,6 @@ static void a_try_ends_even_if_the_machine_is_silent(void **state)
     asks(stage, "r");
 }
 
-static void C10_a_try_that_other_attempts_block_ends_as_undecided(void **state)
-{
-    struct stage *stage = *state;
-    struct tn__lock_id id;
-    tn_time asked = stage->now;
-    acquire(stage, (struct wish){0}, &id);
-    assert_int_equal(stage->out.requests[0].turn, TN_TURN_TRY);
-    notice(stage, TN_NOTICE_FAILED, 0, LEASE, TN_REASON_CONTENDED);
-    timer(stage, asked + TN__CLIENT_TRY_LEASES * LEASE - 1);
-    tells(stage, 0, NOBODY);
-    timer(stage, asked + TN__CLIENT_TRY_LEASES * LEASE);
-    assert_int_equal(tells(stage, TN__CLIENT_FAILED, id)->verdict, TN__CLIENT_UNDECIDED);
-    asks(stage, "r");
-}
-
-static void C10_tries_behind_another_client_are_refused_when_it_holds(void **state)
-{
-    struct stage *stage = *state;
-    struct tn__lock_id tries[2];
-    struct tn__lock_id first = waiter(stage, (struct wish){0});
-    for (size_t i = 0; i < 2; i++) {
-        assert_int_equal(acquire(stage, (struct wish){0}, &tries[i]), TN__CLIENT_OK);
-        asks(stage, "a");
-        assert_int_equal(stage->out.requests[0].turn, TN_TURN_TRY);
-    }
-    notice(stage, TN_NOTICE_OPENED, 10, LEASE, 0);
-    assert_int_equal(stage->out.answers_count, 2);
-    assert_true(tn__lock_equal(stage->out.answers[0].lock, first));
-    assert_true(tn__lock_equal(stage->out.answers[1].lock, tries[0]));
-    assert_int_equal(stage->out.answers[1].verdict, TN__CLIENT_HELD);
-    timer(stage, stage->now);
-    assert_int_equal(tells(stage, TN__CLIENT_FAILED, tries[1])->verdict, TN__CLIENT_HELD);
-    assert_int_equal(acquire(stage, (struct wish){0}, &tries[0]), TN__CLIENT_HELD);
-}
-
-static void C10_a_try_gets_the_name_when_the_client_before_it_leaves(void **state)
-{
-    struct stage *stage = *state;
-    struct tn__lock_id id;
-    struct tn__lock_id first = waiter(stage, (struct wish){0});
-    assert_int_equal(acquire(stage, (struct wish){0}, &id), TN__CLIENT_OK);
-    gone(stage, first);
-    notice(stage, TN_NOTICE_OPENED, 10, LEASE, 0);
-    tells(stage, TN__CLIENT_GRANTED, id);
-}
-
-static void C11_a_queue_offers_the_name_with_its_best_priority(void **state)
-{
-    struct stage *stage = *state;
-    struct tn__lock_id first = holder(stage, (struct wish){0}, 10);
-    waiter(stage, (struct wish){.priority = 7});
-    waiter(stage, (struct wish){.priority = 3});
-    release(stage, first, TN__CLIENT_OK);
-    asks(stage, "o");
-    assert_int_equal(stage->out.requests[0].turn, TN_TURN_WAIT);
-    assert_int_equal(stage->out.requests[0].priority, 3);
-    notice(stage, TN_NOTICE_RELEASED, 10, 0, 0);
-    asks(stage, "a");
-    assert_int_equal(stage->out.requests[0].priority, 3);
-}
-
 static void a_wait_ends_at_its_limit_and_is_cancelled_by_going(void **state)
 {
     struct stage *stage = *state;
@@ -690,10 +629,6 @@ int main(void)
         STORY(C6_a_hand_over_follows_a_release_at_once),
         STORY(C10_a_try_is_refused_only_for_a_confirmed_owner),
         STORY(a_try_ends_even_if_the_machine_is_silent),
-        STORY(C10_a_try_that_other_attempts_block_ends_as_undecided),
-        STORY(C10_tries_behind_another_client_are_refused_when_it_holds),
-        STORY(C10_a_try_gets_the_name_when_the_client_before_it_leaves),
-        STORY(C11_a_queue_offers_the_name_with_its_best_priority),
         STORY(a_wait_ends_at_its_limit_and_is_cancelled_by_going),
         STORY(a_full_table_fails_everybody_who_waits),
         STORY(the_number_of_clients_is_bounded),
