@@ -36,7 +36,7 @@
  *       try stays in the queue and the machine tries again. It ends as UNDECIDED after
  *       TN__CLIENT_TRY_LEASES lease times.
  *   C11 After each lock the name goes to another member that waits, unless a waiter of this node
- *       has a better priority (H5). The machine reports that as RELEASED, and the queue waits again.
+ *       has a better priority (H5). The machine reports RELEASED, and the queue waits again.
  *
  * A holder must renew. Its end is `ttl_ns` after the grant or the last renewal, or, when the
  * connection of its session is closed, the last time that it was told.
