@@ -210,6 +210,7 @@ struct tn__executor {
     _Atomic uint64_t passed_over;    /* the first slot for a machine that is not here; 0: none */
     _Atomic uint64_t executed_bytes; /* of the log, since the start */
     _Atomic uint64_t retries_all;    /* of all slots */
+    _Atomic uint32_t steps;          /* of long executions; the count wraps */
     _Atomic uint32_t clients;        /* in the once-only table */
     _Atomic bool stalled;            /* a machine has asked for a retry */
     _Atomic uint64_t leader;         /* by the log: its node * TN_LEADER_NODE_ONE + its version */
@@ -355,6 +356,12 @@ tn_time tn__executor_work(struct tn__executor *executor, tn_time now);
 
 /* Begin a checkpoint if one is wanted (K1). tn__executor_run() does it first. */
 void tn__executor_begin_checkpoint(struct tn__executor *executor);
+
+/* The machine has done one step of a long execution, so it is not stuck (lag.h). */
+static inline void tn__executor_stepped(struct tn__executor *executor)
+{
+    atomic_fetch_add_explicit(&executor->steps, 1, memory_order_relaxed);
+}
 
 /* How many items the executor is done with. */
 uint64_t tn__executor_taken(const struct tn__executor *executor);

@@ -12,11 +12,11 @@ void tn__lag_watch(struct tn__lag *lag, uint64_t committed, tn_time now, tn_time
     lag->check_at = now + lease_ns / CHECKS_IN_A_LEASE;
 }
 
-bool tn__lag_check(struct tn__lag *lag, uint64_t executed, uint64_t committed, tn_time now,
-                   tn_time lease_ns)
+bool tn__lag_check(struct tn__lag *lag, uint64_t executed, uint32_t steps, uint64_t committed,
+                   tn_time now, tn_time lease_ns)
 {
     tn_time period = lease_ns / CHECKS_IN_A_LEASE;
-    bool is_late = executed < lag->due_slot && executed < committed;
+    bool is_late = executed < lag->due_slot && executed < committed && steps == lag->steps;
     bool is_overdue = now >= lag->marked_at + lease_ns - period;
     tn_assert(lag->check_at != 0 && lag->check_at <= now);
     if (!is_late || now > lag->answered_at + lease_ns) {
@@ -28,6 +28,7 @@ bool tn__lag_check(struct tn__lag *lag, uint64_t executed, uint64_t committed, t
         lag->mark = 0;
         lag->lags = lag->lags && is_overdue;
     }
+    lag->steps = steps;
     lag->due_slot = committed;
     lag->check_at = executed < committed ? now + period : 0;
     return is_late;

@@ -13,6 +13,9 @@
  *   LAGS     the member is no candidate, and releases the lease. That ends when it reaches a mark
  *            in time, is not late, or has had no such answer for L.
  *
+ * The key-value store reports the steps of a long command. A member is not late while it takes
+ * them, as its clients would else get errors for a leader that changes without need.
+ *
  * So a stuck member lags after at most 3 L / 2 and a round trip. The member that is furthest ahead
  * never lags, so one candidate always remains. */
 #ifndef TN_REPLICA_LAG_H
@@ -29,6 +32,7 @@ struct tn__lag {
     uint64_t mark;     /* another member had executed this slot at `marked_at`; 0: none */
     tn_time marked_at;
     tn_time answered_at; /* when a member that can lead was last seen ahead */
+    uint32_t steps;      /* the executor's count at the last check */
     tn_node_id ahead;    /* that member */
     bool lags;
 };
@@ -38,8 +42,8 @@ void tn__lag_watch(struct tn__lag *lag, uint64_t committed, tn_time now, tn_time
 
 /* `check_at` has come. `committed`: at any member, as far as is known. Returns true if the others
  * are to be queried. */
-bool tn__lag_check(struct tn__lag *lag, uint64_t executed, uint64_t committed, tn_time now,
-                   tn_time lease_ns);
+bool tn__lag_check(struct tn__lag *lag, uint64_t executed, uint32_t steps, uint64_t committed,
+                   tn_time now, tn_time lease_ns);
 
 /* A member that can lead has executed `slot`, and this one `executed`. */
 void tn__lag_hear(struct tn__lag *lag, tn_node_id member, uint64_t slot, uint64_t executed,

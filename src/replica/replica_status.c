@@ -111,7 +111,8 @@ void tn__replica_check_lag(struct tn__replica_group *group)
                              ? tn__larger(status.committed, status.ahead)
                              : executed;
     bool lagged = group->lag.lags;
-    if (tn__lag_check(&group->lag, executed, committed, replica->now,
+    uint32_t steps = atomic_load_explicit(&group->executor->steps, memory_order_relaxed);
+    if (tn__lag_check(&group->lag, executed, steps, committed, replica->now,
                       replica->lease_ns[group->table])) {
         send_status(group, TN_LOG_STATUS_QUERY, find_other_members(replica));
     }

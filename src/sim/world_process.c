@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "sim/world_internal.h"
+#include "sim/world_service.h"
 
 #define TURNS_UNTIL_WHOLE 256U
 #define TIMERS_IN_A_ROW_MAX 5000U
@@ -120,6 +121,9 @@ static void fire_timer(struct tn__world_process *process)
         struct tn_event event = {
             .kind = TN_EVENT_TIMER, .now = local, .random = tn__sim_random(process)};
         tn__replica_lease(process->replica, &event);
+    }
+    if (process->groups[0].service != NULL && process->groups[0].service->takes_steps) {
+        tn__executor_stepped(process->groups[0].executor); /* it takes them all the time */
     }
     tn_maybe(tn__replica_log_timers(process->replica, tn__sim_now(process), tn__sim_random(process),
                                     TN_WORLD_GROUPS_MAX));

@@ -9,6 +9,7 @@
 
 #include "api/port/api.h"
 #include "node/node_group_halt.h"
+#include "node/node_groups.h"
 #include "os/clock.h"
 #include "os/file_posix.h"
 #include "os/memory.h"
@@ -62,7 +63,11 @@ static void on_changed(void *context)
 
 static void on_stepped(void *context)
 {
-    atomic_fetch_add_explicit(&((struct tn__etcd_store *)context)->steps, 1, memory_order_relaxed);
+    struct tn__etcd_store *store = context;
+    atomic_fetch_add_explicit(&store->steps, 1, memory_order_relaxed);
+    if (store->group != NULL) { /* else the store is loaded at its opening */
+        tn__executor_stepped(store->group->executor);
+    }
 }
 
 static void on_leader(struct tn_group *group, const struct tn_leader_change *change, void *data)
