@@ -4,7 +4,7 @@ _tenure() {
     local word=${COMP_WORDS[COMP_CWORD]} previous=${COMP_WORDS[COMP_CWORD - 1]} command= i
     local commands="lock unlock who locks hand-over leader members init recover backup restore status top"
     commands+=" log get put del watch txn lease compact alarm bench auth user role migrate"
-    local options="--endpoints --timeout --json --ca --cert --key --help --version"
+    local options="--endpoints --user --timeout --json --ca --cert --key --help --version"
     for ((i = 1; i < COMP_CWORD; i++)); do
         case ${COMP_WORDS[i]} in
         --) # the command that runs under the lock
@@ -21,21 +21,20 @@ _tenure() {
         esac
     done
     case $command in
-    lock) options+=" --wait --at-least --detach --durable --shared --limit --user --ttl --label --priority --margin --table" ;;
-    unlock) options+=" --force --durable --user --table" ;;
-    who) options+=" --table --durable --user" ;;
-    locks) options+=" --durable --user --table --prefix --watch --duration" ;;
+    lock) options+=" --wait --at-least --detach --durable --shared --limit --ttl --label --priority --margin --table" ;;
+    unlock) options+=" --force --durable --table" ;;
+    who) options+=" --table --durable" ;;
+    locks) options+=" --durable --table --prefix --watch --duration" ;;
     hand-over) options+=" --to --table" ;;
     members) options+=" --within" ;;
     status) options+=" --groups" ;;
     top) options+=" --table --duration --control" ;;
-    get) options+=" --user --prefix --rev --limit --keys-only --serializable" ;;
-    put) options+=" --user --lease" ;;
-    del | role) options+=" --user --prefix" ;;
-    watch) options+=" --user --prefix --rev --duration" ;;
-    txn | lease | compact | alarm | auth | user) options+=" --user" ;;
+    get) options+=" --prefix --rev --limit --keys-only --serializable" ;;
+    put) options+=" --lease" ;;
+    del | role) options+=" --prefix" ;;
+    watch) options+=" --prefix --rev --duration" ;;
     bench) options+=" --clients --connections --watchers --factor --rate --count --key-size --value-size --duration" ;;
-    backup) options+=" --user --data-dir --verify --yes" ;;
+    backup) options+=" --data-dir --verify --yes" ;;
     init) options="--name --data-dir --cluster --initial-cluster-token --json --help --version" ;;
     restore) options="--name --data-dir --cluster --initial-cluster-token --bump-revision --skip-hash-check --json --help --version" ;;
     migrate)

@@ -106,10 +106,9 @@ static int run(struct tn__tool *tool, const struct tn__former *former)
     if (former->command != NULL) {
         return tn__former_run(former, tool);
     }
-    /* These need the store only with some options, and then log in by themselves. */
-    bool logs_in = command == TN_TOOL_LOCK || command == TN_TOOL_UNLOCK ||
-                   command == TN_TOOL_BACKUP || command == TN_TOOL_WHO || command == TN_TOOL_LOCKS;
-    int status = logs_in ? TN_CMD_DONE : tn__tool_login(tool, "user");
+    /* The others log in by themselves, or when a member demands it (tool_auth.h). */
+    bool uses_store = command >= TN_TOOL_GET;
+    int status = uses_store ? tn__tool_login(tool, "user") : TN_CMD_DONE;
     return status == TN_CMD_DONE ? commands[command](tool) : status;
 }
 

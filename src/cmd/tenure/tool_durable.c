@@ -76,15 +76,12 @@ static enum tn__keeper_outcome ask(struct tn__keeper *keeper, const char *path, 
     if (answer->status == 200) {
         return TN_WAIT_GRANTED;
     }
-    if (answer->status == 401) { /* the login has ended */
-        (void)tn__tool_login(keeper->tool, "user");
-    }
     const json_t *inner = json_object_get(answer->json, "error"); /* of a stream */
     const char *message = tn__tool_text(json_is_object(inner) ? inner : answer->json, "message",
                                         "it refuses without a reason");
     /* 404: the lease has just ended. 412: it is there, as a request was repeated. */
     bool passes = answer->status >= 500 || answer->status == 429 || answer->status == 404 ||
-                  answer->status == 412 || answer->status == 401;
+                  answer->status == 412;
     enum tn__keeper_outcome outcome = tn__keeper_decide(
         keeper, passes ? TN_WAIT_ELSEWHERE : TN_WAIT_REFUSED, TN_CMD_FAILED, "store",
         "\"%s\" can't be locked through %.100s: %.300s", keeper->name, node->endpoint, message);

@@ -25,7 +25,7 @@
 #define WAIT_NS_MAX (86400 * TN_SECOND)
 #define ASK_AGAIN_NS (100 * TN_MILLISECOND)
 
-#define CONNECTION "endpoints timeout ca cert key"
+#define CONNECTION "endpoints timeout ca cert key user password-file"
 
 /* Lists of options are their names with blanks between them. */
 struct tn__former_command {

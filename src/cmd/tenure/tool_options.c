@@ -14,11 +14,6 @@
 #define NAMED                                                                                      \
     (ON(TN_TOOL_LOCK) | ON(TN_TOOL_UNLOCK) | ON(TN_TOOL_WHO) | ON(TN_TOOL_LOCKS) |                 \
      ON(TN_TOOL_HAND_OVER) | ON(TN_TOOL_TOP))
-#define USED_BY_USERS                                                                              \
-    (ON(TN_TOOL_GET) | ON(TN_TOOL_PUT) | ON(TN_TOOL_DEL) | ON(TN_TOOL_WATCH) | ON(TN_TOOL_TXN) |   \
-     ON(TN_TOOL_LEASE) | ON(TN_TOOL_AUTH) | ON(TN_TOOL_USER) | ON(TN_TOOL_ROLE) |                  \
-     ON(TN_TOOL_BACKUP) | ON(TN_TOOL_LOCK) | ON(TN_TOOL_UNLOCK) | ON(TN_TOOL_COMPACT) |            \
-     ON(TN_TOOL_ALARM) | ON(TN_TOOL_WHO) | ON(TN_TOOL_LOCKS))
 #define ASKS_MEMBERS                                                                               \
     (~(ON(TN_TOOL_LOG) | ON(TN_TOOL_INIT) | ON(TN_TOOL_RECOVER) | ON(TN_TOOL_RESTORE)))
 #define HAS_ENDPOINTS (ASKS_MEMBERS & ~ON(TN_TOOL_MIGRATE))
@@ -368,11 +363,11 @@ static const struct tn__flag option_table[] = {
     TN_FLAG(TEXT, "user",
             "user of the store, if its authentication is on. The\npassword is asked for if it is "
             "left out",
-            .argument = "NAME[:PASSWORD]", .commands = USED_BY_USERS),
+            .argument = "NAME[:PASSWORD]", .commands = HAS_ENDPOINTS),
     TN_FLAG(TEXT, "password-file",
             "has the passwords that are left out, one a line:\nof --user, then a new one. -: "
             "standard input",
-            .commands = USED_BY_USERS | ON(TN_TOOL_MIGRATE)),
+            .commands = ASKS_MEMBERS),
     TN_FLAG(
         DURATION, "within",
         "remove: how long to wait until the member is not\nneeded any more; status 124 after it",

@@ -220,7 +220,14 @@ int tn__tool_status(struct tn__tool *tool)
         int result = tn__tool_call_node(node, "GET", "/v1/status", NULL,
                                         tn__http_share(end, tool->nodes_count - i), &answer);
         json_t *one = answer.json;
-        if (result == TN_OK && groups && json_object_get(one, "members") == NULL) {
+        if (result == TN_OK && answer.status != 200) {
+            char why[sizeof(node->why)];
+            snprintf(why, sizeof(why), "%.100s: %.400s", node->endpoint,
+                     tn__tool_text(one, "message", "the server refused without a reason"));
+            memcpy(node->why, why, sizeof(why));
+            json_decref(one);
+            result = TN_ERROR_REFUSED;
+        } else if (result == TN_OK && groups && json_object_get(one, "members") == NULL) {
             json_object_set_new(one, "groups", json_array()); /* it waits for its admission */
         } else if (result == TN_OK && groups && !tn__tool_fetch_groups(tool, node, one)) {
             json_decref(one);

@@ -42,8 +42,10 @@ static void explain(struct tn__http *node, struct tn__http_answer *head, tn_time
         error = json_loadb(head->body, head->body_bytes, 0, NULL);
         free(head->body);
     }
-    snprintf(why, TN_HTTP_WHY_BYTES, "%.200s: %.250s", node->endpoint,
-             tn__tool_text(error, "message", "it does not serve keys"));
+    const json_t *inner = json_object_get(error, "error"); /* of a stream */
+    snprintf(
+        why, TN_HTTP_WHY_BYTES, "%.200s: %.250s", node->endpoint,
+        tn__tool_text(json_is_object(inner) ? inner : error, "message", "it does not serve keys"));
     json_decref(error);
 }
 
@@ -65,9 +67,6 @@ static bool begin(struct watch *watch, tn_time end, char why[TN_HTTP_WHY_BYTES])
                      tn__tool_timeout_advice(result == TN_ERROR_TIMEOUT));
         } else if (head.status != 200) {
             explain(node, &head, share, why);
-            if (head.status == 401) { /* the token is over: the next try has a new one */
-                (void)tn__tool_login(tool, "user");
-            }
         } else {
             watch->node = node;
             break;
