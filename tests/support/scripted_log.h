@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/sizes.h"
+#include "log/log_enlarge.h"
 #include "log/log_prefetch.h"
 #include "replica/replica.h"
 
@@ -107,6 +108,12 @@ void tn_log_step(struct tn_log *log, const struct tn_log_event *event,
 tn_time tn_log_deadline(const struct tn_log *log)
 {
     return log->deadline;
+}
+
+size_t tn__log_enlarged_size(const struct tn_log *log)
+{
+    (void)log;
+    return 0;
 }
 
 void tn__log_prefetch_state(const struct tn_log *log)
