@@ -97,9 +97,8 @@ def commands_for(root: pathlib.Path, names: list[str]) -> list[list[str]]:
     c, python, shell, scripts = ([name for name in names if language_of(root / name) == language]
                                  for language in ("c", "python", "shell", "js"))
     typed = [name for name in python if not name.startswith("tests/")]
-    # A header is checked alone, without the feature macro of the sources that include it.
     commands = [["clang-tidy", "--quiet", f"--config-file={HERE / '.clang-tidy'}", name, "--",
-                 *C_FLAGS, *(["-D_GNU_SOURCE"] if name.endswith(".h") else [])] for name in c]
+                 *C_FLAGS] for name in c]
     if c:
         commands.append(["clang-format", f"--style=file:{HERE / '.clang-format'}", "--dry-run",
                          "--Werror", *c])

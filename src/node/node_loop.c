@@ -1,5 +1,4 @@
 /* See node_loop.h. */
-#define _GNU_SOURCE
 #include "node/node_loop.h"
 
 #include "os/thread.h"

@@ -7,6 +7,9 @@
 #ifndef TN_NODE_NODE_LOOP_H
 #define TN_NODE_NODE_LOOP_H
 
+#ifndef _GNU_SOURCE
+#define _GNU_SOURCE
+#endif
 #include <uv.h>
 
 /* As uv_loop_init(). */
