@@ -34,7 +34,7 @@ def interface_of(include: pathlib.Path) -> str:
             pathlib.Path(empty, name).touch()
         text = output_of("gcc", "-E", "-P", "-nostdinc", f"-I{empty}", f"-I{include}",
                          "-DTN_FIRST_SYMBOLS", "-DTENURE_EXPORT_H", "-DTN_EXPORT=",
-                         include / "tenure/tenure.h")
+                         "-DTN_EXTENSION=", include / "tenure/tenure.h")
     return "".join(f"#include <{name}>\n" for name in STANDARD) + text
 
 

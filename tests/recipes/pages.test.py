@@ -44,6 +44,7 @@ TITLES_WITHOUT_RECIPE = {
     "COMPATIBILITY": [
         "Patroni", "Kubernetes",  # make patroni, make kubernetes
         "Known gaps", "What is served", "Differences", "Limits", "Hostile clients",  # no procedure
+        "Certificates as users",  # tests/cluster/certificate_users.test.py
     ],
     "PYTHON": [  # tests/cluster/python.test.py
         "A lock that is lost is always reported", "A server that is stopped", "TLS",

@@ -110,6 +110,13 @@ tn_time tn_log_deadline(const struct tn_log *log)
     return log->deadline;
 }
 
+void tn__own_log_status(const struct tn_log *log, tn_time now, struct tn_log_status *status)
+{
+    (void)log;
+    (void)now;
+    *status = (struct tn_log_status){0};
+}
+
 size_t tn__log_enlarged_size(const struct tn_log *log)
 {
     (void)log;
@@ -141,7 +148,29 @@ bool tn_log_restore(struct tn_log *log, const struct tn_log_entry *entry, uint64
     return log == NULL && entry == NULL && forgotten == NULL;
 }
 
+/* Of changes of members, which no script makes. */
+void tn_log_configurations(const struct tn_log *log, struct tn_log_configurations *configurations)
+{
+    fail_msg("%p %p", (const void *)log, (void *)configurations);
+}
+
+uint64_t tn_log_passed(const struct tn_log *log)
+{
+    fail();
+    return log == NULL;
+}
+
+void tn_log_forwarded(const struct tn_log *log, struct tn_log_forwarded forwarded[TN_LOG_NODES_MAX])
+{
+    fail_msg("%p %p", (const void *)log, (void *)forwarded);
+}
+
 /* Of log/log_sized.c, which has tn_log_status() too. */
+void tn__own_log_counters(const struct tn_log *log, struct tn_log_counters *counters)
+{
+    fail_msg("%p %p", (const void *)log, (void *)counters);
+}
+
 size_t tn__own_log_size(const struct tn_log_options *options)
 {
     fail();
