@@ -1,6 +1,7 @@
-/* Upgrades (fault.C10). The members of a cluster that changes begin with the program of an earlier
- * feature level. Now and then an operator restarts one, mostly with the newest program, and
- * sometimes with the former one. After healing all get the newest one. */
+/* Rolling upgrades (fault.C10). In a cluster with membership changes, the members start with a
+ * build of an earlier feature level. At random times an operator restarts one member, usually with
+ * the newest build and sometimes with the former one. When fault injection ends, all members are
+ * upgraded. */
 #include "sim/faults_internal.h"
 
 static void restart_with(struct tn__faults *faults, uint32_t process, uint32_t level_known)

@@ -1,6 +1,7 @@
-/* An operator changes the lease time (lease/lease_times.h). Members are restarted one after the
- * other with a part of the table's time. Now and then the operator has a new wish before all have
- * the former one. After healing all ask for the table's time again. */
+/* Rolling changes of the lease time (lease/lease_times.h). An operator restarts the members one by
+ * one with the table's lease time, a half of it or a quarter. Sometimes the operator picks a new
+ * value before the previous one is rolled out. When fault injection ends, all members are
+ * configured with the table's time again. */
 #include "sim/faults_internal.h"
 
 static void restart_asking(struct tn__faults *faults, uint32_t process, uint32_t halvings)
@@ -23,7 +24,8 @@ void tn__faults_retime(void *context, uint64_t halvings)
     }
     if (next == faults->nodes_count || tn__faults_below(faults, 4ULL * faults->nodes_count) == 0) {
         halvings = tn__faults_below(faults, 3);
-    } else if (!tn__world_is_up(world, faults->nodes_count)) { /* a copy has its own options */
+        } else if (!tn__world_is_up(world, faults->nodes_count)) {
+        /* Only while no copy of a node runs, because a copy keeps its own options. */
         restart_asking(faults, next, (uint32_t)halvings);
     }
     tn__faults_wake(faults, tn__faults_span(faults, faults->options.episode_ns / 2),
@@ -34,7 +36,8 @@ void tn__faults_retime_all(struct tn__faults *faults)
 {
     for (uint32_t i = 0; i < faults->nodes_count; i++) {
         const struct tn__world_process *process = &faults->world->processes[i];
-        /* A member that still waits may have missed a connection (HALF_OPEN). */
+        /* Also restart a member whose change is still pending: it may have missed a reconnection
+         * (HALF_OPEN). */
         if (process->halvings != 0 ||
             (process->replica != NULL && process->replica->pending_times != 0)) {
             restart_asking(faults, i, 0);

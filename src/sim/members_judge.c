@@ -1,4 +1,4 @@
-/* See members_judge.h. A set of members has a bit for each id, from 1 on. */
+/* See members_judge.h. A set of members is a bit mask: bit 0 stands for member id 1. */
 #include "sim/members_judge.h"
 
 #include <stdlib.h>
@@ -18,21 +18,22 @@ const char *const tn__change_words[TN_CHANGES_COUNT] = {
     [TN_CHANGE_AGAINST_LIST] = "a newcomer is refused, as an old list would be outvoted",
 };
 
-/* The orders of one kind. */
+/* The operator's requests of one kind: removals or promotions. */
 struct judged_orders {
-    tn_node_id open;       /* the member of the call that has no answer yet; 0: there is none */
-    uint64_t restart_word; /* of the process that has that call */
-    uint32_t wished;       /* members of calls that have succeeded, or have got no answer */
+    tn_node_id open;       /* the member that the pending request names; 0: none is pending */
+    uint64_t restart_word; /* identifies the run of the process that serves that request */
+    uint32_t wished;       /* members whose request has succeeded or has an unknown outcome */
 };
 
 struct tn__members_judge {
     struct tn__world *world;
     const struct tn__log_judge *logs;
-    struct tn__roster roster; /* the newest that any process has learned */
+    struct tn__roster roster; /* the newest roster that any process has learned */
     struct judged_orders removals;
     struct judged_orders promotions;
     uint32_t learners; /* the members that were added as learners */
-    tn_node_id sole;   /* the last only member, if there were at most two since; else 0 */
+    /* The id of the last single-member cluster; 0 if the cluster has had over two members since. */
+    tn_node_id sole;
 };
 
 static uint32_t bit_of(tn_node_id id)
@@ -94,7 +95,8 @@ static void see_ordered(struct tn__members_judge *judge, const struct tn__sight 
     uint64_t restart_word = judge->world->processes[sight->process].restart_word;
     tn_node_id id = sight->order->member;
     int error = -(int)sight->word;
-    /* The former call has got no answer, or its member has begun to leave meanwhile. */
+    /* The pending request may have taken effect: it was never answered, or its member is no longer
+     * found. */
     if (orders->open != id || orders->restart_word != restart_word || error == TN_ERROR_NOT_FOUND) {
         orders->wished |= bit_of(orders->open);
     }

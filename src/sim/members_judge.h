@@ -1,25 +1,26 @@
-/* The judge of a cluster whose members change. It sees rosters and the answers that an operator
- * gets, and compares them with what the logs have decided (sim/log_judge.h).
+/* Checks membership changes in a simulated cluster. It observes rosters and the responses to the
+ * operator's requests, and compares them with what the logs have decided (sim/log_judge.h).
  *
- *   G6.removed    when a removal is answered, no group needs the member's vote for a later slot
- *   G6.promoted   when a promotion is answered, the member's vote has counted in each group
- *   G6.refused    no member leaves, and no added learner votes, unless that was asked for by a call
- *                 that was not refused
- *   G1            while the list of the first members can found a cluster, the other voters are no
- *                 majority
+ *   G6.removed    once a removal is acknowledged, the member votes on no later slot of any group
+ *   G6.promoted   once a promotion is acknowledged, the member has become a voter in each group
+ *   G6.refused    a member leaves, or an added learner votes, only after a request that was not
+ *                 refused
+ *   G1            while the initial member list can still bootstrap a cluster, the voters outside
+ *                 that list are not a majority
  *
- * It also counts what has happened, in tn__world_counts.changes. */
+ * It also counts the kinds of change that occurred, in tn__world_counts.changes. */
 #ifndef TN_SIM_MEMBERS_JUDGE_H
 #define TN_SIM_MEMBERS_JUDGE_H
 
 #include "sim/log_judge.h"
 
-/* By enum tn__change. */
+/* A description of each enum tn__change, for reports. */
 extern const char *const tn__change_words[TN_CHANGES_COUNT];
 
 struct tn__members_judge; /* Opaque; free() it. */
 
-/* Of a new world, which the judge observes if its members change. */
+/* Create the judge before the world runs. It observes the world only if the world has membership
+ * changes. */
 struct tn__members_judge *tn__members_judge_new(struct tn__world *world,
                                                 const struct tn__log_judge *logs);
 

@@ -1,9 +1,10 @@
-/* A story as steps, each with one sentence and the rule behind it.
+/* Explains a scenario as a list of steps, each with one sentence and the protocol rule that
+ * applies.
  *
- * A step is one command, one round of `settle`, or one instant of `advance` and `run`. Verbs and
- * events offer sentences while it lasts, and the weightiest one is kept. A sentence reports what a
- * node has done. Under a weakened rule the node may have done it for another reason than the one
- * that the sentence gives, and the judge objects then. */
+ * A step is one command, one round of `settle`, or one instant of `advance` and `run`. During a
+ * step, commands and events propose sentences, and the one with the highest weight is kept. A
+ * sentence reports what a node has done. If the scenario weakens a rule, the reason in the sentence
+ * may be wrong; the judge then reports a violation. */
 #include <stdio.h>
 #include <string.h>
 
@@ -114,7 +115,8 @@ struct tn__lease_acceptor tn__story_acceptor(const struct tn__story *story)
                                  : tn__lease_table_name(table, slot)->acceptor;
 }
 
-/* The real time at which the grant of story->node runs out. TN_TIME_NEVER: it has none. */
+/* The real time at which the lease that story->node has accepted expires. TN_TIME_NEVER: it has no
+ * live lease. */
 static tn_time end_of_grant(const struct tn__story *story)
 {
     if (!story->has_leases || !tn__world_runs(story->world, story->node)) {
@@ -244,7 +246,7 @@ static const char *slots_of(struct tn__story *story, uint64_t first, uint64_t la
                          : PHRASE("slots %llu to %llu", NUMBER(first), NUMBER(last));
 }
 
-/* "a" in slot 1 and "b" in slot 2; slots 2 to 8 */
+/* Describe entries, such as `"a" in slot 1 and "b" in slot 2`. More than three: `slots 2 to 8`. */
 static const char *values_of(struct tn__story *story, const struct tn_log_entry *entries,
                              uint32_t count)
 {
@@ -350,7 +352,7 @@ static void explain_end(struct tn__story *story, const struct tn__world_frame *f
 static void explain_frame(struct tn__story *story, const struct tn__world_frame *frame,
                           uint32_t sight)
 {
-    if (frame->arrow == 0) { /* it has no news */
+    if (frame->arrow == 0) { /* the frame is not shown in the sequence diagram */
         return;
     }
     if (sight != TN_SIGHT_FRAME) {

@@ -1,10 +1,11 @@
-/* A story as JSON, for the playground: its commands, its steps, what the judges have found, and the
- * nodes and messages at its end. playground/types.js describes the fields. */
+/* A played scenario as JSON, for the playground: its commands, its steps, the violations that the
+ * judges found, and the final state of nodes and messages. playground/types.js describes the
+ * fields. */
 #include <string.h>
 
 #include "sim/scenario_internal.h"
 
-#define SLOTS_SHOWN 16U /* the last ones of a log */
+#define SLOTS_SHOWN 16U /* only the last slots of a log are shown */
 
 #define ADD(...) tn__growing_add(json, __VA_ARGS__)
 
@@ -23,7 +24,7 @@ static void add_string(struct tn__growing_text *json, const char *bytes, size_t 
     ADD("\"");
 }
 
-/* A comma, unless an object or a list has just begun. */
+/* Append a comma, except at the start of an object or array. */
 static void separate(struct tn__growing_text *json)
 {
     if (strchr("[{", json->bytes[json->length - 1]) == NULL) {
@@ -31,7 +32,7 @@ static void separate(struct tn__growing_text *json)
     }
 }
 
-/* A field, or with key NULL an item of a list. `text` is JSON. */
+/* Append a field, or an array element if `key` is NULL. `text` is JSON already. */
 static void add_raw(struct tn__growing_text *json, const char *key, const char *text)
 {
     separate(json);
@@ -58,7 +59,7 @@ static void add_truth(struct tn__growing_text *json, const char *key, bool truth
     add_raw(json, key, truth ? "true" : "false");
 }
 
-/* The time from `now` until `end`, rounded; 0 if that is past. */
+/* Append the time from `now` until `end` in rounded milliseconds; 0 if `end` has passed. */
 static void add_span(struct tn__growing_text *json, const char *key, tn_time now, tn_time end)
 {
     add_number(json, key, end > now ? (end - now + TN_MILLISECOND / 2) / TN_MILLISECOND : 0);
@@ -74,7 +75,7 @@ static void add_lease(struct tn__story *story, struct tn__growing_text *json)
     bool is_live = tn__lease_acceptor_is_live(&acceptor, now);
     struct tn_lease_view view;
     struct tn_lease_status status;
-    /* The view is filled also if the node knows no owner. */
+    /* The result is ignored: the view is filled in even if the node knows no owner. */
     (void)tn__world_view(story->world, story->node, 0, story->name, (uint32_t)strlen(story->name),
                          &view);
     tn_lease_status(lease, now, &status);

@@ -1,6 +1,6 @@
-/* etcd's clients: life, calls and logins. The header tells what they do.
+/* Simulated etcd clients: lifecycle, calls and logins. See service_clients.h. Each client loops:
  *
- *   thinks --> acts --a call--> waits --the end, or it gives up--> done --> thinks */
+ *   think time --> act() starts a call --> response or timeout --> done() --> think time */
 #include "sim/service_clients.h"
 
 #include <stdlib.h>
@@ -15,7 +15,7 @@
 #define VANISHED_NS_MAX (5 * TN_SECOND)
 #define SLOW_READ_NS_MAX (400 * TN_MILLISECOND)
 
-/* No watcher and no key of a bid fits into so small a share. */
+/* A per-client memory budget that is too small for any watcher or lock key. */
 #define SHARE_BYTES_SMALL 2U
 
 #define CODE_DEADLINE_EXCEEDED 4U
@@ -96,7 +96,8 @@ static void leave(struct tn__service_client *client, struct tn__world_stream *st
     }
 }
 
-/* `end` NULL: the client has given up. */
+/* React to the end of a call: maybe pick another member, and note whether a login is needed. `end`
+ * is NULL if the client has given up. Returns the call's error. */
 static enum tn__etcd_error note_end(struct tn__service_client *client,
                                     const struct tn__world_parcel *end)
 {
@@ -198,7 +199,7 @@ static void take_token(struct tn__service_client *client, const void *response,
     client->needs_login = response == NULL && error != TN_ETCD_ERROR_AUTH_NOT_ENABLED;
 }
 
-/* The user tries its two passwords in turn. */
+/* The ordinary user alternates between its two possible passwords after each failed login. */
 static void log_in(struct tn__service_client *client)
 {
     const char *password = client->step % 2 == 0 ? "0" : "1";
@@ -269,7 +270,8 @@ void tn__service_clients_rest(struct tn__service_clients *clients, bool rest)
     for (uint32_t i = 0; i < clients->count && wakes; i++) {
         struct tn__service_client *client = &clients->clients[i];
         if (client->call != NULL) {
-            wake_in(client, 1); /* it may wait for a lock that a long lease holds */
+            /* Abandon the call: it may wait for a lock that is held with a long lease. */
+            wake_in(client, 1);
         } else {
             think(client);
         }

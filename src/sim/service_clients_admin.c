@@ -1,5 +1,6 @@
-/* etcd's clients: the admin. It logs in as root. If there is to be authentication, it first makes
- * the users and roles that service_judge.h names, and repeats each step until it succeeds. */
+/* Simulated etcd clients: the admin, which logs in as root. In runs with authentication, it first
+ * creates the users and roles that service_judge.h describes. It retries each of these steps until
+ * it succeeds. */
 #include "sim/service_clients_internal.h"
 
 #define TEXT(literal)                                                                              \
@@ -70,7 +71,8 @@ static const struct deed later_deeds[] = {
      REQUEST(user_add, TEXT("guest"), .options = (struct tn__etcd_user_options *)&no_password)},
 };
 
-/* Any client may try these. */
+/* Requests that need root while authentication is enabled. Other clients send them too, to test
+ * that they are denied. */
 static const struct deed questions[] = {
     {"Auth/AuthStatus", NULL},
     {"Auth/UserList", NULL},

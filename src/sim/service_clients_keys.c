@@ -1,10 +1,11 @@
-/* etcd's clients: writers. They share eight keys, and eight guarded ones. All keys of one request
- * are of one kind, and its first key shows which. */
+/* Simulated etcd clients: writers. They share eight ordinary keys, and eight guarded keys that need
+ * an extra permission. All keys of one request are of the same kind, so the judge needs to check
+ * only the first. */
 #include "sim/service_clients_internal.h"
 
 #define KEYS 8U
 
-/* Behind the keys of each kind stands the end of their range. */
+/* The last entry of each row is not used as a key. It is the row's range_end. */
 static const char key_names[2][KEYS + 1][3] = {
     {"a0", "a1", "a2", "a3", "a4", "a5", "a6", "a7", "a8"},
     {"s0", "s1", "s2", "s3", "s4", "s5", "s6", "s7", "s8"},
@@ -27,7 +28,8 @@ static struct tn__span key_at(const struct writer *writer, uint32_t place)
     return tn__span_of(writer->keys[place]);
 }
 
-/* A few are too long, or need a key that is not there. */
+/* A few of these puts exceed the size limit, or set ignore_lease, which fails if the key is
+ * missing. */
 static struct tn__etcd_put_request draw_put(const struct writer *writer, uint32_t place)
 {
     uint32_t most = writer->client->all->options.value_bytes_max;
@@ -40,7 +42,7 @@ static struct tn__etcd_put_request draw_put(const struct writer *writer, uint32_
     return put;
 }
 
-/* The keys from `first` to `last`. */
+/* A request that deletes the keys from `first` to `last`, inclusive. */
 static struct tn__etcd_delete_range_request draw_deletion(const struct writer *writer,
                                                           uint32_t first, uint32_t last)
 {
@@ -70,9 +72,9 @@ static void read_keys(const struct writer *writer)
                     NULL);
 }
 
-/* If a key was changed lately: put it and another one. Else: delete keys, and read. Half of them
- * also read between their changes. One that only reads has an inner transaction, which compares all
- * keys. */
+/* The writing transaction puts two keys if the first was modified recently. Otherwise it deletes
+ * that key and reads a range. Half of the writing transactions have an extra read between or before
+ * their writes. The read-only transaction has a nested transaction that compares all keys. */
 static void run_txn(const struct writer *writer, bool only_reads)
 {
     uint32_t place = below(writer, KEYS);

@@ -1,19 +1,22 @@
-/* etcd's clients: sessions. A session has one lease at a time, and renews it on its own stream.
- * Meanwhile it makes other calls. A bid that has failed is repeated at another member. */
+/* Simulated etcd clients: sessions. A session has one lease at a time, and renews it on a
+ * keep-alive stream while it makes other calls. It retries a failed Lock or Campaign call (a
+ * *bid*), usually at another member. */
 #include <string.h>
 
 #include "sim/service_clients_internal.h"
 
-/* It gives up a stream with so many renewals that have no answer. */
+/* A session abandons its keep-alive stream after this many unanswered renewals. */
 #define UNANSWERED_MAX 2U
 
-/* A renewal that is too late comes up to so long after the TTL: around the end of the lease. */
+/* A deliberately late renewal is sent up to this long after the TTL, so it races with the
+ * expiry. */
 #define TOO_LATE_NS_MAX (700 * TN_MILLISECOND)
 
-/* The first one is a lock. The last one is guarded. */
+/* A lock, an election, and an election whose keys need the extra permission. */
 static const char *const bid_names[] = {"l", "e", "s"};
 
-/* Bids without a lease have a name of their own, as the lease that they get lasts a minute. */
+/* Lock calls without a lease use a separate name, because the server gives them a 60 s lease that
+ * would block the other sessions. */
 #define LEASELESS_NAME "n"
 
 static void drop_lease(struct tn__service_client *client)
@@ -37,7 +40,8 @@ static void take_renewed(void *context, const struct tn__world_parcel *parcel)
 
 static tn__happening renew;
 
-/* Most come after a third of the TTL. Some follow at once, and some are too late. */
+/* Schedule the next renewal: usually after a third of the TTL, sometimes almost at once, and
+ * sometimes too late. */
 static void plan_renewal(struct tn__service_client *client)
 {
     struct tn__world *world = client->all->world;
@@ -70,7 +74,7 @@ static void renew(void *context, uint64_t renewals)
     const struct tn__etcd_type *type = &tn__etcd_lease_keep_alive_request_type;
     tn__world_stream_send(client->stream, type,
                           &(struct tn__etcd_lease_keep_alive_request){session->lease});
-    if (tn__client_one_in(client, 8)) { /* one that never was */
+    if (tn__client_one_in(client, 8)) { /* also renew a lease that never existed */
         tn__world_stream_send(client->stream, type,
                               &(struct tn__etcd_lease_keep_alive_request){-1});
     }
@@ -83,7 +87,7 @@ static void renew(void *context, uint64_t renewals)
 
 /* ---- Leases ---------------------------------------------------------------------------------- */
 
-/* Each session has one id that it asks for again and again. */
+/* A fixed lease id for each session, so that the same id is granted many times. */
 static int64_t own_id(const struct tn__service_client *client)
 {
     return 1 + (client - client->all->clients);
@@ -192,7 +196,7 @@ void tn__client_use_lease(struct tn__service_client *client)
         grant(client);
     } else if (kind < 2) {
         drop_lease(client);
-    } else if (kind < 3) { /* it goes on renewing, as another thread of it would */
+    } else if (kind < 3) { /* the session keeps renewing, like a client with a keep-alive thread */
         tn__client_call(client, "Lease/LeaseRevoke", &(struct tn__etcd_lease_revoke_request){lease},
                         NULL);
     } else if (kind < 7) {

@@ -1,8 +1,10 @@
-/* etcd's clients: watchers and observers. A watcher has a few watches on one stream. When that has
- * ended, it resumes them on the next one, behind the last revision that each has seen. */
+/* Simulated etcd clients: watchers and election observers. A watcher has a few watches on one
+ * stream. When the stream ends, it resumes each watch on a new stream, at the last seen revision +
+ * 1. */
 #include "sim/service_clients_internal.h"
 
-/* Keys with their ends. One is seldom written, one is empty, and the last one is guarded. */
+/* Pairs of key and range_end. One is rarely written, one is an empty range, and the last one needs
+ * the extra permission. */
 static const char *const watched[][2] = {{"a", "m"}, {"a0", "a8"}, {"a3", ""}, {"b", "c"},
                                          {"b1", ""}, {"c", "b"},   {"s", "t"}};
 #define WATCHED_COUNT (sizeof(watched) / sizeof(watched[0]))
@@ -54,7 +56,8 @@ static struct tn__etcd_watch_create_request draw_watch(struct tn__service_client
     return request;
 }
 
-/* One that it does not resume: the member chooses its id, or must refuse it. */
+/* Create a watch that is never resumed. The member either assigns its id, or must refuse it for a
+ * duplicate id or a negative revision. */
 static void watch_once(struct tn__service_client *client, const struct tn__client_watch *other)
 {
     struct tn__etcd_watch_create_request request = draw_watch(client);
@@ -85,7 +88,8 @@ static void change_watches(struct tn__service_client *client)
     }
 }
 
-/* After a login it needs a new stream. */
+/* Abandon the stream if the token has changed, and sometimes at random. Returns whether the stream
+ * is still open. */
 static bool keeps_stream(struct tn__service_client *client)
 {
     if (tn__client_has_stream(client) && !client->all->rests &&

@@ -1,6 +1,6 @@
-/* The judge of etcd's server: calls, and how long they wait. The header has the rules.
+/* The judge of the etcd server: tracks calls and how long they wait. service_judge.h has the rules.
  *
- * A *patrol* looks at all open calls, several times a second. */
+ * A periodic check examines all members and open calls every CHECK_INTERVAL_NS. */
 #include "sim/service_judge.h"
 
 #include <stdlib.h>
@@ -11,10 +11,11 @@
 #define PATROL_NS (250 * TN_MILLISECOND)
 #define MILLION 1000000U
 
-/* The service looks at its calls once a second. */
+/* The service checks its calls for timeouts once a second. */
 #define TICK_NS TN_SECOND
 
-/* A call asks its group up to three times, each for so long and some election timeouts. */
+/* A call makes up to three proposals or reads. Each times out after this time plus a few election
+ * timeouts. */
 #define ASK_NS_MAX (5 * TN_SECOND)
 
 #define CODE_DEADLINE_EXCEEDED 4U
@@ -51,7 +52,7 @@ static const struct tn__judged_method methods[] = {
     {"Auth/AuthStatus", TN_NEED_ROOT, tn__judge_auth_status, NULL},
 };
 
-/* All other methods are those of an administrator. */
+/* Methods that are not in the table need root. */
 static const struct tn__judged_method other_change = {"a change", TN_NEED_ROOT, tn__judge_change,
                                                       NULL};
 static const struct tn__judged_method other_method = {"a method", TN_NEED_ROOT, NULL, NULL};
@@ -127,7 +128,7 @@ static void see_asked(struct tn__service_judge *judge, const struct tn__sight *s
 
 /* ---- What clients get ------------------------------------------------------------------------ */
 
-/* Does a member take steps in a long command? There is no fault meanwhile. */
+/* Whether a member is executing a long command in steps. No fault is injected during that time. */
 static bool has_long_command(const struct tn__service_judge *judge)
 {
     bool has = false;
@@ -152,7 +153,8 @@ static void judge_error(struct tn__service_judge *judge, const struct tn__judged
     if (is_away && call->sent_at >= tn__time_after(judge->steady_at, 2 * TICK_NS)) {
         CALL_BREAKS("silent", "\"%s\" in a steady cluster", parcel->text);
     }
-    /* A group that keeps few results may have dropped that of an earlier attempt. */
+    /* With a small deduplication table, the result of an earlier attempt may have been evicted. A
+     * timeout is then correct. */
     bool keeps_results = judge->world->options.once_bytes_max == TN_ONCE_BYTES_MAX;
     if ((is_away || (error == TN_ETCD_ERROR_TIMEOUT && keeps_results)) && has_long_command(judge)) {
         CALL_BREAKS("silent", "\"%s\" while a command takes its steps", parcel->text);
@@ -160,7 +162,8 @@ static void judge_error(struct tn__service_judge *judge, const struct tn__judged
     tn_time timeout = call->stream->options.timeout_ns;
     tn_time step = judge->world->processes[0].clock.granularity;
     bool must_wait = error == TN_ETCD_ERROR_NO_LEADER && !call->stream->options.needs_leader &&
-                     strncmp(call->method->name, "Lease/", 6) != 0; /* these share their asks */
+                     /* Lease calls share their proposals and reads. */
+                     strncmp(call->method->name, "Lease/", 6) != 0;
     timeout =
         must_wait ? tn__etcd_hold(judge->world->options.lease.tables[0].proposer_ns) : timeout;
     if ((must_wait || parcel->code == CODE_DEADLINE_EXCEEDED) &&
@@ -169,7 +172,7 @@ static void judge_error(struct tn__service_judge *judge, const struct tn__judged
     }
 }
 
-/* May the member answer from its own store, without asking the others? */
+/* Whether the member may answer from its local store, without a linearizable read. */
 static bool may_be_old(const struct tn__judged_call *call)
 {
     const struct tn__etcd_route *route = call->stream->route;
@@ -183,7 +186,7 @@ static bool has_requests(const struct tn__judged_call *call)
     return call->method->answered == tn__judge_watch || call->method->answered == tn__judge_renewal;
 }
 
-/* May the call end without an error now? A watch and an observation never do. */
+/* Whether the call may end with status OK now. Watch and Observe streams never may. */
 static bool is_whole(const struct tn__judged_call *call)
 {
     if (call->method->answered == tn__judge_renewal) {
@@ -228,7 +231,8 @@ static void see_answered(struct tn__service_judge *judge, const struct tn__sight
 
 /* ---- Members --------------------------------------------------------------------------------- */
 
-/* A new leader waits for the former one's lease, and a commit for a reader's. */
+/* A new leader waits until the former leader's lease expires, and a commit waits for read
+ * leases. */
 void tn__service_judge_unsettle(struct tn__service_judge *judge)
 {
     tn_time at = judge->world->now + tn__judged_election(judge) + judge->command_ns;
@@ -302,14 +306,14 @@ static void see(void *context, const struct tn__sight *sight)
     }
 }
 
-/* ---- Patrols --------------------------------------------------------------------------------- */
+/* ---- Periodic checks ------------------------------------------------------------------------- */
 
 static bool is_owed(struct tn__service_judge *judge, struct tn__judged_call *call)
 {
     return call->method->owes == NULL || call->method->owes(judge, call);
 }
 
-/* The call has reached a member that runs. */
+/* Check how long a call has waited. The call has reached its member, and that member is running. */
 static void patrol_call(struct tn__service_judge *judge, struct tn__judged_call *call)
 {
     const struct tn__world_stream_options *options = &call->stream->options;

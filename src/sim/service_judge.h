@@ -1,37 +1,44 @@
-/* The judge of etcd's server. It sees what clients send and get, and what the stores execute.
+/* Checks the simulated etcd server. The judge observes all client requests and responses, and each
+ * command that a store executes.
  *
- * The truth is the log. The first execution of each slot is repeated at a model (check/kv_model.h),
- * and gives the next *state*. A call lies between two states: the last one that any member had
- * executed when the client sent it, and that of its member when the answer was written. Its answer
- * must be true of one of them. So linearizability needs no search. Times are real ones.
+ * The committed log is the reference. When a slot is first executed, the judge replays it on a
+ * model (check/kv_model.h), which gives the next *state*. Each call has a window of states. The
+ * window starts at the newest state of any member when the client sent the request. It ends at the
+ * serving member's state when it wrote the response. The response must match a state in this
+ * window, so checking linearizability needs no search. All times are real time, not a member's
+ * clock.
  *
- *   store     all members get the model's result from each command
- *   linear    an answer is that of a state within its call; a serializable one may be as old as the
- *             member's store
- *   once      a command is executed no more often than it was sent, and never if it was refused
- *   lease.P1  no lease ends before its TTL has passed since its grant or an acknowledged renewal
- *   lease.P2  no renewal is acknowledged that was sent after the end was committed
- *   lease.P3  in a steady cluster a lease ends soon after its time
+ * A cluster is *steady* when it has no faults and has had a stable leader for one election timeout.
+ *
+ *   store     each member gets the model's result from each command
+ *   linear    a response matches a state in the call's window; a serializable read may be as stale
+ *             as the member's store
+ *   once      a command is executed at most as often as it was sent, and never if it was refused
+ *   lease.P1  no lease expires before its TTL has passed since its grant or an acknowledged renewal
+ *   lease.P2  no renewal is acknowledged that was sent after the lease's end was committed
+ *   lease.P3  in a steady cluster a lease expires soon after its TTL
  *   watch     the rules of check/watch_judge.h; a watcher that has missed nothing is not cancelled
- *   holder    a Lock or Campaign is answered only for the oldest key, and no member deletes that
- *   rights    an answer is allowed, and a denial is due, by a state within the call
- *   silent    a member without a leader or without progress ends its calls; in a steady cluster
- *             each client gets what it waits for
- *   opened    no answer comes from less than the member had before its start, or than the cluster
+ *   holder    Lock and Campaign succeed only for the oldest key, and no member deletes that key
+ *   rights    a state in the call's window justifies each success and each denial
+ *   silent    a member without a leader or without progress fails its calls in time; in a steady
+ *             cluster each client gets its response
+ *   opened    a member serves no state older than it had before its restart, or than the cluster
  *             had when the member was added */
 #ifndef TN_SIM_SERVICE_JUDGE_H
 #define TN_SIM_SERVICE_JUDGE_H
 
 #include "sim/world_service.h"
 
-/* What the judge knows of the clients. Their keys and names begin with a letter from 'a' to
- * TN_GUARDED_LETTER. Beside "root" there is one user, with one role. It may always use the keys
- * before that letter. Its permission for the others comes and goes. A password is one letter. */
+/* What the judge assumes about the clients. Keys and lock names start with a letter from 'a' to
+ * TN_GUARDED_LETTER. In addition to "root", one user logs in, and it has one role. That role may
+ * always use the keys before TN_GUARDED_LETTER. Its permission for the *guarded* keys, which start
+ * with that letter, is granted and revoked at random. A password is one character. */
 #define TN_SIM_ROOT_PASSWORD "r"
 #define TN_GUARDED_LETTER 's'
 #define TN_SIM_USER "user"
 
-/* What must happen in a long campaign, or it shows nothing about it. */
+/* Coverage counters. Each of these events must occur in a long series of seeds, or the series has
+ * not tested it. */
 #define TN_SERVED_TABLE(X)                                                                         \
     X(WRITE, "a write is answered")                                                                \
     X(READ, "a read is answered")                                                                  \
@@ -69,25 +76,27 @@ extern const char *const tn__served_words[TN_SERVED_COUNT];
 
 struct tn__service_judge; /* Opaque. */
 
-/* Of a new world, which the judge observes if it has a store. Without faults, a command takes far
- * less than `command_ns`. */
+/* Create the judge before the world runs. It observes the world only if the world has a key-value
+ * store. `command_ns` is a generous upper bound on the latency of a command without faults. */
 struct tn__service_judge *tn__service_judge_new(struct tn__world *world, tn_time command_ns);
 void tn__service_judge_free(struct tn__service_judge *judge);
 
-/* From now on there are no faults but restarts and hand-overs, one at a time; or there are some
- * again. A calm cluster is *steady* soon after the last of these. */
+/* `is_calm` true: from now on the only faults are restarts and leader hand-overs, one at a time.
+ * The cluster counts as steady soon after the last of them. False: any fault may occur again. */
 void tn__service_judge_calm(struct tn__service_judge *judge, bool is_calm);
 
-/* A leader is about to hand over. */
+/* Call this before a leader hands over. The cluster is not steady for one election timeout and one
+ * command. */
 void tn__service_judge_unsettle(struct tn__service_judge *judge);
 
-/* Is the cluster steady, and has each client got all that it waits for? */
+/* Whether the cluster is steady and no client waits for a response that is due. */
 bool tn__service_judge_is_settled(struct tn__service_judge *judge);
 
-/* Is a lease left that has at most this TTL, in seconds? */
+/* Whether a live lease has a TTL of at most `ttl_max` seconds. */
 bool tn__service_judge_has_lease(const struct tn__service_judge *judge, int64_t ttl_max);
 
-/* When all members have executed all: each store has the pairs and the leases of the model. */
+/* Check that each store has the model's keys and leases. Call this when all members have executed
+ * the whole log. */
 void tn__service_judge_stores(struct tn__service_judge *judge);
 
 #endif

@@ -1,7 +1,7 @@
-/* The inside of the judge of etcd's server, for its own files only.
+/* Internals of the judge of the etcd server, shared by these files only:
  *
- *   service_judge.c          life, calls, and how long they wait
- *   service_judge_log.c      the states; writes and reads
+ *   service_judge.c          lifecycle, calls, and how long they wait
+ *   service_judge_log.c      the model's states; writes and reads
  *   service_judge_leases.c   leases
  *   service_judge_watch.c    watchers
  *   service_judge_locks.c    locks and elections
@@ -17,44 +17,46 @@
 #include "check/kv_model.h"
 #include "sim/service_judge.h"
 
-/* The store behind one command. States are named by their places; state 0 is the empty store. */
+/* The store after one command. A state is identified by its index in judge->states; state 0 is the
+ * empty store. */
 struct tn__judged_state {
     uint64_t slot;
     int64_t revision;
     int64_t compacted;
     uint32_t level;
-    uint32_t passwords; /* how often the user's password was set */
-    uint32_t logins;    /* the same, and how often authentication was turned on */
+    uint32_t passwords; /* how often the user's password has been set */
+    /* `passwords` plus how often authentication was enabled: each invalidates tokens. */
+    uint32_t logins;
     uint8_t password;
     bool has_auth;
-    bool is_granted; /* the user may use the guarded keys */
-    bool is_claimed; /* a client has got the result */
-    uint64_t digest; /* of the command, without its client; 0: it has none */
+    bool is_granted; /* the user has the permission for the guarded keys */
+    bool is_claimed; /* a client's response was matched to this result */
+    uint64_t digest; /* hash of the command without its client prefix; 0: no client sent it */
     struct tn__span result;
 };
 
-/* Who a call comes from. */
+/* The credentials of a call. */
 struct tn__judged_login {
-    struct tn__span token; /* none: it has no user */
+    struct tn__span token; /* empty: the call is anonymous */
     bool is_root;
-    uint32_t passwords; /* the token is for one of so many first passwords */
-    uint32_t logins;    /* it was not made before the state had this count */
+    uint32_t passwords; /* the token is invalid in states with a higher `passwords` */
+    uint32_t logins;    /* the state's `logins` when the login began; the token is no older */
 };
 
-/* What a request needs while authentication is on. */
+/* The permission that a request needs while authentication is enabled. */
 enum tn__judged_need {
     TN_NEED_NOTHING = 0,
     TN_NEED_USER,
-    TN_NEED_KEY,     /* a method's: one of the two around it, by the key that begins its request */
-    TN_NEED_GUARDED, /* the permission that comes and goes */
+    TN_NEED_KEY,     /* only in the method table: USER or GUARDED, depending on the request's key */
+    TN_NEED_GUARDED, /* the permission for the guarded keys */
     TN_NEED_ROOT,
 };
 
-/* A message of a client. */
+/* A request that a client has sent on a Watch or LeaseKeepAlive stream. */
 struct tn__judged_request {
     const struct tn__world_parcel *parcel;
-    uint32_t from;           /* the last state when it was sent */
-    uint32_t cancels_before; /* of a watch: how many the stream had then */
+    uint32_t from;           /* the newest state when it was sent */
+    uint32_t cancels_before; /* for a watch: the number of earlier cancel requests on the stream */
 };
 
 struct tn__judged_call {
@@ -62,37 +64,38 @@ struct tn__judged_call {
     const struct tn__judged_method *method;
     struct tn__judged_login login;
     enum tn__judged_need need;
-    const void *request; /* its first message; NULL: none */
+    const void *request; /* the first request message; NULL: none */
     tn_time sent_at;
-    uint32_t from;   /* its answer is of this state, or a later one */
-    uint32_t to;     /* the member's state when it wrote the parcel that is judged */
-    uint64_t digest; /* of its command; 0: the request is not the command itself */
-    bool is_refused; /* its command must never be executed */
+    uint32_t from;   /* the oldest state that the response may reflect */
+    uint32_t to;     /* the member's state when it wrote the response being checked */
+    uint64_t digest; /* hash of the call's command; 0: the request is not itself a command */
+    bool is_refused; /* the call was refused, so its command must never be executed */
 
-    struct tn__judged_request *requests; /* of a stream: those that get an answer each */
+    struct tn__judged_request *requests; /* on a stream: the requests that get one response each */
     uint32_t requests_count;
-    uint32_t answers_count;              /* to them; of any other call: all messages */
-    struct tn__judged_watcher *watchers; /* of service_judge_watch.c */
+    uint32_t answers_count; /* responses to `requests`; for other calls, all responses */
+    struct tn__judged_watcher *watchers; /* defined in service_judge_watch.c */
     uint32_t watchers_count;
-    int64_t *cancelled; /* the ids that the client has named */
+    int64_t *cancelled; /* watch ids in the client's cancel requests */
     uint32_t cancelled_count;
-    bool wants_progress; /* since it was last told */
+    bool wants_progress; /* a progress request is unanswered */
     bool has_wanted_progress;
-    struct tn__buffer parts; /* of a stream of a range */
-    int64_t observed;        /* the revision at which it was last told of a leader */
+    struct tn__buffer parts; /* the parts of a RangeStream response so far */
+    int64_t observed;        /* Observe: the revision of the last response */
 
-    /* Since the last parcel, while the member has run. */
+    /* How long the call has waited since its last response, while the member was running. */
     tn_time waited;
-    tn_time owed; /* the member has had something to send, in a steady cluster */
+    tn_time owed; /* how long a response has been due in a steady cluster */
 };
 
 struct tn__judged_method {
     const char *name;
     enum tn__judged_need need;
-    /* The client gets a message, or the end with an error. NULL: there is nothing to judge. */
+    /* Checks a response message, or the error that ends the call. NULL: there is nothing to
+     * check. */
     void (*answered)(struct tn__service_judge *judge, struct tn__judged_call *call,
                      const struct tn__world_parcel *parcel);
-    /* Has a member with the last state something to send? NULL: always. */
+    /* Whether a member at the newest state has something to send on this call. NULL: always. */
     bool (*owes)(struct tn__service_judge *judge, struct tn__judged_call *call);
 };
 
@@ -100,42 +103,45 @@ struct tn__judged_method {
 struct tn__judged_lease {
     int64_t id;
     int64_t ttl;
-    uint32_t granted;    /* states */
-    uint32_t ended;      /* 0: it lives */
-    bool has_expired;    /* it was not revoked */
-    tn_time promised_at; /* it lasts its TTL from then on */
-    tn_time touched_at;  /* the latest grant or renewal has reached a member */
-    /* The last member has got the grant, or a heartbeat has passed. That member counts the age from
-     * there, and a survey may take its age. */
+    uint32_t granted;    /* the state in which it was granted */
+    uint32_t ended;      /* the state in which it ended; 0: it is live */
+    bool has_expired;    /* it ended by expiry, not by revocation */
+    tn_time promised_at; /* the lease must last for its TTL from this time */
+    tn_time touched_at;  /* when the latest grant or renewal reached a member */
+    /* When the last member learned of the grant, and at least one heartbeat after the commit. That
+     * member counts the lease's age from then, and a new leader may adopt that age. */
     tn_time learned_by;
-    int32_t unanswered; /* renewals: they may take effect until the cluster is steady */
+    /* Renewals without a response; they may take effect until the cluster is steady. */
+    int32_t unanswered;
 };
 
-/* A key of a Lock or Campaign, by its create_revision. */
+/* The key of a Lock or Campaign call, identified by its create_revision. */
 struct tn__judged_bid {
     int64_t revision;
-    bool is_held; /* a client has got it; else a member has deleted it */
+    bool is_held; /* true: a client acquired the lock with it; false: a member deleted it */
 };
 
 struct tn__judged_member {
-    uint64_t opens_at;   /* it answers only with this slot executed */
-    uint64_t executed;   /* at the last patrol */
-    tn_time stuck;       /* for so long it has executed nothing of what it has committed */
-    tn_time led_at;      /* it has known a leader, or has stood still */
-    tn_time replaced_at; /* its store was last begun anew, or loaded from a checkpoint */
-    tn_time replayed_at; /* it has executed a command that was committed before that */
+    uint64_t opens_at; /* the member must execute this slot before it answers */
+    uint64_t executed; /* its executed slot at the last periodic check */
+    tn_time stuck;     /* how long it has had committed slots without executing any */
+    tn_time led_at;    /* when it last knew a leader, started, or resumed from a pause */
+    /* When its store was last reset by a restart or loaded from a checkpoint. */
+    tn_time replaced_at;
+    /* When it last replayed a command that was committed before `replaced_at`. */
+    tn_time replayed_at;
 };
 
 struct tn__service_judge {
     struct tn__world *world;
-    struct tn__kv_model model; /* it is never compacted */
+    struct tn__kv_model model; /* never compacted, so it has every revision */
     struct tn__judged_state *states;
-    uint32_t last;         /* the newest state */
-    tn_time *committed_at; /* by slot: when a member first knew that */
+    uint32_t last;         /* index of the newest state */
+    tn_time *committed_at; /* by slot: when a member first knew it to be committed */
     uint64_t slots_count;
-    struct tn__judged_call *calls; /* by the number of the stream */
+    struct tn__judged_call *calls; /* indexed by stream number */
     uint64_t calls_count;
-    uint64_t first_open; /* all calls before it are over */
+    uint64_t first_open; /* all calls before this index have ended */
     struct tn__judged_lease *leases;
     uint32_t leases_count;
     struct tn__judged_login *logins;
@@ -143,17 +149,17 @@ struct tn__service_judge {
     struct tn__judged_bid *bids;
     uint32_t bids_count;
     struct tn__judged_member members[TN_WORLD_NODES_MAX];
-    uint64_t *joined_at; /* by member id: the slots that were committed when it was added */
+    uint64_t *joined_at; /* by member id: the last committed slot when the member was added */
     uint32_t ids_count;
 
     tn_time command_ns;
-    tn_time calm_at;   /* TN_TIME_NEVER: there are faults */
-    tn_time steady_at; /* likewise */
-    uint32_t leader;   /* the process that led at the last patrol */
+    tn_time calm_at;   /* when fault injection stopped; TN_TIME_NEVER: it is on */
+    tn_time steady_at; /* when the cluster counts as steady; TN_TIME_NEVER: faults are on */
+    uint32_t leader;   /* the leader's process at the last periodic check */
     uint64_t leader_version;
 };
 
-/* The member of a call has broken a rule. */
+/* Report that the member which serves `call` has violated a rule. */
 #define CALL_BREAKS(rule, format, ...)                                                             \
     tn__world_object(judge->world, call->stream->options.process, rule,                            \
                      "call %" PRIu64 ", %s: " format, call->stream->number, call->method->name,    \
@@ -164,7 +170,7 @@ struct tn__service_judge {
 #define APPEND(array, count, ...)                                                                  \
     ((array) = tn__grown(array, count, sizeof((array)[0])), (array)[(count)++] = (__VA_ARGS__))
 
-/* Each response begins with its header. */
+/* The header is the first field of each response. */
 static inline const struct tn__etcd_header *tn__judged_header(const struct tn__world_parcel *parcel)
 {
     return *(struct tn__etcd_header *const *)parcel->message;
@@ -172,22 +178,22 @@ static inline const struct tn__etcd_header *tn__judged_header(const struct tn__w
 
 /* ---- service_judge.c ------------------------------------------------------------------------- */
 
-/* Real time that the slowest clock needs for a span. */
+/* The real time in which the slowest allowed clock advances by `span`. */
 tn_time tn__judged_stretched(const struct tn__service_judge *judge, tn_time span);
 tn_time tn__judged_election(const struct tn__service_judge *judge);
 
 /* ---- service_judge_log.c --------------------------------------------------------------------- */
 
 void tn__judge_stored(struct tn__service_judge *judge, const struct tn__sight *sight);
-/* The state behind this slot. */
+/* The state after executing this slot. */
 uint32_t tn__judged_state_at(const struct tn__service_judge *judge, uint64_t slot);
-/* The call's request is this command. */
+/* Record the digest of the command that the call's request becomes, to find it in the log. */
 void tn__judge_command(struct tn__service_judge *judge, struct tn__judged_call *call,
                        enum tn__kv_command command);
-/* Is the revision of the answer that of a state within the call? If not, that is reported. */
+/* Whether `revision` belongs to a state in the call's window. Reports a violation if not. */
 bool tn__judge_revision(struct tn__service_judge *judge, const struct tn__judged_call *call,
                         int64_t revision);
-/* The pair of a key at a revision. NULL: there is none. */
+/* The key-value pair of `key` at a revision. NULL: the key does not exist. */
 const struct tn__etcd_pair *tn__judged_pair(const struct tn__service_judge *judge, int64_t revision,
                                             struct tn__span key);
 bool tn__judged_are_equal(struct tn__service_judge *judge, const struct tn__etcd_type *type,
@@ -209,17 +215,18 @@ tn__judge_debt tn__judge_owes_observation;
 
 /* ---- service_judge_leases.c ------------------------------------------------------------------ */
 
-/* The newest state has granted a lease, or ended one. */
+/* The command of the newest state has granted a lease. */
 void tn__judge_lease_granted(struct tn__service_judge *judge, int64_t id, int64_t ttl);
-/* A member commits these slots, and has not had them before its start. */
+/* A member has learned that these slots are committed, and did not have them before its start. */
 void tn__judge_grants_learned(struct tn__service_judge *judge, uint64_t first, uint64_t last);
 void tn__judge_lease_ended(struct tn__service_judge *judge, int64_t id, bool has_expired);
 /* A client sends a renewal. */
 void tn__judge_renewal_sent(struct tn__service_judge *judge, struct tn__judged_call *call,
                             const struct tn__world_parcel *parcel);
-/* The member of a call of LeaseKeepAlive may renew what it has not answered. */
+/* A LeaseKeepAlive call is still in progress, so its unanswered renewals may take effect now.
+ * Advances `touched_at` of their leases. */
 void tn__judge_touches(struct tn__service_judge *judge, const struct tn__judged_call *call);
-/* lease.P3, in a steady cluster. */
+/* Check that no lease is overdue (lease.P3). Call this only in a steady cluster. */
 void tn__judge_late_leases(struct tn__service_judge *judge);
 
 /* ---- service_judge_watch.c ------------------------------------------------------------------- */
@@ -230,22 +237,22 @@ void tn__judge_watchers_free(struct tn__judged_call *call);
 
 /* ---- service_judge_locks.c ------------------------------------------------------------------- */
 
-/* A member's own transaction has deleted this pair. */
+/* A member has deleted the key of an abandoned Lock or Campaign call. */
 void tn__judge_withdrawn(struct tn__service_judge *judge, const struct tn__etcd_pair *pair);
 
 /* ---- service_judge_rights.c ------------------------------------------------------------------ */
 
-/* A command has succeeded: note in the newest state what it does to the rights. */
+/* Apply a successful command's changes of users and permissions to the newest state. */
 void tn__judge_rights_changed(struct tn__service_judge *judge, uint32_t command,
                               const void *request);
 struct tn__judged_login tn__judged_login_of(const struct tn__service_judge *judge,
                                             const char *token);
 enum tn__judged_need tn__judged_need_of(struct tn__span key);
-/* One of the states from `from` to `to` must allow what the client has got. */
+/* Check that one of the states from `from` to `to` gives the call the permission `need`. */
 void tn__judge_allowed(struct tn__service_judge *judge, const struct tn__judged_call *call,
                        enum tn__judged_need need, uint32_t from, uint32_t to);
 bool tn__judged_is_denial(enum tn__etcd_error error);
-/* A state within the call must have a reason for this denial. */
+/* Check that a state in the call's window justifies this denial. */
 void tn__judge_denied(struct tn__service_judge *judge, const struct tn__judged_call *call,
                       enum tn__etcd_error error);
 

@@ -1,17 +1,18 @@
-/* The judge of etcd's server: leases. A lease ends when a member first knows that the slot with its
- * end is committed.
+/* The judge of the etcd server: leases. A lease ends when any member first knows that the slot
+ * which ends it is committed.
  *
- * Where renewals are commands, a lease is promised less. Its time begins anew at a member that
- * restarts. And a renewal without a command rests on TN_KV_GRACE_NS, which two clocks count. */
+ * Below TN_FEATURE_HELD_RENEWALS, renewals go through the log, and the guarantees are weaker. A
+ * member that restarts counts the TTL from the start again. A renewal that skips the log relies on
+ * TN_KV_GRACE_NS, which two drifting clocks measure. */
 #include "base/feature_level.h"
 #include "sim/service_judge_internal.h"
 
 #define MILLION 1000000U
 
-/* The keeper looks for leases that are over so often. */
+/* The interval at which the leader checks for expired leases. */
 #define LOOK_NS (250 * TN_MILLISECOND)
 
-/* A new leader without a majority that knows the ages of the leases waits so many elections. */
+/* If no majority knows the ages of the leases, a new leader waits this many election timeouts. */
 #define SURVEY_ELECTIONS 5U
 
 #define LEASE_BREAKS(rule, format, ...)                                                            \
@@ -29,7 +30,8 @@ static bool lives_in(const struct tn__judged_lease *lease, uint32_t state)
     return lease->granted <= state && (lease->ended == 0 || state < lease->ended);
 }
 
-/* The grant of this id that lives in one of these states, the newest one. NULL: there is none. */
+/* The newest grant of this id that is live in any state from `from` to `to`. NULL: there is
+ * none. */
 static struct tn__judged_lease *find_lease(const struct tn__service_judge *judge, int64_t id,
                                            uint32_t from, uint32_t to)
 {
@@ -54,7 +56,8 @@ static int64_t lease_of(const struct tn__world_parcel *renewal)
     return ((const struct tn__etcd_lease_keep_alive_request *)renewal->message)->id;
 }
 
-/* `unanswered`: by so many the renewals without an answer have changed. */
+/* Record that a renewal may reach the live lease at time `at`. `unanswered` is added to its count
+ * of unanswered renewals. */
 static void touch(struct tn__service_judge *judge, int64_t id, tn_time at, int32_t unanswered)
 {
     struct tn__judged_lease *lease = find_lease(judge, id, judge->last, judge->last);
@@ -64,7 +67,7 @@ static void touch(struct tn__service_judge *judge, int64_t id, tn_time at, int32
     }
 }
 
-/* A renewal that was sent for a former grant of this id renews the new one, if it comes late. */
+/* A delayed renewal that was sent for an earlier grant of this id also renews the new grant. */
 static void touch_by_earlier_renewals(struct tn__service_judge *judge, int64_t id)
 {
     for (uint64_t c = 0; c < judge->calls_count; c++) {
@@ -82,7 +85,7 @@ static void touch_by_earlier_renewals(struct tn__service_judge *judge, int64_t i
 
 /* ---- Not early ------------------------------------------------------------------------------- */
 
-/* The least real time that the lease lasts. */
+/* The minimum real time for which the lease must last, allowing for clock steps and drift. */
 static tn_time least_of(const struct tn__service_judge *judge, const struct tn__judged_lease *lease)
 {
     const struct tn__world_clock *clock = &judge->world->processes[0].clock;
@@ -132,7 +135,7 @@ void tn__judge_lease_ended(struct tn__service_judge *judge, int64_t id, bool has
 {
     struct tn__judged_lease *lease = find_lease(judge, id, judge->last, judge->last);
     if (lease == NULL) {
-        return; /* the model differs */
+        return; /* the caller reports that the store differs from the model */
     }
     lease->ended = judge->last;
     lease->has_expired = has_expired;
@@ -152,12 +155,13 @@ void tn__judge_lease_ended(struct tn__service_judge *judge, int64_t id, bool has
 
 /* ---- Not late -------------------------------------------------------------------------------- */
 
-/* When the time of all leases may have begun anew at the leader. */
+/* The latest time at which the leader may have restarted the TTL of all leases. 0: it had no reason
+ * to. */
 static tn_time anew_at(const struct tn__service_judge *judge)
 {
     const struct tn__world *world = judge->world;
     tn_member_set voters = tn__world_log_status(world, judge->leader, 0).voters;
-    tn_member_set sure = voters; /* for all of the calm time */
+    tn_member_set sure = voters; /* voters that have kept their lease ages since faults stopped */
     if (judge->states[judge->last].level < TN_FEATURE_HELD_RENEWALS) {
         const struct tn__judged_member *leader = &judge->members[judge->leader];
         return tn__larger(leader->replaced_at + judge->command_ns, leader->replayed_at);
@@ -241,7 +245,8 @@ bool tn__judge_owes_renewal(struct tn__service_judge *judge, struct tn__judged_c
            call->stream->sent.last->kind == TN_PARCEL_END;
 }
 
-/* The grant that the renewal has reached. NULL: none can be, or it may be one of two. */
+/* The grant that an acknowledged renewal applied to. NULL: none is possible, which is reported, or
+ * several are. */
 static struct tn__judged_lease *renewed(struct tn__service_judge *judge,
                                         const struct tn__judged_call *call, int64_t id,
                                         tn_time sent_at)
@@ -261,8 +266,8 @@ static struct tn__judged_lease *renewed(struct tn__service_judge *judge,
     return count == 1 ? found : NULL;
 }
 
-/* The oldest renewal of this lease without an answer. The answer for another lease may overtake
- * it. NULL: there is none. */
+/* Mark the oldest unanswered renewal of this lease as answered, and return it. NULL: there is none.
+ * Responses for different leases may arrive out of order. */
 static const struct tn__judged_request *take_request(struct tn__judged_call *call, int64_t id)
 {
     for (uint32_t i = call->answers_count; i < call->requests_count; i++) {

@@ -1,8 +1,8 @@
-/* The judge of etcd's server: locks and elections.
+/* The judge of the etcd server: locks and elections.
  *
- * The oldest key below NAME/ holds a name, and no key can come before it. So a name has one holder
- * if a client is answered only for that key, and if only its client or the end of its lease deletes
- * the key then. */
+ * The oldest key with the prefix NAME/ holds the lock, and no later key can overtake it. So two
+ * checks give mutual exclusion. Lock and Campaign succeed only for that key. Afterwards only its
+ * client or the end of its lease deletes the key. */
 #include "sim/service_judge_internal.h"
 
 static bool is_below(struct tn__span key, struct tn__span name)
@@ -11,7 +11,8 @@ static bool is_below(struct tn__span key, struct tn__span name)
            key.at[name.count] == '/';
 }
 
-/* The request begins with the name. NULL: no key is below it. */
+/* The oldest key under the call's lock name at this revision. NULL: there is none. The name is the
+ * first field of each such request. */
 static const struct tn__etcd_pair *holder_at(const struct tn__service_judge *judge,
                                              const struct tn__judged_call *call, int64_t revision)
 {
@@ -48,13 +49,14 @@ void tn__judge_withdrawn(struct tn__service_judge *judge, const struct tn__etcd_
     note_bid(judge, pair, false);
 }
 
-/* Both requests begin alike. */
+/* Lock and Campaign requests both start with the fields name and lease. */
 static int64_t lease_of(const struct tn__judged_call *call)
 {
     return ((const struct tn__etcd_lock_request *)call->request)->lease;
 }
 
-/* Is a key of the bid's own lease below the name? */
+/* Whether a key with the call's lease exists under the lock name, so that the call is in the
+ * queue. */
 static bool stands_in_line(const struct tn__service_judge *judge,
                            const struct tn__judged_call *call, int64_t revision)
 {
@@ -102,7 +104,7 @@ void tn__judge_bid(struct tn__service_judge *judge, struct tn__judged_call *call
 
 /* ---- Holders --------------------------------------------------------------------------------- */
 
-/* The client's key, as it has got it. NULL: that is gone. */
+/* The client's leader key at this revision. NULL: it was deleted, even if it was created again. */
 static const struct tn__etcd_pair *own_pair(const struct tn__service_judge *judge,
                                             const struct tn__etcd_leader_key *leader,
                                             int64_t revision)

@@ -1,8 +1,8 @@
-/* The judge of etcd's server: the states of the store, and what clients are told of writes and
- * reads.
+/* The judge of the etcd server: the states of the store, and the responses to writes and reads.
  *
- * A write is found in the log by the digest of its command. Most commands are sent only once. Of
- * equal ones, each answer claims the oldest execution within its call that has its result. */
+ * A write is found in the log by the digest of its command. Most commands are unique. If several
+ * are equal, each response is matched to the oldest unmatched execution in the call's window that
+ * has the same result. */
 #include <stdlib.h>
 
 #define XXH_INLINE_ALL
@@ -15,7 +15,7 @@
 
 #define CODE_DEADLINE_EXCEEDED 4U
 
-/* A member's store has broken a rule. */
+/* Report that a member's store has violated a rule. */
 #define STORE_BREAKS(rule, format, ...)                                                            \
     tn__world_object(judge->world, sight->process, rule, "slot %" PRIu64 ": " format, sight->word, \
                      __VA_ARGS__)
@@ -66,7 +66,7 @@ static struct tn__span kept(struct tn__service_judge *judge, struct tn__span byt
     return (struct tn__span){memcpy(take(judge, bytes.count), bytes.at, bytes.count), bytes.count};
 }
 
-/* Is this the result of a command that has ended so? */
+/* Whether `result` encodes this error, or this response if there is no error. */
 static bool is_result(struct tn__service_judge *judge, struct tn__span result,
                       enum tn__etcd_error error, const struct tn__etcd_type *type,
                       const void *response)
@@ -77,7 +77,7 @@ static bool is_result(struct tn__service_judge *judge, struct tn__span result,
                              tn__world_encoded(judge->world, type, response)) == 0);
 }
 
-/* The response as the store makes it: its header has only the revision. */
+/* A copy of the response as the store produces it: the header has only the revision. */
 static void *bare(struct tn__service_judge *judge, const struct tn__etcd_type *type,
                   const void *response)
 {
@@ -121,7 +121,8 @@ static void judge_once(struct tn__service_judge *judge, uint64_t digest)
 
 /* ---- Executions ------------------------------------------------------------------------------ */
 
-/* A command of the leader, of any kind, may end leases. Their order shows in the deletions. */
+/* Any kind of command from the leader may expire leases. Revoke them in the model too, in the order
+ * in which the store deleted their keys. */
 static void end_leases(struct tn__service_judge *judge, struct tn__kv *kv)
 {
     struct tn__kv_watcher watcher = {
@@ -157,7 +158,8 @@ static bool agrees_on_grant(struct tn__service_judge *judge,
     return error == tn__kv_model_grant(&judge->model, request->id, request->ttl, 0);
 }
 
-/* Execute the command at the model. Returns true if that has the same result. */
+/* Execute the command on the model. Returns true if the model gives the same result as the
+ * store. */
 static bool agrees(struct tn__service_judge *judge, struct tn__kv *kv, uint32_t command,
                    const void *request, struct tn__span result)
 {
@@ -260,7 +262,7 @@ void tn__judge_change(struct tn__service_judge *judge, struct tn__judged_call *c
     enum tn__etcd_error error = tn__world_parcel_error(parcel);
     if (call->digest == 0 || error == TN_ETCD_ERROR_TIMEOUT ||
         parcel->code == CODE_DEADLINE_EXCEEDED) {
-        return; /* it may be executed at any time, or never */
+        return; /* the outcome is unknown: it may be executed at any time, or never */
     }
     const void *response = parcel->code == 0 ? bare(judge, parcel->type, parcel->message) : NULL;
     for (uint32_t i = call->from + 1; i <= call->to; i++) {
@@ -342,7 +344,8 @@ void tn__judge_range(struct tn__service_judge *judge, struct tn__judged_call *ca
     }
 }
 
-/* In protobuf, the parts one behind the other are the whole answer. The last one has the header. */
+/* Concatenated protobuf messages decode as one merged message, so the parts are joined and checked
+ * as a whole. The last part has the header. */
 void tn__judge_range_part(struct tn__service_judge *judge, struct tn__judged_call *call,
                           const struct tn__world_parcel *parcel)
 {

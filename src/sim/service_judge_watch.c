@@ -1,25 +1,26 @@
-/* The judge of etcd's server: watchers. Each one is judged from its own first revision on. A client
- * resumes behind the revision of its last message, and "bookmarkable" makes that safe. */
+/* The judge of the etcd server: watchers. Each watcher is checked separately, from its start
+ * revision. A client resumes at the revision of its last response + 1. The rule "bookmarkable"
+ * (check/watch_judge.h) ensures that this loses no event. */
 #include <stdlib.h>
 
 #include "check/watch_judge.h"
 #include "sim/service_judge_internal.h"
 
-/* The service sends a notification at its first tick after the time for it. */
+/* The service sends a progress notification at its first tick after the interval has passed. */
 #define TICK_NS TN_SECOND
 
 struct tn__judged_watcher {
     const struct tn__etcd_watch_create_request *request;
     int64_t id;
-    uint32_t cancels_before; /* requests to cancel that came before it: they mean another one */
-    int64_t next;            /* `wanted` has its changes below this revision */
+    uint32_t cancels_before; /* cancel requests sent before this watch; they refer to another one */
+    int64_t next;            /* `wanted` has the expected events below this revision */
     bool is_over;
-    bool reads_history; /* it began in the past, and no message has shown that it has caught up */
+    bool reads_history; /* it started at a past revision, and no response shows that it caught up */
     tn_time created_at;
     tn_time told_at;
     struct tn__etcd_event *wanted;
     struct tn__watch_judge judge;
-    struct tn__etcd_event *joined; /* of fragments, so far */
+    struct tn__etcd_event *joined; /* events of the fragments received so far */
     size_t joined_count;
 };
 
@@ -33,7 +34,8 @@ static struct tn__judged_watcher *find_watcher(const struct tn__judged_call *cal
     return NULL;
 }
 
-/* The next change that the watcher must get. NULL: it has got all. */
+/* Extend the expected events to the model's revision. Returns the next event that the watcher must
+ * receive, or NULL if it has received all. */
 static const struct tn__etcd_event *catch_up(struct tn__service_judge *judge,
                                              struct tn__judged_watcher *watcher)
 {
@@ -99,7 +101,7 @@ bool tn__judge_owes_watch(struct tn__service_judge *judge, struct tn__judged_cal
 
 /* ---- Responses ------------------------------------------------------------------------------- */
 
-/* A reason ends with the text of its error. NONE: it does not. */
+/* The error whose text ends this cancel_reason, or NONE. */
 static enum tn__etcd_error error_of(struct tn__span reason)
 {
     for (uint32_t error = 1; error < TN_ETCD_ERRORS_END; error++) {
@@ -150,8 +152,9 @@ static void judge_created(struct tn__service_judge *judge, struct tn__judged_cal
     }
 }
 
-/* A member can't know what a watcher has missed in history that is compacted before the watcher has
- * read it. A checkpoint that it loads has no such history either. */
+/* A compaction may cancel a watcher only if the member cannot rule out a missed event. That is so
+ * if history was compacted before the watcher read it, or if the member has loaded a checkpoint,
+ * which lacks the compacted history too. */
 static void judge_cancelled(struct tn__service_judge *judge, struct tn__judged_call *call,
                             struct tn__judged_watcher *watcher,
                             const struct tn__etcd_watch_response *response)
@@ -174,7 +177,8 @@ static void judge_cancelled(struct tn__service_judge *judge, struct tn__judged_c
     }
 }
 
-/* What a change has replaced is gone with a compaction. */
+/* Compare the events with the expected ones. prev_kv may be missing if a compaction has removed
+ * it. */
 static void judge_events(struct tn__service_judge *judge, struct tn__judged_call *call,
                          struct tn__judged_watcher *watcher,
                          const struct tn__etcd_watch_response *response)
@@ -211,7 +215,7 @@ static void take_message(struct tn__service_judge *judge, struct tn__judged_call
         (whole.events.count == 0 && !request->progress_notify)) {
         CALL_BREAKS("watch", "watcher %" PRId64 " has not asked for such a message", watcher->id);
     }
-    if (whole.events.count > 0) { /* a long answer may have begun before the member's state */
+    if (whole.events.count > 0) { /* a long response may have been started at an earlier state */
         int64_t revision = whole.events.at[whole.events.count - 1].kv->mod_revision;
         uint32_t from = call->to;
         while (from > 0 && judge->states[from - 1].revision >= revision) {

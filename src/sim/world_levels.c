@@ -1,19 +1,19 @@
-/* Feature levels in the simulated world (replica/levels.h), and their judge.
+/* Feature levels in the simulated world (replica/levels.h), and their checks.
  *
- * Each run of a process has a program, which knows the levels up to process->level_known. The
- * replica, the greeting and the frames then act as those of such a program.
+ * Each run of a process simulates a build that supports the levels up to process->level_known. The
+ * replica, the handshake and the frames behave as in that build.
  *
- *   a level is decided --> the greeting refuses older programs at once
- *                      --planned--> their connections end; the node file is written, with faults
+ * When a higher level is decided, the handshake refuses older builds at once, and their connections
+ * are closed. A scheduled job then writes the level to the node file, with disk faults.
  *
- * Judged here: inv.U1 by what a process writes to its log and has in its groups; inv.U2; and that
- * no frame has a version that its connection does not speak. */
+ * This file checks inv.U1 on what a process writes to its log and has in its groups, and inv.U2. It
+ * also checks that each frame has a protocol version that both ends support. */
 #include "base/assert.h"
 #include "sim/world_internal.h"
 
 /* ---- Starts ---------------------------------------------------------------------------------- */
 
-/* inv.U2: do all members of this process's roster run the newest program just now? */
+/* For inv.U2: whether all members in this process's roster are running the newest build now. */
 static bool are_all_upgraded(const struct tn__world_process *process)
 {
     const struct tn__roster *roster = &process->greeting.hello.members;
@@ -34,7 +34,8 @@ void tn__sim_levels_look(const struct tn__world_process *process)
 void tn__sim_levels_start(struct tn__world_process *process, struct tn__hello *hello)
 {
     uint32_t level = process->data.disk != NULL ? process->node_file.record.level : process->level;
-    if (process->level_known < level) { /* it refuses the directory, so the newer one is started */
+    /* The old build would refuse the directory, so start a newer one. */
+    if (process->level_known < level) {
         process->level_known = level;
     }
     hello->version_min = tn__protocol_of_level(level);

@@ -1,14 +1,13 @@
-/* Members that come and leave.
+/* Membership changes in the simulated world.
  *
- * A place of the roster is a process of the world. So a process belongs to one member after the
- * other, each with a directory of its own:
+ * Each position in the roster is one simulated process. Positions are reused, so a process serves
+ * several members in turn, each with its own data directory:
  *
- *     newcomer --tn__world_admit()--> a member decides --> the place that it gets
- *                                                             |
- *              the process that ran there is over; an empty disk, a new id
+ *   tn__world_admit() --> a member admits the newcomer and assigns a position
+ *                     --> the old process there crashes, and gets an empty disk and the new id
  *
- * A roster reaches a process by the cluster log, or by the greeting of a member that knows a later
- * one. */
+ * A process learns a roster from the cluster log, or from the handshake with a member that has a
+ * newer one. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -35,7 +34,8 @@ void tn__world_drop_list(struct tn__world *world)
     }
 }
 
-/* The member of this name may have to leave now. Returns its id; 0: there is none. */
+/* Report to the judges that the member with this name may now be removed. Returns its id, or 0 if
+ * there is none. */
 static tn_node_id dismiss(const struct tn__world_process *process, const char *name)
 {
     const struct tn__roster *roster = tn__world_roster(process->world, process->index);
@@ -64,7 +64,8 @@ int tn__world_admit(struct tn__world *world, uint32_t process, const struct tn__
         ++*place;
         tn_assert(*place < roster.count);
     }
-    /* From now on the process there belongs to the new member. The others do not know it yet. */
+    /* From now on the process at this position is the new member. Other members may not know that
+     * yet. */
     node = &world->processes[*place];
     tn__world_crash(world, *place, TN_SIM_DISK_LOSE_ALL, 0);
     tn__sim_disk_free(node->data.disk);

@@ -1,7 +1,8 @@
-/* The calls of etcd's clients, and the form that carries them: see world_service.h.
+/* The simulated transport between etcd clients and the service, in place of gRPC. See
+ * world_service.h.
  *
- * The form keeps what the service writes as parcels. `out` only counts their bytes, so the service
- * waits for a slow client as it does in a node. */
+ * The transport keeps each message that the service writes as a parcel. The call's `out` buffer
+ * only counts their bytes, so a slow client causes the same backpressure as in a real node. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,29 +12,30 @@
 #include "sim/world_internal.h"
 #include "sim/world_service.h"
 
-/* The longest wait of a call for its next turn. Commands are executed meanwhile. */
+/* The longest delay between two steps of one call. The store may execute commands in between. */
 #define TURN_NS_MAX (500 * TN_MICROSECOND)
 
 #define ROOMLESS_ONE_IN 8U
 
-/* The field `responses` of a transaction. */
+/* The protobuf field number of TxnResponse.responses. */
 #define RESPONSES_NUMBER 3U
 
-/* A transaction or a range of an answer in parts, which has begun and not ended. */
+/* The nesting limit for unfinished transactions and ranges in a response that is written in
+ * parts. */
 #define OPEN_MESSAGES_MAX 3U
 
 struct open_message {
-    size_t start; /* in stream->parts */
-    size_t bytes; /* as stated */
+    size_t start; /* offset in stream->parts */
+    size_t bytes; /* the length that the service announced */
     uint32_t which;
 };
 
 struct stream_call {
-    struct tn__etcd_call call; /* the first member */
+    struct tn__etcd_call call; /* must be the first field */
     struct tn__world_stream *stream;
-    struct open_message open[OPEN_MESSAGES_MAX]; /* by their depth */
-    tn_time turn_at;                             /* real time: it has no further turn before */
-    bool lacks_room;                             /* until its next turn */
+    struct open_message open[OPEN_MESSAGES_MAX]; /* indexed by nesting depth */
+    tn_time turn_at; /* the earliest real time of the call's next step */
+    bool lacks_room; /* backpressure blocks the call until its next step */
 };
 
 static struct tn__world_stream *stream_of(const struct tn__etcd_call *call)
@@ -88,7 +90,7 @@ static void set_message(struct tn__world_parcel *parcel, const struct tn__etcd_t
     tn_assert(tn__protobuf_read_response(type, bytes.at, bytes.count, arena, parcel->message));
 }
 
-/* When a parcel arrives that leaves now. */
+/* Pick a random arrival time for a parcel that is sent now. Parcels stay in order. */
 static tn_time draw_arrival(struct tn__world_stream *stream, struct tn__world_parcels *parcels)
 {
     struct tn__world *world = stream->world;
@@ -123,7 +125,7 @@ static void send_written(struct tn__world_stream *stream)
     }
 }
 
-/* What the client has not taken yet is lost. */
+/* Break the connection. Responses that the client has not read yet are lost. */
 static void break_off(struct tn__world_stream *stream)
 {
     stream->written.first = NULL;
@@ -133,7 +135,7 @@ static void break_off(struct tn__world_stream *stream)
 
 /* ---- From the client to the member ----------------------------------------------------------- */
 
-/* Parcels of one instant travel together. */
+/* Parcels that are sent at the same time arrive together, apart from the extra delay `after_ns`. */
 static void send_parcel(struct tn__world_parcel *parcel, const struct tn__world_parcel *before,
                         tn_time after_ns)
 {
@@ -211,7 +213,7 @@ void tn__world_stream_leave(struct tn__world_stream *stream, tn_time after_ns)
     }
 }
 
-/* ---- The form -------------------------------------------------------------------------------- */
+/* ---- The transport's callbacks --------------------------------------------------------------- */
 
 static enum tn__etcd_input next_message(struct tn__etcd_call *call,
                                         const struct tn__etcd_type *type, struct tn__arena *arena,
@@ -277,7 +279,8 @@ static size_t part_bytes(const struct tn__etcd_range_response *part)
     return tn__protobuf_size(&tn__etcd_range_response_type, part);
 }
 
-/* Room for a part. In protobuf, the parts one behind the other are the whole message. */
+/* Append `count` bytes for one part, and return their address. Concatenated protobuf parts decode
+ * as the whole message. */
 static uint8_t *add_part(struct tn__etcd_call *call, size_t count)
 {
     struct tn__buffer *parts = &stream_of(call)->parts;
@@ -321,7 +324,7 @@ static void write_part(struct tn__etcd_call *call, const struct tn__etcd_range_r
     write_list_part(call, &tn__etcd_range_response_type, part, bytes, is_last);
 }
 
-/* Make what is behind `start` a field with this number. */
+/* Wrap the bytes from offset `start` on in a length-delimited field with this number. */
 static void nest_part(struct tn__etcd_call *call, size_t start, uint32_t number)
 {
     struct tn__buffer *parts = &stream_of(call)->parts;
@@ -332,7 +335,7 @@ static void nest_part(struct tn__etcd_call *call, size_t start, uint32_t number)
     (void)tn__protobuf_write_lead(number, length, parts->bytes + start);
 }
 
-/* Each length is found at the end of its message, and compared with the one that was stated. */
+/* When a nested message ends, its actual length is compared with the announced one. */
 static void write_txn_part(struct tn__etcd_call *call, const struct tn__etcd_txn_part *part)
 {
     struct open_message *open = ((struct stream_call *)(void *)call)->open;
@@ -369,7 +372,7 @@ static void write_events(struct tn__etcd_call *call, const struct tn__etcd_watch
     }
 }
 
-/* Now and then the client's other calls have all its room, for a moment. */
+/* Inject backpressure at random, as if the client's other calls had used up its memory budget. */
 static bool await_room(struct tn__etcd_call *call, size_t bytes)
 {
     struct stream_call *own = (struct stream_call *)(void *)call;
@@ -378,7 +381,7 @@ static bool await_room(struct tn__etcd_call *call, size_t bytes)
     return !own->lacks_room;
 }
 
-/* tn__sim_streams_run() follows each event. */
+/* Nothing to schedule: tn__sim_streams_run() runs after each event anyway. */
 static void queue(struct tn__etcd_call *call)
 {
     tn_assert(call->has_more);
@@ -402,7 +405,7 @@ static void free_call(struct tn__etcd_call *call)
     (void)memory->allocate(memory->context, call, 0);
 }
 
-/* By options.measures. */
+/* Indexed by options.measures: the second transport needs the length of a response in advance. */
 static const struct tn__etcd_form forms[2] = {
     {next_message, write_message, NULL, write_part, write_events, finish, refuse, queue, keep,
      leave, free_call, await_room, write_txn_part, write_list_part, 0},
@@ -431,7 +434,7 @@ static void begin_call(struct tn__world_service *host, struct tn__world_stream *
     tn__service_call(&own->call, now);
 }
 
-/* Give the service what has arrived. False: the client has gone. */
+/* Deliver the parcels that have arrived to the service. Returns false if the client has gone. */
 static bool take_input(struct tn__world_service *host, struct tn__world_stream *stream)
 {
     const struct tn__world_parcel *first = stream->unseen;
@@ -449,7 +452,8 @@ static bool take_input(struct tn__world_service *host, struct tn__world_stream *
     return stream->unseen == NULL || stream->unseen->arrives_at > now;
 }
 
-/* Give the client what it takes now. False: that was the whole answer. */
+/* Run the call's next step if it is due, and send its output if the client is ready to read.
+ * Returns false once the whole response is sent. */
 static bool give_output(struct tn__world_service *host, struct tn__world_stream *stream)
 {
     struct tn__etcd_call *call = stream->call;

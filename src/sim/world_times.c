@@ -1,8 +1,10 @@
-/* Lease times in the simulated world (lease/lease_times.h): what a process asks for and stores. */
+/* Lease times in the simulated world (lease/lease_times.h): the times that a process is configured
+ * with, and those that it stores. */
 #include "base/assert.h"
 #include "sim/world_internal.h"
 
-/* Of a coarse clock. An owner would act until the next step if its time ended between two. */
+/* The largest step of a coarse clock. Lease times are rounded up to a multiple of it. An owner
+ * whose lease expired between two steps would otherwise keep acting until the next one. */
 #define STEP_NS_MAX (4 * TN_MILLISECOND)
 
 static bool may_differ(const struct tn__world_process *process)
@@ -59,7 +61,8 @@ void tn__sim_on_lease_time(void *context, uint32_t table, tn_time proposer_ns)
     }
     tn_assert(proposer_ns == tn__world_asked(process, table).proposer_ns);
     world->counts.retimed++;
-    if (!process->is_dying && tn__sim_random(process) % 4 != 0) { /* else the write is too late */
+    /* In a quarter of the cases, simulate a write that comes too late. */
+    if (!process->is_dying && tn__sim_random(process) % 4 != 0) {
         tn_maybe(tn__node_file_write_times(&process->node_file, process->replica->lease_ns) == 0);
     }
 }

@@ -1,17 +1,20 @@
-/* The bounds on the work of etcd's server, in counted units: for one event of the service, and for
- * one hold of the store's lock. See world_service.h. */
+/* Asserts that the etcd server does bounded work in one event of the service, and while it holds
+ * the store's lock. Work is counted in the store's own units (`looks`), not in time. See
+ * world_service.h. */
 #include "sim/world_service.h"
 
 #include "base/assert.h"
 #include "kv/kv_internal.h"
 
-/* A step may pass its bound by the nodes of its last searches, and the way through a heap. */
+/* A step may exceed its budget by the tree nodes of its last searches and one path through a
+ * heap. */
 #define STEP_SLACK_LOOKS 4U
 
-/* A put is not divided, and is charged for its value (kv_txn.c). */
+/* A put is never split into steps. It is charged by the size of its value (kv_txn.c). */
 #define PUT_BYTES_PER_LOOK 256U
 
-/* A list gathers and gives in one step. */
+/* The bound is twice the budget, because a list request both collects and returns items in a
+ * step. */
 void tn__sim_service_turned(struct tn__world_service *host, uint32_t calls_count)
 {
     uint64_t step = 2 * (uint64_t)host->service.options.step_looks_max + STEP_SLACK_LOOKS;
@@ -43,10 +46,11 @@ void tn__sim_service_release(void *context)
     uint64_t put = host->service.options.request_bytes_max / PUT_BYTES_PER_LOOK;
     tn_assert(host->is_held);
     host->is_held = false;
-    /* A list or a copy gathers and gives, and a command may begin a range at the end of a step. */
+    /* A list or a copy both collects and returns items, and a command may start a range at the end
+     * of a step. So the bound is twice the budget. */
     tn_assert(work.looks - host->held_work.looks <= 2 * (step + STEP_SLACK_LOOKS) + put);
     tn_assert(work.swept - host->held_work.swept <= step);
     tn_assert(work.told - host->held_work.told <= step + 1);
-    /* A stream takes four steps, and its last watcher may take two more. */
+    /* A watch stream may use four times the step budget, and its last watcher two times more. */
     tn_assert(work.followed - host->held_work.followed <= 6 * step + STEP_SLACK_LOOKS);
 }
