@@ -1,5 +1,5 @@
-/* cmocka leaves a test at an assertion that fails. Its header does not declare that, so clang's
- * analyzer follows the path further. Include this before other headers that use the assertion. */
+/* A failed cmocka assertion does not return. cmocka's header does not declare that, so clang's
+ * analyzer follows impossible paths. Include this before other headers that use the assertion. */
 #ifndef TN_SUPPORT_ENDING_ASSERTS_H
 #define TN_SUPPORT_ENDING_ASSERTS_H
 

@@ -71,7 +71,7 @@ void former_next_segment(struct former_directory *former, uint64_t bytes)
     free(file);
 }
 
-/* Into zeros. */
+/* `bytes` must be zeroed. */
 static struct tn_log_value write_payload(const struct former_directory *former, uint64_t slot,
                                          uint8_t *bytes)
 {

@@ -1,6 +1,6 @@
-/* What group.h and state_machine.h promise, at a member that has gone through a restart, a crash, a
- * copied checkpoint or its admission (situations.h). The machines themselves check the
- * order and the pairing of their calls (witness.h). */
+/* Tests the guarantees of group.h and state_machine.h at a member after a restart, a crash, a
+ * checkpoint transfer or a join (situations.h). The state machines themselves check the order and
+ * pairing of their callbacks (witness.h). */
 #define _GNU_SOURCE
 #include <setjmp.h>
 #include <stdarg.h>
@@ -14,20 +14,21 @@
 
 #include "support/situations.h"
 
-/* Sixteen results of this length fit into the table of once-only ids, beside a few short ones. */
+/* Sixteen results of this length fit into the table of once-only ids, in addition to a few short
+ * ones. */
 #define LONG_RESULT_BYTES (TN_RESULT_BYTES_MAX - 4096U)
 #define LONG_RESULTS 17U
 #define BATCH_VALUES 40U
 
-/* What was true before the situation. */
+/* What the before() functions recorded, for the checks after the restart, crash or join. */
 static struct {
     uint64_t long_clients[LONG_RESULTS];
     uint64_t clients[WITNESS_MACHINES + 1];
     struct answer answers[WITNESS_MACHINES + 1];
     struct answer last;
     uint64_t version;
-    uint64_t request_slot;    /* of a request with a once-only id */
-    uint64_t repetition_slot; /* of the same request once more */
+    uint64_t request_slot;    /* slot of a request with a once-only id */
+    uint64_t repetition_slot; /* slot of a duplicate of that request */
 } earlier;
 
 static struct tn_group *group(void)
@@ -59,7 +60,7 @@ static void write_with_context(void)
 struct seen {
     _Atomic uint32_t calls;
     struct tn_read_result result;
-    uint64_t slot; /* of WITNESS_PINNED, in the callback */
+    uint64_t slot; /* the last slot of WITNESS_PINNED when the callback ran */
 };
 
 static void on_read(void *data, const struct tn_read_result *result)
@@ -205,7 +206,7 @@ static void on_ended(void *data, const struct tn_proposal_result *result)
     ended->calls += 1;
 }
 
-/* False: the leader has changed meanwhile. */
+/* Propose one batch and wait for all results. Returns false if the leader changed meanwhile. */
 static bool propose_batch(struct ended ends[BATCH_VALUES])
 {
     const struct tn_propose_options options = {.machine = WITNESS_PINNED};
@@ -309,7 +310,8 @@ static void let_c_lead(void)
     earlier.version = stage_make_leader(MEMBER_C);
 }
 
-/* Member a has executed the whole log, or has started from a checkpoint before the subject's. */
+/* Member a is the reference. It has executed the whole log, or has started from an older checkpoint
+ * than the member under test. */
 static void leaders_have_the_same_versions(void)
 {
     const struct witness *other = &stage.witnesses[MEMBER_A];

@@ -1,5 +1,5 @@
-/* What node.h promises about leases and members, at a member that has gone through a restart, a
- * crash or its admission (situations.h). */
+/* Tests the guarantees of node.h for leases and membership, at a member after a restart, a crash or
+ * a join (situations.h). */
 #define _GNU_SOURCE
 #include <setjmp.h>
 #include <stdarg.h>
@@ -11,10 +11,10 @@
 
 #include "support/situations.h"
 
-/* What was true before the situation. */
+/* What the before() functions recorded, for the checks after the restart, crash or join. */
 static struct {
     uint64_t token;
-    uint64_t restart_word; /* of c */
+    uint64_t restart_word; /* identifies the run of member c */
     struct tn_members members;
 } earlier;
 
@@ -50,7 +50,7 @@ static uint64_t renew_token(struct tn_node_lease *lease)
 {
     uint64_t token = await_token(lease);
     int error = tn_node_lease_reopen(lease);
-    assert_true(error == TN_OK || error == TN_ERROR_NOT_OWNER); /* it was lost meanwhile */
+    assert_true(error == TN_OK || error == TN_ERROR_NOT_OWNER); /* the lease may have expired */
     AWAIT(await_token(lease) != token);
     return await_token(lease);
 }
@@ -92,7 +92,7 @@ static void a_name_is_handed_over_and_back(void)
     leases[1] = open_lease(members[1], "turn");
     for (uint32_t from = 0, to = 1; from < 2; from++, to--) {
         int error = tn_node_lease_hand_over(leases[from], name_of(members[to]));
-        if (error == TN_ERROR_NOT_OWNER) { /* a slow machine has lost the lease */
+        if (error == TN_ERROR_NOT_OWNER) { /* on a slow machine the lease may have expired */
             error = tn_node_lease_release(leases[from]);
         }
         assert_int_equal(error, TN_OK);
@@ -126,7 +126,8 @@ static struct tn_member find(struct tn_members members, uint32_t member)
     return (struct tn_member){0};
 }
 
-/* As member a sees it, once they are connected. */
+/* The member's restart word, which differs after each start, as member a reports it once all are
+ * connected. */
 static uint64_t restart_word_of(uint32_t member)
 {
     cluster_await_connected(&stage.cluster, members_at(MEMBER_A).count);
@@ -189,7 +190,7 @@ static void a_closed_group_is_named(void)
     cluster_stop(&stage.cluster, stage.subject);
     cluster_start(&stage.cluster, stage.subject);
     assert_int_equal(tn_group_delete(node_of(stage.subject), STAGE_GROUP + 1, NULL, 0),
-                     TN_ERROR_NOT_FOUND); /* the node has read its log */
+                     TN_ERROR_NOT_FOUND); /* this call waits until the node has read its log */
     AWAIT(members_at(stage.subject).closed_group == STAGE_GROUP);
     assert_int_equal(stage_open(stage.subject), TN_OK);
 }

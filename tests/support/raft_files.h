@@ -1,4 +1,4 @@
-/* etcd's write-ahead log and .snap files, written in memory. */
+/* Builds etcd's WAL and .snap files in memory. */
 #ifndef TN_TESTS_SUPPORT_RAFT_FILES_H
 #define TN_TESTS_SUPPORT_RAFT_FILES_H
 
@@ -68,7 +68,7 @@ struct raft_files {
     struct folder wal;
     struct folder snap;
     uint32_t sum;
-    char reason[200]; /* of the last reading */
+    char reason[200]; /* error message of the last read_log() */
 };
 
 static inline struct tn__buffer *last_segment(struct raft_files *files)
@@ -93,7 +93,7 @@ static inline void add_record(struct raft_files *files, uint64_t type, struct tn
     empty(&record);
 }
 
-/* A record of two numbers: the ids (type 1), a state (3) or a snapshot (5). */
+/* Add a record with two numbers: member and cluster id (type 1), hard state (3) or snapshot (5). */
 static inline void add_pair(struct raft_files *files, uint64_t type, const uint64_t numbers[2])
 {
     struct tn__buffer data = {0};
@@ -103,7 +103,7 @@ static inline void add_pair(struct raft_files *files, uint64_t type, const uint6
     empty(&data);
 }
 
-/* Of a member of cluster 77. */
+/* Start a WAL segment for this member of cluster 77. */
 static inline void add_segment(struct raft_files *files, uint64_t member)
 {
     struct folder *wal = &files->wal;
@@ -113,7 +113,7 @@ static inline void add_segment(struct raft_files *files, uint64_t member)
     add_pair(files, 1, (uint64_t[]){member, 77});
 }
 
-/* Of term 1. The record that names it is added, too. */
+/* Add a .snap file of term 1, and the WAL record that refers to it. */
 static inline void add_snap(struct raft_files *files, uint64_t index, struct tn__span snapshot)
 {
     struct folder *snap = &files->snap;

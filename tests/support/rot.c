@@ -14,7 +14,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define SEGMENTS_MAX 16U /* that a test writes */
+#define SEGMENTS_MAX 16U /* no test writes more */
 
 uint32_t rot_log(const char *data_dir, const void *bytes, size_t count, uint32_t most)
 {

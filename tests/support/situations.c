@@ -50,7 +50,8 @@ void stage_make(uint32_t traits)
             .window_slots = WINDOW_SLOTS,
             .log_keep_slots = 1};
     }
-    /* A member with a list admits no other name. So where d is to join, b and c have joined too. */
+    /* A member with a static member list admits no other name. So if d is to join, a bootstraps
+     * alone, and b and c join too. */
     stage.cluster.founder = stage.cluster.nodes[MEMBER_A].address;
     for (uint32_t i = stage_has(SITUATION_JOINS) ? MEMBER_A : MEMBER_D; i < STAGE_MEMBERS; i++) {
         struct tn_node_options *options = &stage.cluster.nodes[i].options;
@@ -138,7 +139,8 @@ void stage_shorten_logs(void)
     for (uint32_t id = 1; id <= WITNESS_MACHINES; id++) {
         (void)stage_write(MEMBER_A, id, 0);
     }
-    stage_flood(MEMBER_A, NULL, 5 * stage.options[MEMBER_A].window_slots); /* beyond its memory */
+    /* More than the log keeps in memory. */
+    stage_flood(MEMBER_A, NULL, 5 * stage.options[MEMBER_A].window_slots);
     for (uint32_t i = 0; i < STAGE_MEMBERS; i++) {
         if (stage.groups[i] == NULL) {
             continue;
@@ -253,7 +255,7 @@ uint64_t stage_make_leader(uint32_t member)
     return version;
 }
 
-/* A value whose outcome was unknown may still be on its way, so this is tried again. */
+/* The caller polls this, because a proposal with an unknown outcome may still be committed. */
 static bool are_equal(uint32_t member)
 {
     uint32_t machines = stage.options[member].machines_count;
@@ -281,7 +283,7 @@ void stage_check(void)
 
 /* ---- Situations ------------------------------------------------------------------------------ */
 
-/* Run a shell command in the directory that holds those of the members. */
+/* Run a shell command in the parent of the members' data directories. */
 static void run_there(const char *command)
 {
     char line[512];
@@ -289,7 +291,8 @@ static void run_there(const char *command)
     assert_int_equal(system(line), 0); /* NOLINT(cert-env33-c): the text is the test's own */
 }
 
-/* A copy counts when it equals the directories afterwards, so no write has fallen into it. */
+/* A crash is simulated by restarting from copies of the live directories. The copy is repeated
+ * until it equals the originals, so that it does not overlap a write. */
 static void restart_all(void)
 {
     if (stage_has(SITUATION_CRASHES)) {
@@ -394,7 +397,7 @@ int situations_run(const struct situation *situations, size_t count)
     size_t used = 0;
     assert_true(count <= SITUATIONS_MAX);
     add_rows(promises_of_groups);
-    add_rows(promises_of_nodes); /* the last of these removes the subject */
+    add_rows(promises_of_nodes); /* the last of these removes the member under test */
     for (size_t i = 0; i < count * rows_count; i++) {
         struct cell *cell = &cells[used];
         cell->situation = &situations[i / rows_count];

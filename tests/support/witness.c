@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* WITNESS_PINNED saves so many further bytes, in pieces of one length, and loads them in pieces of
- * another. They fill several blocks of a checkpoint. */
+/* WITNESS_PINNED saves this many filler bytes, which span several blocks of a checkpoint. It writes
+ * and reads them in pieces of different lengths. */
 #define FILLER_BYTES 150000U
 #define WRITE_BYTES 1000U
 #define READ_BYTES 777U
@@ -34,7 +34,8 @@ static struct order order_of(const void *bytes, size_t count)
     return order;
 }
 
-/* An error shows in the digest, as WITNESS_PLAIN has no other place for it. */
+/* An error of the reply is mixed into the digest, because WITNESS_PLAIN has no other way to report
+ * it. */
 static int execute_plain(void *data, const struct tn_execution *execution)
 {
     struct tally *tally = data;
