@@ -21,6 +21,7 @@
 #include "base/assert.h"
 #include "cmd/cmd_guard_group.h"
 #include "os/clock.h"
+#include "os/journal.h"
 
 /* While killing, look again this often: a child's children arrive one after the other. */
 #define KILL_AGAIN_NS (10 * TN_MILLISECOND)
@@ -128,7 +129,8 @@ static _Noreturn void become_command(const struct guardian *guardian,
     sigprocmask(SIG_SETMASK, guardian->mask, NULL);
     execvp(guardian->argv[0], guardian->argv);
     int reason = errno;
-    fprintf(stderr, "tenure: %s cannot be run: %s\n", guardian->argv[0], strerror(reason));
+    fprintf(stderr, "%stenure: %s cannot be run: %s\n", tn__journal_stderr(TN_LEVEL_ERROR),
+            guardian->argv[0], strerror(reason));
     _exit(reason == ENOENT ? STATUS_NOT_FOUND : STATUS_NOT_EXECUTABLE);
 }
 
@@ -142,7 +144,8 @@ static void start(struct guardian *guardian, const struct tn__guard_order *order
         become_command(guardian, &order->lease, parent);
     }
     if (child < 0) {
-        fprintf(stderr, "tenure: no process for the command: %s\n", strerror(errno));
+        fprintf(stderr, "%stenure: no process for the command: %s\n",
+                tn__journal_stderr(TN_LEVEL_ERROR), strerror(errno));
         guardian->status = STATUS_NOT_EXECUTABLE << 8;
         guardian->gone = true;
         return;
@@ -398,13 +401,15 @@ _Noreturn void tn__guard_process(int orders, int reports, char *const *argv, con
     prctl(PR_SET_CHILD_SUBREAPER, 1);
     reset_signals();
     if (guardian.argv == NULL || !disguise()) {
-        fprintf(stderr, "tenure: the command cannot be guarded: %s\n",
+        fprintf(stderr, "%stenure: the command cannot be guarded: %s\n",
+                tn__journal_stderr(TN_LEVEL_ERROR),
                 guardian.argv == NULL ? "out of memory" : "/proc/self/stat cannot be read");
         _exit(TN_GUARD_DIED);
     }
     guardian.timer = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
     if (guardian.timer < 0 || pipe2(wakes, O_CLOEXEC | O_NONBLOCK) != 0) {
-        fprintf(stderr, "tenure: the guardian has no timer: %s\n", strerror(errno));
+        fprintf(stderr, "%stenure: the guardian has no timer: %s\n",
+                tn__journal_stderr(TN_LEVEL_ERROR), strerror(errno));
         _exit(TN_GUARD_DIED);
     }
     guardian.wakes = wakes[0];

@@ -17,6 +17,7 @@
 #include "flags/flags_file.h"
 #include "flags/flags_guess.h"
 #include "flags/flags_help.h"
+#include "os/journal.h"
 
 #define ITEM_BYTES 512
 #define VARIABLE_BYTES 96
@@ -541,8 +542,8 @@ int tn__flags_complain(const struct tn__flags *options)
 {
     const char *name = options->program->name;
     const char *command = options->command == NULL ? "" : options->command->name;
-    fprintf(stderr, "%s: %s\nTry '%s %s%s--help'.\n", name, options->complaint, name, command,
-            *command == '\0' ? "" : " ");
+    fprintf(stderr, "%s%s: %s\nTry '%s %s%s--help'.\n", tn__journal_stderr(TN_LEVEL_ERROR), name,
+            options->complaint, name, command, *command == '\0' ? "" : " ");
     return TN_CMD_USAGE;
 }
 

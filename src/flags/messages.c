@@ -9,12 +9,14 @@
 #include <time.h>
 
 #include "base/text.h"
+#include "os/journal.h"
 
 static struct {
     FILE *out; /* NULL: not open yet */
     const char *node;
     enum tn_level level;
     bool json;
+    const char *prefixes[TN_LEVEL_DEBUG + 1]; /* of a line, by its level */
     _Atomic uint64_t lost; /* messages left out since the last one that was written */
 } messages;
 
@@ -24,6 +26,9 @@ void tn__messages_open(FILE *out, const char *node, enum tn_level level, bool js
     messages.node = node;
     messages.level = level;
     messages.json = json;
+    for (enum tn_level each = TN_LEVEL_ERROR; each <= TN_LEVEL_DEBUG; each++) {
+        messages.prefixes[each] = tn__journal_prefix(fileno(out), each);
+    }
 }
 
 static const char *const level_names[] = {"error", "error", "warning", "info", "debug"};
@@ -73,6 +78,7 @@ static void write_line(enum tn_level level, const char *text)
     gmtime_r(&now.tv_sec, &parts);
     strftime(date, sizeof(date), "%Y-%m-%dT%H:%M:%S", &parts);
     tn__text_init(&line, bytes, sizeof(bytes) - 4); /* room for the end, whatever was cut */
+    tn__text_add(&line, "%s", messages.prefixes[level]);
     if (messages.json) {
         tn__text_add(&line,
                      "{\"time\":\"%s.%03ldZ\",\"level\":\"%s\",\"node\":\"%s\",\"message\":\"",

@@ -6,9 +6,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "os/journal.h"
+
 _Noreturn void tn__assert_failed(const char *expression, const char *file, int line)
 {
-    fprintf(stderr, "tenure: assertion failed: %s (%s:%d)\n", expression, file, line);
+    fprintf(stderr, "%stenure: assertion failed: %s (%s:%d)\n", tn__journal_stderr(TN_LEVEL_ERROR),
+            expression, file, line);
     fflush(stderr);
     errno = 0; /* tenured takes an abort with ENOMEM for a shortage (daemon_shortage.c) */
     abort();

@@ -7,6 +7,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "os/journal.h"
+
 /* A standard error that is not read must not keep the process alive. */
 #define WRITE_WAIT_MS 1000
 
@@ -23,7 +25,9 @@ _Noreturn void tn__shortage_end(enum tn__shortage shortage)
     };
     struct pollfd out = {.fd = STDERR_FILENO, .events = POLLOUT};
     if (poll(&out, 1, WRITE_WAIT_MS) != 0) {
-        ssize_t written = write(STDERR_FILENO, messages[shortage], strlen(messages[shortage]));
+        const char *prefix = tn__journal_stderr(TN_LEVEL_ERROR);
+        ssize_t written = prefix[0] != '\0' ? write(STDERR_FILENO, prefix, strlen(prefix)) : 0;
+        written += write(STDERR_FILENO, messages[shortage], strlen(messages[shortage]));
         (void)written; /* there is no other place to report to */
     }
     _exit(EXIT_FAILURE);

@@ -10,6 +10,7 @@
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "flags/messages.h"
 
@@ -74,6 +75,43 @@ static void any_text_makes_one_line_of_json(void **state)
     }
 }
 
+/* Write to a file, while JOURNAL_STREAM has that file's device, and its inode plus `offset`. */
+static const char *print_under_systemd(unsigned offset, bool json, enum tn_level level)
+{
+    static char line[256];
+    struct stat status;
+    FILE *out = tmpfile();
+    assert_non_null(out);
+    assert_int_equal(fstat(fileno(out), &status), 0);
+    snprintf(line, sizeof(line), "%llu:%llu", (unsigned long long)status.st_dev,
+             (unsigned long long)status.st_ino + offset);
+    assert_int_equal(setenv("JOURNAL_STREAM", line, 1), 0);
+    tn__messages_open(out, "n1", TN_LEVEL_DEBUG, json);
+    tn__message(level, "text");
+    assert_int_equal(unsetenv("JOURNAL_STREAM"), 0);
+    rewind(out);
+    assert_non_null(fgets(line, sizeof(line), out));
+    fclose(out);
+    return line;
+}
+
+static void a_line_for_the_journal_begins_with_its_priority(void **state)
+{
+    (void)state;
+    assert_memory_equal(print_under_systemd(0, false, TN_LEVEL_ERROR), "<3>2", 4);
+    assert_memory_equal(print_under_systemd(0, false, TN_LEVEL_WARNING), "<4>2", 4);
+    assert_memory_equal(print_under_systemd(0, false, TN_LEVEL_INFO), "<6>2", 4);
+    assert_memory_equal(print_under_systemd(0, false, TN_LEVEL_DEBUG), "<7>2", 4);
+    assert_memory_equal(print_under_systemd(0, true, TN_LEVEL_WARNING), "<4>{", 4);
+}
+
+static void a_redirected_line_of_a_service_has_no_priority(void **state)
+{
+    (void)state;
+    assert_int_equal(print_under_systemd(1, false, TN_LEVEL_ERROR)[0], '2');
+    assert_int_equal(print_under_systemd(1, true, TN_LEVEL_ERROR)[0], '{');
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -81,6 +119,8 @@ int main(void)
         cmocka_unit_test_teardown(lines_below_the_level_are_left_out, forget),
         cmocka_unit_test_teardown(control_characters_stay_out_of_the_terminal, forget),
         cmocka_unit_test_teardown(any_text_makes_one_line_of_json, forget),
+        cmocka_unit_test(a_line_for_the_journal_begins_with_its_priority),
+        cmocka_unit_test(a_redirected_line_of_a_service_has_no_priority),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -8,6 +8,7 @@
 #include "cmd/tenure/tool.h"
 #include "cmd/tenure/tool_former.h"
 #include "os/standard_streams.h"
+#include "os/journal.h"
 
 /* With --json even wrong usage ends in an object: look for the flag without reading the others. */
 static bool wants_json(int argc, char **argv)
@@ -118,7 +119,8 @@ static int end_output(int status)
     if ((fflush(stdout) == 0 && ferror(stdout) == 0) || status != TN_CMD_DONE) {
         return status;
     }
-    fprintf(stderr, "tenure: standard output can't be written: is its disk full?\n");
+    fprintf(stderr, "%stenure: standard output can't be written: is its disk full?\n",
+            tn__journal_stderr(TN_LEVEL_ERROR));
     return TN_CMD_FAILED;
 }
 
@@ -128,7 +130,7 @@ int main(int argc, char **argv)
     tn__standard_streams_open();
     struct tn__tool *tool = calloc(1, sizeof(*tool));
     if (tool == NULL) {
-        fprintf(stderr, "tenure: out of memory\n");
+        fprintf(stderr, "%stenure: out of memory\n", tn__journal_stderr(TN_LEVEL_ERROR));
         return TN_CMD_FAILED;
     }
     int status = TN_CMD_DONE;

@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "cmd/tenure/tool_auth.h"
 #include "os/clock.h"
+#include "os/journal.h"
 
 bool tn__tool_open_at(struct tn__tool *tool, const char *endpoints, const char *ca,
                       const char *certificate, const char *key)
@@ -84,7 +85,7 @@ int tn__tool_fail(const struct tn__tool *tool, int status, const char *error, co
     va_start(arguments, format);
     vsnprintf(message, sizeof(message), format, arguments);
     va_end(arguments);
-    tn__cmd_print(stderr, "tenure: %s\n", message);
+    tn__cmd_print(stderr, "%stenure: %s\n", tn__journal_stderr(TN_LEVEL_ERROR), message);
     return tn__tool_end(tool, status, error, message, NULL);
 }
 
@@ -119,7 +120,8 @@ int tn__tool_refused(const struct tn__tool *tool, struct tn__tool_answer *answer
                                                                               : TN_CMD_FAILED;
     const char *message =
         tn__tool_text(answer->json, "message", "the server refused without a reason");
-    tn__cmd_print(stderr, "tenure: %.500s\n", message);
+    enum tn_level level = status == TN_TOOL_LOCKED ? TN_LEVEL_INFO : TN_LEVEL_ERROR;
+    tn__cmd_print(stderr, "%stenure: %.500s\n", tn__journal_stderr(level), message);
     return tn__tool_end(tool, status, error, message, answer->json);
 }
 

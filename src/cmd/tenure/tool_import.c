@@ -18,6 +18,7 @@
 #include "cmd/tenure/tool_store.h"
 #include "kv/kv_import.h"
 #include "os/clock.h"
+#include "os/journal.h"
 
 #define IMPORT_PATH "/v3/maintenance/import"
 #define PART_BYTES ((size_t)256 << 10)
@@ -146,12 +147,14 @@ static int announce(const struct plan *plan, const char *obstacle)
     if (obstacle != NULL) {
         fprintf(
             stderr,
-            "tenure: warning: only keys and leases are copied, because %s. Revisions, the order "
+            "%stenure: warning: only keys and leases are copied, because %s. Revisions, the order "
             "of creation, history, users and roles will be missing\n",
-            obstacle);
+            tn__journal_stderr(TN_LEVEL_WARNING), obstacle);
     } else if (!copies_users && plan->from.has_users) {
-        fprintf(stderr, "tenure: warning: the target keeps its own users and roles. Those of the "
-                        "source will be missing\n");
+        fprintf(stderr,
+                "%stenure: warning: the target keeps its own users and roles. Those of the "
+                "source will be missing\n",
+                tn__journal_stderr(TN_LEVEL_WARNING));
     }
     return TN_CMD_DONE;
 }
@@ -352,9 +355,10 @@ static int copy_exactly(struct plan *plan)
     import->leases = loaded.leases_count;
     if (status == TN_CMD_DONE && plan->to_revision > loaded.revision) {
         fprintf(stderr,
-                "tenure: warning: the target is at revision %" PRId64 ", above the source's. Keys "
+                "%stenure: warning: the target is at revision %" PRId64
+                ", above the source's. Keys "
                 "keep their revisions, but the history will be missing\n",
-                plan->to_revision);
+                tn__journal_stderr(TN_LEVEL_WARNING), plan->to_revision);
     }
     status = status == TN_CMD_DONE ? send_all(plan) : status;
     import->is_done = status == TN_CMD_DONE;

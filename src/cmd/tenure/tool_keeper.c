@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "os/clock.h"
+#include "os/journal.h"
 
 #define MARGIN_NS_MIN (100 * TN_MILLISECOND)
 #define RETRY_NS_MIN (20 * TN_MILLISECOND)
@@ -49,7 +50,8 @@ int tn__keeper_complain(const struct tn__keeper *keeper)
     bool expected = keeper->taken && tn__flag_given(&keeper->tool->options, "at-least");
     snprintf(message, sizeof(message), "%s%s", keeper->why, timeout_advice(keeper));
     if (!expected) {
-        tn__cmd_print(stderr, "tenure: %s\n", message);
+        enum tn_level level = keeper->status == TN_TOOL_LOCKED ? TN_LEVEL_INFO : TN_LEVEL_ERROR;
+        tn__cmd_print(stderr, "%stenure: %s\n", tn__journal_stderr(level), message);
     }
     return tn__tool_end(keeper->tool, keeper->status, keeper->error, message, NULL);
 }

@@ -8,6 +8,7 @@
 #include "cmd/cmd_outer.h"
 #include "cmd/cmd_signals.h"
 #include "os/clock.h"
+#include "os/journal.h"
 
 json_t *tn__lock_describe(const struct tn__keeper *keeper)
 {
@@ -43,14 +44,15 @@ void tn__lock_report_end(const struct tn__keeper *keeper)
     tn_time end = tn__keeper_term_at(keeper);
     bool command = keeper->tool->options.rest_count > 0;
     if (keeper->state == TN_KEEPER_LOST) {
-        tn__cmd_print(stderr, "tenure: the lock \"%s\" is lost: %s%s\n", keeper->name, keeper->why,
+        tn__cmd_print(stderr, "%stenure: the lock \"%s\" is lost: %s%s\n",
+                      tn__journal_stderr(TN_LEVEL_ERROR), keeper->name, keeper->why,
                       command ? ". The command is ended now" : "");
         return;
     }
     tn_time tenths = end > now ? (end - now) / (100 * TN_MILLISECOND) : 0;
     tn__flag_print_duration(left, sizeof(left), tenths * (100 * TN_MILLISECOND));
-    tn__cmd_print(stderr, "tenure: the lock \"%s\" can't be renewed: %s. %s %s more\n",
-                  keeper->name, keeper->why,
+    tn__cmd_print(stderr, "%stenure: the lock \"%s\" can't be renewed: %s. %s %s more\n",
+                  tn__journal_stderr(TN_LEVEL_WARNING), keeper->name, keeper->why,
                   command ? "The command may run for" : "It may be used for", left);
 }
 

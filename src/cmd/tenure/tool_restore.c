@@ -7,6 +7,7 @@
 #include "api/v3/backup.h"
 #include "cmd/cmd_progress.h"
 #include "cmd/tenure/tool_restore.h"
+#include "os/journal.h"
 
 int tn__restore_ceiling(const struct tn__tool *tool, uint64_t known, uint64_t *ceiling)
 {
@@ -22,9 +23,10 @@ int tn__restore_ceiling(const struct tn__tool *tool, uint64_t known, uint64_t *c
     if (!raised.is_by_clock) {
         fprintf(
             stderr,
-            "tenure: warning: this machine's date is wrong, or the old cluster's fencing tokens "
+            "%stenure: warning: this machine's date is wrong, or the old cluster's fencing tokens "
             "are ahead of it. New tokens are above those of the old cluster, but perhaps not "
-            "above those of an earlier restore or recovery. Check the date\n");
+            "above those of an earlier restore or recovery. Check the date\n",
+            tn__journal_stderr(TN_LEVEL_WARNING));
     }
     return TN_CMD_DONE;
 }
@@ -49,14 +51,16 @@ int tn__restore_load_from(struct tn__tool *tool, int opened, const char *path, s
         tn__backup_close(&reader);
     }
     if (error == TN_OK && reader.lacks_digest) {
-        fprintf(stderr, "tenure: warning: a copy of etcd's database lacks the last writes, unless "
-                        "that etcd was up to date and has stopped cleanly\n");
+        fprintf(stderr,
+                "%stenure: warning: a copy of etcd's database lacks the last writes, unless "
+                "that etcd was up to date and has stopped cleanly\n",
+                tn__journal_stderr(TN_LEVEL_WARNING));
     }
     if (error == TN_OK && reader.orphans > 0) {
         fprintf(stderr,
-                "tenure: warning: %llu keys name a lease that the snapshot lacks. They have no "
+                "%stenure: warning: %llu keys name a lease that the snapshot lacks. They have no "
                 "lease now, and stay until they are deleted\n",
-                (unsigned long long)reader.orphans);
+                tn__journal_stderr(TN_LEVEL_WARNING), (unsigned long long)reader.orphans);
     }
     return error == TN_OK ? TN_CMD_DONE
                           : tn__tool_fail(tool, TN_CMD_FAILED, "unreadable", "%s", why);

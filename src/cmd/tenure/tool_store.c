@@ -7,6 +7,7 @@
 
 #include "base/base64.h"
 #include "os/clock.h"
+#include "os/journal.h"
 
 /* More than the longest transaction that a server can accept, in base64. */
 #define INPUT_BYTES_MAX (2 * TN_STORE_REQUEST_BYTES_MAX)
@@ -59,7 +60,7 @@ int tn__tool_store_refused(const struct tn__tool *tool, json_t *error)
         snprintf(message, sizeof(message), "%.500s. Authentication is on: give --%s-user NAME",
                  text, tool->side);
     }
-    tn__cmd_print(stderr, "tenure: %s\n", message);
+    tn__cmd_print(stderr, "%stenure: %s\n", tn__journal_stderr(TN_LEVEL_ERROR), message);
     return tn__tool_end(tool, status, "refused", message, error);
 }
 

@@ -17,6 +17,7 @@
 #include "cmd/cmd_signals.h"
 #include "os/clock.h"
 #include "os/entropy.h"
+#include "os/journal.h"
 
 /* The longest wait that one request may ask for (docs/api.md). Without a session the server gives
  * no sign of life, so such a request waits less. */
@@ -429,7 +430,8 @@ static void explain_end(struct tn__keeper *keeper, enum tn__keeper_outcome last)
 static void report_trouble(const struct tn__keeper *keeper, char *printed, size_t size)
 {
     if (strcmp(printed, keeper->why) != 0) {
-        tn__cmd_print(stderr, "tenure: %s; trying again%s\n", keeper->why,
+        tn__cmd_print(stderr, "%stenure: %s; trying again%s\n",
+                      tn__journal_stderr(TN_LEVEL_WARNING), keeper->why,
                       tn__tool_timeout_advice(strcmp(keeper->error, "timeout") == 0));
         snprintf(printed, size, "%s", keeper->why);
     }

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "os/journal.h"
 #include "os/memory.h"
 
 #define C_LIBRARY "libc.so.6"
@@ -40,9 +41,9 @@ bool tn__daemon_ensure_sound_allocator(char **argv)
         return true;
     }
     fprintf(stderr,
-            "tenured: " TN_MEMORY_FAULTY_ALLOCATOR
+            "%stenured: " TN_MEMORY_FAULTY_ALLOCATOR
             ", and the switch to the C library's allocator has failed: %s. Install a later "
             "mimalloc, or build tenured on this machine\n",
-            execute_with_c_allocator(argv));
+            tn__journal_stderr(TN_LEVEL_ERROR), execute_with_c_allocator(argv));
     return false;
 }

@@ -37,6 +37,7 @@
 #include "flags/node_flags.h"
 #include "node/node_failure.h"
 #include "node/reporter.h"
+#include "os/journal.h"
 #include "os/memory.h"
 #include "os/standard_streams.h"
 
@@ -388,7 +389,7 @@ int main(int argc, char **argv)
     tn__daemon_leave_process_one();
     struct daemon *daemon = calloc(1, sizeof(*daemon));
     if (daemon == NULL) {
-        fprintf(stderr, "tenured: out of memory\n");
+        fprintf(stderr, "%stenured: out of memory\n", tn__journal_stderr(TN_LEVEL_ERROR));
         return TN_CMD_FAILED;
     }
     struct tn__flags *flags = &daemon->read.flags;
