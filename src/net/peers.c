@@ -25,19 +25,6 @@ void tn__peers_log(struct tn__peers *peers, enum tn_level level, const char *for
     peers->events->on_log(peers->owner, level, text);
 }
 
-void tn__peer_trouble(struct peer *peer, enum tn_member_state state, int error, const char *why)
-{
-    bool news = peer->state != state || strcmp(peer->why, why) != 0;
-    peer->state = state;
-    peer->error = error;
-    snprintf(peer->why, sizeof(peer->why), "%s", why);
-    if (news && why[0] != '\0') {
-        bool needs_operator = state == TN_MEMBER_REFUSED && error != TN_ERROR_BUSY;
-        tn__peers_log(peer->peers, needs_operator ? TN_LEVEL_ERROR : TN_LEVEL_WARNING,
-                      "member %s (%s): %s", peer->is.name, peer->is.address_text, why);
-    }
-}
-
 /* ---- Links ----------------------------------------------------------------------------------- */
 
 static size_t on_bytes(void *owner, const uint8_t *bytes, size_t length);
@@ -178,7 +165,7 @@ void tn__link_forget(struct link *link, enum tn_member_state state, int error, c
     struct tn__peers *peers = link->peers;
     strangers_remove(link);
     if (link->connection == TN_CHANNEL_BULK) {
-        tn__bulk_forget(link, why);
+        tn__bulk_forget(link, state, error, why);
         return;
     }
     struct peer *peer = link->member == TN_HELLO_NO_MEMBER ? NULL : &peers->peers[link->member];
@@ -399,7 +386,8 @@ static void on_close(void *owner, int error, const char *why)
     if (error == TN_ERROR_BUSY) {
         link->peers->counters->floods += 1;
     }
-    if (link->member == TN_HELLO_NO_MEMBER && error != TN_ERROR_CLOSED) {
+    /* A member that stops during the handshake closes or resets the connection. */
+    if (link->member == TN_HELLO_NO_MEMBER && error != TN_ERROR_CLOSED && error != TN_ERROR_IO) {
         tn__peers_stranger_log(link->peers, link, why);
     }
     tn__link_forget(link, TN_MEMBER_WAITING, error, why);
@@ -553,6 +541,7 @@ static void peer_begin(struct peer *peer, tn_node_id id, const struct tn__peers_
     peer->connects_count = 0;
     peer->traffic = (struct tn__peers_traffic){0};
     peer->back_off_step = 0;
+    peer->outage_ticks = 0;
     peer->why[0] = '\0';
     peer->client_url[0] = '\0';
     if (place == peers->self) {

@@ -46,7 +46,7 @@ void tn__bulk_dial(struct peer *peer)
     }
 }
 
-void tn__bulk_forget(struct link *link, const char *why)
+void tn__bulk_forget(struct link *link, enum tn_member_state state, int error, const char *why)
 {
     tn_assert(link->connection == TN_CHANNEL_BULK);
     struct tn__peers *peers = link->peers;
@@ -56,11 +56,7 @@ void tn__bulk_forget(struct link *link, const char *why)
         if (link->age_ticks >= TN_PEERS_SETTLED_TICKS) {
             peer->back_off_step_bulk = 0;
         }
-        if (!peer->bulk_told) {
-            peer->bulk_told = true;
-            tn__peers_log(peers, TN_LEVEL_WARNING, "member %s (%s): bulk connection: %s",
-                          peer->is.name, peer->is.address_text, why);
-        }
+        tn__peer_bulk_trouble(peer, state, error, why);
         dial_later(peer);
     }
     free(link);

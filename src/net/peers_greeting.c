@@ -89,9 +89,14 @@ static bool refuse_with_name(struct link *link, int error, const char *why, cons
     uint32_t length = tn__refusal_write(bytes, &header, error, why);
     tn__stream_write(link->stream, bytes, tn__refusal_add_name(bytes, length, name));
     peers->counters->refusals += 1;
-    if (link->member == TN_HELLO_NO_MEMBER && error != TN_ERROR_BUSY) { /* else it comes again */
+    if (link->member == TN_HELLO_NO_MEMBER && error == TN_ERROR_REMOVED) {
+        if (tn__peers_may_log(peers)) { /* a removed member learns it in this way, and stops */
+            tn__peers_log(peers, TN_LEVEL_INFO, "connection from %s closed: %s",
+                          tn__stream_remote(link->stream), why);
+        }
+    } else if (link->member == TN_HELLO_NO_MEMBER && error != TN_ERROR_BUSY) { /* else it retries */
         tn__peers_stranger_log(peers, link, why);
-    } else if (link->member != TN_HELLO_NO_MEMBER) {
+    } else if (error != TN_ERROR_BUSY) {
         tell_of_second(&peers->peers[link->member], link, why);
     }
     struct tn__stream *stream = link->stream;

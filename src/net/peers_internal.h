@@ -1,5 +1,5 @@
 /* What the files of the peers share: peers.c, peers_watch.c, peers_strangers.c, peers_proof.c,
- * peers_greeting.c, peers_call_back.c and peers_bulk.c. No other file includes this. */
+ * peers_greeting.c, peers_call_back.c, peers_outage.c and peers_bulk.c. No other file includes this. */
 #ifndef TN_NET_PEERS_INTERNAL_H
 #define TN_NET_PEERS_INTERNAL_H
 
@@ -58,10 +58,12 @@ struct peer {
     uint32_t back_off_step;
     uint32_t quick_dials; /* so many more waits are at most TN_PEERS_QUICK_MS_MAX */
     uint32_t back_off_step_bulk;
-    bool needs_tls;        /* it has refused a connection without TLS, and not ended since */
-    bool bulk_told;        /* that the bulk connection cannot be made was logged */
-    uint64_t restart_word; /* as last greeted */
-    uint64_t connected_at; /* uv_hrtime() */
+    uint32_t outage_ticks;      /* since `link` was last settled (peers_outage.c) */
+    uint32_t bulk_outage_ticks; /* the same for `bulk`, while this node dials it */
+    bool needs_tls;             /* it has refused a connection without TLS, and not ended since */
+    bool bulk_told;             /* that the bulk connection cannot be made was logged */
+    uint64_t restart_word;      /* as last greeted */
+    uint64_t connected_at;      /* uv_hrtime() */
     uint64_t connects_count;
     uint64_t pinged_at; /* uv_hrtime(), which the member repeats */
     struct tn__peers_traffic traffic;
@@ -126,6 +128,13 @@ tn__peers_log(struct tn__peers *peers, enum tn_level level, const char *format, 
 /* Note why a member cannot be spoken to; logged if it is news. */
 void tn__peer_trouble(struct peer *peer, enum tn_member_state state, int error, const char *why);
 
+/* Log why the bulk connection has ended, or can't be made. */
+void tn__peer_bulk_trouble(struct peer *peer, enum tn_member_state state, int error,
+                           const char *why);
+
+/* Called at each tick. Warns once of a member that stays unreachable. */
+void tn__peer_count_outage(struct peer *peer);
+
 /* Dial this member now, if there is no connection. */
 void tn__peer_dial(struct peer *peer);
 
@@ -165,7 +174,7 @@ void tn__link_connected(struct link *link);
 
 /* peers_bulk.c. A bulk connection is over, has become its member's, is to be dialled; that of a
  * member whose control connection is gone ends with it. */
-void tn__bulk_forget(struct link *link, const char *why);
+void tn__bulk_forget(struct link *link, enum tn_member_state state, int error, const char *why);
 void tn__bulk_connected(struct link *link);
 void tn__bulk_dial(struct peer *peer);
 void tn__bulk_end(struct peer *peer);

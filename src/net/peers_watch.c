@@ -106,5 +106,6 @@ void tn__peers_on_tick(uv_timer_t *timer)
             watch_link(peers->peers[i].bulk);
         }
         measure(peers, i);
+        tn__peer_count_outage(&peers->peers[i]);
     }
 }

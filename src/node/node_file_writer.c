@@ -15,6 +15,7 @@
 
 #include "base/assert.h"
 #include "convert/convert.h"
+#include "node/node_alone.h"
 #include "node/node_level.h"
 #include "os/entropy.h"
 #include "os/file_posix.h"
@@ -53,7 +54,7 @@ static void say_what_was_found(const struct tn_node *node)
     bool is_alone = __builtin_popcount(tn__roster_members(members)) == 1;
     if (writer->bootstrapped && !node->config.bootstrap && is_alone) {
         /* V4: a single node needs no bootstrap, so a lost directory looks like a first start. */
-        tn__node_log(node, TN_LEVEL_WARNING,
+        tn__node_log(node, TN_LEVEL_INFO,
                      "data directory %s is new: fencing tokens begin anew. If this node has run "
                      "before, stop it and start it with its former directory",
                      path);
@@ -61,11 +62,7 @@ static void say_what_was_found(const struct tn_node *node)
         tn__node_log(node, TN_LEVEL_INFO, "data directory %s is new", path);
     }
     if (is_alone && node->config.join_count > 0) {
-        tn__node_log(node, TN_LEVEL_WARNING,
-                     "data directory %s holds a cluster of its own, in which this node is the only "
-                     "member. So --join is not used. To join another cluster, stop this node and "
-                     "move the directory aside. Keep it: it has the only copy of its keys",
-                     path);
+        tn__node_report_alone(node, TN_LEVEL_INFO);
     }
     say_who_is_no_member(node);
     if (writer->repaired) {

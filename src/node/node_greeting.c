@@ -58,7 +58,7 @@ void tn__node_greeting_silence(struct tn_node *node)
 {
     if (node->greeting.removed) {
         tn__node_log(
-            node, TN_LEVEL_ERROR,
+            node, TN_LEVEL_INFO,
             "this node has left the cluster: it neither votes nor takes locks. Stop it. To "
             "have it join again, start it with an empty data directory");
     } else {

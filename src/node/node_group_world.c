@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/lasting.h"
 #include "base/random.h"
 #include "node/group_name.h"
 #include "node/node_group_settings.h"
@@ -89,12 +90,15 @@ static void world_lags(void *context, uint32_t key, tn_node_id ahead)
     struct tn_group *group = tn__groups_find(groups_of(context), key);
     char name[TN_MEMBER_NAME_BYTES_MAX + 1];
     tn_assert(group != NULL); /* it has an executor */
-    if (group->node->now < group->lag_report_at) {
+    tn_time now = group->node->now;
+    group->lag_since = ahead == 0 ? 0 : group->lag_since != 0 ? group->lag_since : now;
+    if (ahead == 0 || now < group->lag_report_at) {
         return;
     }
-    group->lag_report_at = group->node->now + LAG_REPORT_NS;
+    bool lasts = now - group->lag_since >= TN_LASTING_S * TN_SECOND;
+    group->lag_report_at = now + (lasts ? LAG_REPORT_NS : TN_LASTING_S * TN_SECOND);
     tn__node_member_name(group->node, ahead, name);
-    tn__node_log(group->node, TN_LEVEL_WARNING,
+    tn__node_log(group->node, lasts ? TN_LEVEL_WARNING : TN_LEVEL_INFO,
                  "%s: this member has executed slot %llu of %llu, and member %s is ahead. This "
                  "member does not lead until it has caught up",
                  tn__group_name(group->id).text,
@@ -137,7 +141,7 @@ static void log_incident(const struct tn_group *group, const struct tn_log_notic
 static void log_behind(const struct tn_group *group, uint64_t slot)
 {
     bool can_load = tn__executor_can_load(group->executor);
-    tn__node_log(group->node, can_load ? TN_LEVEL_WARNING : TN_LEVEL_ERROR,
+    tn__node_log(group->node, can_load ? TN_LEVEL_INFO : TN_LEVEL_ERROR,
                  "%s: this member lacks slot %llu, which the other members have deleted. %s",
                  tn__group_name(group->id).text, (unsigned long long)slot,
                  can_load ? "It copies a checkpoint from one of them"

@@ -351,6 +351,7 @@ struct tn_group {
     bool here;             /* known to the replica */
     tn_time other_key_at;  /* a member with another key is not reported before */
     tn_time lag_report_at; /* a lag of the machines is not reported before */
+    tn_time lag_since;     /* when the present lag began; 0: there is none */
     bool unreadable_told;  /* the log could not be read back */
     bool unloadable_told;  /* a machine can't load the checkpoint of another member */
     bool untruncated_told; /* tn_group_truncate() has kept the log */

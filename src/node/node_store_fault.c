@@ -194,8 +194,8 @@ void tn__store_answered(struct tn__store *store, tn_time now)
     store->doubted_since = 0;
     if (store->hangs) {
         store->hangs = false;
-        tn__node_log(
-            node, TN_LEVEL_WARNING, "data directory %s: the disk has answered after %llu ms",
-            node->config.data_dir, (unsigned long long)((now - store->begun_at) / TN_MILLISECOND));
+        tn__node_log(node, TN_LEVEL_INFO, "data directory %s: the disk has answered after %llu ms",
+                     node->config.data_dir,
+                     (unsigned long long)((now - store->begun_at) / TN_MILLISECOND));
     }
 }

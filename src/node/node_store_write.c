@@ -231,7 +231,7 @@ static void tell_disk(struct tn__store *store, int error)
     } else {
         bool full = disk == TN_LOG_DISK_FULL;
         tn__node_log(
-            node, full ? TN_LEVEL_ERROR : TN_LEVEL_WARNING,
+            node, full ? TN_LEVEL_ERROR : TN_LEVEL_INFO,
             full ? "data directory %s: no space left for the log: the groups accept nothing "
                    "new until you free space on that file system"
                  : "data directory %s: there is space for the log again",
@@ -268,7 +268,7 @@ static void finish(struct tn__store *store, int error, enum tn__log_job owed)
         const struct tn_node *node = store->groups->node;
         if (store->report.damaged) {
             tn__node_log(
-                node, TN_LEVEL_WARNING,
+                node, TN_LEVEL_INFO,
                 "data directory %s: the damaged log is repaired with the data of the other members",
                 node->config.data_dir);
         }

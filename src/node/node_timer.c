@@ -27,6 +27,7 @@
 
 #include "base/assert.h"
 #include "base/numbers.h"
+#include "node/node_alone.h"
 #include "os/clock.h"
 
 /* Reads of the clocks that must all show a suspend. */
@@ -212,6 +213,7 @@ void tn__node_self_check(struct tn_node *node, tn_time now, tn_time due)
         return; /* no suspend that counts fits in between */
     }
     due = due > node->checked_at ? due : node->checked_at; /* a pause counts once */
+    tn__node_check_alone(node, node->checked_at, now);
     node->checked_at = now;
     tn__pause_note(&node->pause, due, now);
     uint64_t seen = atomic_load_explicit(&node->suspended_ns, memory_order_relaxed);

@@ -325,9 +325,9 @@ static int check_dialling(const struct tn__greeting *greeting,
 {
     const struct tn__hello *theirs = arrival->hello;
     if (theirs->node < greeting->hello.node) {
-        tn__text_add(why, "the member with the higher id makes the connection, and your id is the "
-                          "lower one");
-        return TN_ERROR_WRONG_MEMBER;
+        tn__text_add(why, "waiting for %s to connect to %s: the member with the higher id connects",
+                     greeting->hello.name, theirs->name);
+        return TN_ERROR_BUSY;
     }
     /* Without a key or a certificate, only its disk id shows that the caller is the member. */
     const struct tn__roster *members = &greeting->hello.members;

@@ -126,7 +126,7 @@ struct tn__replica_world {
      * TN_STALL_HANDS_OVER. May be NULL. */
     void (*stalled)(void *context, uint32_t group, enum tn__stall_verdict verdict, tn_time waits_ns,
                     tn_node_id successor);
-    /* S4: this member is no candidate from now on, as `ahead` executes faster. May be NULL. */
+    /* S4, at each check: `ahead` executes faster than this member; 0: no longer. May be NULL. */
     void (*lags)(void *context, uint32_t group, tn_node_id ahead);
     /* G7: `member` has stated other settings. 0: the log has, and they count. May be NULL. */
     void (*differs)(void *context, uint32_t group, tn_node_id member,

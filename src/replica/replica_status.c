@@ -119,8 +119,9 @@ void tn__replica_check_lag(struct tn__replica_group *group)
     if (group->lag.lags != lagged) {
         tn__replica_look(replica, group, 0);
     }
-    if (group->lag.lags && !lagged && replica->world.lags != NULL) {
-        replica->world.lags(replica->world.context, group->id, group->lag.ahead);
+    if ((group->lag.lags || lagged) && replica->world.lags != NULL) {
+        tn_node_id ahead = group->lag.lags ? group->lag.ahead : 0;
+        replica->world.lags(replica->world.context, group->id, ahead);
     }
 }
 

@@ -211,7 +211,8 @@ def passing_problems():
     suite.check("a_sighup_during_the_start_is_kept",
                 wait_for(lambda: "SIGHUP" in member.log(), 10), member.log())
     suite.check("and_the_reason_is_logged_once",
-                member.log().count("trying again") == 1 and member.leave() == 0, member.log())
+                len(re.findall(" info .*trying again", member.log())) == 1 and
+                member.leave() == 0, member.log())
     full_disk()
 
 

@@ -221,7 +221,7 @@ static void the_member_with_the_higher_id_makes_the_connections(void **state)
     struct tn__hello ours = hello_with_tables(3);
     tn__greeting_init(&greeting, &ours, none, false);
     tn__greeting_answer(&greeting, &arrival, &answer);
-    assert_int_equal(answer.error, TN_ERROR_WRONG_MEMBER);
+    assert_int_equal(answer.error, TN_ERROR_BUSY);
     assert_non_null(strstr(answer.why, "the member with the higher id"));
 }
 

@@ -13,6 +13,7 @@
 #include "cmd/tenured/daemon_fence.h"
 #include "flags/messages.h"
 #include "node/node_lobby.h"
+#include "base/lasting.h"
 
 /* The reasons why a member is not connected may take turns. So only one is logged in this time. */
 #define REASON_MS 5000U
@@ -248,7 +249,10 @@ static void report(struct run *run, struct tn__text *text)
             tn__text_add(text, ". %s: %s", status.address, status.why);
         }
     }
-    bool is_news = own != run->logged_own || strncmp(text->bytes, run->logged, own) != 0 ||
+    const uint64_t lasting_ms = TN_LASTING_S * UINT64_C(1000);
+    bool warns = text->length > own && run->lobby.waited_ms >= lasting_ms;
+    bool is_news = (warns && run->logged_ms < lasting_ms) || own != run->logged_own ||
+                   strncmp(text->bytes, run->logged, own) != 0 ||
                    (run->lobby.waited_ms >= run->logged_ms + REASON_MS &&
                     strcmp(text->bytes, run->logged) != 0);
     if (is_news && run->takeover.state != TN_TAKEOVER_REFUSED) {
@@ -257,7 +261,7 @@ static void report(struct run *run, struct tn__text *text)
         run->logged_ms = run->lobby.waited_ms;
         tn__node_log(run->lobby.node,
                      run->takeover.other[0] != '\0' ? TN_LEVEL_ERROR
-                     : text->length > own           ? TN_LEVEL_WARNING
+                     : warns                        ? TN_LEVEL_WARNING
                                                     : TN_LEVEL_INFO,
                      "%s", text->bytes);
         if (missing != 0) {

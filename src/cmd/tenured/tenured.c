@@ -28,6 +28,7 @@
 #include "api/monitor/api_probes.h"
 #include "api/port/api_open.h"
 #include "api/v3/backup_schedule.h"
+#include "base/lasting.h"
 #include "cmd/tenured/daemon_allocator.h"
 #include "cmd/tenured/daemon_init.h"
 #include "cmd/tenured/daemon_name.h"
@@ -37,6 +38,7 @@
 #include "flags/node_flags.h"
 #include "node/node_failure.h"
 #include "node/reporter.h"
+#include "os/clock.h"
 #include "os/journal.h"
 #include "os/memory.h"
 #include "os/standard_streams.h"
@@ -304,6 +306,8 @@ static int open_node(struct daemon *daemon, struct tn__ports *ports)
     char why[1024] = "";
     char logged[1024] = "";
     uint32_t wait_s = 1;
+    tn_time warn_at = tn__clock_now() + TN_LASTING_S * TN_SECOND;
+    bool has_warned = false;
     for (uint32_t tries = 1;; tries++) {
         int error = try_to_open(daemon, ports, why, sizeof(why));
         if (error == TN_OK) {
@@ -314,8 +318,13 @@ static int open_node(struct daemon *daemon, struct tn__ports *ports)
             tn__message(TN_LEVEL_ERROR, "%s", why);
             return error;
         }
-        if (strcmp(why, logged) != 0) {
-            tn__message(TN_LEVEL_WARNING, "not started yet, trying again: %s", why);
+        /* Other members and the network come up by themselves. A disk or file needs an operator. */
+        bool is_transient = error == TN_ERROR_NOT_MEMBER || error == TN_ERROR_NO_ADDRESS;
+        bool warns = !is_transient || tn__clock_now() >= warn_at;
+        if (strcmp(why, logged) != 0 || warns != has_warned) {
+            tn__message(warns ? TN_LEVEL_WARNING : TN_LEVEL_INFO,
+                        "not started yet, trying again: %s", why);
+            has_warned = warns;
             memcpy(logged, why, sizeof(logged));
             if (error == TN_ERROR_NOT_MEMBER) {
                 /* The operator starts the other members next, so `systemctl start` must end. */
