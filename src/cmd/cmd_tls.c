@@ -13,6 +13,7 @@
 #include <openssl/x509v3.h>
 
 #include "base/assert.h"
+#include "net/tls_dates.h"
 #include "net/tls_trust.h"
 
 /* Report the error of OpenSSL, with the file or the peer. */
@@ -126,9 +127,24 @@ static const char *find_advice(const struct tn__http *http)
     }
 }
 
+/* Report a certificate that is out of date, if there is one. */
+static bool explain_dates(struct tn__http *http, bool has_broken)
+{
+    static const struct tn__tls_owners owners = {"this client", "the server"};
+    struct tn__text why;
+    tn__text_init(&why, http->why, sizeof(http->why));
+    tn__text_add(&why, "no secure connection to %.200s: ", http->endpoint);
+    /* In TLS 1.3 the server refuses a client after the handshake. The request may then meet a
+     * closed connection before the alert is read. */
+    int reason = has_broken && !http->used ? SSL_R_SSLV3_ALERT_BAD_CERTIFICATE
+                                           : ERR_GET_REASON(ERR_peek_error());
+    return tn__tls_add_dates(&why, http->session, reason, &owners);
+}
+
 static enum tn__http_tls_want want(struct tn__http *http, int result, const char *what)
 {
-    switch (SSL_get_error(http->session, result)) {
+    int error = SSL_get_error(http->session, result);
+    switch (error) {
     case SSL_ERROR_WANT_READ:
         return TN_TLS_READ;
     case SSL_ERROR_WANT_WRITE:
@@ -138,16 +154,16 @@ static enum tn__http_tls_want want(struct tn__http *http, int result, const char
     default: {
         long verdict = SSL_get_verify_result(http->session);
         const char *advice = find_advice(http);
-        if (advice != NULL) {
+        if (explain_dates(http, error == SSL_ERROR_SYSCALL)) {
+            ERR_clear_error();
+        } else if (advice != NULL) {
             ERR_clear_error();
             snprintf(http->why, sizeof(http->why), "%.200s %s", http->endpoint, advice);
         } else if (verdict != X509_V_OK) {
             ERR_clear_error();
-            snprintf(http->why, sizeof(http->why), "the certificate of %s is not accepted: %s. %s",
-                     http->endpoint, X509_verify_cert_error_string(verdict),
-                     verdict == X509_V_ERR_CERT_HAS_EXPIRED
-                         ? "Renew it, or its CA's, or correct this machine's date"
-                         : "Give the CA certificate with --ca");
+            snprintf(http->why, sizeof(http->why),
+                     "the certificate of %s is not accepted: %s. Give the CA certificate with --ca",
+                     http->endpoint, X509_verify_cert_error_string(verdict));
         } else {
             fail(http, what, http->endpoint);
         }

@@ -12,6 +12,7 @@
 #include <tenure/error.h>
 
 #include "base/assert.h"
+#include "net/tls_dates.h"
 #include "net/tls_trust.h"
 
 struct tn__tls *tn__tls_open(struct tn__tls_context *context, const char *host)
@@ -60,12 +61,21 @@ bool tn__tls_ready(const struct tn__tls *tls)
 }
 
 /* What went wrong. The verdict on a certificate is more exact than OpenSSL's queue. */
-static int refuse_session(const struct tn__tls *tls, char *why, size_t why_size)
+static int refuse_session(struct tn__tls *tls, char *why, size_t why_size)
 {
+    const struct tn__tls_owners owners = {"this member",
+                                          tls->context->serves_clients ? "the client" : "the peer"};
+    char dates[256];
+    struct tn__text text;
+    tn__text_init(&text, dates, sizeof(dates));
+    tls->failed_by_date =
+        tn__tls_add_dates(&text, tls->ssl, ERR_GET_REASON(ERR_peek_error()), &owners);
     char reason[120];
     tn__tls_cause(reason, sizeof(reason));
     if (why != NULL && why_size > 0) {
-        if (tls->refused != NULL) {
+        if (tls->failed_by_date) {
+            snprintf(why, why_size, "TLS: %s", dates);
+        } else if (tls->refused != NULL) {
             char names[90];
             tn__tls_names_of(tls->refused, names, sizeof(names));
             snprintf(why, why_size, "TLS: the certificate of %s is refused: %s", names,
@@ -75,6 +85,11 @@ static int refuse_session(const struct tn__tls *tls, char *why, size_t why_size)
         }
     }
     return TN_ERROR_TLS;
+}
+
+bool tn__tls_failed_by_date(const struct tn__tls *tls)
+{
+    return tls != NULL && tls->failed_by_date;
 }
 
 int tn__tls_greet(struct tn__tls *tls, char *why, size_t why_size)

@@ -13,6 +13,7 @@
 #include <tenure/error.h>
 
 #include "base/text.h"
+#include "net/tls_dates.h"
 #include "net/tls_trust.h"
 
 #define SUITE_BYTES 64
@@ -258,8 +259,14 @@ void tn__tls_context_replace(struct tn__tls_context *context, struct tn__tls_con
     struct tn__tls_context former = *context;
     *context = *fresh;
     context->edition = former.edition + 1;
+    context->serves_clients = former.serves_clients;
     *fresh = former;
     tn__tls_context_close(fresh); /* each session has a reference to what it began with */
+}
+
+void tn__tls_context_serve_clients(struct tn__tls_context *context)
+{
+    context->serves_clients = true;
 }
 
 bool tn__tls_context_checks(const struct tn__tls_context *context)
@@ -287,18 +294,15 @@ bool tn__tls_context_remark(const struct tn__tls_context *context,
 {
     struct tn__text remark;
     tn__text_init(&remark, text, text_size);
-    int64_t begins_s = seconds_until(X509_get0_notBefore(SSL_CTX_get0_certificate(context->ssl)));
     int64_t left_s = tn__tls_context_left_s(context);
-    if (begins_s > 0) {
-        tn__text_add(&remark,
-                     "certificate %.160s is not valid yet; is the clock of this machine right? ",
-                     files->certificate_file);
-    } else if (left_s <= 0) {
-        tn__text_add(&remark, "certificate %.160s has expired: renew it. ",
+    if (tn__tls_add_own_dates(&remark, context->ssl, "this member")) {
+        tn__text_add(&remark, ". This member's certificate file is %.160s. ",
                      files->certificate_file);
     } else if (left_s < TN_TLS_EXPIRY_DAYS * 86400) {
-        tn__text_add(&remark, "certificate %.160s expires in %lld days: renew it. ",
+        tn__text_add(&remark, "certificate %.160s expires in %lld days, on ",
                      files->certificate_file, (long long)(left_s / 86400));
+        tn__tls_add_date(&remark, X509_get0_notAfter(SSL_CTX_get0_certificate(context->ssl)));
+        tn__text_add(&remark, ": renew it. ");
     }
     if (context->key_is_open) {
         tn__text_add(&remark,

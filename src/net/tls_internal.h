@@ -3,6 +3,7 @@
  *   tls_context.c      the files of one side, read and replaced
  *   tls_trust.c        which certificates are accepted
  *   tls_names.c        the names in a certificate
+ *   tls_dates.c        messages about certificates that are out of date
  *   tls_own.c          a certificate that a node makes for itself
  *   tls.c              sessions
  *
@@ -20,6 +21,7 @@ struct tn__tls_context {
     STACK_OF(X509_CRL) * lists; /* of revoked certificates; NULL: none */
     uint32_t edition;           /* how often the files were replaced */
     bool key_is_open;           /* every user of this machine has access to the key's file */
+    bool serves_clients;        /* the other side is a client, not a member */
 };
 
 struct tn__tls {
@@ -29,6 +31,7 @@ struct tn__tls {
     BIO *input;    /* from the wire; owned by ssl */
     BIO *output;   /* to the wire; owned by ssl */
     X509 *refused; /* the other side's certificate, if it was refused; else NULL */
+    bool failed_by_date;
 };
 
 /* The first cause in OpenSSL's queue, as words. */

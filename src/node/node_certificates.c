@@ -16,6 +16,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "net/tls_dates.h"
 #include "os/clock.h"
 
 /* How often the watcher looks at the files. A certificate and its key are replaced one after the
@@ -116,6 +117,9 @@ int tn__node_certificates_open(struct tn_node *node, char *why, size_t why_size)
             ports[i].stamps->used = stamp_of(&ports[i]);
             error = tn__tls_context_open(ports[i].context, &names, why, why_size);
         }
+    }
+    if (node->client_tls != NULL) {
+        tn__tls_context_serve_clients(node->client_tls);
     }
     return error;
 }

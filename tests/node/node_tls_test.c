@@ -167,7 +167,7 @@ static void an_authority_that_does_not_vouch_for_the_others_refuses_them(void **
 static void a_certificate_that_is_over_is_refused(void **state)
 {
     (void)state;
-    expect_trouble("ca.pem", "expired", 0, "is refused: certificate has expired");
+    expect_trouble("ca.pem", "expired", 0, "the peer's certificate has expired on 2020-01-02");
 }
 
 static void who_dials_refuses_a_certificate_made_out_to_another_host(void **state)

@@ -12,6 +12,7 @@
 #include "base/assert.h"
 #include "base/numbers.h"
 #include "os/clock.h"
+#include "net/tls_dates.h"
 
 /* ---- Places ------------------------------------------------------------------------------ */
 
@@ -159,8 +160,10 @@ static void on_close(void *owner, int error, const char *why)
     tn__node_turn_begin(connection->api->node);
     if (error == TN_ERROR_TLS && connection->api->refusals_logged < TN_API_REFUSALS_LOGGED_MAX) {
         connection->api->refusals_logged += 1;
-        tn__node_log(connection->api->node, TN_LEVEL_INFO, "client %s: %s",
-                     tn__stream_remote(connection->stream), why);
+        /* Any scanner causes other failures. An expired certificate needs an operator. */
+        bool by_date = tn__tls_failed_by_date(tn__stream_tls(connection->stream));
+        tn__node_log(connection->api->node, by_date ? TN_LEVEL_WARNING : TN_LEVEL_INFO,
+                     "client %s: %s", tn__stream_remote(connection->stream), why);
     }
     connection->api->counters.cut += error != TN_ERROR_CLOSED;
     forget(connection);

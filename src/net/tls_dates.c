@@ -1,0 +1,94 @@
+/* Certificates that are out of date: see tls_dates.h. */
+#define _GNU_SOURCE
+#include "net/tls_dates.h"
+
+#include <time.h>
+
+#include <openssl/err.h>
+
+#include "net/tls_internal.h"
+
+void tn__tls_add_date(struct tn__text *text, const ASN1_TIME *time)
+{
+    struct tm parts;
+    char date[32];
+    bool is_valid = ASN1_TIME_to_tm(time, &parts) == 1 &&
+                    strftime(date, sizeof(date), "%Y-%m-%d %H:%M:%S UTC", &parts) > 0;
+    tn__text_add(text, "%s", is_valid ? date : "an unreadable date");
+}
+
+/* Report the certificate of the chain that is out of date. A CA comes first, because a new
+ * certificate from an expired CA would not help. The names are last: the text may be cut. */
+static bool add_chain(struct tn__text *text, const STACK_OF(X509) * chain, const char *owner)
+{
+    for (int depth = sk_X509_num(chain) - 1; depth >= 0; depth--) {
+        const X509 *certificate = sk_X509_value(chain, depth);
+        const ASN1_TIME *begin = X509_get0_notBefore(certificate);
+        const ASN1_TIME *end = X509_get0_notAfter(certificate);
+        bool has_expired = X509_cmp_current_time(end) < 0;
+        if (!has_expired && X509_cmp_current_time(begin) <= 0) {
+            continue;
+        }
+        char names[90];
+        tn__tls_names_of(certificate, names, sizeof(names));
+        tn__text_add(text, "%s's %scertificate %s ", owner, depth > 0 ? "CA " : "",
+                     has_expired ? "has expired on" : "is not valid yet, only from");
+        tn__tls_add_date(text, has_expired ? end : begin);
+        tn__text_add(text, ". %s. It was issued to %s",
+                     has_expired ? "Renew it" : "Check the clocks", names);
+        return true;
+    }
+    return false;
+}
+
+/* Only the chain is needed, so a fault must not stop OpenSSL from building it. */
+static int accept_all(int accepted, X509_STORE_CTX *chain)
+{
+    (void)accepted;
+    (void)chain;
+    return 1;
+}
+
+bool tn__tls_add_own_dates(struct tn__text *text, SSL_CTX *context, const char *owner)
+{
+    X509 *own = SSL_CTX_get0_certificate(context);
+    STACK_OF(X509) *intermediates = NULL;
+    X509_STORE_CTX *chain = own != NULL ? X509_STORE_CTX_new() : NULL;
+    bool is_found = false;
+    if (chain != NULL && SSL_CTX_get0_chain_certs(context, &intermediates) == 1 &&
+        X509_STORE_CTX_init(chain, SSL_CTX_get_cert_store(context), own, intermediates) == 1) {
+        X509_STORE_CTX_set_flags(chain, X509_V_FLAG_PARTIAL_CHAIN);
+        X509_STORE_CTX_set_verify_cb(chain, accept_all);
+        ERR_set_mark();
+        is_found = X509_verify_cert(chain) == 1 &&
+                   add_chain(text, X509_STORE_CTX_get0_chain(chain), owner);
+        ERR_pop_to_mark();
+    }
+    X509_STORE_CTX_free(chain);
+    return is_found;
+}
+
+bool tn__tls_add_dates(struct tn__text *text, const SSL *session, int reason,
+                       const struct tn__tls_owners *owners)
+{
+    long verdict = SSL_get_verify_result(session);
+    if (verdict == X509_V_ERR_CERT_HAS_EXPIRED || verdict == X509_V_ERR_CERT_NOT_YET_VALID) {
+        return add_chain(text, SSL_get0_verified_chain(session), owners->other);
+    }
+    /* Go sends "bad certificate" for both faults, and OpenSSL for one that is not valid yet. */
+    bool is_expired = reason == SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED;
+    if (!is_expired && reason != SSL_R_SSLV3_ALERT_BAD_CERTIFICATE &&
+        reason != SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN) {
+        return false;
+    }
+    if (tn__tls_add_own_dates(text, SSL_get_SSL_CTX(session), owners->own)) {
+        return true;
+    }
+    if (is_expired) {
+        tn__text_add(text,
+                     "%s reports that a certificate has expired, but %s's is valid here. Check "
+                     "the CA certificate at %s, and both clocks",
+                     owners->other, owners->own, owners->other);
+    }
+    return is_expired;
+}

@@ -1,0 +1,35 @@
+/* Messages about certificates that have expired or are not valid yet.
+ *
+ * OpenSSL reports only that some certificate of a chain is out of date, and the refused side gets
+ * only an alert. These functions find that certificate, and report its owner and its date. */
+#ifndef TN_NET_TLS_DATES_H
+#define TN_NET_TLS_DATES_H
+
+#include <openssl/types.h>
+
+#include "base/text.h"
+#include "net/tls.h"
+
+/* The owners of the two certificates of a session, such as "this member" and "the client". */
+struct tn__tls_owners {
+    const char *own;
+    const char *other;
+};
+
+/* Add a time as "2030-01-31 12:00:00 UTC". */
+void tn__tls_add_date(struct tn__text *text, const ASN1_TIME *time);
+
+/* If the certificate of `context` or one of its CAs is out of date, add that and return true. */
+bool tn__tls_add_own_dates(struct tn__text *text, SSL_CTX *context, const char *owner);
+
+/* If dates explain the failure of `session`, add that and return true. `reason` is OpenSSL's. */
+bool tn__tls_add_dates(struct tn__text *text, const SSL *session, int reason,
+                       const struct tn__tls_owners *owners);
+
+/* Messages call the other side of this context's sessions a client instead of a peer. */
+void tn__tls_context_serve_clients(struct tn__tls_context *context);
+
+/* Has this session failed because of a certificate's dates? */
+bool tn__tls_failed_by_date(const struct tn__tls *tls);
+
+#endif
