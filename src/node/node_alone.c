@@ -1,4 +1,5 @@
 /* See node_alone.h. */
+#define _GNU_SOURCE
 #include "node/node_alone.h"
 
 #include "base/lasting.h"
