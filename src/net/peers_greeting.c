@@ -167,7 +167,7 @@ void tn__peers_raise(struct tn__peers *peers, uint8_t version_min)
     for (uint32_t i = 0; i < peers->members_count; i++) {
         if (tn__peers_connected(peers, i) && peers->peers[i].link->version < version_min) {
             tn__link_cut(peers->peers[i].link, TN_ERROR_VERSION,
-                         "its program does not know the cluster's new feature level: upgrade it");
+                         "its version is too old for the cluster's new feature level: upgrade it");
         }
     }
 }

@@ -102,7 +102,7 @@ static uint32_t make_room(struct tn__peers *peers)
     peers->counters->strangers += 1;
     tn__peers_stranger_log(peers, link, "too many connections have not identified themselves yet");
     tn__link_cut(link, TN_ERROR_BUSY,
-                 "it did not identify itself before other connections needed the place");
+                 "it did not identify itself in time, and too many connections are waiting");
     return make_room(peers);
 }
 

@@ -421,7 +421,8 @@ static void open_sealed(struct tn__stream *stream)
             break;
         }
         if (plain < 0) {
-            tn__stream_cut(stream, plain, plain == TN_ERROR_CLOSED ? "the other side closed" : why);
+            tn__stream_cut(stream, plain,
+                           plain == TN_ERROR_CLOSED ? "the other side closed the connection" : why);
             break;
         }
         deliver(stream, stream->net->plain, (size_t)plain);
@@ -451,7 +452,8 @@ static void on_read(uv_stream_t *handle, ssize_t length, const uv_buf_t *buffer)
     }
     if (length < 0) {
         tn__stream_cut(stream, tn__net_error((int)length),
-                       length == UV_EOF ? "the other side closed" : uv_strerror((int)length));
+                       length == UV_EOF ? "the other side closed the connection"
+                                        : uv_strerror((int)length));
         return;
     }
     stream->net->bytes_in += (uint64_t)length;

@@ -135,7 +135,8 @@ static void stop_on_loop(struct tn_node *node)
         return;
     }
     tn__node_log(node, TN_LEVEL_INFO,
-                 "stopping: locks move to another member, or run out if a client counts on them");
+                 "stopping: this member's locks move to another member, or expire if a client "
+                 "still holds them");
     tn__node_turn_begin(node);
     tn__node_leases_forsake(node); /* P6: stop acting as owner first */
     if (node->front.context != NULL) {

@@ -121,7 +121,7 @@ static void report_passed_over(struct tn_group *group)
     if (slot != 0 && !group->passed_over_told) {
         group->passed_over_told = true;
         tn__node_log(group->node, TN_LEVEL_WARNING,
-                     "group %u: slot %llu is for a state machine that this member has not "
+                     "group %u: log entry %llu is for a state machine that this member has not "
                      "registered, and is not executed here. The log is kept until the group is "
                      "opened with that machine: register the same ones at all members",
                      group->id, (unsigned long long)slot);

@@ -67,8 +67,8 @@ static void say_what_was_found(const struct tn_node *node)
     say_who_is_no_member(node);
     if (writer->repaired) {
         tn__node_log(node, TN_LEVEL_WARNING,
-                     "data directory %s: one of the two copies of the node file was unreadable and "
-                     "has been made anew; look at the disk",
+                     "data directory %s: one of the two copies of the node file was unreadable, "
+                     "and is restored from the other. Check the disk",
                      path);
     }
 }

@@ -57,17 +57,15 @@ void tn__node_greeting_init(struct tn_node *node)
 void tn__node_greeting_silence(struct tn_node *node)
 {
     if (node->greeting.removed) {
-        tn__node_log(
-            node, TN_LEVEL_INFO,
-            "this node has left the cluster: it neither votes nor takes locks. Stop it. To "
-            "have it join again, start it with an empty data directory");
+        tn__node_log(node, TN_LEVEL_INFO,
+                     "this node has left the cluster: it was removed, and neither votes nor grants "
+                     "locks. To have it join again, start it with an empty data directory");
     } else {
-        tn__node_log(
-            node, TN_LEVEL_ERROR,
-            "data directory %s is out of date: the other members have seen a later one of %s. "
-            "This node neither votes nor takes locks with it. Stop it, and start it with its "
-            "latest data directory",
-            node->config.data_dir, node->config.name);
+        tn__node_log(node, TN_LEVEL_ERROR,
+                     "data directory %s is out of date: it is an old copy, as the other members "
+                     "have seen %s run with a newer one. This node neither votes nor grants locks. "
+                     "Stop it, and start it with its latest data directory",
+                     node->config.data_dir, node->config.name);
     }
     char why[TN_WHY_BYTES_MAX + 1];
     tn__greeting_silence(&node->greeting, why, sizeof(why));

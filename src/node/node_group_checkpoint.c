@@ -210,8 +210,8 @@ static void log_failure(const struct tn_group *group, int error)
         (void)snprintf(who, sizeof(who), "state machine %u could not save its state: ", machine);
     }
     tn__node_log_event(group->node, TN_NODE_EVENT_CHECKPOINT, TN_LEVEL_ERROR,
-                       "%s: no checkpoint was made: %s%s. The former one and the log stay, so the "
-                       "log grows. The next try follows in a minute",
+                       "%s: no checkpoint was made: %s%s. The WAL grows until a checkpoint "
+                       "(snapshot) succeeds. This member tries again in a minute",
                        tn__group_name(group->id).text, who, tn_strerror(error));
 }
 
@@ -222,7 +222,7 @@ void tn__group_saved(struct tn_group *group)
     int error =
         tn__replica_saved(node->replica, group->key, node->now, tn__random_next(&node->random));
     if (error == 0) {
-        tn__node_event(node, TN_NODE_EVENT_CHECKPOINT, "%s has a new checkpoint at slot %llu",
+        tn__node_event(node, TN_NODE_EVENT_CHECKPOINT, "%s has a new checkpoint at log index %llu",
                        tn__group_name(group->id).text,
                        (unsigned long long)group->executor->checkpoints.slot);
     } else if (error != TN_ERROR_CANCELLED) {

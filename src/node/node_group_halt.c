@@ -15,8 +15,8 @@ void tn__group_report_halt(struct tn_group *group)
     group->halt_told = true;
     enum tn_halt halt = tn__executor_halted(group->executor);
     tn__node_log(group->node, TN_LEVEL_ERROR,
-                 "%s: %s was written by a later version, so this member executes nothing "
-                 "from slot %llu on. Its data is not damaged. " WHAT_TO_DO,
+                 "%s: %s was written by a later version, so this member applies nothing from log "
+                 "index %llu on. Its data is not damaged. " WHAT_TO_DO,
                  tn__group_name(group->id).text,
                  halt == TN_HALT_VALUE   ? "a command in the log"
                  : halt == TN_HALT_ENTRY ? "an entry of the log"

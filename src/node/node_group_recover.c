@@ -67,8 +67,8 @@ static int open_checkpoint(struct tn_group *group, struct tn__system_state *stat
                                      state, why, why_size);
     if (error == TN_ERROR_DAMAGED) {
         tn__node_log(group->node, TN_LEVEL_ERROR,
-                     "%s: %s. This member executes its log from the beginning, and gets what "
-                     "it lacks from the other members",
+                     "%s: %s. This member replays its log from the beginning, and fetches missing "
+                     "data from the other members",
                      tn__group_name(group->id).text, why);
     }
     if (error == TN_ERROR_DAMAGED || error == TN_ERROR_NOT_FOUND) {

@@ -99,8 +99,8 @@ static void world_lags(void *context, uint32_t key, tn_node_id ahead)
     group->lag_report_at = now + (lasts ? LAG_REPORT_NS : TN_LASTING_S * TN_SECOND);
     tn__node_member_name(group->node, ahead, name);
     tn__node_log(group->node, lasts ? TN_LEVEL_WARNING : TN_LEVEL_INFO,
-                 "%s: this member has executed slot %llu of %llu, and member %s is ahead. This "
-                 "member does not lead until it has caught up",
+                 "%s: this member has applied the log up to index %llu of %llu, and member %s is "
+                 "ahead. This member cannot be the leader until it has caught up",
                  tn__group_name(group->id).text,
                  (unsigned long long)tn__executor_executed(group->executor),
                  (unsigned long long)tn__executor_committed(group->executor), name);
@@ -110,44 +110,41 @@ static void log_incident(const struct tn_group *group, const struct tn_log_notic
 {
     static const char *const sentences[] = {
         [TN_LOG_REASON_DUPLICATE_NODE] =
-            "its messages do not count: they come from two data directories. One is a copy, or a "
-            "new one in place of another. Run the member once, with its latest directory",
-        [TN_LOG_REASON_DIVERGED] =
-            "what is committed here differs from what a majority has: this "
-            "member has stopped. Keep its directory for a report; "
-            "docs/operations.md, \"A member that cannot come back\", has the "
-            "way out",
+            "this member ID is in use with two data directories, so its votes are ignored. Run "
+            "only one process for it, with its latest directory",
+        [TN_LOG_REASON_DIVERGED] = "this member's committed log differs from the quorum's, so it "
+                                   "has stopped replicating. Keep its data directory for a bug "
+                                   "report, and see \"Replacing a member\" in recovery.md",
         [TN_LOG_REASON_PEER_DIVERGED] =
-            "what is committed there differs from what a majority has: it must stop",
-        [TN_LOG_REASON_DISK_FAILED] = "the log could not be written: this member neither votes nor "
-                                      "learns until it is started again on a sound disk",
-        [TN_LOG_REASON_DISK_FULL] = "no space for the log: nothing is accepted until there is some",
-        [TN_LOG_REASON_DAMAGED] = "its log is damaged: it does not vote until all that it may have "
-                                  "held is fetched from the others",
-        [TN_LOG_REASON_STOPPED] =
-            "the next slot records another window_slots than this member has read the log with, "
-            "so it has stopped. Start it again: it then uses the recorded one. If it stops again, "
-            "its checkpoint has the wrong window: replace the member",
+            "that member's committed log differs from the quorum's. Stop it, and replace it",
+        [TN_LOG_REASON_DISK_FAILED] = "the log could not be written, so this member neither votes "
+                                      "nor replicates. Repair the disk, and restart it",
+        [TN_LOG_REASON_DISK_FULL] = "the disk is full, so this member stores no writes. Free space",
+        [TN_LOG_REASON_DAMAGED] = "its log is damaged, so it does not vote until it has fetched "
+                                  "the lost entries from the other members",
+        [TN_LOG_REASON_STOPPED] = "the log was written with another window_slots than this member "
+                                  "uses, so it has stopped replicating. Restart it: it then uses "
+                                  "the log's value. If it stops again, replace the member",
     };
     const char *sentence = notice->reason < sizeof(sentences) / sizeof(sentences[0])
                                ? sentences[notice->reason]
                                : NULL;
-    tn__node_log(group->node, TN_LEVEL_ERROR, "%s, member %u, slot %llu: %s",
+    tn__node_log(group->node, TN_LEVEL_ERROR, "%s, member %u, log index %llu: %s",
                  tn__group_name(group->id).text, (unsigned)notice->node,
-                 (unsigned long long)notice->slot,
-                 sentence != NULL ? sentence : "an incident without a reason");
+                 (unsigned long long)notice->slot, sentence != NULL ? sentence : "unknown error");
 }
 
 static void log_behind(const struct tn_group *group, uint64_t slot)
 {
     bool can_load = tn__executor_can_load(group->executor);
     tn__node_log(group->node, can_load ? TN_LEVEL_INFO : TN_LEVEL_ERROR,
-                 "%s: this member lacks slot %llu, which the other members have deleted. %s",
+                 "%s: this member needs a snapshot, because the other members have compacted their "
+                 "logs beyond index %llu. %s",
                  tn__group_name(group->id).text, (unsigned long long)slot,
-                 can_load ? "It copies a checkpoint from one of them"
-                          : "It can't go on from a checkpoint, as a state machine has no load(): "
-                            "give it save() and load(), or with covered() a copy of another "
-                            "member's state, and start this member again");
+                 can_load ? "It is receiving one"
+                          : "It can't use one, as a state machine has no load(). Give that machine "
+                            "save() and load(), or with covered() a copy of another member's "
+                            "state. Then restart this member");
 }
 
 void tn__group_look_at_load(struct tn_group *group)
@@ -230,9 +227,9 @@ static void entries_arrive(struct tn__groups *groups, struct tn__reading *readin
         if (load->error != 0 && load->wanted.to == 0 && !group->unreadable_told) {
             group->unreadable_told = true;
             tn__node_log(node, TN_LEVEL_ERROR,
-                         "%s: slot %llu is committed, but cannot be read back: %s. The group "
-                         "executes nothing more. Start this member again: it gets what its log has "
-                         "lost from the other members",
+                         "%s: the committed log entry %llu cannot be read back: %s. This member "
+                         "applies no more writes. Check the disk and restart it: it then fetches "
+                         "the lost entries from the other members",
                          tn__group_name(group->id).text, (unsigned long long)reading->slot,
                          tn_strerror(load->error));
         }

@@ -19,8 +19,8 @@ void tn__node_level_change(void *context, const struct tn__levels *levels)
     }
     if (atomic_exchange(&node->level, levels->used) != levels->used) {
         tn__node_log(node, TN_LEVEL_INFO,
-                     "the cluster has feature level %u: no member can go back to a program that "
-                     "does not know this level",
+                     "the cluster has feature level %u: members can no longer be downgraded to a "
+                     "version below this level",
                      (unsigned)levels->used);
     }
 }
@@ -29,11 +29,11 @@ void tn__node_level_written(struct tn_node *node, uint32_t level, int error)
 {
     if (error != 0) {
         node->counters.write_failures += 1;
-        tn__node_log(node, TN_LEVEL_ERROR,
-                     "data directory %s: feature level %u could not be written to the node file: "
-                     "%s. This node takes no part until a write succeeds. Free space, or check "
-                     "the disk",
-                     node->config.data_dir, (unsigned)level, tn_strerror(error));
+        tn__node_log(
+            node, TN_LEVEL_ERROR,
+            "data directory %s: feature level %u could not be written to the node file: %s. This "
+            "node does not vote until a write succeeds. Free space, or check the disk",
+            node->config.data_dir, (unsigned)level, tn_strerror(error));
         return;
     }
     tn__replica_level_written(node->replica, level, tn__node_enter(node),

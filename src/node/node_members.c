@@ -150,7 +150,7 @@ static void log_change(struct tn_node *node, const struct tn__roster *former,
         } else if (changed != 0 && before == now) {
             tn__node_log_event(node, TN_NODE_EVENT_MEMBER, TN_LEVEL_INFO, "member %s %s",
                                roster->names[i],
-                               (roster->voters & changed) != 0 ? "votes" : "votes no more");
+                               (roster->voters & changed) != 0 ? "votes" : "no longer votes");
         }
     }
 }
@@ -349,8 +349,8 @@ static int open_log(struct tn_node *node)
     int error = tn__node_group_open(node, &options, NULL, &node->members.log, why, sizeof(why));
     if (error != 0 && error != TN_ERROR_CLOSED) {
         tn__node_log(node, TN_LEVEL_ERROR,
-                     "the log that decides who the members are can't be opened: %s. The members "
-                     "can't change until it is open",
+                     "the membership log can't be opened: %s. No member can be added or removed "
+                     "until it is open",
                      why);
     }
     return error;

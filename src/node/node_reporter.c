@@ -58,8 +58,8 @@ static int start(const char *program, int memory, int process, pid_t *pid)
 static void warn_of_none(const struct tn_node *node, int error)
 {
     tn__node_log(node, TN_LEVEL_WARNING,
-                 "no reporter (%s: %s): after a crash of this process, groups that it leads "
-                 "get a new leader only when its lease has run out",
+                 "the helper process that reports a crash can't be started (%s: %s). If this "
+                 "member crashes as the leader, failover waits until its lease has expired",
                  node->config.reporter, strerror(error));
 }
 
@@ -177,9 +177,10 @@ void tn__node_reporter_on_report(void *owner, uint32_t member, uint64_t restart_
         char successor[TN_MEMBER_NAME_BYTES_MAX + 1];
         tn__node_member_name(node, node->greeting.hello.members.ids[member], name);
         tn__node_member_name(node, crash.successor, successor);
-        tn__node_log(node, TN_LEVEL_INFO,
-                     "the process of member %s has ended: member %s may lead its groups now", name,
-                     successor);
+        tn__node_log(
+            node, TN_LEVEL_INFO,
+            "the process of member %s has ended: member %s may take over as the leader now", name,
+            successor);
     }
     tn__replica_crashed(node->replica, &crash, tn__node_enter(node),
                         tn__random_next(&node->random));

@@ -29,15 +29,15 @@ static void log_report(const struct tn__store *store, const char *why)
             tn__node_log(
                 node, TN_LEVEL_ERROR,
                 "data directory %s: a single node cannot get the lost data from other members, so "
-                "its groups commit nothing new. To save what the key-value store still has, stop "
-                "this node, then: tenure backup FILE --data-dir DIR%s",
+                "it accepts no writes. To save what the key-value store still has, stop this node, "
+                "then: tenure backup FILE --data-dir DIR%s",
                 node->config.data_dir,
                 node->config.store ? "" : ". Programs continue with accept_loss (tenure/group.h)");
         }
     }
     tn__node_log(node, TN_LEVEL_INFO,
-                 "data directory %s: log of %llu segments, %llu records, %llu bytes read; %llu "
-                 "bytes of a torn tail cut, %llu written again",
+                 "data directory %s: the WAL is open: %llu segments, %llu records, %llu bytes "
+                 "read; %llu bytes of an incomplete last write discarded, %llu bytes rewritten",
                  node->config.data_dir, (unsigned long long)report->segments_count,
                  (unsigned long long)report->records_count, (unsigned long long)report->bytes_read,
                  (unsigned long long)report->bytes_cut,

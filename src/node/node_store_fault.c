@@ -50,8 +50,8 @@ void tn__store_look_for_lost_promise(struct tn__store *store)
     }
     store->lost_promise_told = true;
     tn__node_log(node, TN_LEVEL_ERROR,
-                 "data directory %s: a promise may be lost with the damaged part of the log, so "
-                 "this member never votes in that group again%s",
+                 "data directory %s: the damaged part of the WAL may have held a vote of this "
+                 "member, so it can never vote in that replicated log again%s",
                  node->config.data_dir, is_replaceable(node) ? ". " HOW_TO_REPLACE : "");
 }
 
@@ -92,15 +92,15 @@ void tn__store_read_failed(struct tn__store *store, uint32_t key, uint64_t slot,
     }
     store->failed_read_told_at = now + FAILED_READ_TOLD_NS;
     tn__node_log(node, TN_LEVEL_ERROR,
-                 "data directory %s: slot %llu of %s can't be read from the log: %s. %s",
+                 "data directory %s: entry %llu of %s can't be read from the log: %s. %s",
                  node->config.data_dir, (unsigned long long)slot,
                  tn__group_name(key & TN_GROUP_ID_MAX).text,
                  error == TN_ERROR_DAMAGED ? "its record is damaged" : tn_strerror(error),
                  tn__node_is_alone(node)
                      ? "No other member has it. Save the data while this node runs, for the "
                        "key-value store with \"tenure backup\", and check the disk"
-                     : "Check the disk. Then restart this member while all others run: it gets "
-                       "from them what it has lost");
+                     : "Check the disk. Then restart this member while all others run: it fetches "
+                       "the lost entries from them");
 }
 
 void tn__store_transfer_failed(void *context, uint32_t key, uint64_t slot, int error)
@@ -108,16 +108,16 @@ void tn__store_transfer_failed(void *context, uint32_t key, uint64_t slot, int e
     const struct tn_node *node = context;
     uint32_t id = key & TN_GROUP_ID_MAX;
     if (slot == 0) {
-        tn__node_log(node, TN_LEVEL_ERROR,
-                     "data directory %s: the checkpoint of %s can't be copied from another "
-                     "member: %s. This member stays behind and tries again. Check the disk and its "
-                     "free space",
-                     node->config.data_dir, tn__group_name(id).text, tn_strerror(error));
+        tn__node_log(
+            node, TN_LEVEL_ERROR,
+            "data directory %s: the snapshot of %s can't be copied from another member: %s. This "
+            "member cannot catch up, and tries again. Check the disk and its free space",
+            node->config.data_dir, tn__group_name(id).text, tn_strerror(error));
         return;
     }
     tn__node_log(node, TN_LEVEL_ERROR,
-                 "data directory %s: the checkpoint of %s at slot %llu can't be read: %s. This "
-                 "member makes a new one once it has executed a later slot. Check the disk",
+                 "data directory %s: the checkpoint (snapshot) of %s at log index %llu can't be "
+                 "read: %s. This member makes a new one after the next write. Check the disk",
                  node->config.data_dir, tn__group_name(id).text, (unsigned long long)slot,
                  error == TN_ERROR_DAMAGED     ? "its file is damaged"
                  : error == TN_ERROR_NOT_FOUND ? "its file is missing"
@@ -143,12 +143,12 @@ static void report_hang(struct tn__store *store, uint32_t key, enum tn__stall_ve
         char name[TN_MEMBER_NAME_BYTES_MAX + 1];
         tn__node_member_name(node, successor, name);
         tn__node_log(node, TN_LEVEL_WARNING,
-                     "%s: this member hands over to %s, as its own disk hangs",
+                     "%s: this member transfers the leadership to %s, because its own disk hangs",
                      tn__group_name(id).text, name);
     } else if (verdict == TN_STALL_LEADS_ON) {
         tn__node_log(node, TN_LEVEL_WARNING,
-                     "%s: this member goes on leading while its disk hangs, as no majority of "
-                     "other members has a disk that works",
+                     "%s: this member stays the leader although its disk hangs, because the other "
+                     "members with working disks are no quorum",
                      tn__group_name(id).text);
     }
 }

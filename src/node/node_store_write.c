@@ -225,17 +225,16 @@ static void tell_disk(struct tn__store *store, int error)
     store->disk = disk;
     if (disk == TN_LOG_DISK_FAILED) {
         tn__node_log(node, TN_LEVEL_ERROR,
-                     "data directory %s: the log could not be written: %s. The groups of this node "
-                     "take no part until you start it again with a working disk",
+                     "data directory %s: the log could not be written: %s. This member no longer "
+                     "votes on writes or stores them. Repair the disk, and restart it",
                      node->config.data_dir, tn_strerror(error));
     } else {
         bool full = disk == TN_LOG_DISK_FULL;
-        tn__node_log(
-            node, full ? TN_LEVEL_ERROR : TN_LEVEL_INFO,
-            full ? "data directory %s: no space left for the log: the groups accept nothing "
-                   "new until you free space on that file system"
-                 : "data directory %s: there is space for the log again",
-            node->config.data_dir);
+        tn__node_log(node, full ? TN_LEVEL_ERROR : TN_LEVEL_INFO,
+                     full ? "data directory %s: no space left for the log: this member stores no "
+                            "writes until you free space on that file system"
+                          : "data directory %s: there is space for the log again",
+                     node->config.data_dir);
     }
     tn__groups_disk(store->groups, disk);
 }

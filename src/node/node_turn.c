@@ -145,23 +145,22 @@ static const char *member_name(const struct tn_node *node, tn_node_id id)
 static void log_incident(const struct tn_node *node, const struct tn_notice *notice)
 {
     static const char *const sentences[] = {
-        [TN_REASON_FULL] = "a table has no room for another name: raise --names-max",
+        [TN_REASON_FULL] = "a lock table is full: raise --names-max",
         [TN_REASON_DUPLICATE_NODE] =
-            "its messages do not count: they come from two data directories. "
-            "One is a copy, or a new one in place of another. Run the "
-            "member once, with its latest directory",
+            "this member ID is in use with two data directories, so its votes are ignored. Run "
+            "only one process for it, with its latest directory",
         [TN_REASON_COUNTER_LEAP] =
-            "its ballot counter is far above the others', so its requests for locks are refused "
-            "until they have caught up. If this message returns for hours, the member is faulty: "
-            "stop it",
+            "its ballot counter (like a Raft term) is far above the others', so its requests for "
+            "locks are refused until they have caught up. If this message returns for hours, the "
+            "member is faulty: stop it",
         [TN_REASON_COUNTER_EXHAUSTED] =
             "no ballot counters are left, so it can acquire no lock. Stop all members, and start "
             "them with new data directories; fencing tokens begin anew then",
         [TN_REASON_DURATIONS] = "its lease durations or its drift bound differ from those of this "
                                 "member. Start all members with the same ones",
-        [TN_REASON_CONFIGURATION] = "it has another version of the membership",
+        [TN_REASON_CONFIGURATION] = "it has another version of the member list",
         [TN_REASON_CEILING] =
-            "its node file cannot be written, so it may not vote until a write succeeds",
+            "its node file cannot be written, so it may stop voting. Free space, or check its disk",
     };
     const char *sentence = notice->reason < sizeof(sentences) / sizeof(sentences[0])
                                ? sentences[notice->reason]
@@ -169,7 +168,7 @@ static void log_incident(const struct tn_node *node, const struct tn_notice *not
     /* A full table is nothing that is broken: leases in it are renewed. */
     enum tn_level level = notice->reason == TN_REASON_FULL ? TN_LEVEL_WARNING : TN_LEVEL_ERROR;
     tn__node_log(node, level, "member %s: %s", member_name(node, notice->node),
-                 sentence != NULL ? sentence : "an incident without a reason");
+                 sentence != NULL ? sentence : "unknown error");
 }
 
 static void world_notify(void *context, const struct tn_notice *notice)
@@ -185,8 +184,8 @@ static void world_notify(void *context, const struct tn_notice *notice)
         if (notice->kind == TN_NOTICE_OPENED && notice->token == 0 &&
             tn__node_lease_is_reserved(notice->name, notice->name_bytes)) {
             tn__node_log(node, TN_LEVEL_ERROR,
-                         "%.*s cannot be led: its lease has no fencing token, as a member has no "
-                         "data directory",
+                         "%.*s can have no leader, because a member has no data directory. Start "
+                         "all members with --data-dir",
                          (int)notice->name_bytes, notice->name);
         }
     }

@@ -262,8 +262,8 @@ static int recall(const struct tn__greeting *greeting, uint32_t member,
     }
     add_peer(why, theirs);
     tn__text_add(why,
-                 " %s: it may have lost promises and must not vote; start it with its latest data "
-                 "directory",
+                 " %s: that directory lacks its later votes, so it must not vote. Start it with "
+                 "its latest data directory",
                  same_disk ? "runs on an older copy of its data directory"
                            : "comes with another data directory than before");
     return TN_ERROR_OUT_OF_DATE;
@@ -293,7 +293,7 @@ static void add_silence(const struct tn__greeting *greeting, struct tn__text *wh
         tn__text_add(why, "%s has left the cluster", greeting->hello.name);
         return;
     }
-    tn__text_add(why, "the data directory of %s is out of date, so it takes no part",
+    tn__text_add(why, "the data directory of %s is out of date (an old copy), so it does not vote",
                  greeting->hello.name);
 }
 

@@ -314,8 +314,8 @@ static const char *advice(int error)
 
 /* What is left to do when a node file is lost. */
 static const char advice_when_lost[] =
-    "it must not vote again, as it may have forgotten promises: start it with "
-    "its latest data directory, or leave this member down";
+    "it must not vote again, as the record of its earlier votes is lost: start it with its latest "
+    "data directory, or leave this member down";
 
 /* What the names in a directory without a node file show. */
 struct names_seen {

@@ -463,12 +463,11 @@ void tn__wal_scan_describe(const struct tn__wal_scan *scan, struct tn__text *why
         if (gap->counts) {
             char name[TN_WAL_NAME_BYTES];
             tn__wal_name(name, gap->segment, false);
-            tn__text_add(
-                why,
-                "log segment %s, offset %llu: %s; promises and slots may be lost. The node "
-                "does not vote while they are missing; look at the disk (tenure log verify shows "
-                "all of it)",
-                name, (unsigned long long)gap->offset, gap->what);
+            tn__text_add(why,
+                         "log segment %s, offset %llu: %s. Votes and log entries may be lost. The "
+                         "node does not vote while they are missing. Check the disk (tenure log "
+                         "verify shows all damage)",
+                         name, (unsigned long long)gap->offset, gap->what);
             return;
         }
     }

@@ -286,7 +286,7 @@ def run_faults(world):
                         f"{fault.__name__} at n{victim + 1}\n{world.logs()}")
             return len(plan)
     suite.check("operations_return_after_each_fault", True)
-    said = sum((SCRATCH / f"log{index}").read_text().count("may lead its groups now")
+    said = sum((SCRATCH / f"log{index}").read_text().count("may take over as the leader now")
                for index in range(MEMBERS))
     suite.check("members_are_told_of_killed_ones", said > 0, world.logs())
     return len(plan)

@@ -211,7 +211,7 @@ def transfer(stage, sender, receiver):
     stage.step("t")
     receiver(1, "--join", stage.peers[0], "--follower", "--listen-peer", stage.peers[1])
     stage.check_keys(1)
-    if "copies a checkpoint" not in stage.log(1):
+    if "needs a snapshot" not in stage.log(1):
         raise Wrong("the new member has caught up without a checkpoint")
     stage.put(1)
     stage.step("-")

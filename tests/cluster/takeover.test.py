@@ -218,7 +218,7 @@ def check_three_members():
 
     start_with_kills(members, "proxy.new")
     suite.check("all_serve_the_newest_data", all(member.keys() == expected for member in members))
-    suite.check("a_member_that_lags_copies_the_store", "copies a checkpoint" in a.log(), a.log())
+    suite.check("a_member_that_lags_copies_the_store", "needs a snapshot" in a.log(), a.log())
     for member in members:
         member.stop(signal.SIGKILL)
     for member in members:

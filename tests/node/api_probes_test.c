@@ -315,7 +315,7 @@ static void a_disk_that_still_hangs_after_a_pause_is_reported(void **state)
     struct pause pause = pause_during_a_write();
     cluster_await_log(cluster, 0, HANG);
     assert_true(pause.is_too_late || tn__clock_now() >= pause.ended_at + TN_SECOND);
-    cluster_await_log(cluster, 0, "goes on leading while its disk hangs");
+    cluster_await_log(cluster, 0, "stays the leader although its disk hangs");
     disks[0] = WORKS;
     cluster_await_log(cluster, 0, "the disk has answered after");
 }

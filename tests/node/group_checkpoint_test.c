@@ -172,7 +172,7 @@ static void a_machine_that_saves_half_leaves_the_former_checkpoint(void **state)
         add_many(50);
         group_cluster_await_equal(&cluster, 50 * (i + 1));
         assert_int_equal(save(i), 0);
-        assert_last_event(i, "has a new checkpoint at slot");
+        assert_last_event(i, "has a new checkpoint at log index");
         struct tn_group_status before = status_of(i);
         add_many(10);
         group_cluster_await_equal(&cluster, 50 * (i + 1) + 10 * (i + 1));

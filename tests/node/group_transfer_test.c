@@ -60,7 +60,7 @@ static void K2_a_member_that_was_away_past_the_logs_end_comes_back(void **state)
     (void)state;
     leave_behind();
     group_cluster_start(&cluster, 2);
-    cluster_await_log(&cluster.cluster, 2, "It copies a checkpoint from one of them");
+    cluster_await_log(&cluster.cluster, 2, "It is receiving one");
     must_go_on(350);
     assert_int_equal(atomic_load(&cluster.counters[2].loads), 1);
     struct tn_group_status status;

@@ -57,9 +57,9 @@ static void gather_node(const struct tn__api *api, tn_time now, struct tn__facts
     note(facts, TN_FACT_NO_MAJORITY, !tn__replica_has_quorum(node->replica),
          "this node is not connected to a majority of the members");
     note(facts, TN_FACT_NODE_FILE, lease.ceiling_failed != 0,
-         "the data directory can't be written: look at its disk");
+         "the data directory can't be written: check its disk");
     note(facts, TN_FACT_DISK_FULL, node->replica->disk == TN_LOG_DISK_FULL,
-         "the disk of the data directory is full: make room");
+         "the disk of the data directory is full: free space");
     gather_waits(api, &lease, now, facts);
 }
 
@@ -93,7 +93,8 @@ static void gather_store(struct tn__api *api, tn_time now, struct tn__facts *fac
     note(facts, TN_FACT_CORRUPT, status.corrupt, "ALARM CORRUPT");
     note(facts, TN_FACT_NOSPACE, status.no_space, "ALARM NOSPACE");
     note(facts, TN_FACT_CATCHING_UP, !store->service.is_open && (store->had_log || is_new),
-         "the key-value store is not open yet: this node reads its log or copies a checkpoint");
+         "the key-value store is not open yet: this node is replaying its WAL or receiving a "
+         "snapshot");
     note(facts, has_had_leader(store) ? TN_FACT_NO_LEADER : TN_FACT_NO_LEADER_YET,
          !tn__etcd_is_led(&store->service), tn__etcd_error_text(TN_ETCD_ERROR_NO_LEADER));
     note(facts, TN_FACT_NOTHING_COMMITS, is_stuck(api, now),

@@ -193,7 +193,7 @@ void tn__api_leader(struct tn__api_call *call)
         } else if (error != 0) {
             tn__api_fail(call->connection, TN_API_ERROR_BUSY, NULL, "%s", tn_strerror(error));
         } else {
-            tn__node_log(node, TN_LEVEL_INFO, "operator \"%s\" lets %s lead %s",
+            tn__node_log(node, TN_LEVEL_INFO, "operator \"%s\" makes %s the leader of %s",
                          call->connection->client, length > 0 ? to : "another member",
                          tn__group_name((uint32_t)group).text);
             tn__api_answer(call->connection, 200, json_pack("{s:b}", "handed_over", true));

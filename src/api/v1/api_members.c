@@ -65,7 +65,7 @@ static enum tn__api_error refusal_of(int error, const char **reason)
         *reason = "there is no such member: see tenure members";
         return TN_API_ERROR_NOT_FOUND;
     case TN_ERROR_CONFLICT:
-        *reason = "the members have changed meanwhile: look at them again with tenure members";
+        *reason = "the members have changed meanwhile: check them with: tenure members";
         return TN_API_ERROR_CONFLICT;
     case TN_ERROR_LAST_VOTER:
         *reason = "it is the last voter: a cluster needs one. To end the cluster, stop this member";
@@ -150,7 +150,7 @@ void tn__api_member_remove(struct tn__api_call *call)
         refuse(call->connection, error, id, name);
         return;
     }
-    tn__node_log(node, TN_LEVEL_INFO, "operator \"%s\" has member %s leave the cluster",
+    tn__node_log(node, TN_LEVEL_INFO, "operator \"%s\" removes member %s from the cluster",
                  call->connection->client, name);
     if (waits) {
         call->connection->state = TN_API_WAITING;

@@ -20,12 +20,12 @@ static const struct {
     [TN__CLIENT_UNDECIDED] = {TN_API_ERROR_UNDECIDED, true,
                               " can't be locked now: several members have tried at once, and none "
                               "is known to have won. Try again."},
-    [TN__CLIENT_FULL] = {TN_API_ERROR_BUSY, true,
-                         " can't be locked: the members have no room for another name. "
-                         "Release names, or raise --names-max."},
-    [TN__CLIENT_BUSY] = {TN_API_ERROR_BUSY, false,
-                         "this node has no room for another client: try again later, or ask "
-                         "another node"},
+    [TN__CLIENT_FULL] =
+        {TN_API_ERROR_BUSY, true,
+         " can't be locked: the lock table is full. Release names, or raise --names-max."},
+    [TN__CLIENT_BUSY] =
+        {TN_API_ERROR_BUSY, false,
+         "this node has reached its limit of clients: try again later, or ask another node"},
     [TN__CLIENT_LIMIT] = {TN_API_ERROR_LIMIT, false, NULL},
     [TN__CLIENT_REPEATED] = {TN_API_ERROR_REPEATED, false,
                              "the same request_id came again on another connection, which goes on "

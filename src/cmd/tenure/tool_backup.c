@@ -136,11 +136,11 @@ static bool accepts_loss(struct tn__tool *tool, const struct tn__salvage *found,
     if (tool->json) {
         return false;
     }
-    tn__cmd_print(
-        stdout,
-        "The log in %s is damaged. The key-value store can be read up to slot %llu of the "
-        "log.\nAll later changes are lost, at least %llu.\n",
-        path, (unsigned long long)found->slot, (unsigned long long)(found->highest - found->slot));
+    tn__cmd_print(stdout,
+                  "The log in %s is damaged. The key-value store can be read up to log index "
+                  "%llu.\nAll later changes are lost, at least %llu.\n",
+                  path, (unsigned long long)found->slot,
+                  (unsigned long long)(found->highest - found->slot));
     return tn__tool_is_sure("Save what can be read?");
 }
 

@@ -268,7 +268,7 @@ static int read_all(struct reader *reader, struct tn__salvage *salvage, struct t
     salvage->ceiling = reader->file.record.ceiling;
     error = error == TN_OK ? execute_all(reader, salvage) : error;
     if (tn__executor_error(reader->executor) == TN_ERROR_VERSION) {
-        tn__text_add(&text, "slot %llu of the key-value store " TN_WRITTEN_LATER,
+        tn__text_add(&text, "log entry %llu of the key-value store " TN_WRITTEN_LATER,
                      (unsigned long long)salvage->slot);
     }
     return error;

@@ -20,7 +20,7 @@ int tn__tool_store_refused(const struct tn__tool *tool, json_t *error)
         int status;
     } known[] = {
         {"request timed out",
-         "It may have been done, or may be done yet: look before you repeat it", TN_TOOL_TIMEOUT},
+         "It may have been done, or may be done yet: check before you repeat it", TN_TOOL_TIMEOUT},
         {"no leader",
          "Nothing was done. A majority of the members must run, and this one must have caught up: "
          "see tenure status --groups",
@@ -129,12 +129,11 @@ int tn__tool_change(struct tn__tool *tool, const char *path, json_t *body,
     json_decref(answer->json);
     answer->json = NULL;
     bool late = result == TN_ERROR_TIMEOUT;
-    return tn__tool_fail(tool, late ? TN_TOOL_TIMEOUT : TN_CMD_FAILED,
-                         late ? "timeout" : "unreachable", "%s%s%s", node->why,
-                         tn__tool_timeout_advice(late),
-                         sent ? ". The change may have been done, or may be done yet: look before "
-                                "you repeat it"
-                              : "");
+    return tn__tool_fail(
+        tool, late ? TN_TOOL_TIMEOUT : TN_CMD_FAILED, late ? "timeout" : "unreachable", "%s%s%s",
+        node->why, tn__tool_timeout_advice(late),
+        sent ? ". The change may have been done, or may be done yet: check before you repeat it"
+             : "");
 }
 
 json_t *tn__tool_encode(const char *bytes, size_t count)

@@ -66,8 +66,8 @@ void tn__daemon_leave_process_one(void)
         setpgid(0, 0);
     } else {
         tn__message(TN_LEVEL_WARNING,
-                    "the server stays process 1 (fork: %s): after a crash, groups that it leads "
-                    "get a new leader only when its lease has run out",
+                    "the server stays process 1 (fork: %s): if it crashes as the leader, failover "
+                    "waits until its lease has expired",
                     strerror(errno));
     }
     sigprocmask(SIG_SETMASK, &before, NULL);
