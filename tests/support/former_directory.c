@@ -108,7 +108,7 @@ uint64_t former_chain(const struct former_directory *former, uint64_t slot)
     return chain;
 }
 
-/* Returns the length. */
+/* Encode the record into `bytes`, and return its length. */
 static uint32_t write_record(const struct former_directory *former,
                              const struct former_record *record, uint8_t *bytes)
 {
