@@ -20,7 +20,7 @@ from tidy import PURE  # noqa: E402
 
 BUILD = SOURCE / "build" / "arm64"
 LIBRARIES = SOURCE / "build/unpacked/arm64/usr/lib/aarch64-linux-gnu"
-FOLDERS = (*PURE, "sim", "check")  # the last two have the simulated disk and the judges
+FOLDERS = (*PURE, "sim", "check")  # the last two have the simulated disk and the checkers
 OF_THE_RUNTIME = re.compile(
     r"os/(?!memory\.h)|(net|flags|node|api|cmd)/|tenure/(tenure|node|group)\.h")
 QEMU = f"qemu-aarch64 -L /usr/aarch64-linux-gnu -E LD_LIBRARY_PATH={LIBRARIES}"
@@ -76,7 +76,7 @@ def main(pattern=""):
         return 1
     programs = [program(path.stem, f"TN_SEEDS=5 exec {QEMU} {BUILD / path.stem}") for path in tests]
     if any(path.stem == "crc32c_test" for path in tests):
-        # qemu lists the code that the program reaches.
+        # qemu logs the instructions that the program executes.
         programs.append(program("crc32c_instruction", f"""echo 1..1
             {QEMU} -d in_asm -D "$TMPDIR/code" {BUILD}/crc32c_test >/dev/null
             grep -qw crc32cx "$TMPDIR/code" || printf 'not '

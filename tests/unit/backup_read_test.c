@@ -1,4 +1,4 @@
-/* A backup from a pipe: the store gets its bytes before the digest is known. */
+/* Reads a backup from a pipe, so the store loads the bytes before their digest can be verified. */
 #define _GNU_SOURCE
 #include "support/ending_asserts.h"
 
@@ -10,7 +10,7 @@
 #include "api/v3/backup.h"
 
 struct file {
-    uint8_t bytes[4096]; /* a pipe takes so many without a reader */
+    uint8_t bytes[4096]; /* fits into a pipe's buffer */
     size_t count;
 };
 
@@ -47,7 +47,8 @@ static void make(struct file *file, size_t value_bytes)
     stage_close(&stage);
 }
 
-/* The store must be that of make() after a success, and untouched after an error. */
+/* Load the first `count` bytes. The store must equal that of make() after a success, and be
+ * untouched after an error. */
 static int load_from_pipe(const struct file *file, size_t count)
 {
     struct stage stage;

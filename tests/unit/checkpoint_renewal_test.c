@@ -1,6 +1,6 @@
-/* K1: the sync of a checkpoint's directory fails, and the process is killed. The next start sees a
- * name that may never be durable, and takes this checkpoint in place of the log. Then the power
- * fails. */
+/* The fsync of a checkpoint's directory fails, and the process is killed. The next start sees a
+ * file name that may never become durable, and uses this checkpoint instead of the log. Then the
+ * power fails (K1). */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -112,7 +112,7 @@ static int read_entry(void *context, uint32_t key, uint64_t slot, const struct t
     return slot <= group->highest ? TN_OK : TN_ERROR_NOT_FOUND;
 }
 
-/* The group begins, with a log that has the slots up to `last`, under these faults of the disk. */
+/* Recover the group under these disk faults, with a log that has the slots up to `last`. */
 static int recover(uint64_t last, bool is_damaged, const struct tn__sim_disk_plan *plan,
                    struct tn_log_recovered *recovered)
 {
@@ -184,7 +184,7 @@ static void each_error_of_the_disk_ends_the_start_and_leaves_a_checkpoint(void *
         restart(TN_SIM_DISK_ANY);
         assert_int_equal(open_checkpoint(), NEW_SLOT);
     }
-    assert_int_equal(harmless, 2); /* opening and measuring the former file, to free it in pieces */
+    assert_int_equal(harmless, 2); /* open and stat of the old file, which is freed in pieces */
     end();
 }
 

@@ -1,5 +1,5 @@
-/* A directory of c710730 on the simulated disk: its conversion, a crash or an error at each
- * operation of it, and what is refused. */
+/* Conversion of a data directory of release c710730 on the simulated disk: with a crash or an error
+ * at each disk operation, and the directories that are refused. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -182,7 +182,7 @@ static bool is_unchanged(struct tn__sim_disk *disk, struct tn__sim_disk *before,
     return true;
 }
 
-/* c710730 refuses a directory if a whole copy of its node file has a later format. */
+/* Release c710730 refuses a directory if an intact copy of its node file has a later format. */
 static bool is_closed_to_former(struct tn__sim_disk *disk)
 {
     bool is_closed = false;

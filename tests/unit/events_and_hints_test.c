@@ -1,4 +1,5 @@
-/* What the console gets from a member: the rings of events, and hints of other members. */
+/* The data that a member gives to the web console: its ring buffers of events, and hints from other
+ * members. */
 #define _GNU_SOURCE
 #include <setjmp.h>
 #include <stdarg.h>
@@ -120,7 +121,7 @@ static void a_hint_counts_for_its_tenure_and_for_a_while(void **state)
     uint8_t note[NOTE_BYTES];
     write_holder(note);
     struct tn_lease_view view = {.name = "a", .name_bytes = 1, .node = 2, .token = 9};
-    assert_null(tn__hints_ask_holder(api, &view, 1)); /* below the level it sends nothing */
+    assert_null(tn__hints_ask_holder(api, &view, 1)); /* below the feature level it sends nothing */
     assert_true(tn__hints_take(api, 2, (struct tn__span){note, sizeof(note)}, 1));
     const struct tn__hint *hint = tn__hints_ask_holder(api, &view, TN_HINT_KEPT_NS);
     assert_non_null(hint);

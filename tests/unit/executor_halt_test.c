@@ -1,4 +1,4 @@
-/* The executor halts before what a later version has made, and before nothing else. */
+/* The executor halts at an entry from a later version, and at no other entry. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -16,8 +16,8 @@ struct item {
     uint32_t count;
 };
 
-static int result_given; /* by the machine */
-static uint32_t reads;   /* answered */
+static int result_given; /* what execute() returns */
+static uint32_t reads;   /* number of answered reads */
 
 static int execute(void *data, const struct tn_execution *execution)
 {
@@ -109,7 +109,8 @@ static void commit(struct tn__executor *executor, uint64_t slot, const struct it
     tn__block_release(tn__block_of(entry.value.handle));
 }
 
-/* Commit a value of `level`, the item, and one more value. Returns the halt. */
+/* Commit a value of `level`, the item, and one more value. Returns why the executor halted, if it
+ * did. */
 static enum tn_halt halt_at(struct item item, uint8_t level, int result)
 {
     struct tn__block held;
@@ -127,7 +128,7 @@ static enum tn_halt halt_at(struct item item, uint8_t level, int result)
     tn__executor_status(executor, &status);
     bool halts = status.halt != TN_HALT_NONE;
     assert_int_equal(tn__executor_tells(executor), halts);
-    result_given = TN_EXECUTED; /* the halt is for good */
+    result_given = TN_EXECUTED; /* the halt is permanent */
     assert_true(tn__executor_read(executor, 1, &reads));
     assert_int_equal(tn__executor_run(executor, TN_SECOND, 9), TN_TIME_NEVER);
     assert_int_equal(tn__executor_executed(executor), halts ? 1 : 3);

@@ -1,4 +1,4 @@
-/* The executor's queue of reads, beside a machine that stands still. */
+/* The executor's queue of reads while a state machine is stalled. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -53,7 +53,7 @@ static void passed(void *context, void *caller, bool is_read)
     passed_count++;
 }
 
-/* The caller of a read is its slot. */
+/* The `caller` of each read points to its slot number. */
 static void answered(void *context, void *caller, uint64_t slot, enum tn__log_answer answer,
                      const void *result, size_t result_bytes)
 {

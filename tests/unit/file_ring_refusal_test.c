@@ -1,5 +1,6 @@
-/* The ring when the kernel refuses io_uring_enter(2). A seccomp filter refuses the call on one
- * thread, so liburing and the kernel are the real ones, and other threads use the ring as usual. */
+/* The io_uring writer when the kernel refuses io_uring_enter(2). A seccomp filter refuses the call
+ * on one thread, so liburing and the kernel are the real ones, and other threads use the ring as
+ * usual. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -128,7 +129,7 @@ static void a_refused_write_never_reaches_the_file(void **state)
     }
 }
 
-/* A limit of the file's size cuts the write, and is lifted before the rest follows. */
+/* A file size limit makes the write short, and is lifted before the rest is submitted. */
 static void the_refused_rest_of_a_short_write_is_written(void **state)
 {
     (void)state;
@@ -161,7 +162,7 @@ static void *drain_later(void *argument)
     return read(*(const int *)argument, bytes, sizeof(bytes)) == BLOCK ? argument : NULL;
 }
 
-/* A write into a full pipe stays under way until another thread reads. */
+/* A write to a full pipe stays in flight until another thread reads. */
 static void a_refused_wait_lasts_until_the_write_has_ended(void **state)
 {
     (void)state;

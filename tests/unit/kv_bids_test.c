@@ -1,11 +1,12 @@
-/* The searches of locks and elections: what they find, and what they cost with many waiters. */
+/* The range queries that locks and elections use: their results, and their cost with many
+ * waiters. */
 #include "support/ending_asserts.h"
 
 #include "kv_stage.h"
 
 #include <stdio.h>
 
-/* Five searches, in trees of up to four levels. */
+/* Work units for five searches in trees of up to four levels. */
 #define SEARCH_LOOKS 32U
 
 #define KEY_BYTES 40U
@@ -17,7 +18,8 @@ static const char *key_of(const char *name, int64_t lease, char key[KEY_BYTES])
     return key;
 }
 
-/* `before` 0: the oldest key. Else the last one that was created before that revision. */
+/* A query for the oldest key if `before` is 0, or else for the last key created before that
+ * revision. */
 static struct tn__etcd_range_request search_of(int64_t before)
 {
     return (struct tn__etcd_range_request){
@@ -40,7 +42,7 @@ static void through_a_checkpoint(struct stage *stage)
     buffer_free(&checkpoint.bytes);
 }
 
-/* Are all keys younger than the revision? */
+/* Whether all keys were created after this revision. */
 static bool are_younger(struct stage *stage, int64_t revision)
 {
     struct tn__etcd_compare compare = {.result = TN_ETCD_GREATER,
@@ -57,13 +59,14 @@ static bool are_younger(struct stage *stage, int64_t revision)
 
 /* ---- The cost -------------------------------------------------------------------------------- */
 
-/* Waiter i creates its key at revision i + 2. The keys have another order. */
+/* Waiter i creates its key at revision i + 2. The lease ids make the keys sort in another order. */
 static int64_t lease_of(int64_t waiter)
 {
     return (waiter + 1) * 7919 % 1000003 * (waiter % 5 == 0 ? -1 : 1);
 }
 
-/* Bid as etcd's client library does: put the key, and get the holder in the same transaction. */
+/* Request the lock as etcd's client library does: put the key and get the holder in one
+ * transaction. */
 static void bid(struct stage *stage, int64_t waiter)
 {
     char key[KEY_BYTES];
@@ -82,7 +85,7 @@ static void bid(struct stage *stage, int64_t waiter)
     tn__arena_clear(&stage->arena);
 }
 
-/* `expected` -1: there is none. Returns the looks. */
+/* Check which waiter the query finds; `expected` -1: none. Returns the cost in work units. */
 static uint64_t expect_waiter(struct stage *stage, int64_t before, int64_t expected)
 {
     struct tn__etcd_range_request request = search_of(before);
@@ -134,9 +137,10 @@ static void test_a_search_costs_little_however_many_wait(void **state)
     }
 }
 
-/* ---- Against a look at each key -------------------------------------------------------------- */
+/* ---- Compared with a full scan --------------------------------------------------------------- */
 
-/* Strays: keys of an inner name, with another lease or none, or two of one transaction. */
+/* `has_strays` adds irregular keys: those of a nested lock name, those with another lease or none,
+ * and two from one transaction. */
 static void change(struct stage *stage, uint64_t *random, uint64_t leases_count, bool has_strays)
 {
     static const char *const names[] = {"a/", "a/", "a/", "b/", "a0/", "/", "a/a/", "a/0"};
@@ -163,7 +167,8 @@ static void change(struct stage *stage, uint64_t *random, uint64_t leases_count,
     }
 }
 
-/* The index does not answer a request with min_create_revision, and each key passes 1. */
+/* min_create_revision 1 forces a full scan without changing the result: the index cannot serve that
+ * filter, and every key passes it. */
 static void compare_with_a_walk(struct stage *stage, uint64_t *random, int64_t compacted)
 {
     int64_t present = revision_of(stage);

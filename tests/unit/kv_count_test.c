@@ -1,4 +1,4 @@
-/* Ranges in a large store: what they find, and what they cost in looks at nodes and versions. */
+/* Ranges in a large store: their results, and their cost in visited tree nodes and versions. */
 #include "support/ending_asserts.h"
 
 #include "kv_stage.h"
@@ -8,7 +8,7 @@
 #define KEYS 100000U
 #define PAGE 10
 
-/* Seeks in a tree of three levels, and a few keys. */
+/* Work units for the seeks in a tree of three levels, plus a few keys. */
 #define FEW_LOOKS 50U
 
 struct name {
@@ -89,12 +89,12 @@ static void test_a_read_costs_what_it_finds(void **state)
     expect(&stage, RANGE(.limit = PAGE, .keys_only = true), KEYS, "k000000", FEW_LOOKS);
     expect(&stage, RANGE(.limit = PAGE, .min_mod_revision = 2), KEYS, "k000000", FEW_LOOKS);
     expect(&stage, RANGE(.limit = PAGE, .sort_order = TN_ETCD_SORT_DESCEND), KEYS, "k099999",
-           2 * FEW_LOOKS); /* with the sorting of the page */
+           2 * FEW_LOOKS); /* including the sort of the page */
     expect(&stage, RANGE(.count_only = true), KEYS, NULL, FEW_LOOKS);
     expect(&stage, RANGE(.count_only = true, .sort_target = TN_ETCD_SORT_MOD), KEYS, NULL,
            FEW_LOOKS);
 
-    /* New values, and changes outside of the range, cost an older revision nothing. */
+    /* Later updates, and changes outside the range, add no cost to a read of an older revision. */
     int64_t old = revision_of(&stage);
     fill(&stage, 1000, 6000);
     for (uint32_t i = 0; i < 500; i++) {
@@ -103,7 +103,7 @@ static void test_a_read_costs_what_it_finds(void **state)
     }
     expect(&stage, RANGE(.limit = PAGE, .revision = old), KEYS, "k000000", FEW_LOOKS);
 
-    /* A key that was deleted since costs its path and two versions. */
+    /* A key that was deleted since that revision costs its tree path and two versions. */
     for (uint32_t i = 0; i < 100; i++) {
         assert_int_equal(delete_range(&stage, name_of(i * 1000).text, ""), 1);
     }
@@ -139,7 +139,7 @@ struct play {
     struct stage stage;
     uint64_t random;
     uint32_t round;
-    uint32_t compacted; /* a round */
+    uint32_t compacted; /* the round up to which history is compacted */
     int64_t revisions[ROUNDS];
     bool exists[ROUNDS][NUMBERS];
 };
@@ -149,7 +149,7 @@ static uint32_t below(struct play *play, uint32_t bound)
     return (uint32_t)tn__random_below(&play->random, bound);
 }
 
-/* The end of a few keys or of many. */
+/* A random end for a range that starts at `first`. The range may be short or long. */
 static uint32_t any_end(struct play *play, uint32_t first)
 {
     uint32_t end = first + 1 + below(play, 1U << below(play, 14));

@@ -1,4 +1,5 @@
-/* Long commands: whenever the lock is released, readers run. They find a whole revision. */
+/* Long commands release the store's lock between steps. Readers run at each release, and must see a
+ * complete revision. */
 #include "support/ending_asserts.h"
 
 #include "kv_stage.h"
@@ -13,16 +14,16 @@
 #define MISSING (-1)
 
 struct play {
-    struct stage stage; /* first, so that a pointer to it is one to the play */
+    struct stage stage; /* must be first: a pointer to it is cast to struct play */
     uint64_t random;
     char names[KEYS + 1][8];
-    int64_t revision;        /* before the command */
-    uint32_t view;           /* of that revision */
+    int64_t revision;        /* the revision before the command */
+    uint32_t view;           /* view_of() at that revision */
     int64_t leases[2][KEYS]; /* the model: the lease of each key before the command, and after it */
     uint32_t pauses_count;
-    int64_t blocks;          /* when the lock was released last */
-    uint64_t looks;          /* the same */
-    uint64_t step_looks_max; /* between two releases */
+    int64_t blocks;          /* allocated blocks at the last release of the lock */
+    uint64_t looks;          /* work units at the last release of the lock */
+    uint64_t step_looks_max; /* the most work units between two releases */
 };
 
 static uint32_t below(struct play *play, uint32_t bound)
@@ -82,7 +83,8 @@ static void check_keys(struct play *play, const int64_t *leases, struct tn__aren
     }
 }
 
-/* A checksum of the status, the hash and a copy. A new watcher has nothing to get. */
+/* A checksum of the store's status, hash and a copy. Also checks that a new watcher gets no
+ * event. */
 static uint32_t view_of(struct stage *stage, struct tn__arena *arena)
 {
     struct tn__kv_status status = status_of(stage);
@@ -151,13 +153,13 @@ static void put_any(struct play *play, uint32_t number)
     put_leased(&play->stage, play->names[number], "value", play->leases[1][number]);
 }
 
-/* From here on readers run, until the caller ends that. */
+/* From now on readers run at each release of the lock, until the caller clears stage.released. */
 static void begin_command(struct play *play)
 {
     memcpy(play->leases[0], play->leases[1], sizeof(play->leases[0]));
     play->revision = revision_of(&play->stage);
     play->view = view_of(&play->stage, &play->stage.arena);
-    play->stage.now += 200 * TN_SECOND; /* all leases are due */
+    play->stage.now += 200 * TN_SECOND; /* all leases have expired */
     play->stage.released = read_all;
 }
 
@@ -174,7 +176,7 @@ static void revoke_any(struct play *play)
     grant(&play->stage, request.id, 100);
 }
 
-/* Move keys to other leases, delete the keys behind them, and sort what is left. */
+/* Move keys to other leases, delete the keys after them, and read the rest sorted. */
 static void run_any_txn(struct play *play)
 {
     struct tn__etcd_put_request puts[40];
@@ -242,7 +244,8 @@ static void test_readers_find_the_state_before_a_command_until_it_is_whole(void 
 
 /* ---- The length of steps --------------------------------------------------------------------- */
 
-/* A deletion takes a block, and the sweep frees one. */
+/* Each deletion allocates one block and the sweep frees one, so blocks also measure a step's
+ * work. */
 static void measure_step(struct stage *stage)
 {
     struct play *play = (struct play *)stage;
@@ -285,7 +288,7 @@ static void test_commands_hold_the_lock_for_one_step(void **state)
     assert_int_equal(stage_run(stage, TN_KV_TXN, &txn, &response), NONE);
     assert_true(play->pauses_count > KEYS / TN_KV_STEP_LOOKS);
 
-    /* A long range is read without the lock. A page needs no pause. */
+    /* A long range is read without the lock. A small page is read in one step. */
     struct tn__etcd_range_request all = {.key = text("k"), .range_end = text("l"), .limit = 5};
     struct tn__etcd_request_op op = {TN_ETCD_OP_RANGE, .request_range = &all};
     txn = (struct tn__etcd_txn_request){.success = {&op, 1}};

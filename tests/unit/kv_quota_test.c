@@ -1,4 +1,4 @@
-/* The size of the store that fits into a limit of memory, and the bound when memory is short. */
+/* The store quota that fits into a memory limit, and how it is lowered when memory is short. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,7 +10,7 @@
 
 #define MIB (1ULL << 20)
 
-/* Returns the size that the store may have afterwards, in MiB like the arguments. */
+/* Returns the quota after this measurement. The result, `size` and `used` are in MiB. */
 static uint64_t after(struct tn__kv_quota *quota, uint64_t size, uint64_t keys, uint64_t used)
 {
     const struct tn__kv_status status = {.bytes = size * MIB, .keys_count = keys};
@@ -35,8 +35,8 @@ static void short_memory_stops_the_store_at_its_size(void **state)
     assert_int_equal(after(&quota, 700, 0, 872), 5000);
     assert_int_equal(after(&quota, 701, 0, 873), 701);
     assert_int_equal(after(&quota, 720, 0, 890), 701);
-    assert_int_equal(after(&quota, 0, 0, 890), 701);   /* emptied, and the allocator keeps all */
-    assert_int_equal(after(&quota, 500, 0, 910), 500); /* smaller keys take more */
+    assert_int_equal(after(&quota, 0, 0, 890), 701);   /* emptied; the allocator keeps the memory */
+    assert_int_equal(after(&quota, 500, 0, 910), 500); /* smaller keys need more memory */
     assert_int_equal(after(&quota, 10, 0, 990), 300);  /* the safe size */
     assert_int_equal(after(&quota, 10, 0, 200), 5000);
 }

@@ -1,5 +1,5 @@
-/* The store as etcd's database file: written, read, and imported through the log. etcd itself
- * judges the files in tests/cluster/snapshot.test.py. */
+/* The store as etcd's bbolt database file: writing, reading, and importing it through the log.
+ * tests/cluster/snapshot.test.py checks the files with the real etcd. */
 #include "support/ending_asserts.h"
 
 #include "kv_stage.h"
@@ -108,7 +108,7 @@ static void administer(struct stage *stage, enum tn__kv_command command, const v
     assert_int_equal(stage_run(stage, command, request, &response), NONE);
 }
 
-/* root, and ann, who may read "a". */
+/* Add the users root and ann, let ann read "a", and enable authentication. */
 static void protect(struct stage *stage)
 {
     struct tn__etcd_permission permission = {.key = text("a")};
@@ -241,7 +241,7 @@ static struct tn__buffer made_by(void (*add)(struct tn__bolt_writer *writer, uin
     return file;
 }
 
-/* Each fills a leaf, and four of them a branch. */
+/* Each key fills a leaf page, and four keys fill a branch page. */
 static void add_long_keys(struct tn__bolt_writer *writer, uint32_t count)
 {
     uint8_t key[1000] = {0};
@@ -334,8 +334,8 @@ static void add_message(struct tn__bolt_writer *writer, struct tn__span key,
                              tn__bolt_add(writer, key, tn__protobuf_size(type, message)));
 }
 
-/* A compaction that has only begun, a key whose lease is missing, the record of a raised revision,
- * a role that does not exist, and two permissions for one key. */
+/* Unusual contents: an unfinished compaction, a key whose lease is missing, the record of a bumped
+ * revision, a role that does not exist, and two permissions for one key. */
 static void add_oddities(struct tn__bolt_writer *writer, uint32_t compacted)
 {
     uint8_t bytes[TN_BUCKET_REVISION_BYTES_MAX];
@@ -400,7 +400,7 @@ static void test_the_oddities_of_etcd_give_a_sound_state(void **state)
 
 /* ---- Imports --------------------------------------------------------------------------------- */
 
-/* In parts, with a checkpoint before the last one. Part `lost` is not sent. */
+/* Import the file in parts, with a checkpoint before the last part. Part `lost` is not sent. */
 static enum tn__etcd_error import(struct stage *stage, const struct tn__buffer *file, uint32_t lost,
                                   const char *marker)
 {
@@ -449,7 +449,7 @@ static void test_an_import_replaces_only_an_empty_or_marked_store_and_only_whole
                                   &(struct tn__kv_import){0}, &response),
                      TN_ETCD_ERROR_PERMISSION_DENIED);
     assert_int_equal(import(&to, &empty, UINT32_MAX, "source"), NONE);
-    assert_int_equal(revision_of(&to), revision_of(&from)); /* it never falls */
+    assert_int_equal(revision_of(&to), revision_of(&from)); /* the revision never falls */
     assert_int_equal(import(&to, &file, UINT32_MAX, ""), NONE);
     assert_int_equal(seen_in(&to), seen_in(&from));
     assert_protected(&to);
@@ -482,7 +482,7 @@ static void test_watchers_follow_the_imported_state(void **state)
     };
     struct tn__etcd_header_response response;
     assert_int_equal(stage_run(&to, TN_KV_IMPORT, &request, &response), NONE);
-    assert_true(to.steps > 2); /* each page is progress */
+    assert_true(to.steps > 2); /* each page counts as progress */
     assert_int_equal(tn__kv_cursor_look(to.kv, &news), TN_KV_CURSOR_JUMPED);
     tn__kv_cursor_end(to.kv);
     buffer_free(&file);
@@ -493,13 +493,13 @@ static void test_watchers_follow_the_imported_state(void **state)
 #define MANY_LEASES 10000
 
 struct churn {
-    struct stage stage; /* the first member */
+    struct stage stage; /* must be the first field */
     uint64_t random;    /* 0: nothing changes */
-    uint64_t looks;     /* at the last release of the lock */
+    uint64_t looks;     /* work units at the last release of the lock */
     uint32_t steps_count;
 };
 
-/* Between two steps leases end, begin anew with another TTL, and are renewed. */
+/* Between two steps, leases are revoked, granted again with another TTL, and renewed. */
 static void churn_leases(struct stage *stage)
 {
     struct churn *churn = (struct churn *)stage;
@@ -549,7 +549,7 @@ static uint32_t save_many_leases(bool is_checkpoint, uint64_t random)
     return sum;
 }
 
-/* The checksums pin the formats, with the order of the ids. */
+/* The checksums fix the file formats, including the order of the lease ids. */
 static void test_many_leases_are_saved_in_steps_as_they_were_at_the_beginning(void **state)
 {
     (void)state;

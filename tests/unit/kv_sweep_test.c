@@ -1,4 +1,4 @@
-/* What a compaction frees, when it does, and that nothing a client sees depends on that. */
+/* What a compaction frees and when. Nothing that a client sees may depend on that. */
 #include "support/ending_asserts.h"
 
 #include "kv_stage.h"
@@ -29,7 +29,7 @@ static void delete_and_compact(struct stage *stage)
     assert_int_equal(compact(stage, revision_of(stage)), NONE);
 }
 
-/* Without values, a deletion is as large as what it deletes. */
+/* The values are empty, so a tombstone is as large as the version that it deletes. */
 static void test_a_compaction_at_a_deletion_empties_the_store(void **state)
 {
     (void)state;
@@ -99,7 +99,7 @@ static void test_there_is_room_as_soon_as_the_compaction_is_answered(void **stat
     stage_close(&stage);
 }
 
-/* The quota counts what a sweep would leave. But the memory is still in use. */
+/* The quota ignores compacted history that is not freed yet, but the memory check counts it. */
 static void test_history_that_only_a_pin_keeps_takes_no_room(void **state)
 {
     (void)state;
@@ -129,7 +129,7 @@ static void test_history_that_only_a_pin_keeps_takes_no_room(void **state)
     stage_close(&swept);
 }
 
-/* As at a start, when the log is executed and no thread sweeps. */
+/* As during the replay of the log at startup, when no thread frees compacted history. */
 static void test_commands_alone_keep_compacted_history_small(void **state)
 {
     (void)state;

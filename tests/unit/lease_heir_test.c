@@ -1,4 +1,5 @@
-/* H4 over real drivers: a name goes to an heir while other nodes ask for it. */
+/* Lease hand-over (H4) with the real drivers: the owner (*giver*) passes a lease to a chosen node
+ * (*heir*) while other nodes request it. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -16,7 +17,8 @@
 #define HEIR 0U
 #define GIVER 1U
 
-/* The third member is silent, as after a restart. `take_over` gets the heir's request. */
+/* The third member does not vote, as during its restart wait. `take_over` receives the heir's
+ * request. */
 static struct lease_world *given_away(struct tn_request *take_over)
 {
     static const struct tn_lease_table_options table = {.proposer_ns = D_P, .names_max = 64};
@@ -37,8 +39,9 @@ static struct lease_world *given_away(struct tn_request *take_over)
     return world;
 }
 
-/* The giver has a waiting client, so it asks for the name again. Its Prepare would raise its own
- * promise between the heir's Prepare and Accept, and the heir's vote would close the name. */
+/* The giver has a waiting client, so it requests the lease again. Its Prepare would raise its own
+ * promise between the heir's Prepare and Accept, and the lease that the heir has accepted would
+ * then block the name. */
 static void H4_the_giver_does_not_disturb_the_attempt_of_its_heir(void **state)
 {
     (void)state;
@@ -56,7 +59,8 @@ static void H4_the_giver_does_not_disturb_the_attempt_of_its_heir(void **state)
     }
 }
 
-/* The gift comes late, and the giver's Prepare crosses that of the heir with a higher ballot. */
+/* The hand-over message is late, and the giver's Prepare crosses the heir's with a higher
+ * ballot. */
 static void H4_an_heir_that_is_outbid_does_not_wait_for_the_lease_that_it_inherits(void **state)
 {
     (void)state;

@@ -1,4 +1,5 @@
-/* Q1 to Q4 over real drivers: members that use different lease times. */
+/* Members that use different lease times, with the real drivers (Q1 to Q4 of
+ * lease/lease_times.h). */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -14,7 +15,7 @@
 #define LONG (20 * TN_SECOND)
 #define NAME "billing"
 
-/* All ask for the short time, and node 0 uses the long one. */
+/* All nodes are configured with the short time, but node 0 uses the long one. */
 static int set_up(void **state)
 {
     static const struct tn_lease_table_options table = {.proposer_ns = SHORT, .names_max = 64};
@@ -74,7 +75,8 @@ static void Q2_restarted_acceptors_wait_for_the_time_of_the_owner(void **state)
         world_start(world, i);
     }
     assert_owned_only_after(world, deadline);
-    assert_true(world->nodes[2].disk.restart_wait_ns[0] < 2 * SHORT); /* it falls last */
+    /* The restart wait falls last. */
+    assert_true(world->nodes[2].disk.restart_wait_ns[0] < 2 * SHORT);
 }
 
 static void Q2_a_longer_lease_is_accepted_when_its_wait_is_durable(void **state)
@@ -96,7 +98,7 @@ static void Q2_a_longer_lease_is_accepted_when_its_wait_is_durable(void **state)
     assert_true(world_owns(world, 0, NAME));
 }
 
-/* Node 2 has accepted nothing, so only the report of node 1 tells it of the long lease. */
+/* Node 2 has accepted nothing, so it learns of the long lease only from the report of node 1. */
 static void Q3_the_next_change_of_voters_waits_for_the_longest_lease(void **state)
 {
     struct lease_world *world = *state;

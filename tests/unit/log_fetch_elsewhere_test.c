@@ -1,4 +1,4 @@
-/* C2: the only member that is known to have a slot can't send it. */
+/* Catch-up when the only member that is known to have a slot cannot send it (C2). */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -20,8 +20,8 @@ static bool lose_answers(struct log_cluster *cluster, uint32_t from, uint32_t to
     return from != LEADER || message->kind != TN_LOG_FETCHED;
 }
 
-/* Followers send nothing to each other unasked, so the laggard knows of the leader only. `down`: a
- * member that does not answer either; 0: none. */
+/* Followers send no unsolicited messages to each other, so the lagging member knows only the
+ * leader's progress. `down` is another member that does not answer, or 0. */
 static struct log_cluster *fall_behind(uint32_t count, uint32_t down)
 {
     const struct tn_log_options base = {.window_slots = 8, .retain_slots = 16};
@@ -61,7 +61,8 @@ static void C2_a_second_silent_member_does_not_hide_the_others(void **state)
     }
 }
 
-/* The laggard asks the leader, and hears before or after that it has left. */
+/* The lagging member fetches from the leader, and learns before or after that the leader has
+ * left. */
 static void C2_a_member_that_has_left_is_not_awaited_for_long(void **state)
 {
     (void)state;

@@ -1,4 +1,5 @@
-/* Limits of cgroups, in folders that have the files of Linux, and what the process uses. */
+/* Reading cgroup memory limits from folders that imitate Linux's files, and the memory that the
+ * process uses. */
 #define _GNU_SOURCE
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
-/* Members are admitted while the founders keep their list (replica/old_lists.h).
- * tests/explore/old_lists_search_test.c searches all executions. */
+/* New members join while the initial members keep their static member list (replica/old_lists.h).
+ * tests/explore/old_lists_search_test.c has the exhaustive search. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -13,7 +13,7 @@
 #include "base/crc32c.h"
 #include "replica/membership.h"
 
-/* The machines a, b ... The first `listed` of them run with the list of just these. */
+/* Machines a, b and so on. The first `listed` of them run with a list of exactly those machines. */
 struct model {
     struct tn__roster roster;
     struct tn__listed list;
@@ -46,7 +46,7 @@ static void found(struct model *model, uint32_t count)
     }
 }
 
-/* A node has just started, so it knows the lists of those members only that are connected. */
+/* The view of a node that has just started: it knows only the lists of connected members. */
 static struct tn__members_view view_of(struct model *model, tn_member_set away)
 {
     tn_member_set connected = tn__roster_members(&model->roster) & ~away;
@@ -94,7 +94,7 @@ static void G1_a_list_that_is_outvoted_already_holds_no_newcomer_back(void **sta
     (void)state;
     struct model model;
     found(&model, 5);
-    model.listed = model.list.count = 2; /* an operator has given it back */
+    model.listed = model.list.count = 2; /* an operator has configured the list again */
     const struct tn__members_view view = view_of(&model, 1);
     assert_int_equal(admit(&model, 0, &view), TN_OK);
 }

@@ -1,4 +1,4 @@
-/* Which waits a pause of the loop explains: base/pause.h. */
+/* Which delays are attributed to a pause of the event loop: see base/pause.h. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,4 +1,4 @@
-/* The table of the probes, cell by cell, and the watch over commits. */
+/* The decision table of the health probes, cell by cell, and the detection of stalled commits. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -17,7 +17,8 @@ static const uint32_t columns[] = {
 
 #define READS "serializable_read linearizable_read"
 
-/* `cells`: one for each of `columns`; 'x' fails. `checks`: those that fail. */
+/* `cells` has a character for each of `columns`; 'x' means that the probe fails. `checks` names the
+ * checks that fail. */
 static const struct {
     const char *state; /* as docs/api.md names it */
     const char *cells;

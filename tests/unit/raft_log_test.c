@@ -1,4 +1,5 @@
-/* Reading etcd's write-ahead log and .snap files. The tests of the takeover read those of etcd. */
+/* Reading etcd's WAL and .snap files that the test builds. The takeover tests read files from a
+ * real etcd. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -12,7 +13,7 @@ enum { ADD = 0, REMOVE = 1, UPDATE = 2, ADD_LEARNER = 3 };
 
 static struct raft_files files;
 static struct tn__raft_log found;
-static uint64_t term; /* of the next entry */
+static uint64_t term; /* term of the next entry */
 static uint64_t next; /* its index */
 
 static void add_entry(uint64_t type, struct tn__buffer *data)
@@ -56,7 +57,7 @@ static void add_change(uint64_t kind, uint64_t member, const char *json)
     add_entry(1, &change);
 }
 
-/* With voter 10 and learner 11. */
+/* Add a snapshot with voter 10 and learner 11. */
 static void add_snapshot(uint64_t index, const char *store)
 {
     struct tn__buffer about = {0};
@@ -70,7 +71,8 @@ static void add_snapshot(uint64_t index, const char *store)
     empty(&snapshot);
 }
 
-/* "first-last/term", with "!" if they are not harmless; then the members, a learner with "?". */
+/* Read the log and compare a summary with `wanted`. Each run of entries is "first-last/term", with
+ * "!" unless it is harmless. The members follow, a learner with "?". */
 static void expect(uint64_t above, const char *wanted)
 {
     char seen[400];

@@ -1,4 +1,5 @@
-/* G4: the ceiling after a restore or a recovery, by the known ceiling and the date. */
+/* The ballot ceiling after a restore or a recovery, as computed from the known ceiling and the date
+ * (G4). */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

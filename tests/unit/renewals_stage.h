@@ -1,5 +1,6 @@
-/* Several services on a scripted log: a story decides who leads, who executes, and which notes
- * arrive. The stage judges P1 of docs/renewals.md for the lease LEASE. */
+/* Test fixture with several services on a scripted log. Each test decides which member leads, how
+ * far each member executes, and which messages (*notes*) arrive. The fixture checks that the lease
+ * LEASE never expires early (P1 of docs/renewals.md). */
 #ifndef TN_UNIT_RENEWALS_STAGE_H
 #define TN_UNIT_RENEWALS_STAGE_H
 
@@ -16,28 +17,28 @@
 #define NOBODY MEMBERS
 
 enum { A, B, C, D, E, MEMBERS };
-enum link { OPEN, CUT, SLOW }; /* SLOW: its notes wait for deliver() */
+enum link { OPEN, CUT, SLOW }; /* SLOW: messages wait for deliver() */
 
 struct entry {
     struct tn__buffer command;
     uint64_t leader_version;
-    uint32_t leader; /* of a leader record, + 1 */
+    uint32_t leader; /* in a leader record: the leader's index + 1 */
     tn_member_set voters;
     uint32_t level;
-    struct tn__etcd_ask *ask; /* that waits for it at `proposer` */
+    struct tn__etcd_ask *ask; /* the request that waits for this entry at `proposer` */
     uint32_t proposer;
 };
 
 struct member {
-    struct stage stage; /* the first member */
+    struct stage stage; /* must be the first field */
     struct tn__service service;
     struct tn__standing standing;
     tn_member_set voters;
     uint64_t record;  /* the last leader record that it has executed */
     uint64_t upto;    /* it executes no later slot */
-    bool takes_steps; /* in the command behind `upto` */
+    bool takes_steps; /* it is busy with a long command in the slot after `upto` */
     bool is_up;
-    bool gains; /* its clock, by DRIFT_PPM */
+    bool gains; /* its clock runs fast by DRIFT_PPM */
     struct tn__etcd_ask *reads[4];
 };
 
@@ -56,9 +57,9 @@ static struct {
     struct entry proposed[8];
     uint32_t proposed_count;
     bool disks_hang; /* proposals are not committed */
-    uint32_t level;  /* of new entries */
+    uint32_t level;  /* feature level of new entries */
     uint32_t owner;
-    uint64_t owner_record; /* 0: it is not committed yet */
+    uint64_t owner_record; /* the owner's leader record; 0: not committed yet */
     enum link links[MEMBERS][MEMBERS];
     struct flight flights[4096];
     uint32_t flights_count;
@@ -279,7 +280,8 @@ static void end_reads(struct member *member, int error)
     }
 }
 
-/* The first note on such links arrives. False: there is none. */
+/* Deliver one message: the first on any OPEN link if `on_open_links`, otherwise the first from
+ * `from` to `to`. Returns false if there is none. */
 static bool deliver_one(uint32_t from, uint32_t to, bool on_open_links)
 {
     for (uint32_t i = 0; i < world.flights_count; i++) {
@@ -317,7 +319,7 @@ static bool step_member(struct member *member)
     return true;
 }
 
-/* Do all that takes no time. */
+/* Run everything that can happen without advancing the clock. */
 static void settle(void)
 {
     for (bool moves = true; moves;) {
@@ -406,7 +408,7 @@ static void change_voters(tn_member_set voters)
     settle();
 }
 
-/* It begins with an empty store, and executes the log up to `upto` with the next settle(). */
+/* Start the member with an empty store. The next settle() executes the log up to `upto`. */
 static void start_closed(uint32_t at, uint64_t upto)
 {
     struct member *member = &world.members[at];
@@ -458,7 +460,7 @@ static inline void restart(uint32_t at)
     settle();
 }
 
-/* A leads B and C, D and E learn, and LEASE is granted. */
+/* Set up voters A (the leader), B and C, and learners D and E. LEASE is granted. */
 static int begin_at_level(uint32_t level)
 {
     memset(&world, 0, sizeof(world));
@@ -498,13 +500,13 @@ static int end_stage(void **state)
 /* ---- Clients --------------------------------------------------------------------------------- */
 
 struct client {
-    struct tn__etcd_call call; /* the first member */
+    struct tn__etcd_call call; /* must be the first field */
     struct member *member;
-    int64_t next_lease; /* it asks for those from here to before `leases_end` */
+    int64_t next_lease; /* the client renews the ids from here to `leases_end` - 1 */
     int64_t leases_end;
     tn_time sent_at;
     uint32_t answers_count;
-    int64_t ttl; /* of the last answer */
+    int64_t ttl; /* TTL in the last response */
     const char *refusal;
 };
 
@@ -586,7 +588,7 @@ static void leave(struct client *client)
     settle();
 }
 
-/* It is acknowledged at once. */
+/* Renew the lease at this member, and expect a prompt acknowledgement. */
 static void renew(uint32_t at)
 {
     struct client client;
@@ -598,7 +600,8 @@ static void renew(uint32_t at)
     leave(&client);
 }
 
-/* P3: the lease ends soon after what was promised. The stage sees that it does not end before. */
+/* The lease must expire soon after its promised time (P3). The fixture checks that it does not
+ * expire earlier. */
 static void expect_end_in_time(void)
 {
     const tn_time late = TTL * TN_SECOND / 1000000 * DRIFT_PPM + TN_SECOND;
@@ -608,7 +611,7 @@ static void expect_end_in_time(void)
     }
 }
 
-/* Its time has begun anew. */
+/* The lease's TTL has restarted, so expect its expiry only within twice the TTL. */
 static inline void expect_end(void)
 {
     pass(2 * TTL);

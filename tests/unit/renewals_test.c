@@ -1,5 +1,5 @@
-/* Renewals in memory: a story for each clause of Y1 to Y9 (docs/renewals.md). Each has a patch
- * tests/faults/renewals-*.patch that takes its clause away. */
+/* Lease renewals that are held in memory: one test for each clause of the rules Y1 to Y9
+ * (docs/renewals.md). For each test, a patch tests/faults/renewals-*.patch removes its clause. */
 #include "renewals_stage.h"
 
 #include "base/feature_level.h"
@@ -10,7 +10,7 @@ static struct member *const a = &world.members[A];
 static struct member *const b = &world.members[B];
 static struct member *const c = &world.members[C];
 
-/* The leader has proposed the end, and the disks hang. */
+/* The leader proposes the lease's expiry while the disks hang. */
 static void propose_end(void)
 {
     world.disks_hang = true;
@@ -18,7 +18,7 @@ static void propose_end(void)
     assert_int_equal(world.proposed_count, 1);
 }
 
-/* Its proposer has given up on it, and it may still be committed. */
+/* The proposal of the expiry times out at its proposer, but may still be committed. */
 static struct entry lose_sight_of_end(void)
 {
     struct entry end = world.proposed[--world.proposed_count];
@@ -246,7 +246,7 @@ static void below_the_level_renewals_share_a_command(void **state)
     ask_for(&client, B, "lease/keepalive", LEASE, 100);
     assert_int_equal(client.answers_count, 100);
     leave(&client);
-    renew(B);                                      /* so soon again, it needs none */
+    renew(B);                                      /* within the grace time: no command */
     assert_int_equal(world.committed, before + 2); /* one registers the member's once-only id */
 }
 
@@ -453,15 +453,16 @@ static void Y6_a_touch_outlasts_the_result(void **state)
     struct client client;
     world.links[A][C] = CUT;
     send_renewal(&client, A);
-    deliver(B, A); /* its old age */
-    deliver(B, A); /* it holds */
+    deliver(B, A); /* B's old age of the lease */
+    deliver(B, A); /* B confirms the renewal */
     assert_int_equal(client.answers_count, 1);
     leave(&client);
     deliver(C, A);
     expect_end_in_time();
 }
 
-/* A executes its record and the grant before its service looks, and no voter is sure. */
+/* A executes its leader record and the grant before its service polls the group's status. No voter
+ * is sure of the lease ages. */
 static void Y6_a_grant_of_the_same_version_outlasts_the_result(void **state)
 {
     (void)state;
@@ -537,7 +538,7 @@ static void a_member_answers_when_it_is_sure_or_soon(void **state)
     stop(A);
     restart_b_and_open_it_late();
     pass(4);
-    assert_int_equal(b->service.member.opening, TN_ETCD_OPENING_SURVEYS); /* for want of a leader */
+    assert_int_equal(b->service.member.opening, TN_ETCD_OPENING_SURVEYS); /* there is no leader */
     pass_ms(1100);
     assert_int_equal(b->service.member.opening, TN_ETCD_OPENING_OVER);
 }
@@ -568,7 +569,7 @@ static void Y8_only_a_leader_answers(void **state)
     lead(C);
     link_both(A, C, CUT);
     world.links[A][B] = OPEN;
-    deliver(B, A); /* the question of B, for A as the leader */
+    deliver(B, A); /* B's lease age query, sent to A as the leader */
     assert_false(tn__service_is_sure(&b->service));
 }
 

@@ -1,4 +1,4 @@
-/* Renewals that wait, for a long command or for a leader: Y10 and Y11 of docs/renewals.md. */
+/* Lease renewals that wait for a long command or for a leader: Y10 and Y11 of docs/renewals.md. */
 #include "renewals_stage.h"
 
 #include "base/feature_level.h"
@@ -38,7 +38,7 @@ static void a_renewal_waits_for_the_next_leader_but_not_for_ever(void **state)
     leave(&client);
 }
 
-/* The voters take steps in one command, each until end_long_command(). */
+/* Each voter executes a long command in steps, until end_long_command() is called for it. */
 static void begin_long_command(void)
 {
     for (uint32_t i = A; i <= C; i++) {
@@ -95,7 +95,7 @@ static void Y11_a_renewal_does_not_wait_for_a_leader_that_is_stuck(void **state)
     leave(&client);
 }
 
-/* Its own deadline has passed, and it comes again half a second later. */
+/* The client's own deadline has passed, and it retries half a second later. */
 static void Y10_a_client_has_time_to_come_again_after_a_long_command(void **state)
 {
     (void)state;

@@ -1,4 +1,4 @@
-/* When the service opens the store, and what it does at a member that can't serve. */
+/* When the service opens the store, and how it behaves at a member that cannot serve clients. */
 #include "service_stage.h"
 
 #include <stdio.h>
@@ -14,10 +14,10 @@ static void a_member_without_a_state_of_its_own_answers_nothing(void **state)
 {
     (void)state;
     const struct tn__service_facts lacking[] = {
-        {.has_joined = false},                               /* it is new, or was emptied */
-        {.has_joined = true},                                /* a founder that has got nothing */
-        {.executed = 9, .committed = 9},                     /* a part of its first copy */
-        {.executed = 8, .committed = 9, .has_joined = true}, /* it reads its log */
+        {.has_joined = false},                               /* new or wiped */
+        {.has_joined = true},                                /* an initial member without data */
+        {.executed = 9, .committed = 9},                     /* during its first catch-up */
+        {.executed = 8, .committed = 9, .has_joined = true}, /* replaying its log */
         {.executed = 9, .committed = 9, .has_joined = true, .needs_checkpoint = true},
     };
     struct client client;
@@ -106,7 +106,7 @@ static void a_member_that_falls_behind_ends_the_calls_that_follow_the_store(void
     call(&plain, "watch", &watch_k);
     begin_waiting(&waiter, false);
     world.facts.ahead = 1000;
-    for (uint32_t i = 0; i < 20; i++) { /* it is slow, but it goes on */
+    for (uint32_t i = 0; i < 20; i++) { /* slow, but making progress */
         world.facts.committed = ++world.facts.executed;
         pass(4 * TN_SECOND);
         assert_false(is_sent_away());
@@ -196,7 +196,7 @@ static void a_tick_goes_through_many_calls_in_steps(void **state)
     world.has_halted = true;
     pass(TN_SECOND);
     assert_true(clients[100].refusal != NULL && clients[99].refusal == NULL);
-    leave(&clients[99]); /* the next one of the tick */
+    leave(&clients[99]); /* the call that the timer would examine next */
     pass(1);
     for (size_t i = 0; i < 1100; i++) {
         if (i != 99) {
@@ -253,8 +253,8 @@ static void a_deletion_that_takes_its_steps_sends_no_client_away(void **state)
     expect_refusal(&client, TN_ETCD_ERROR_NO_LEADER);
 }
 
-/* A committed slot is not executed. Each attempt ends with `error` when its time is over, or when
- * it is cancelled. Returns how many have. */
+/* Keep a committed slot unexecuted. Each attempt ends with `error` when it times out or is
+ * cancelled. Returns the number of ended attempts. */
 static uint32_t lack_slot(uint32_t seconds, bool takes_steps, int error)
 {
     uint32_t attempts_count = 0;
@@ -296,7 +296,7 @@ static void a_write_waits_for_a_long_command_without_filling_the_log(void **stat
     (void)state;
     struct client client;
     call_put(&client);
-    end_attempt(TN_OK); /* it has an id */
+    end_attempt(TN_OK); /* registers the once-only id */
     assert_in_range(lack_slot(50, true, TN_ERROR_UNKNOWN), 1, 2);
     assert_null(client.refusal);
     commit();
@@ -337,7 +337,7 @@ static void a_renewal_in_the_log_waits_and_is_repeated(void **state)
     leave(&client);
 }
 
-/* Each command is executed within a second, so the write does not wait for one of them. */
+/* Each command takes less than a second, so none of them extends the write's timeout. */
 static void steps_of_short_commands_prolong_no_wait(void **state)
 {
     (void)state;

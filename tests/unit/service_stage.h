@@ -1,5 +1,6 @@
-/* The service with a scripted host, and without a node: the test decides the outcome of each
- * attempt, the leader, and the time. The clients speak structs. */
+/* Test fixture: the service with a scripted host and no node. The test decides the outcome of each
+ * proposal or read, the leader, and the time. The clients exchange structs, not encoded
+ * messages. */
 #ifndef TN_UNIT_SERVICE_STAGE_H
 #define TN_UNIT_SERVICE_STAGE_H
 
@@ -25,13 +26,13 @@ static struct {
     struct tn__service_facts facts;
     bool has_halted;
     bool is_wanted;
-    bool is_open; /* as the service has reported */
+    bool is_open; /* the service has reported the store as open */
     bool is_followed;
     bool is_busy;             /* a long command holds the store */
-    struct tn__etcd_ask *ask; /* the attempt under way; the stories have one at a time */
-    tn_time ends_at;          /* of that attempt */
+    struct tn__etcd_ask *ask; /* the pending proposal or read; the tests have one at a time */
+    tn_time ends_at;          /* its deadline */
     bool is_cancelled;
-    bool is_late;           /* the turn has no time left */
+    bool is_late;           /* the loop iteration has used up its time */
     uint64_t charged_count; /* units of work */
 } world;
 
@@ -156,7 +157,8 @@ static bool host_has_time(void *context)
     return !world.is_late;
 }
 
-/* Below the level of renewals in memory, which renewals_test.c has. */
+/* Reports feature level 1, where renewals go through the log. renewals_test.c covers the later
+ * level. */
 static void host_standing(void *context, struct tn__standing *standing)
 {
     (void)context;
@@ -187,7 +189,7 @@ static const struct tn__service_host host = {
     .has_time = host_has_time,
 };
 
-/* Let time pass, with all timers that are due. */
+/* Advance the clock, and fire all timers that become due. */
 static inline void pass(tn_time span)
 {
     tn_time end = world.stage.now + span;
@@ -216,7 +218,7 @@ static inline void tell_change(void)
     }
 }
 
-/* The group executes the command under way, after the registration that it may need. */
+/* Commit and execute the pending command, after registering a once-only id if it needs one. */
 static inline void commit(void)
 {
     assert_non_null(world.ask);
@@ -282,27 +284,27 @@ static inline int end(void **state)
 /* ---- Clients --------------------------------------------------------------------------------- */
 
 struct client {
-    struct tn__etcd_call call; /* the first member */
-    const void *message;       /* that the service has not read yet */
+    struct tn__etcd_call call; /* must be the first field */
+    const void *message;       /* a request that the service has not read yet */
     const void *(*make_message)(
-        struct client *client); /* further ones; it returns NULL behind the last one */
+        struct client *client); /* more requests; returns NULL after the last */
     uint32_t made_count;
     bool has_sent_all;
     uint32_t answers_count;
     struct tn__etcd_header header; /* of the last answer */
     uint32_t puts_count;           /* events of a watch */
     uint32_t deletes_count;
-    uint32_t prevs_count;     /* events with the pair before */
-    uint32_t fragments_count; /* these are no answers */
-    size_t part_bytes;        /* of a message that is not whole yet */
+    uint32_t prevs_count;     /* events with prev_kv */
+    uint32_t fragments_count; /* not counted in answers_count */
+    size_t part_bytes;        /* bytes of an incomplete message */
     size_t part_bytes_max;
     uint32_t cancels_count;
     bool lacks_room;
     uint32_t progress_count;
     const char *refusal;
     bool is_freed;
-    struct tn__buffer parts; /* of a long answer, as protobuf */
-    size_t stated_bytes;     /* its length, as a part has stated it */
+    struct tn__buffer parts; /* a long response so far, as protobuf */
+    size_t stated_bytes;     /* its announced length */
 };
 
 static struct client *client_of(struct tn__etcd_call *call)
@@ -344,7 +346,7 @@ static void form_write(struct tn__etcd_call *call, const struct tn__etcd_type *t
     struct client *client = client_of(call);
     assert_int_equal(client->part_bytes, 0);
     client->answers_count += 1;
-    client->header = **(struct tn__etcd_header *const *)message; /* each response begins so */
+    client->header = **(struct tn__etcd_header *const *)message; /* each response's first field */
     if (type == &tn__etcd_watch_response_type) {
         count_watched(client, message);
     }
@@ -411,7 +413,7 @@ static void form_refuse(struct tn__etcd_call *call, uint32_t code, const char *m
     call->answer = TN_ETCD_ANSWER_WRITTEN;
 }
 
-/* These clients have no queue and no share of memory: see take_turns(). */
+/* These clients have no run queue and no memory budget: see take_turns(). */
 static void form_ignore(struct tn__etcd_call *call)
 {
     (void)call;

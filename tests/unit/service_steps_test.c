@@ -1,11 +1,13 @@
-/* Long reads go in steps of bounded work, and see one revision: see service_stage.h. */
+/* Long reads run in steps of bounded work, and see a single revision. service_stage.h has the
+ * fixture. */
 #include "service_stage.h"
 
 #include <stdio.h>
 
 #define KEYS 6000U
 
-/* Of one turn: a list gathers and gives in it, and a search may end a little late. */
+/* Work units in one turn. A list both collects and returns items in it, and a search may slightly
+ * exceed its budget. */
 #define TURN_LOOKS_MAX 2100U
 
 static struct tn__span key_of(uint32_t number)
@@ -15,7 +17,7 @@ static struct tn__span key_of(uint32_t number)
     return text(name);
 }
 
-/* The later keys are the older ones. */
+/* Put the keys in descending order, so higher keys have lower revisions. */
 static void put_keys(int64_t lease)
 {
     for (uint32_t i = KEYS; i-- > 0;) {
@@ -29,7 +31,7 @@ static void end_turn(void)
     world.charged_count = 0;
 }
 
-/* The read of the latest state ends, and the call takes all its turns. Returns how many. */
+/* Complete the linearizable read, and run the call to its end. Returns the number of turns. */
 static uint32_t take_steps(struct client *client, void (*meanwhile)(uint32_t turn))
 {
     uint32_t turn = 0;
@@ -46,7 +48,7 @@ static void do_nothing(uint32_t turn)
     (void)turn;
 }
 
-/* Keys go at both ends, one comes, and all history is freed. */
+/* Delete a key at the start, update one at the end, add a new one, and free all history. */
 static void change_keys(uint32_t turn)
 {
     (void)delete_range(&world.stage, (const char *)key_of(turn).at, "");
@@ -127,7 +129,7 @@ static void a_long_chain_of_versions_is_walked_in_steps(void **state)
 
 /* ---- Answers of commands --------------------------------------------------------------------- */
 
-/* The command is executed, and its call waits for room. */
+/* Execute the command while backpressure blocks its response. */
 static void execute_without_room(struct client *client, const char *path, const void *request)
 {
     call(client, path, request);
@@ -211,7 +213,7 @@ static void a_short_answer_of_a_command_waits_for_room(void **state)
     leave(&client);
 }
 
-/* A client would repeat a command that has ended with "stopped". */
+/* A client would retry a command that has failed with "stopped", and so execute it twice. */
 static void no_error_denies_a_command_whose_answer_is_under_way(void **state)
 {
     (void)state;
@@ -344,7 +346,7 @@ static void reads_share_only_an_attempt_that_begins_after_them(void **state)
     }
 }
 
-/* Thousands of reads end together behind a long command. */
+/* Thousands of reads may complete together after a long command. */
 static void a_read_that_ends_in_a_full_turn_waits_for_its_own(void **state)
 {
     (void)state;

@@ -1,10 +1,11 @@
-/* Commands and the keeper of the service: see service_stage.h. */
+/* The service's handling of commands, and its timer for lease expiry and compaction (the *keeper*).
+ * service_stage.h has the fixture. */
 #include "service_stage.h"
 
 #include "base/feature_level.h"
 #include "kv/kv_import.h"
 
-/* A key with a lease of 2 s, from another member. */
+/* Put a key with a lease of 2 s, as if another member had proposed it. */
 static void put_mortal_key(void)
 {
     const struct tn__etcd_lease_grant_request request = {.id = 5, .ttl = 2};
@@ -108,7 +109,7 @@ static void a_command_whose_ids_are_evicted_again_and_again_is_refused(void **st
     expect_refusal(&client, TN_ETCD_ERROR_TOO_MANY_REQUESTS);
 }
 
-/* The stage has one attempt at a time. So the test counts the others that are under way. */
+/* The fixture supports one pending attempt, so the test only sets the count of the others. */
 static void a_command_waits_until_fewer_are_under_way_but_not_for_ever(void **state)
 {
     (void)state;
@@ -154,7 +155,7 @@ static void only_the_leader_ends_a_lease_and_never_early(void **state)
     assert_null(world.ask);
     world.leader = SELF;
     pass(TN_SECOND / 4);
-    end_attempt(TN_ERROR_UNKNOWN); /* the next look finds the lease again */
+    end_attempt(TN_ERROR_UNKNOWN); /* the next check finds the expired lease again */
     pass(TN_SECOND / 4);
     assert_int_equal(revision_of(&world.stage), 2);
     commit();

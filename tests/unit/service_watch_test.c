@@ -1,12 +1,12 @@
-/* Watchers and waiters of the service: who is woken, what a compaction cancels, and how much work
- * an event takes. */
+/* Watchers and lock waiters of the service: which are woken, which a compaction cancels, and how
+ * much work an event takes. */
 #include "service_stage.h"
 
 #include <stdio.h>
 
 #include "kv/kv_range.h"
 
-/* Entries of the index and changes that have been looked at. */
+/* The number of index entries and changes that have been examined. */
 static uint64_t work(void)
 {
     return world.service.feed.looks_count + world.service.feed.index.visits_count;
@@ -97,7 +97,7 @@ static void a_compaction_cancels_no_watcher_that_keeps_up(void **state)
     struct client busy;
     WATCH(&idle, .key = text("idle"));
     WATCH(&busy, .key = text("busy"), .prev_kv = true);
-    for (uint32_t count = 5; count <= 5000; count *= 1000) { /* then the cursor needs steps */
+    for (uint32_t count = 5; count <= 5000; count *= 1000) { /* 5,000 changes take several steps */
         busy.puts_count = busy.prevs_count = 0;
         put_often("busy", count);
         compact_all();
@@ -144,7 +144,7 @@ static void a_compaction_cancels_a_watcher_that_leaves_its_events(void **state)
     leave(&late);
 }
 
-/* The store is replaced by a copy of another one that has got so many puts of "k". */
+/* Replace the store by a checkpoint of another store that has had `puts_count` puts of "k". */
 static void load_other(uint32_t puts_count, int64_t compacted)
 {
     struct stage other;
@@ -173,7 +173,7 @@ static void a_checkpoint_cancels_only_if_it_lacks_changes(void **state)
     tell_change();
     take_turns(&busy);
     put_often("k", 3);
-    tell_change(); /* the watcher has places in the former state */
+    tell_change(); /* the watcher's positions refer to the old state */
     load_other(20, 7);
     take_turns(&busy);
     take_turns(&idle);
@@ -213,7 +213,7 @@ static void progress_waits_for_the_cursor_and_for_all_events(void **state)
     WATCH(&client, .key = text("k"));
     put_often("other", 3000);
     put_often("k", 1);
-    ask_progress(&client); /* before the service is told of the changes */
+    ask_progress(&client); /* before the service is notified of the changes */
     while (client.progress_count == 0) {
         tn__service_room(&client.call, world.stage.now);
     }
@@ -256,9 +256,9 @@ static void a_watcher_without_events_ends_with_its_permission(void **state)
 /* ---- Work ------------------------------------------------------------------------------------ */
 
 #define MANY 100000U
-#define LEVELS 24U /* of an index with so many entries, at most */
+#define LEVELS 24U /* the maximum depth of an index with MANY entries */
 
-/* Half of the watchers have a key of their own, the others all keys that begin with "all". */
+/* Half of the watchers watch a key of their own, the others the prefix "all". */
 static const void *make_watcher(struct client *client)
 {
     static struct tn__etcd_watch_create_request create;
@@ -271,7 +271,8 @@ static const void *make_watcher(struct client *client)
     return number < MANY ? &request : NULL;
 }
 
-/* No event takes more than a step of the feed and a turn of a stream. Returns all the work. */
+/* Check that no event does more than one step of the feed and one turn of a stream. Returns the
+ * total work. */
 static uint64_t run_in_steps(struct client *client)
 {
     uint64_t begun = work();
@@ -321,7 +322,7 @@ static void a_change_costs_only_the_watchers_that_it_concerns(void **state)
     assert_int_equal(client.puts_count, 1 + MANY / 2);
 
     put_often("all", 1);
-    tell_change(); /* the stream ends while the feed is among its watchers */
+    tell_change(); /* the stream ends while the feed iterates over its watchers */
     leave(&client);
     assert_true(world.service.watch_count.watchers > MANY - 1000);
     client.call.has_more = false;
@@ -398,7 +399,7 @@ static void a_long_revision_is_one_answer_that_is_made_in_steps(void **state)
             tn__service_room(&client->call, world.stage.now);
             assert_in_range(work() - before, 0, 2100);
             if (client->deletes_count > 0 && client->make_message == NULL) {
-                client->make_message = make_progress_request; /* it waits behind the answer */
+                client->make_message = make_progress_request; /* queued after the response */
                 tn__service_messages(&client->call, world.stage.now);
             }
         }
@@ -481,7 +482,7 @@ static void an_unlock_wakes_only_the_next_waiter(void **state)
     call(&observer, "election/observe", &(struct tn__etcd_leader_request){text("l")});
     end_attempt(TN_OK);
     take_turns(&observer);
-    put_often("l/2", 1); /* as a bid that is repeated */
+    put_often("l/2", 1); /* like a retried Lock call */
     put_often("other", 1);
     tell_change();
     assert_false(observer.call.has_more || waiters[1].call.has_more);
