@@ -1,4 +1,4 @@
-/* Members that are behind in a group: how they leave, and what the others keep for them. */
+/* Members that lag in a group: how they are removed, and which log the others keep for them. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -71,7 +71,7 @@ static bool votes_in_group(const struct story *story, uint32_t process, uint32_t
     return (tn__world_log_status(story->world, process, 0).voters >> place & 1U) != 0;
 }
 
-/* The last that d knows of group 0 is that it has no vote there. But it has got one since. */
+/* In the last configuration of group 0 that d knows, it is not a voter. It has become one since. */
 static void G6_a_configuration_from_before_its_vote_does_not_let_a_member_go(void **state)
 {
     (void)state;
@@ -90,7 +90,7 @@ static void G6_a_configuration_from_before_its_vote_does_not_let_a_member_go(voi
     story_pass(&story, 20 * TN_SECOND);
     are_logs_stuck = true;
     assert_int_equal(tn__world_start(story.world, d), TN_OK);
-    story_pass(&story, 5 * TN_SECOND); /* it hears how much a majority has stored */
+    story_pass(&story, 5 * TN_SECOND); /* it learns how much a majority has stored */
     are_leases_stuck = true;
     restart(&story, 3);
     story_pass(&story, 5 * TN_SECOND);
@@ -125,7 +125,7 @@ static void G6_a_learner_leaves_without_catching_up(void **state)
     story_end(&story);
 }
 
-/* Nothing is written any more when the copy is over. */
+/* The log must be truncated after a checkpoint transfer, even if no further write follows. */
 static void K2_the_log_that_was_held_for_a_copy_goes_by_itself(void **state)
 {
     (void)state;

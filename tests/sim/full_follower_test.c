@@ -1,4 +1,5 @@
-/* N6: a follower whose log machine has no room holds a call back, and does not refuse it. */
+/* Backpressure at a follower whose log machine is full: it delays a proposal, and does not refuse
+ * it (N6). */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -12,7 +13,7 @@
 
 static bool holds_answers;
 static uint32_t ended;
-static uint32_t succeeded; /* in the order of the proposals */
+static uint32_t succeeded; /* successes, which must come in proposal order */
 static uint64_t last_slot;
 
 static void sent(void *context, struct tn__world_frame *frame)

@@ -1,4 +1,5 @@
-/* Steps and their sentences, the verbs that the playground's buttons use, and its JSON. */
+/* The scenario player's steps and explanations, the commands that the playground's buttons use, and
+ * its JSON output. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -36,7 +37,8 @@ static void expect_steps(const char *story, const char *steps)
     struct tn__scenario_result result;
     tn__scenario_play(story, &result);
     assert_int_equal(result.errors_count, 0);
-    assert_string_equal(strchr(result.explained.bytes, '\n') + 1, steps); /* behind `cluster` */
+    /* Skip the step of `cluster`. */
+    assert_string_equal(strchr(result.explained.bytes, '\n') + 1, steps);
     tn__scenario_result_free(&result);
 }
 

@@ -1,4 +1,5 @@
-/* Who leads a group while disks hang or are slow (replica/stall.h), with whole nodes. */
+/* Leadership of a group while disks hang or are slow (replica/stall.h), with whole simulated
+ * nodes. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -15,8 +16,8 @@
 #define SEEDS 12U
 
 static uint64_t random_state;
-static tn_time write_ns[NODES_MAX];    /* a write takes so long, and up to a quarter more */
-static tn_time hangs_until[NODES_MAX]; /* no write ends before */
+static tn_time write_ns[NODES_MAX];    /* latency of a write, plus up to 25 % at random */
+static tn_time hangs_until[NODES_MAX]; /* no write completes before this time */
 
 static void on_frame(void *context, struct tn__world_frame *frame)
 {
@@ -68,8 +69,7 @@ static uint32_t begin(uint64_t seed, uint32_t count)
     return judged_leader();
 }
 
-/* A client of this process writes for so long. Returns how often the leader was another one, or
- * none, than a step before. */
+/* A client at this process writes for `span`. Returns how often the leader changed or was lost. */
 static uint32_t write_for(uint32_t process, tn_time span)
 {
     uint32_t changes = 0;
@@ -106,7 +106,7 @@ static void the_leader_hands_over_within_three_leases_to_a_disk_that_works(void 
         uint32_t next = judged_leader();
         assert_true(next != TN_WORLD_NONE && next != old && next != also);
         assert_commits(client);
-        assert_int_equal(write_for(client, 25 * LEASE), 0); /* nor when the disks are back */
+        assert_int_equal(write_for(client, 25 * LEASE), 0); /* no change when the disks recover */
         judged_run(2 * LEASE);
         assert_int_equal(committed_at(old), committed_at(next));
         judged_end(state);
@@ -123,7 +123,7 @@ static void one_write_is_enough_to_find_it(void **state)
     judged_end(state);
 }
 
-/* All three hang, or all but one. */
+/* The disks of all three members hang, or of all but one. */
 static void without_a_majority_that_works_it_goes_on_leading(void **state)
 {
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
