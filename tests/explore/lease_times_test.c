@@ -1,12 +1,14 @@
-/* All states of one acceptor whose proposers use any lease times (lease/lease_times.h).
+/* Exhaustive search of one acceptor whose proposers use different lease times
+ * (lease/lease_times.h).
  *
- * Two majorities share an acceptor. So leases exclude each other if each acceptor keeps
- *   inv.Q1  it refuses other owners for as long as an owner counts on its vote, also after restarts
- *   inv.Q3  the wait that it would report is at least that long
+ * Any two majorities share an acceptor. So leases exclude each other if each acceptor keeps:
+ *   inv.Q1  it refuses other owners for as long as an owner relies on its vote, also after restarts
+ *   inv.Q3  the restart wait that it would report is at least that long
  *
- * The real acceptor and the real restart wait run. Times are 1 to 3 ticks, without drift. At any
- * moment the node may use another time, crash and start with other options, or make a record. Two
- * records can be under way. Each may fail, and may have reached the disk all the same. */
+ * The search runs the real acceptor and the real restart wait. Times are 1 to 3 ticks, without
+ * drift. At any moment the node may switch to another time, crash and restart with other options,
+ * or start a write of its node file. Two writes can be in flight. Each may fail, and may still have
+ * reached the disk. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -20,7 +22,7 @@
 
 #define TICKS_MAX 3U
 #define NOW 100U
-#define FIRST_WRITE 2U /* the number of the older record under way; 1: any that has ended */
+#define FIRST_WRITE 2U /* number of the older write in flight; 1 stands for any finished one */
 
 enum field {
     LEAST,
@@ -29,22 +31,22 @@ enum field {
     UNTIL,
     WRITE,
     DISK,
-    OLDER, /* what the records under way say; 0: there is none */
+    OLDER, /* the waits in the two writes in flight; 0: no write */
     NEWER,
     SILENT,
     HOLDS,
-    COUNTED, /* by the owner */
+    COUNTED, /* how long the owner relies on the vote */
     FIELDS
 };
 #define STATES (1U << 2 * FIELDS)
 
 enum missing {
     NOTHING,
-    NAMED_TIME,    /* Q1: it holds for its own time */
-    DURABLE_FIRST, /* Q2: it accepts while the record is under way */
-    FALLS_LAST,    /* Q2: the wait falls at once */
-    FALL_COUNTS,   /* Q2: the longer wait counts as durable while a shorter one is written */
-    REPORTED_WAIT, /* Q3: it reports its own time */
+    NAMED_TIME,    /* Q1: the acceptor holds the lease for its own time */
+    DURABLE_FIRST, /* Q2: it accepts while the write is in flight */
+    FALLS_LAST,    /* Q2: it shortens the restart wait at once */
+    FALL_COUNTS,   /* Q2: it treats the longer wait as durable while it writes a shorter one */
+    REPORTED_WAIT, /* Q3: it reports its own lease time */
     NO_SHORTENING, /* Q4: a renewal ends before the lease that it renews */
 };
 
@@ -101,7 +103,7 @@ static void tick(struct search *search, struct state state)
     reach(search, &state);
 }
 
-/* An Accept names `named`. Its attempt has `left` ticks. */
+/* An Accept message states the lease time `named`. The proposer's attempt has `left` ticks left. */
 static void accept_lease(struct search *search, struct state state, uint32_t named, uint32_t left)
 {
     if (state.at[SILENT] != 0 || (left < state.at[COUNTED] && search->missing != NO_SHORTENING)) {

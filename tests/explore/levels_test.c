@@ -1,9 +1,9 @@
-/* All executions of the rules of replica/levels.h, with three members that restart, are upgraded
- * and go back at any moment. The third one may also join at any moment, with any program.
+/* Exhaustive search of the feature level rules (replica/levels.h). Three members restart, upgrade
+ * and downgrade at any moment. The third may also join at any moment, with either version.
  *
- * The rule objects are the real ones. Around them stand models: a connection outlasts its process
- * until the other side notices, messages are late or lost, and the cluster log decides a proposal
- * at any later time. Member 0 asks and proposes. */
+ * The rules are the real code. Their environment is modelled: a connection outlives its process
+ * until the other side notices, messages are delayed or lost, and the cluster log decides a
+ * proposal at any later time. Member 0 sends the queries of U2 and proposes the level. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -23,23 +23,23 @@ enum { MEMBERS = 3, OLD = 1, NEW = 2, SEEN_BITS = 22 };
 /* A rule that the search leaves out. */
 enum lack { LACKS_NONE, LACKS_QUESTION, LACKS_VOID, LACKS_WRITE, LACKS_FRAME_LEVEL };
 
-/* A question or an answer on its way. */
+/* A query or reply in flight: none, one for the current query, or one for an earlier query. */
 enum flight { NOTHING, PRESENT, FORMER };
 
 struct member {
     struct tn__levels levels;
     bool on_disk;              /* the node file has the new level */
-    bool holds;                /* it has stored something of the new level */
-    bool is_stale[MEMBERS];    /* the process of this connection has ended */
-    enum flight asked, answer; /* from member 0, and to it */
+    bool holds;                /* it has stored data of the new level */
+    bool is_stale[MEMBERS];    /* the peer of this connection has exited */
+    enum flight asked, answer; /* the query from member 0, and the reply to it */
 };
 
 struct cluster {
     struct member members[MEMBERS];
-    uint32_t version;      /* of the decided roster. 1: two members; 2: three */
-    uint32_t version_seen; /* by member 0 */
-    bool proposed[3];      /* by the version of the roster */
-    bool were_new[3];      /* all of its members have run the new program at one instant */
+    uint32_t version;      /* version of the decided roster. 1: two members; 2: three */
+    uint32_t version_seen; /* the version that member 0 knows */
+    bool proposed[3];      /* indexed by roster version */
+    bool were_new[3]; /* by version: all its members have run the new program at the same time */
     bool decided;
     bool is_early; /* inv.U2 is broken */
 };
@@ -61,7 +61,7 @@ struct coder {
     bool reads;
 };
 
-/* A number from `least` to `most`. */
+/* Encode or decode one number in the range from `least` to `most`. */
 static inline uint32_t code(struct coder *coder, uint32_t value, uint32_t least, uint32_t most)
 {
     uint64_t choices = most - least + 1;
@@ -81,7 +81,7 @@ static void code_member(struct coder *coder, struct member *member, uint32_t sel
 {
     struct tn__levels *levels = &member->levels;
     uint32_t steps = levels->known + levels->decided + levels->stored + levels->used - 4;
-    CODE(steps, 0, 4); /* they rise in this order */
+    CODE(steps, 0, 4); /* the four levels rise in the order below */
     levels->known = steps >= 1 ? NEW : OLD;
     levels->decided = steps >= 2 ? NEW : OLD;
     levels->stored = steps >= 3 ? NEW : OLD;
@@ -124,7 +124,7 @@ static void code_cluster(struct coder *coder, struct cluster *cluster)
 
 /* ---- The search ------------------------------------------------------------------------------ */
 
-/* The present question counts no more, or has got a new number. */
+/* The current query is void or has a new number, so messages in flight become stale. */
 static void outdate_question(struct cluster *cluster)
 {
     for (uint32_t i = 1; i < MEMBERS; i++) {
@@ -208,7 +208,7 @@ static struct cluster restart(struct cluster cluster, uint32_t index, uint32_t k
     return cluster;
 }
 
-/* An answer of the former connection may still come: the simulator delivers such frames. */
+/* A reply from the previous connection may still arrive: the simulator delivers such frames. */
 static struct cluster connect(struct cluster cluster, uint32_t one, uint32_t other)
 {
     const uint32_t ends[2] = {one, other};
@@ -356,7 +356,8 @@ static void step_cluster(struct search *search, const struct cluster *cluster)
     reach(search, next);
 }
 
-/* All members are upgraded, and nothing fails any more: do all come to use the level? */
+/* Liveness: whether all members come to use the new level once all are upgraded and nothing
+ * fails. */
 static bool rises(struct cluster cluster)
 {
     uint32_t last = cluster.version;
@@ -417,7 +418,8 @@ static void no_execution_breaks_an_invariant_or_keeps_the_level_from_rising(void
     assert_string_equal(broken != NULL ? broken : "none", "none");
 }
 
-/* b is upgraded, greets a and goes back; then c is upgraded. a has both announcements. */
+/* b is upgraded, connects to a and is downgraded; then c is upgraded. a has seen both announce the
+ * new level. */
 static void U2_announcements_alone_raise_the_level_too_early(void **state)
 {
     (void)state;

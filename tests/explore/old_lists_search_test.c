@@ -1,16 +1,18 @@
-/* All ways in which a few machines come and go while some keep a list (replica/old_lists.h). The
- * real rules of membership.h decide each change. `--long` searches with more machines.
+/* Exhaustive search of membership changes while some machines keep a static member list in their
+ * configuration (replica/old_lists.h). The real rules of membership.h decide each change. `--long`
+ * searches with more machines.
  *
- * There are two lists: the short one names the founders, the long one some more machines. At any
- * moment a machine
- *   - restarts without a list, or with one that names it and is not outvoted;
- *   - asks for admission with an empty directory, also if it is a member: then it was wiped;
+ * There are two lists: the short one names the initial members, the long one some more machines. At
+ * any moment a machine
+ *   - restarts without a list, or with a list that names it and whose members are not outvoted;
+ *   - asks to join with an empty directory, even if it is a member: then it was wiped;
  *   - is promoted, is asked to leave, or loses its vote.
- * The node that decides may see any set of members connected. Of the others it knows no list, or
- * takes one of the two for theirs.
+ * The node that decides may see any set of members as connected. For the other members it knows no
+ * list, or assumes one of the two.
  *
  * The invariant: if all machines of a list run with it and have not been removed, the other voters
- * are no majority. So when these machines are wiped, only one of the two clusters works. */
+ * are not a majority. So if these machines are wiped and bootstrap a new cluster, only one of the
+ * two clusters has a quorum. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -35,7 +37,7 @@ enum step { FOUNDED, RESTARTS, IS_ADMITTED, IS_PROMOTED, LEAVES, IS_GONE, PREDEC
 enum without { NOTHING, AT_ADMISSIONS, NEWCOMERS_LIST, AT_GAINS, AT_LOSSES, UNKNOWN_LISTS, QUORUM };
 
 struct bound {
-    uint32_t names[LISTS]; /* each list names so many of the first machines */
+    uint32_t names[LISTS]; /* each list names this many of the first machines */
     uint32_t machines;
     enum without without;
 };
@@ -43,7 +45,8 @@ struct bound {
 struct machine {
     uint8_t role;
     uint8_t list;
-    uint8_t predecessor; /* 1: its wiped self still has a vote; at most one, of a listed machine */
+    /* 1: its member from before the wipe still votes; at most one, of a listed machine. */
+    uint8_t predecessor;
 };
 
 struct state {
@@ -79,7 +82,7 @@ static const char *check(void *context, const void *bytes)
 
 /* ---- The real rules -------------------------------------------------------------------------- */
 
-/* A state as the rules get it. Place 0 has the member that the step is about. */
+/* A state in the form that the rules take. Index 0 is the member that the step concerns. */
 struct cluster {
     struct tn__roster roster;
     struct tn__listed lists[LISTS];
@@ -130,7 +133,8 @@ static void make_cluster(const struct bound *bound, const struct state *state, u
     }
 }
 
-/* What a node knows of the lists. `guess`: the list that it has for members that are away. */
+/* Fill in the lists that a node knows. `guess` is the list that it assumes for disconnected
+ * members. */
 static void know_lists(const struct bound *bound, const struct cluster *cluster,
                        tn_member_set connected, uint32_t guess, struct tn__listed *lists)
 {
@@ -162,7 +166,7 @@ static bool admits(const struct bound *bound, const struct cluster *cluster,
     return tn__members_admit(&cluster->roster, &newcomer, view, &next) == TN_OK;
 }
 
-/* Is there a view with which the rules take this step? */
+/* Whether the rules allow this step for some set of connected members and assumed lists. */
 static bool may_happen(const struct bound *bound, const struct state *state, uint32_t machine,
                        enum step step)
 {
@@ -208,8 +212,8 @@ static void initial(void *context, tn__explore_emit *emit, void *sink)
     emit(sink, &state, FOUNDED);
 }
 
-/* What becomes of the machine. False: this step is none for it. Any member may be asked to leave,
- * which is more than tn__members_leave() allows, but for the last voter that stays. */
+/* Apply the step to the machine. Returns false if the step does not apply to it. Any member except
+ * the last remaining voter may be asked to leave, which is more than tn__members_leave() allows. */
 static bool take_step(const struct bound *bound, struct state *state, uint32_t index,
                       enum step step)
 {
@@ -263,7 +267,7 @@ static void successors(void *context, const void *bytes, tn__explore_emit *emit,
     }
 }
 
-/* Machines that the same lists name can be exchanged. */
+/* Symmetry reduction: machines that are named by the same lists are interchangeable. */
 static void canonicalise(void *context, void *bytes)
 {
     const struct bound *bound = context;
@@ -297,7 +301,7 @@ static void print_event(void *context, uint32_t event, struct tn__text *text)
 
 /* ---- Searches -------------------------------------------------------------------------------- */
 
-/* `long_names` 0: there is only the founders' list. */
+/* If `long_names` is 0, only the list of the initial members exists. */
 static enum tn__explore_verdict search(uint32_t short_names, uint32_t long_names, uint32_t machines,
                                        enum without without)
 {
