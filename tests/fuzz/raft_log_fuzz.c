@@ -1,6 +1,6 @@
-/* etcd's write-ahead log and .snap files with arbitrary records. No fuzzer guesses a checksum, so
- * the input is a list of steps that write the files: u8 kind, u16 length, bytes. The reader must
- * end, and give a reason for a refusal. What it accepts must be as raft_log.h describes it. */
+/* Fuzzes the reader of etcd's WAL and .snap files. A fuzzer cannot guess checksums, so the input is
+ * a list of steps that write the files: u8 kind, u16 length, bytes. The reader must terminate, and
+ * give a reason for each refusal. Any log that it accepts must satisfy raft_log.h. */
 #include "base/numbers.h"
 #include "support/raft_files.h"
 
@@ -8,7 +8,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* The kinds below these are the types of records. */
+/* Lower step kinds are the WAL's record types. */
 enum step { STEP_SEGMENT = 7, STEP_SNAP, STEP_RAW, STEP_FLIP, STEP_CUT, STEPS };
 
 static void take_step(struct raft_files *files, enum step step, struct tn__span bytes)

@@ -1,6 +1,7 @@
-/* etcd's database file with arbitrary bytes. The checksums of its metas are mended, since no fuzzer
- * guesses them. The reader must end, and give a reason for a refusal. What it accepts must be a
- * state that a checkpoint can hold, and that is accepted again after it was written. */
+/* Fuzzes the reader of etcd's bbolt database file. The checksums of the meta pages are recomputed,
+ * because a fuzzer cannot guess them. The reader must terminate, and give a reason for each
+ * refusal. Any state that it accepts must fit into a checkpoint, and must be accepted again after
+ * it is written out. */
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
