@@ -1,4 +1,5 @@
-/* Real members in each state, and what their probes answer. unit/probes_test.c has the table. */
+/* Brings real members into each state, and checks their health probes. unit/probes_test.c tests the
+ * decision table itself. */
 #define _GNU_SOURCE
 #include <setjmp.h>
 #include <stdarg.h>
@@ -57,7 +58,7 @@ int fallocate(int file, int mode, off_t at, off_t length)
         return -1;
     }
     if (atomic_compare_exchange_strong(&disks[0], &(int){SLOW_ONCE}, WORKS)) {
-        usleep(1800000); /* above one and a half election timeouts, and the next look at calls */
+        usleep(1800000); /* over 1.5 election timeouts plus the next timeout check */
     }
     return (int)syscall(SYS_fallocate, file, mode, at, length);
 }
@@ -115,8 +116,8 @@ static bool is_serving(uint32_t node)
         assert_true(cluster_patience(&since));                                                     \
     }
 
-/* Wait until /readyz lists `line`, and an 'x' of `wanted` stands for each probe that fails: the
- * four paths below, gRPC's health, and the errors of maintenance/status. */
+/* Wait until /readyz lists `line` and the probes match `wanted`. That has an 'x' for each failing
+ * probe: the four paths below, gRPC's health check, and the errors of maintenance/status. */
 static void await_row(uint32_t node, const char *wanted, const char *line)
 {
     static const char *const paths[] = {"/livez", "/readyz", "/health",
@@ -138,7 +139,7 @@ static void await_row(uint32_t node, const char *wanted, const char *line)
     }
 }
 
-/* The answer may never come. */
+/* Send a put without waiting for the response, which may never come. */
 static void begin_put(uint32_t node)
 {
     struct http_client client;
@@ -232,7 +233,7 @@ static void a_lone_member_from_its_start_to_its_failure(void **state)
 
     static char large[200000];
     snprintf(large, sizeof(large), "{\"key\": \"AAAA\", \"value\": \"%0160000d\"}", 0);
-    disks[0] = FULL; /* that shows when the log needs its next file */
+    disks[0] = FULL; /* noticed when the log needs its next segment */
     for (uint32_t i = 0; i < 100 && status_of(0, "/v3/kv/put", large) == 200; i++) {
     }
     await_row(0, ".xx.xx", "[-]store failed: the disk of the data directory is full");
@@ -256,10 +257,10 @@ static void a_lone_member_from_its_start_to_its_failure(void **state)
 struct pause {
     tn_time hangs_since;
     tn_time ended_at;
-    bool is_too_late; /* the disk was reported, or slow, before the pause began */
+    bool is_too_late; /* the disk was already slow or reported before the pause */
 };
 
-/* The pause is 3 s longer than the wait for the disk before it. */
+/* Block the event loop for as long as the write has hung so far, plus 3 s. */
 static int stand_still(struct tn_node *node, void *argument)
 {
     struct pause *pause = argument;
@@ -276,7 +277,7 @@ static int stand_still(struct tn_node *node, void *argument)
     return 0;
 }
 
-/* The loop of a lone member stands still while a write is under way. The write still hangs. */
+/* Pause the event loop of a single member during a write. The write still hangs afterwards. */
 static struct pause pause_during_a_write(void)
 {
     cluster_make(cluster, 1, "127.0.0.1");
@@ -297,7 +298,7 @@ static void a_pause_is_not_blamed_on_the_disk(void **state)
 {
     (void)state;
     struct pause pause = pause_during_a_write();
-    usleep(200000); /* for the replica's look at the write */
+    usleep(200000); /* let the replica check the pending write */
     disks[0] = WORKS;
     AWAIT(status_of(0, "/v3/kv/put", PUT) == 200);
     if (pause.is_too_late || tn__clock_now() >= pause.ended_at + 2 * TN_SECOND) {
@@ -350,13 +351,14 @@ static void others_count_only_when_the_majority_fails(void **state)
     assert_int_equal(status_of(0, "/readyz/serializable_read", NULL), 200);
     assert_int_equal(status_of(0, "/readyz?exclude=linearizable_read", NULL), 200);
     cluster_stop(cluster, 0);
-    tn_time opens_at = tn__clock_now() + 5 * TN_SECOND; /* so long it waits for a majority */
+    tn_time opens_at = tn__clock_now() + 5 * TN_SECOND; /* it waits this long for a majority */
     cluster_start(cluster, 0);
     assert_true(has_text(0, "/readyz/serializable_read", NULL, "is not open yet") ||
                 tn__clock_now() >= opens_at);
 }
 
-/* The first table has a restart wait of an hour, and no learner gets a vote before its end (J9). */
+/* The first lease table has a restart wait of an hour, and no learner is promoted before it ends
+ * (J9). */
 static void a_learner_is_not_ready_and_a_follower_is(void **state)
 {
     (void)state;

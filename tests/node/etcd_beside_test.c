@@ -1,4 +1,5 @@
-/* What a short request waits for beside a long one, over gRPC: counted in bytes and in turns. */
+/* How long a short gRPC request waits while a long one is served, counted in bytes and in event
+ * loop iterations (turns). */
 #define _GNU_SOURCE
 #include <setjmp.h>
 #include <stdarg.h>
@@ -60,14 +61,14 @@ static void fill(uint32_t count, uint32_t at_once, size_t value_bytes)
 
 /* ---- Bytes ----------------------------------------------------------------------------------- */
 
-/* Returns when the node has ended a turn that began after this call. */
+/* Wait until the node has finished a loop iteration that began after this call. */
 static void await_turn(struct grpc_client *other)
 {
     const struct tn__etcd_range_request none = {.key = tn__span_of("a"), .serializable = true};
     await_end(other, ask(other, KV "Range", &tn__etcd_range_request_type, &none));
 }
 
-/* The node has some turns for each read of the client, so it is always the faster one. */
+/* The node gets several loop iterations per read of the client, so it is always the faster side. */
 static void read_slowly(struct grpc_client *client, struct grpc_client *other, uint32_t turns)
 {
     assert_true(grpc_flush(client));
@@ -111,7 +112,8 @@ static void a_short_answer_overtakes_a_list_of_small_values(void **state)
     expect_few_bytes_before_short_answers();
 }
 
-/* Each step has more than the connection takes at once, so its output is always full. */
+/* Each step produces more than the connection can send at once, so its output buffer is always
+ * full. */
 static void a_short_answer_overtakes_a_list_of_large_values(void **state)
 {
     (void)state;
@@ -128,8 +130,8 @@ static uint64_t turns_count(void)
     return status.counters.turns;
 }
 
-/* A step looks at 1,000 keys. gRPC takes each step twice, first to measure the answer. The last
- * steps may share a turn, and other work only adds turns. */
+/* A step scans 1,000 keys. gRPC runs each step twice, first to compute the length of the response.
+ * The last steps may share a turn, and other work only adds turns. */
 static void a_search_takes_one_step_in_a_turn(void **state)
 {
     (void)state;

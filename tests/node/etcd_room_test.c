@@ -1,4 +1,5 @@
-/* A client leaves its share of answers unread, over gRPC. Its further answers wait. */
+/* Backpressure over gRPC: a client fills its memory budget with unread responses, and its further
+ * responses wait. */
 #define _GNU_SOURCE
 #include <setjmp.h>
 #include <stdarg.h>
@@ -16,7 +17,7 @@
 static const struct tn__etcd_range_request all_keys = {.key = {(const uint8_t *)"k", 1},
                                                        .range_end = {(const uint8_t *)"l", 1}};
 
-/* Its short answer needs no room. */
+/* The response to a put is short, so it is not subject to backpressure. */
 static void put(struct grpc_client *client, const char *key, struct tn__span value)
 {
     struct grpc_stream *stream = grpc_begin(client, KV "Put", NULL, NULL);
@@ -26,7 +27,7 @@ static void put(struct grpc_client *client, const char *key, struct tn__span val
     grpc_end(client, stream);
 }
 
-/* Of so many unread answers with this value, the last one fills a client's share of 64 MiB. */
+/* HOARDERS unread responses with this value fill a client's budget of 64 MiB. */
 enum { HOARDERS = 6, HOARDED_BYTES = 1420000 };
 
 static void fill_share(struct grpc_client hoarders[HOARDERS])

@@ -1,5 +1,5 @@
-/* The library as a program of version 0.1.0 sees it: by plain symbols, without today's headers.
- * tests/install has whole programs of that version. */
+/* Uses the library as a program of version 0.1.0 does: by plain symbols, without the current
+ * headers. tests/install has complete programs of that version. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -9,7 +9,7 @@
 
 const char *tn_version(void);
 
-/* Such programs compare it with the text in their own header. */
+/* Such programs compare the result with the version string in their own header. */
 static void the_version_is_that_of_their_headers(void **state)
 {
     (void)state;

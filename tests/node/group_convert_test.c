@@ -1,4 +1,4 @@
-/* Members that start on directories of c710730 whose logs differ. */
+/* Members start on data directories of release c710730 whose logs differ. */
 #define _GNU_SOURCE
 #include <setjmp.h>
 #include <stdarg.h>
@@ -15,7 +15,8 @@
 static struct group_cluster cluster;
 static struct former_directory former;
 
-/* The member has accepted the slots `first` to `last`; 0: it has no log. */
+/* Write a directory in which the member has accepted the slots `first` to `last`. `last` 0: no
+ * log. */
 static void write_directory(uint32_t member, uint64_t first, uint32_t last, uint64_t committed)
 {
     former_begin(&former, tn__file_posix(), cluster.cluster.nodes[member].data_dir, member + 1);
@@ -37,7 +38,7 @@ static uint64_t sum_at(uint32_t member)
     return atomic_load(&cluster.counters[member].sums[0]);
 }
 
-/* The request has its effect once, however often it is made. Returns: was it known? */
+/* The request takes effect once, however often it is sent. Returns whether it was a duplicate. */
 static bool request(uint32_t member, uint64_t sequence, uint64_t number)
 {
     const struct tn_propose_options once = {
@@ -51,7 +52,7 @@ static bool request(uint32_t member, uint64_t sequence, uint64_t number)
     return result.repeated != 0;
 }
 
-/* The member comes back without its disk, so it is no founder any more. */
+/* The member returns with an empty disk, so it must not bootstrap. */
 static void replace(uint32_t member)
 {
     group_cluster_stop(&cluster, member);
@@ -127,7 +128,7 @@ static void logs_that_were_truncated_at_different_slots_have_one_chain(void **st
     group_cluster_start_all(&cluster);
     assert_true(request(2, 20, 40));
     (void)request(1, 21, 41);
-    for (uint32_t round = 0; round < 2; round++) { /* the second one from the checkpoints */
+    for (uint32_t round = 0; round < 2; round++) { /* the second round starts from checkpoints */
         for (uint32_t i = 0; i < 3; i++) {
             assert_int_equal(sum_at(i), 41 * 42 / 2);
             assert_int_equal(tn_group_checkpoint(cluster.groups[i], CLUSTER_PATIENCE_NS), 0);

@@ -1,6 +1,6 @@
-/* Machines with durable state of their own: one that is ahead of its log is found out, and
- * large results of once-only ids do not make members differ. Programs of release c710730 choose
- * their ids, and truncate the log. */
+/* State machines that store their own state durably (covered()). A machine that is ahead of its log
+ * is detected. Large results of once-only requests do not make members diverge. Programs of release
+ * c710730 choose their own client ids, and truncate the log. */
 #define _GNU_SOURCE
 #include <setjmp.h>
 #include <stdarg.h>
@@ -18,7 +18,7 @@
 
 #define MEMBERS 3U
 
-/* So many results of TN_RESULT_BYTES_MAX fill the once-only table. */
+/* This many results of TN_RESULT_BYTES_MAX fill the table of once-only ids. */
 #define RESULTS_KEPT (TN_ONCE_BYTES_MAX / TN_RESULT_BYTES_MAX)
 
 #define KEEP_SLOTS 8U
@@ -40,7 +40,7 @@ static char why[256];
         assert_true(cluster_patience(&since));                                                     \
     }
 
-/* The value is the length of the result. */
+/* The proposed value states the length of the result to return. */
 static int execute(void *data, const struct tn_execution *execution)
 {
     static char result[TN_RESULT_BYTES_MAX];

@@ -1,5 +1,5 @@
-/* What a program meets when members come and go: a leader that stops in good order, a new member of
- * a group that was once deleted, and a plain state whose size has changed. */
+/* Membership changes and restarts as a program sees them: a leader that shuts down cleanly, a new
+ * member of a group that was once deleted, and a plain-memory state whose size has changed. */
 #define _GNU_SOURCE
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,4 +1,5 @@
-/* A member whose machine does not know a value halts, and the others go on. */
+/* A member whose state machine does not understand a value halts, and the other members
+ * continue. */
 #define _GNU_SOURCE
 #include <setjmp.h>
 #include <stdarg.h>
@@ -18,12 +19,12 @@
 
 #define MESSAGE "a command in the log was written by a later version"
 
-/* A value is one byte: the version that has proposed it. */
+/* A value is one byte: the version of the program that proposed it. */
 struct program {
     struct tn_group *group;
     _Atomic uint8_t version;
     _Atomic bool retries;
-    _Atomic uint64_t latest; /* values of version 2 that it has executed */
+    _Atomic uint64_t latest; /* number of executed values of version 2 */
     _Atomic int proposal_error;
     _Atomic int read_error;
 };
@@ -73,7 +74,7 @@ static struct tn_group_status status_of(uint32_t member)
     return status;
 }
 
-/* MEMBERS: none leads. */
+/* The index of the leader, or MEMBERS if there is none. */
 static uint32_t find_leader(void)
 {
     uint32_t member = 0;
@@ -93,8 +94,8 @@ static void on_read(void *data, const struct tn_read_result *result)
     ((struct program *)data)->read_error = result->error;
 }
 
-/* The member stands before a value of version 2, with a proposal and a read that have no time
- * limit. Then it turns out to be of version 1. */
+/* The member stalls at a value of version 2, with a proposal and a read pending that have no
+ * timeout. Its program has version 1, so it halts when the stall ends. */
 static void halt_with_calls(uint32_t member)
 {
     struct program *old = &programs[member];
@@ -128,7 +129,7 @@ static void a_leader_that_does_not_know_a_value_halts_until_it_is_upgraded(void 
     uint64_t executed = status_of(old).executed;
     AWAIT(find_leader() != old && find_leader() < MEMBERS);
     AWAIT(propose(other, 1) == TN_OK);
-    AWAIT(status_of(old).log.committed >= status_of(other).executed); /* it still takes part */
+    AWAIT(status_of(old).log.committed >= status_of(other).executed); /* it still replicates */
     assert_int_equal(status_of(old).executed, executed);
     assert_int_equal(status_of(old).halt, TN_HALT_VALUE);
     assert_int_equal(propose(old, 1), TN_ERROR_VERSION);

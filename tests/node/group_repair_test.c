@@ -1,4 +1,4 @@
-/* When the repair of a damaged log is noted, and what stays damaged after it (W3, V4). */
+/* When the repair of a damaged log is recorded, and what remains damaged afterwards (W3, V4). */
 #define _GNU_SOURCE
 #include <setjmp.h>
 #include <stdarg.h>
@@ -51,8 +51,8 @@ static int stop_restating(struct tn_node *node, void *argument)
     return TN_OK;
 }
 
-/* Three members have voted in two groups. The second is closed, and the last member is stopped.
- * Later batches of its log restate the second group, or do not. */
+/* Three members have voted in two groups. The second group is closed, and the last member is
+ * stopped. If `restates` is true, later batches of its log repeat the second group's state. */
 static void begin(bool restates)
 {
     group_cluster_make(&cluster, 3, TN_LOG_MODE_LEASED);
@@ -62,7 +62,8 @@ static void begin(bool restates)
         open_other(i);
     }
     tn_time since = 0;
-    while (status_of(others[HURT]).committed < 2) { /* its members, and its first leader */
+    /* The records of its members and its first leader. */
+    while (status_of(others[HURT]).committed < 2) {
         assert_true(cluster_patience(&since));
     }
     for (uint32_t i = 0; i < 3; i++) {
@@ -149,7 +150,7 @@ static void V4_a_group_that_the_log_has_lost_whole_gets_no_vote_after_the_repair
     assert_int_equal(status_of(others[HURT]).state, TN_LOG_STATE_DAMAGED);
     assert_int_equal(tn_group_close(others[HURT]), TN_OK);
 
-    struct tn_group *fresh; /* a group that is new since the repair has its vote */
+    struct tn_group *fresh; /* the member may vote in a group that was created after the repair */
     const struct tn_group_options options = {.id = OTHER_ID + 1};
     assert_int_equal(tn_group_open(node_at(HURT), &options, &fresh, NULL, 0), TN_OK);
     assert_int_not_equal(status_of(fresh).state, TN_LOG_STATE_DAMAGED);

@@ -72,7 +72,7 @@ static void C2_a_slot_that_a_member_asks_for_is_damaged(void **state)
         cluster_await_log(&cluster.cluster, i, "its record is damaged");
         assert_true(has_fault(i));
     }
-    uint32_t damaged = 0; /* a program meets it again */
+    uint32_t damaged = 0; /* a program's reads hit the damage again */
     for (uint64_t slot = 1; slot < 50; slot++) {
         damaged += tn_group_value(cluster.groups[0], slot, NULL, 0, NULL, NULL) == TN_ERROR_DAMAGED;
     }
@@ -81,7 +81,7 @@ static void C2_a_slot_that_a_member_asks_for_is_damaged(void **state)
     assert_false(has_fault(LAGGARD));
 }
 
-/* Both other members have lost their checkpoints in this way, and the log below. */
+/* Both other members write a checkpoint, truncate their logs, and lose the checkpoint by lose(). */
 static void lose_checkpoints(void (*lose)(const char *path), const char *message)
 {
     for (uint32_t i = 0; i < LAGGARD; i++) {
@@ -155,7 +155,7 @@ static void K2_a_copy_that_can_not_be_written_is_reported(void **state)
     }
     (void)snprintf(path, sizeof(path), "%s/%08x.checkpoint" TN_CHECKPOINT_RECEIVED,
                    cluster.cluster.nodes[LAGGARD].data_dir, cluster.options.id);
-    assert_int_equal(mkdir(path, 0700), 0); /* no file can get this name */
+    assert_int_equal(mkdir(path, 0700), 0); /* a directory blocks the file's name */
     group_cluster_start(&cluster, LAGGARD);
     cluster_await_log(&cluster.cluster, LAGGARD, "can't be copied from another member");
     assert_int_equal(rmdir(path), 0);

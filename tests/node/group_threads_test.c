@@ -1,5 +1,5 @@
-/* Groups of one node that share threads: a slow one holds up no other, and a closed one is quiet,
- * also after the node was told to stop. */
+/* Groups of one node that share threads. A slow group delays no other, and a closed group gets no
+ * more callbacks, also after tn_node_stop(). */
 #define _GNU_SOURCE
 #include <setjmp.h>
 #include <stdarg.h>
@@ -34,7 +34,7 @@ struct machine {
     _Atomic uint32_t overlaps;
     _Atomic uint32_t executed;
     _Atomic uint32_t answers;
-    _Atomic int outcome; /* of the call that another thread makes; 1: none yet */
+    _Atomic int outcome; /* result of another thread's call; 1: none yet */
 };
 
 static struct cluster cluster;
@@ -198,7 +198,7 @@ static void a_group_goes_on_while_all_others_are_inside_execute(void **state)
 
 static _Atomic uint32_t heaps_left;
 
-/* Of mimalloc, which the tests do not have: see tn__memory_leave_heap(). */
+/* Stub for mimalloc, which the tests do not link: see tn__memory_leave_heap(). */
 void mi_thread_done(void);
 void mi_thread_done(void)
 {
@@ -324,7 +324,7 @@ static void one_applier_that_was_asked_for_runs_one_machine_at_a_time(void **sta
 
 static void *stop_node_and_send(void *file)
 {
-    pause_for(50000000); /* the other thread is in recv() by then, or the test judges less */
+    pause_for(50000000); /* lets the other thread enter recv(); else the test is weaker */
     for (uint32_t id = 0; id < GROUPS; id++) {
         machines[id].outcome = tn_group_close(machines[id].group);
     }
@@ -334,7 +334,7 @@ static void *stop_node_and_send(void *file)
     return send(*(int *)file, "x", 1, 0) == 1 ? file : NULL;
 }
 
-/* When an io_uring ends, the kernel interrupts the thread that has made it. */
+/* When an io_uring is destroyed, the kernel interrupts the thread that created it. */
 static void the_end_of_a_node_interrupts_no_system_call_of_the_program(void **state)
 {
     (void)state;
@@ -342,7 +342,7 @@ static void the_end_of_a_node_interrupts_no_system_call_of_the_program(void **st
     pthread_t stopper;
     char byte;
     assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, files), 0);
-    const struct timeval limit = {.tv_sec = 60}; /* with a limit, recv() is not restarted */
+    const struct timeval limit = {.tv_sec = 60}; /* with a timeout, recv() is not restarted */
     assert_int_equal(setsockopt(files[0], SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit)), 0);
     assert_int_equal(pthread_create(&stopper, NULL, stop_node_and_send, &files[1]), 0);
     int error = recv(files[0], &byte, 1, 0) == 1 ? 0 : errno;
@@ -377,7 +377,7 @@ static void close_after_stop_waits_for_execute_and_for_all_callbacks(void **stat
     assert_int_equal(pthread_join(closer, NULL), 0);
     assert_int_equal(early, 1);
     assert_int_equal(machines[0].answers, 5);
-    assert_int_equal(machines[0].executed, 2); /* no further value was begun */
+    assert_int_equal(machines[0].executed, 2); /* no further execution has started */
     assert_int_equal(tn_group_close(machines[1].group), TN_OK);
 }
 

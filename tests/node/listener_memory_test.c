@@ -1,4 +1,4 @@
-/* A listener whose process has no memory for a while: it accepts again when there is some. */
+/* A listener accepts connections again after its process was temporarily out of memory. */
 /* build: plain */
 #define _GNU_SOURCE
 #include <setjmp.h>
@@ -18,7 +18,7 @@ static bool is_short; /* malloc() fails */
 static uint32_t refusals;
 static uint32_t offers;
 
-/* In the place of the C library's function. */
+/* Overrides the C library's malloc(). */
 void *malloc(size_t bytes) /* NOLINT(readability-inconsistent-declaration-parameter-name) */
 {
     void *block = NULL;
@@ -26,7 +26,7 @@ void *malloc(size_t bytes) /* NOLINT(readability-inconsistent-declaration-parame
     return is_short || posix_memalign(&block, _Alignof(max_align_t), bytes) != 0 ? NULL : block;
 }
 
-/* An owner that cannot make a stream leaves the connection where it is. */
+/* Like a caller that cannot allocate a stream, this leaves the connection unaccepted. */
 static void on_accept(void *owner, struct tn__net *net, uv_stream_t *listening)
 {
     (void)owner;

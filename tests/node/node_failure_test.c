@@ -1,4 +1,4 @@
-/* A node that cannot start or cannot go on: it gives the reason, and its probes fail. */
+/* A node that cannot start or cannot continue reports the reason, and its probes fail. */
 #define _GNU_SOURCE
 #include <setjmp.h>
 #include <stdarg.h>
@@ -59,7 +59,7 @@ static void expect_refusal(const char *path)
     assert_non_null(strstr(first->why, path));
 }
 
-/* The key is read when the client port is open and the peers are not. */
+/* The key file is read after the client port is opened, and before the peer port is. */
 static void a_bad_key_file_is_named_and_the_next_start_works(void **state)
 {
     (void)state;
@@ -100,7 +100,7 @@ static void expect_probes(uint16_t port, int status, const char *text)
     }
 }
 
-/* No file may have a byte, so the kernel refuses each write of the log. */
+/* The file size limit is 0, so the kernel refuses each write to the log. */
 static void W2_all_probes_fail_when_the_log_has_failed(void **state)
 {
     (void)state;

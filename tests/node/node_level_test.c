@@ -1,5 +1,5 @@
-/* The feature level of real nodes: where it begins, when it rises, and what a program of release
- * afc5a8d9 gets from them. `make upgrade` has that program itself. */
+/* The feature level of real nodes: its initial value, when it rises, and what they send to a peer
+ * of release afc5a8d9. That peer is imitated here; `make upgrade` runs the real one. */
 #define _GNU_SOURCE
 #include <setjmp.h>
 #include <stdarg.h>
@@ -39,7 +39,7 @@ static void await_level(uint32_t index)
     }
 }
 
-/* Of both copies of the node file. */
+/* Check the format version in both copies of the node file. */
 static void assert_format(uint32_t index, uint32_t format)
 {
     for (uint32_t slot = 0; slot < 2; slot++) {
@@ -67,7 +67,8 @@ static struct tn__frame_header receive(int file, uint8_t bytes[TN_FRAME_BYTES_MA
     return header;
 }
 
-/* Connect to a as member c of the first level, without a data directory, and greet it. */
+/* Connect to member a and do the handshake as member c, at feature level 1 and without a data
+ * directory. */
 static int greet_as_former_c(uint8_t *bytes)
 {
     static struct tn_node_status status;
@@ -108,7 +109,7 @@ static void U1_the_level_rises_with_the_last_member_and_shuts_out_former_program
                                        .kind = TN_FRAME_ITEMS};
     tn__frame_seal(bytes, &header);
     assert_int_equal(send(file, bytes, header.length, MSG_NOSIGNAL), header.length);
-    do { /* up to a renewal, which the replica has built */
+    do { /* read until a lease renewal, which the replica builds */
         header = receive(file, bytes);
         assert_int_equal(header.version, TN_PROTOCOL_VERSION_MIN);
     } while (header.items_count == 0);

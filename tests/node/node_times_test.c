@@ -1,4 +1,4 @@
-/* Q5: the lease time of real nodes is changed one member at a time. */
+/* A rolling change of the lease time of real nodes, one member at a time (Q5). */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -61,7 +61,7 @@ static void Q5_the_time_changes_when_all_members_ask_for_it(void **state)
         assert_int_equal(used_by(i), SHORTER);
     }
     cluster_stop(&cluster, 1);
-    restart_with(0, &cluster.table); /* the directory has the agreed time */
+    restart_with(0, &cluster.table); /* the data directory stores the agreed time */
     assert_int_equal(used_by(0), SHORTER);
     cluster_end(&cluster);
 }

@@ -1,5 +1,5 @@
-/* Promises of group.h that need a cluster of their own: options and machines that differ between
- * members or between starts, the full table of once-only ids, and the deadline of a leader. */
+/* Guarantees of group.h that each need their own cluster: options and state machines that differ
+ * between members or restarts, a full table of once-only ids, and the deadline of a leader. */
 #define _GNU_SOURCE
 #include <setjmp.h>
 #include <stdarg.h>
@@ -39,7 +39,7 @@ static void reopen(uint32_t member)
     AWAIT(stage_open(member) == TN_OK);
 }
 
-/* Member c stops, and the others delete the log that it lacks. */
+/* Member c stops, and the others truncate the part of the log that c lacks. */
 static void leave_c_behind(void)
 {
     (void)stage_write(MEMBER_C, WITNESS_PINNED, 0);
@@ -179,7 +179,7 @@ static void a_copied_checkpoint_ends_the_wait_for_one_and_brings_the_window(void
     set_windows(64);
     stage_start_three();
     leave_c_behind();
-    stage.options[MEMBER_C].window_slots = 8; /* its memory is for fewer slots than the window */
+    stage.options[MEMBER_C].window_slots = 8; /* it has memory for fewer slots than the window */
     witness->load_failures = 9;               /* half a second of tries */
     stage_start(MEMBER_C);
     AWAIT(witness->load_failures < 9);
@@ -257,7 +257,7 @@ static void another_leads_after_the_deadline(void)
     assert_true(boot_time() >= deadline_of_c);
 }
 
-/* False: c has lost its lease meanwhile. */
+/* Returns false if c has lost its lease meanwhile. */
 static bool operator_hands_over(uint16_t port)
 {
     let_c_lead();

@@ -1,4 +1,5 @@
-/* Each promise of the public headers, at a member that comes back with its data directory. */
+/* Tests each guarantee of the public headers at a member that restarts with its data directory. See
+ * support/situations.h. */
 #include "support/situations.h"
 
 int main(void)

@@ -1,5 +1,5 @@
-/* Which certificates two sides accept of each other, and which files a side can use. The bytes go
- * from one session to the other, without sockets. */
+/* Which certificates the two sides of a TLS connection accept, and which files a side can load. The
+ * test passes the bytes between the two sessions directly, without sockets. */
 #define _GNU_SOURCE
 #include <setjmp.h>
 #include <stdarg.h>
@@ -20,7 +20,7 @@
 static char folder[64];
 static char why[256];
 
-/* The root has issued "team" and "other", which issue the rest. */
+/* The root CA signs the intermediate CAs "team" and "other", which sign all other certificates. */
 static const char script[] =
     "set -e; exec 2>errors\n"
     "openssl genpkey -algorithm ec -pkeyopt ec_paramgen_curve:P-256 -out key\n"
@@ -92,14 +92,14 @@ static bool shake_hands(struct tn__tls *sessions[2])
     return tn__tls_ready(sessions[0]) && tn__tls_ready(sessions[1]);
 }
 
-/* Does the client, which dials `host`, meet the server? */
+/* Whether the handshake succeeds when the client dials `host`. */
 static bool meet(struct tn__tls_files client, const char *host, struct tn__tls_files server)
 {
     struct tn__tls_context *contexts[2] = {open_side(client), open_side(server)};
     struct tn__tls *sessions[2] = {tn__tls_open(contexts[0], host),
                                    tn__tls_open(contexts[1], NULL)};
     bool have_met = shake_hands(sessions);
-    if (have_met) { /* the side that accepts judges hosts by the same rules */
+    if (have_met) { /* the accepting side checks host names by the same rules */
         assert_true(tn__tls_made_out_to(sessions[0], host, "nobody"));
         assert_false(tn__tls_made_out_to(sessions[0], "", "nobody"));
     }
