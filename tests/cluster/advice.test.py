@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Messages that name the way out: of a restore, of a node that waits for admission, and of a member
-whose log can't be repaired. Each test follows the advice."""
+"""Error messages must tell the operator how to recover. Covers a failed restore, a node that waits
+to join, and a member whose log cannot be repaired. Each test follows the message's advice."""
 import gzip
 import os
 import pathlib

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Backups of a cluster with a past: restores, a wrong clock, a founder that has gone."""
+"""Backups of a cluster with a history: earlier restores, a wrong clock, a first member that has
+left."""
 import json
 import pathlib
 import shutil

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Backups of stores of each shape: empty, with many keys, compacted, and restored before.
+"""Backup and restore of stores that are empty, large, compacted, or were restored before.
 
-A step of a backup may find nothing to save. The server sends no message for it, and the command
-accepts one from a server that does.
+A step of a backup may produce no data. The server then sends no message, and the command also
+accepts an empty message from a server that sends one.
 """
 import base64
 import http.server
@@ -24,7 +24,7 @@ suite = tap.Suite()
 
 
 def comes_back(shape, store):
-    """Returns the directory's name that the backup was restored to."""
+    """Backs the store up, restores it, and returns the name of the new data directory."""
     FILE.unlink(missing_ok=True)
     status, _, err = store.tenure("backup", FILE)
     _, out, more = tenure("restore", FILE, "--name", shape, "--data-dir", SCRATCH / shape, "--json")

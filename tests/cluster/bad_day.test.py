@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The command line when something is wrong: a full store, no terminal, a restore."""
+"""The command line under bad conditions: a full store, no terminal, a restore."""
 import pathlib
 import shutil
 import sys
@@ -18,7 +18,7 @@ store = Store(SCRATCH, "a", "--quota-backend-bytes", 300000)
 
 
 def tenure(*words, typed=""):
-    """In a session of its own, so without a terminal."""
+    """Runs the tool in a new session, so that it has no controlling terminal."""
     return run([TENURE, "--endpoints", store.endpoint, "--timeout", "60s", *map(str, words)],
                typed=typed, start_new_session=True)
 

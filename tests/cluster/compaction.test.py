@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Compactions in a running member: they make room in a full store, and delay nothing else."""
+"""Compaction in a running member frees space in a full store, and delays no other work."""
 import pathlib
 import sys
 import tempfile
@@ -16,7 +16,7 @@ suite = tap.Suite()
 
 
 def makes_room(name, value):
-    """The steps of the manual, without a pause between them."""
+    """Runs the manual's steps for a full store, without a pause between them."""
     store = Store(SCRATCH, name, "--quota-backend-bytes", 2_000_000).start().wait_open()
     puts = [[{"request_put": {"key": text(f"old/{i}/{k}"), "value": text(value)}}
              for k in range(200)] for i in range(200)]
@@ -33,8 +33,8 @@ def makes_room(name, value):
 
 
 def ends_leases_meanwhile():
-    """A member rests 1 ms after each 256 changes, so this history takes 3 s at least to free. The
-    lease has less than 1 s left then."""
+    """A member sleeps 1 ms after freeing 256 changes, so freeing this history takes at least 3 s.
+    The lease has less than 1 s left when that starts."""
     store = Store(SCRATCH, "long").start().wait_open()
     for _ in range(80):
         store.fill("k", 5000, "")
@@ -75,7 +75,7 @@ def shrinks():
     answer = store.must("kv/txn", success=[{"request_range": one} for one in ranges])
     counts = [len(one["response_range"].get("kvs", [])) for one in answer["responses"]]
     suite.check("a_transaction_reads_more_than_64_mib", counts == [10, 0, 480, 250], counts)
-    time.sleep(0.3)  # the member looks at the size four times a second
+    time.sleep(0.3)  # the member checks the size four times a second
     store.must("kv/compaction", revision=store.delete("big"))
     suite.check("an_emptied_store_makes_a_small_checkpoint",
                 cluster.wait_for(lambda: 0 < disk(store) < 100_000, 60), disk(store))
@@ -87,13 +87,13 @@ def shrinks():
 
 
 def shrinks_without_spent_deletions():
-    """The first compaction leaves the deletions with their long keys, and the second frees them."""
+    """The first compaction keeps the tombstones with their long keys. The second frees them."""
     store = Store(SCRATCH, "spent").start().wait_open()
     for i in range(48):
         store.fill(f"big/{i}/{'k' * 100_000}", 10)
     store.must("kv/compaction", revision=store.delete("big"))
     cluster.wait_for(lambda: store.size() < 100_000)
-    time.sleep(1)  # the member looks at the size four times a second
+    time.sleep(1)  # the member checks the size four times a second
     store.must("kv/compaction", revision=store.must("kv/put", key=text("a"))["header"]["revision"])
     suite.check("a_store_without_its_spent_deletions_makes_a_small_checkpoint",
                 cluster.wait_for(lambda: 0 < disk(store) < 100_000, 60), disk(store))

@@ -1,4 +1,5 @@
-"""What the scripts about the console share: a store to fill, and a window that waits."""
+"""Helpers for the tests of the web console: a client that fills the store, and a browser window
+that waits for the page."""
 import base64
 import json
 import re
@@ -30,7 +31,8 @@ class Member:
                 with urllib.request.urlopen(request, timeout=2 * cluster.PATIENCE) as answer:
                     return json.load(answer)
             except urllib.error.HTTPError as error:
-                if b"no leader" not in error.read() or cluster.now() > until:  # else it is not done
+                # After "no leader" the request was not executed, so it is safe to retry.
+                if b"no leader" not in error.read() or cluster.now() > until:
                     raise
 
     def call(self, path, **request):
@@ -53,7 +55,7 @@ class Member:
                                          "wait_ms": 30000, "request_id": f"{name:.<16}"})
 
     def leader(self):
-        """The name of the store's leader; None: this member knows none."""
+        """The name of the store's leader, or None if this member knows none."""
         groups = self.send("/v1/groups?after=65534&limit=1")["groups"]
         return groups[0].get("leader", {}).get("name") if groups else None
 
@@ -67,7 +69,7 @@ class Console(browser.Browser):
                    "() => window.reached = location.hash))")
 
     def settle(self):
-        """Waits until the view of the present address is shown."""
+        """Waits until the page shows the view for the current URL."""
         if not cluster.wait_for(lambda: self.value(
                 "window.reached === location.hash && $('view').ariaBusy === 'false'")):
             raise RuntimeError(f"the view is not shown: {self.text('body')}")
@@ -77,12 +79,12 @@ class Console(browser.Browser):
         self.settle()
 
     def shows(self, selector, pattern):
-        """Waits until the text of the element has the pattern, in which . matches line ends."""
+        """Waits until the element's text matches the pattern, in which . also matches newlines."""
         find = f"document.querySelector({json.dumps(selector)})?.innerText ?? ''"
         return cluster.wait_for(lambda: re.search(pattern, self.value(find), re.DOTALL))
 
     def follow(self, text, within="main"):
-        """A link, by the keyboard. False: there is none with this text."""
+        """Follows a link by keyboard. Returns False if no link has this text."""
         found = self.shows(within, re.escape(text)) and self.focus_by_tab(f"{within} a", text)
         if found:
             self.press(browser.ENTER)

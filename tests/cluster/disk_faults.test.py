@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""What the probes, the status and the metrics of tenured show of a damaged log.
+"""How the probes, the status and the metrics of tenured report a damaged log.
 
 One member cannot repair its log while the others are down. Later two members are repaired in turn,
-and the store outlasts a restart of all three.
+and the store survives a restart of all three.
 """
 import base64
 import json
@@ -24,7 +24,7 @@ direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
 def ask(index, path, body=None):
-    """The status and the text of the answer; 0: there is none."""
+    """The HTTP status and body of the response. The status is 0 if there is no response."""
     try:
         with direct.open(f"http://{members.endpoint(index)}{path}", body, timeout=5) as answer:
             return answer.status, answer.read().decode()
@@ -47,7 +47,7 @@ def stop(*indexes):
 
 
 def rot(index, value):
-    """Changes a bit of the value in the member's log. False: the log does not have it."""
+    """Flips a bit of the value in the member's log. Returns False if the log lacks the value."""
     for path in sorted((members.folder / members.names[index]).glob("*.wal")):
         place = path.read_bytes().find(value)
         if place >= 0:

@@ -1,11 +1,12 @@
-"""Members of which one has a system call that fails: see preload/failing_calls.c.
+"""Runs members with one injected system call failure: see preload/failing_calls.c.
 
-A story plays on a Stage. One of its members is the subject. The stage lists the places where the
-subject calls the system, or makes the call at one place fail, and then judges the subject:
+A *story* is a test scenario that runs on a Stage. One of its members, the *subject*, gets the
+failure. A run either lists the subject's call sites (*places*), or makes the call at one of them
+fail. It then checks:
 
-    1. It finishes the story, or ends with status 1 and a message. No signal ends it.
-    2. The other members run on.
-    3. After a start without failures it has each acknowledged key, and takes a new one.
+1. The subject finishes the story, or exits with status 1 and a message. No signal kills it.
+2. The other members keep running.
+3. After a restart without failures, the subject has each acknowledged key and accepts a new one.
 """
 import base64
 import collections
@@ -29,7 +30,7 @@ MEMORY = ("malloc", "calloc", "realloc", "aligned_alloc", "posix_memalign", "str
 DISK = ("open", "create", "mkdir", "fdopendir", "readdir", "stat", "fstat", "fstatat", "faccessat",
         "flock", "pread", "pwrite", "fallocate", "ftruncate", "fsync", "fdatasync", "renameat",
         "unlinkat")
-# The errors that each call fails with, one in each run. Calls that are not named get EIO.
+# The errors to inject for each call, one per run. Calls that are not listed get EIO.
 ERRORS = {
     **dict.fromkeys(MEMORY, [errno.ENOMEM]),
     **dict.fromkeys(("ring_setup", "getaddrinfo", "setsockopt", "fdopendir"), [errno.ENOMEM]),
@@ -52,7 +53,7 @@ LAST_WORDS = re.compile(r"^\S+ error +\S+: \w|^tenured?: \w", re.MULTILINE)
 
 
 class Ended(Exception):
-    """The subject has ended before the story has."""
+    """The subject has exited before the end of the story."""
 
 
 class Wrong(Exception):
@@ -64,7 +65,7 @@ def failures_at(place):
 
 
 def describe(failure):
-    """For people: with the functions and lines of the callers, if addr2line is installed."""
+    """A readable description, with the callers' functions and lines if addr2line is installed."""
     place = failure.place
     callers = place.callers.split()
     own = [hex(int(one[1:], 16) - 1) for one in callers if one.startswith("+")]
@@ -80,9 +81,9 @@ def encode(text):
 
 
 class Stage:
-    """Ports and a folder for one run after the other. Members are named n0, n1 and n2."""
+    """Ports and a folder that are reused for consecutive runs. Members are n0, n1 and n2."""
 
-    saved = {}  # the acknowledged keys of each saved data directory, by the function that made it
+    saved = {}  # acknowledged keys of each cached data directory, by the function that made it
 
     def __init__(self, folder, library):
         self.folder = folder
@@ -100,7 +101,7 @@ class Stage:
         self.commands = {}
         self.subject = None
         self.acknowledged = {}
-        self.tls = None  # the context of clients, if members have certificates
+        self.tls = None  # the clients' SSL context, if members have certificates
         (self.folder / "step").write_text("-")
         (self.folder / "report").touch()
 
@@ -155,7 +156,7 @@ class Stage:
             del self.processes[index]
 
     def until(self, what, holds):
-        """The first true result of holds()."""
+        """Polls holds() and returns its first true result. Raises if a member exits meanwhile."""
         end = cluster.now() + PATIENCE
         while cluster.now() < end:
             for index, process in self.processes.items():
@@ -195,7 +196,7 @@ class Stage:
         self.acknowledged[key] = value
 
     def lengthen_log(self, index, mebibytes):
-        """By transactions whose long branch is not taken, so that the store stays small."""
+        """Grows the log but not the store, by transactions whose large branch is not taken."""
         branch = [{"request_put": {"key": encode("never"), "value": encode("x" * (1 << 20))}}]
         for _ in range(mebibytes):
             self.ask(index, "/v3/kv/txn", {"failure": branch})
@@ -210,7 +211,7 @@ class Stage:
         connection.close()
 
     def check_keys(self, index):
-        """Returns the revision."""
+        """Checks that the member has each acknowledged key. Returns the revision."""
         answer = self.ask(index, "/v3/kv/range", {"key": encode("key"), "range_end": encode("kez")})
         found = {pair["key"]: pair.get("value") for pair in json.loads(answer).get("kvs", [])}
         lost = [key for key, value in self.acknowledged.items()
@@ -222,8 +223,8 @@ class Stage:
     # ---- Data that takes long to make
 
     def begin_with(self, make):
-        """Give n0 the data directory that make() leaves. It runs once, while the places of
-        the first story that needs it are listed."""
+        """Gives n0 the data directory that make() produces. make() runs only once, while the call
+        sites of the first story that needs it are listed. Later runs use a copy."""
         kept = self.folder.parent / make.__name__
         if make not in Stage.saved:
             make(self)
@@ -254,8 +255,8 @@ class Stage:
             raise Wrong("the next start finds damage")
 
     def play(self, story, failure=None):
-        """Returns the places that were listed or have failed, and how the run has ended: "goes on"
-        or "ends". Raises Wrong, with the members' messages."""
+        """Runs the story. Returns the call sites that were listed or have failed, and the outcome:
+        "goes on" or "ends". Raises Wrong with the members' logs if a check fails."""
         self.clear(failure)
         try:
             outcome = "goes on"

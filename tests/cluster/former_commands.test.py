@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Scripts that were written for release c710730 get its commands, variables and fields."""
+"""Scripts that were written for release c710730 still work: its commands, environment variables and
+output fields are kept."""
 # timeout: 120
 import json
 import os
@@ -92,7 +93,7 @@ def acquire_and_release(one):
 
 
 def look(one):
-    """While "door" is locked."""
+    """Checks the commands that show locks, while "door" is locked."""
     got = tenure(one, "leases", "--prefix", "do")
     suite.check("leases_prints_the_former_table", re.fullmatch(
         r"NAME +STATE +OWNER +TOKEN +LEFT +HOLDER\ndoor .* a client at \S+\n", got[1]), got)
@@ -136,7 +137,7 @@ def fields(one):
 
 
 def long_wait():
-    """A server ends each wait after a day."""
+    """A server limits each wait to one day, so the tool must repeat its request."""
     server = FakeServer(lambda number, _: (200, granted()) if number == 3
                         else (408, {"error": "timeout", "message": "it was locked all the time"}))
     status, out, err = cluster.run([TENURE, "acquire", "--wait", "72h", "x", "--endpoints",

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""The hosts of hosts.py are separate, reach each other, can be cut off, and end with their test."""
+"""The simulated hosts of hosts.py are isolated, reach each other, can be partitioned, and are
+removed when their test ends."""
 import fcntl
 import pathlib
 import socket
@@ -88,7 +89,7 @@ def check_cuts(suite, network, one, two, three):
 
 
 def check_end(suite):
-    """A second test runs beside this one, with the same name and address, and is killed."""
+    """A second test runs at the same time with the same host name and address, and is killed."""
     with tempfile.NamedTemporaryFile() as lock:
         other = start([sys.executable, __file__, lock.name], stdout=subprocess.PIPE)
         suite.check("two_tests_run_side_by_side", wait_for(lambda: is_locked(lock.name)))

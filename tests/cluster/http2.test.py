@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
-"""The client port serves over HTTP/2 what it serves over HTTP/1.1, with the same checks. curl
-compares the two. A client of frames shows what streams of one connection do to each other."""
+"""The client port serves the same API over HTTP/2 as over HTTP/1.1, with the same checks.
+
+curl compares the two protocols. A client that sends raw frames tests how the streams of one
+connection affect each other."""
 import base64
 import json
 import pathlib
@@ -67,7 +69,7 @@ class Client:
         return stream
 
     def read(self, stream, text=None):
-        """The body of the stream, when it has `text` or is over."""
+        """Reads until the stream's body contains `text` or the stream ends. Returns the body."""
         while stream not in self.over and (text is None or text not in self.bodies[stream]):
             head = self.reader.read(9)
             payload = self.reader.read(int.from_bytes(head[:3], "big"))
@@ -111,7 +113,7 @@ def streams_of_one_connection(cluster, url):
                 curl(url + "/v3/kv/put", "-d", f"@{scratch}/put")[:2] == ("2", 200))
     client = Client(cluster.endpoint(0))
     suite.check("h2_is_preferred", client.socket.selected_alpn_protocol() == "h2")
-    stalled = client.ask("/v3/kv/range", ALL_KEYS)  # its window has 64 KiB
+    stalled = client.ask("/v3/kv/range", ALL_KEYS)  # stalls at its flow-control window of 64 KiB
     watch = client.ask("/v3/watch", '{"create_request": {"key": "Yg=="}}')
     client.read(watch, b"created")
     call = client.ask("/etcdserverpb.KV/Put", "\0\0\0\0\3\x0a\1b",
@@ -143,7 +145,8 @@ def streams_of_one_connection(cluster, url):
 
 
 def schemes_of_a_node_that_waits():
-    """It has a self-signed certificate, and the member that it asks does not run."""
+    """A node waits to join. It has a self-signed certificate, and the member that it contacts is
+    not running."""
     *ports, peer, other = free_ports(6)
     urls = [f"{scheme}://127.0.0.1:{port}" for scheme, port in zip(("https", "http") * 2, ports)]
     data = scratch / "waits"

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Data of a later version: it is called that, it is never skipped, and no file is changed.
+"""Data from a later version is reported as such, is never skipped, and no file is changed.
 
-Each case takes files of this version, writes something unknown into them by docs/disk_format.md,
-and makes the checksums right again."""
+Each case takes files of this version, writes something unknown into them according to
+docs/disk_format.md, and recomputes the checksums."""
 import hashlib
 import json
 import pathlib
@@ -52,7 +52,7 @@ def number(data, offset, kind="<I"):
 
 
 def sealed(data, offset, new):
-    """`data` with other bytes at an offset, and its checksum in the last four bytes."""
+    """`data` with `new` at `offset`, and a recomputed checksum in the last four bytes."""
     body = data[:offset] + new + data[offset + len(new):-4]
     return body + u32(crc(body))
 
@@ -185,7 +185,8 @@ def forged_copy(store, forge):
 
 
 def end_of_start(store):
-    """The exit status. A member that runs counts as ended with the status of a failed /health."""
+    """Starts the member and returns its exit status. If it keeps running, returns the HTTP status
+    of its failed /health instead."""
     process = store.start().process
     cluster.wait_for(lambda: process.poll() is not None or
                      (LATER in store.log() and get(store, "/health")[0] == 503))
@@ -205,7 +206,8 @@ def directories_are_refused(store):
         answers = [tenure(*words)[::2] for words in (tools if name in WITH_TOOLS else ())]
         is_alone = contents(store.directory) == before
         answers.append((end_of_start(store), store.log()))
-        # A later version has always written the node file. Other forgeries keep their own file.
+        # A later version always rewrites the node file. In other cases only the forged file must
+        # stay unchanged.
         kept = before.items() - (() if "node_file" in name else original.items())
         suite.check(f"refused_and_left_alone: {name}",
                     all(is_refusal(*answer) for answer in answers) and is_alone and
@@ -242,7 +244,8 @@ def grpc_health(store):
 
 
 def unknown_command(directory):
-    """Gives the put of KEY another code. The next four bytes keep all checksums right."""
+    """Gives the put of KEY an unknown command code. The next four bytes are changed so that all
+    checksums stay valid."""
     for path in directory.glob("*.wal"):
         put = b"\x01\x0a" + bytes([len(KEY)]) + KEY
         change = (b"\x60" + u32(TABLE[0x60])).ljust(len(put), b"\0")

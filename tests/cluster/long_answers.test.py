@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Commands with long answers, at a follower. Their clients read slowly while the store changes."""
+"""Writes with large responses, at a follower. Their clients read slowly while the store changes."""
 import http.client
 import json
 import pathlib
@@ -58,12 +58,13 @@ def forget_all(port):
 
 
 def keys_of(pairs):
-    """Of the pairs that have their whole value."""
+    """The keys of those pairs whose value is complete."""
     return [pair["key"] for pair in pairs if pair.get("value") == VALUE]
 
 
 def main():
-    # A change of the leader may lose an answer, so the leader's lease outlasts a busy machine.
+    # A leader change may lose a response, so the election timeout is long enough for a busy
+    # machine.
     three = cluster.Cluster(3, flags=("--election-timeout", "8000"), scratch=SCRATCH)
     three.start_all().wait_ready()
     for port in three.client_ports:

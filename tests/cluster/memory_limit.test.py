@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""A member with little memory refuses writes in time, starts again, and can be emptied."""
+"""A member with little memory refuses writes before it runs out, can restart, and can be
+emptied."""
 import pathlib
 import sys
 import tempfile
@@ -19,7 +20,7 @@ suite = tap.Suite()
 
 
 def is_refused_in_time(store, member=None):
-    """Writes until it fails. `member` is the one that has little memory."""
+    """Writes until a put fails. `member` is the one with the memory limit."""
     for i in range(1000):
         answer = store.put(f"k/{i}", VALUE)
         if "header" not in answer:
@@ -30,7 +31,7 @@ def is_refused_in_time(store, member=None):
 
 def can_be_emptied(store, *others):
     store.must("kv/compaction", revision=store.delete("k"))
-    # A checkpoint keeps what it is saving.
+    # A checkpoint in progress keeps the old data in memory.
     cluster.wait_for(lambda: all(one.size() < MIB for one in (store, *others)))
     store.must("maintenance/alarm", action="DEACTIVATE", alarm="NOSPACE")
     return all("header" in store.put(f"new/{i}", VALUE) for i in range(10))

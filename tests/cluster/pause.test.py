@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""A member whose process is stopped for some seconds: what it keeps, what the members log, and what
-the commands print meanwhile."""
+"""A member's process is stopped (SIGSTOP) for some seconds. Tests which locks it keeps, what the
+members log, and what the commands print meanwhile."""
 import pathlib
 import signal
 import sys
@@ -22,7 +22,8 @@ def tenure(index, *words):
 
 
 def a_lock_outlasts_a_pause():
-    # A member measures a pause from the timer that it has missed. This lock keeps one near.
+    # A member measures a pause from the timer that it missed. This lock ensures that a timer is
+    # always due soon.
     tenure(0, "lock", "--detach", "timer", "--table", "leader", "--ttl", "1h")
     asked_at = cluster.now()
     lock = last_object(tenure(0, "lock", "--detach", "kept", "--ttl", "1h", "--json")[1])
@@ -44,7 +45,7 @@ def leader_lines(index):
 
 
 def logged_leader(among):
-    """The member that the last lines of these members all name; None: they differ."""
+    """The leader that these members have all logged last, or None if they differ."""
     named = {lines[-1].split()[1] if lines else None for lines in map(leader_lines, among)}
     return named.pop() if len(named) == 1 else None
 

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""Members on separate hosts with http:// and no key: which nodes are admitted, and what both sides
-log about the others.
+"""Members on separate hosts, with http:// peer URLs and no cluster key. Tests which nodes are
+admitted, and what both sides log about a refused node.
 
-Each scenario has a cluster with ports of its own. All run at the same time, because a node that is
-not admitted states the reason only after some seconds.
+Each scenario has its own cluster and ports. All run at the same time, because a refused node logs
+the reason only after some seconds.
 """
 import concurrent.futures
 import pathlib
@@ -22,7 +22,7 @@ SECONDS = 60
 KEY = "/etc/cluster.key"
 TLS = ("--peer-ca", "/etc/node.pem", "--peer-cert", "/etc/node.pem", "--peer-key", "/etc/node.key")
 
-# Forwards each connection, as a router that translates addresses does.
+# Forwards each connection, like a NAT router.
 FORWARDER = """
 import socket, sys, threading
 def copy(source, target):
@@ -157,13 +157,13 @@ def member_add(scenario, a, b, c, _):
 
 
 def self_signed(scenario, *machines):
-    """Certificates that are not checked admit no more nodes."""
+    """Unverified certificates must not admit any node that plain HTTP would refuse."""
     scenario.is_self_signed = True
     member_add(scenario, *machines)
 
 
 def both_schemes(scenario, a, b, c, d):
-    """m2 has a certificate, and listens at http:// beside https://. m1 has none."""
+    """m2 has a certificate, and listens at both http:// and https://. m1 has none."""
     def peer_urls(host):
         out = host.run(["curl", "-sf", "-d", "{}",
                         f"http://127.0.0.1:{scenario.port + 1}/v3/cluster/member/list"])[1]
@@ -211,7 +211,7 @@ def false_founder(scenario, a, b, _, d):
 
 
 def translated_address(scenario, a, b, c, d):
-    """m2 is listed with the address of d, and its own connections come from that of b."""
+    """m2 is listed with the address of host d, but its outgoing connections come from host b."""
     d.start([sys.executable, "-c", FORWARDER, b.address, scenario.port], log="forwarder.log")
     scenario.listed = {"m1": a.address, "m2": d.address, "m3": "10.0.0.103"}
     scenario.start(a, "m1")

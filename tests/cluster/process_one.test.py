@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Three members as a container starts them: each is process 1 of a process namespace of its own.
+"""Three members that start as in a container: each is PID 1 of its own PID namespace.
 
 The files and the environment are those of packaging/Containerfile, and the program is called by the
 name etcd, as in kubeadm's manifest.
@@ -43,7 +43,7 @@ def first_process(members, index):
 
 
 def server_process(members, index):
-    """The process that has the threads of the node."""
+    """The process that runs the node: PID 1 or its child."""
     pid = first_process(members, index)
     return pid if len(os.listdir(f"/proc/{pid}/task")) > 1 else children(pid)[0]
 

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Leases of keys at three members: renewals write nothing, and a rolling restart prolongs none."""
+"""etcd leases in a cluster of three: renewals write nothing to the log, and a rolling restart
+extends no lease."""
 import json
 import pathlib
 import sys
@@ -35,8 +36,8 @@ def log_and_leader():
 
 
 def renewals_write_nothing(lease):
-    """A new leader writes an entry, and so may a request that has timed out before. So one try
-    without an entry is enough."""
+    """A new leader writes an entry, and so may an earlier request that timed out. So the test
+    passes if any one attempt adds no entry."""
     for _ in range(5):
         before = log_and_leader()
         ttls = {call(i % 3, "lease/keepalive", ID=lease)["result"]["TTL"] for i in range(60)}

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Jobs under `tenure lock` outlast a restart of their own member, on separate hosts where each
-member answers clients at 127.0.0.1 only."""
+"""Jobs under `tenure lock` survive a restart of their local member. The members are on separate
+hosts, and each serves clients only at 127.0.0.1."""
 import pathlib
 import sys
 import time
@@ -13,7 +13,8 @@ from cluster import PATIENCE, TENURE, TENURED, now, stop_all, wait_for  # noqa: 
 
 LEASE_SECONDS = 5
 
-# Takes the place of a stopped member. Waits that double up to 2 s allow at most 13 calls in 8 s.
+# Counts connection attempts in place of a stopped member. An exponential backoff up to 2 s allows
+# at most 13 attempts in 8 s.
 COUNT_CALLS = """
 import signal, socket, sys
 signal.alarm(8)
@@ -53,7 +54,7 @@ def main():
     own = machines[0]
     member = [start_member(host, machines) for host in machines][0]
 
-    # New members do not vote for one lease time. So the attempt for this lock succeeds late.
+    # New members do not vote for one lease time, so this lock is acquired only after a delay.
     wait_for(lambda: log_of(own).count(": connected") == 2)
     time.sleep(LEASE_SECONDS / 8)
     job = start_job(own, "billing")

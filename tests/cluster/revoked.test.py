@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A watcher whose certificate is revoked gets no further values, although it sends nothing."""
+"""A watcher whose certificate is revoked gets no further events, even if it sends no request."""
 import pathlib
 import shutil
 import signal
@@ -48,7 +48,7 @@ def main():
     watchers = {name: watch(name) for name in ("c", "second")}
     suite.check("both_watchers_begin",
                 wait_for(lambda: all(has_got(name, "created") for name in watchers)))
-    shutil.copy(scratch / "some.crl", scratch / "used.crl")  # it has c
+    shutil.copy(scratch / "some.crl", scratch / "used.crl")  # this list revokes c
     server.send_signal(signal.SIGHUP)
     wait_for(lambda: "is reloaded" in cluster.log(0))
     put("secret")

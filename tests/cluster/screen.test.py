@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""`tenure top` on a terminal: it draws the owner and the members, and puts the terminal back."""
+"""`tenure top` on a terminal: it shows the lock owner and the members, and restores the
+terminal."""
 import os
 import pathlib
 import select

@@ -23,7 +23,7 @@ def tenure(*arguments, typed=b"", seconds=120, **more):
 
 
 class Store:
-    """A member, alone unless its flags name others. `before` is a command that runs it."""
+    """One member, which runs alone unless its flags name others. `before` is a wrapper command."""
 
     def __init__(self, folder, name, *flags, before=()):
         self.name = name
@@ -45,7 +45,8 @@ class Store:
         return self
 
     def wait_open(self):
-        """Until the store answers a read of the latest state, or refuses it for want of a user."""
+        """Waits until the store answers a linearizable read, or refuses it for lack of a user
+        name."""
         def answers():
             answer = self.ask("kv/range", key=text("a"))
             return "header" in answer or "user name" in answer.get("message", "")
@@ -61,7 +62,7 @@ class Store:
         return self.log_file.read_text()
 
     def post(self, path, body):
-        """The bytes of the answer; empty if the member gives none."""
+        """The response body; empty if the member does not respond."""
         request = urllib.request.Request(f"http://{self.endpoint}{path}", json.dumps(body).encode(),
                                          {"Authorization": self.token} if self.token else {})
         try:
@@ -92,7 +93,7 @@ class Store:
                 for i in range(first, min(first + 5000, count))])
 
     def delete(self, prefix):
-        """Deletes all below the prefix. Returns the revision."""
+        """Deletes all keys with the prefix. Returns the revision."""
         answer = self.must("kv/deleterange", key=text(prefix + "/"), range_end=text(prefix + "0"))
         return int(answer["header"]["revision"])
 

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""A random store goes from etcd to tenure and back, by snapshots, and stays equal.
+"""A random store moves from etcd to tenure and back by snapshots, and must stay equal.
 
 Usage: snapshot.test.py [ROUNDS]      `make swap` runs many, and restores three members
 
 In each round etcd changes and compacts the store, and then tenured does. So each reads what the
-other has written, and etcd works on the pages that tenured has made. In every second round
+other has written, and etcd modifies the bbolt pages that tenured has made. In every second round
 tenured takes over etcd's directory. Newer releases of etcd need etcdutl in the PATH.
 """
 # timeout: 200
@@ -45,10 +45,10 @@ def must(*words):
 
 
 class Server:
-    """An etcd or a tenured with the same flags, alone."""
+    """A single-member cluster of etcd or tenured. Both get the same flags."""
 
     def __init__(self, program, is_restored=True, flags=(), former=None):
-        """`former`: a server that has stopped, and whose directory this one gets."""
+        """`former` is a stopped server whose directory and ports this one reuses."""
         self.port, self.peer = (former.port, former.peer) if former else cluster.free_ports(2)
         self.folder = former.folder if former else pathlib.Path(tempfile.mkdtemp(dir=SCRATCH))
         client, url = f"http://127.0.0.1:{self.port}", f"http://127.0.0.1:{self.peer}"
@@ -106,7 +106,7 @@ class Server:
         return seen
 
     def contents(self, compacted):
-        """All that clients can see."""
+        """Everything in the store that clients can see."""
         def told(path, field, **body):
             return self.must(path, **body).get(field, [])
 
@@ -129,7 +129,7 @@ class Server:
 
 
 def change(server, dice, name):
-    """Keys, leases, a user and a role, with a compaction among them. Returns its revision."""
+    """Changes keys, leases, a user and a role, and compacts. Returns the compacted revision."""
     def key():
         return encode(b"\xff\0%04d" % dice.randrange(20 * CHANGES))
 
@@ -170,7 +170,7 @@ def change(server, dice, name):
 
 
 def move(former, program, dice, name, takes_over=False):
-    """Change the store, and go on with the other program."""
+    """Changes the store, and moves it to the other program."""
     compacted = change(former, dice, name)
     before = former.contents(compacted)
     former.save_and_stop()
@@ -195,7 +195,8 @@ def check_wrong_files():
 
 
 def check_copied_database(etcd):
-    """The file of an etcd that runs. A snapshot makes etcd write all its changes there."""
+    """Copies the database file of a running etcd. A snapshot first makes etcd flush all changes to
+    that file."""
     etcd.save()
     directory = etcd.folder / "a"
     shutil.copy(directory / "member/snap/db", FILE)
@@ -213,7 +214,8 @@ def check_copied_database(etcd):
 
 
 def check_three_members(etcd):
-    """Each restores etcd's snapshot by itself. They become one cluster, with one secret."""
+    """Each member restores etcd's snapshot separately. They must form one cluster, with one
+    secret."""
     etcd.save()
     three = cluster.Cluster(3, scratch=SCRATCH)
     for name in three.names:

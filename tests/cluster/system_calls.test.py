@@ -32,10 +32,10 @@ import failing_calls  # noqa: E402
 import tap  # noqa: E402
 from failing_calls import Stage, Wrong, encode  # noqa: E402
 
-STAGES = 5  # runs at once; each waits most of its time
-SHARE = 3  # runs of each story without --all, beside those for a new kind of call
-TRIES = 3  # some places are passed only with a certain timing
-REACHED_MIN = 0.7  # of the places of a story
+STAGES = 5  # concurrent runs; each waits most of its time
+SHARE = 3  # runs per story without --all, in addition to those for a new kind of call
+TRIES = 3  # some call sites are reached only with a certain timing
+REACHED_MIN = 0.7  # share of the chosen call sites that a story's runs must reach
 
 suite = tap.Suite()
 scratch = pathlib.Path(tempfile.mkdtemp(prefix="calls-"))
@@ -55,8 +55,8 @@ def killed_member(stage):
 
 
 def nearly_a_checkpoint(stage):
-    """A checkpoint is due after 64 MiB. The last 4,096 slots stay in the log, so these are
-    short ones, and the first file of the log can go."""
+    """A checkpoint is due after 64 MiB of log. The log keeps its last 4,096 slots, so these are
+    made small, and the first segment can be deleted."""
     tool("init", "--name", "n0", "--data-dir", stage.data(0))
     stage.start(0, *founder(stage))
     stage.put(0, 200000)
@@ -198,13 +198,13 @@ def checkpoint(stage):
                 lambda: not first.exists() or (stage.folder / "report").stat().st_size > 0
                 and stage.failure is not None)
     stage.put(0)
-    time.sleep(0.2)  # the next file of the log is made while nothing is written
+    time.sleep(0.2)  # the next log segment is preallocated while idle
     stage.put(0)
     stage.step("-")
 
 
 def transfer(stage, sender, receiver):
-    """A new member needs slots that the log has given up."""
+    """A new member needs slots that were truncated from the log, so it gets a checkpoint."""
     stage.begin_with(shortened_log)
     sender(0, *founder(stage))
     stage.put(0)
@@ -225,13 +225,14 @@ def receiver_of_a_checkpoint(stage):
     transfer(stage, stage.start, stage.start_subject)
 
 
-# Each with a call that shows that the story does what it is for.
+# Each story maps to a call that must occur in it, to prove that it tests what it should.
 STORIES = {first_start: "mkdir", first_start_without_the_ring: "pwrite",
            restart_after_a_kill: "pread", restart_after_a_restore: "pread",
            restart_after_a_recovery: "unlinkat", one_of_three: "connect",
            clients_with_tls: "fopen", checkpoint: "renameat", restart_from_a_checkpoint: "pread",
            sender_of_a_checkpoint: "pread", receiver_of_a_checkpoint: "renameat"}
-# Steps and calls of which the share has each place: the store's memory, and the work of a start.
+# Steps and calls whose call sites are all tried even without --all: the store's allocations, and
+# the work at startup.
 WHOLE = {first_start: [("w", "realloc")],
          restart_after_a_recovery: [("s", "faccessat"), ("s", "pthread_create")]}
 
@@ -244,7 +245,7 @@ class Sweep:
         self.stages = queue.Queue()
         for number in range(STAGES):
             self.stages.put(Stage(scratch / f"stage{number}", library))
-        self.known = set()  # places of earlier stories
+        self.known = set()  # call sites of earlier stories
         self.kinds = set()  # calls that have failed in earlier stories
 
     def play(self, story, failure=None):
@@ -265,8 +266,9 @@ class Sweep:
         return "not reached", failure, None
 
     def choose(self, story, places):
-        """An allocation fails in the first story and step that has it, other calls in each step.
-        The disk and threads fail again in each restart, which has data to lose or to work on."""
+        """Chooses the failures to inject. An allocation site fails only in the first story and step
+        that reaches it, other sites once per step. Disk calls and thread creation fail again in
+        each restart story, because a restart has data to lose or to process."""
         again = (*failing_calls.DISK, "pthread_create") if "restart" in story.__name__ else ()
         failures = []
         for place in places:
@@ -286,7 +288,7 @@ class Sweep:
         return list(dict.fromkeys([*new_kinds.values(), *whole, *spread]))
 
     def begin(self, story, pool):
-        """Lists the story's places, and gives its runs to the pool."""
+        """Lists the story's call sites, and submits its runs to the pool."""
         places, outcome = self.play(story)
         calls = {place.call for place in places}
         suite.check(f"{story.__name__}_works_without_a_failure",
@@ -310,7 +312,7 @@ def judge(story, runs):
 
 
 def check_other_aborts():
-    """An operator who wants a core file gets the signal's usual end."""
+    """An operator's SIGABRT, sent to get a core file, must still kill the process."""
     members = cluster.Cluster(1, scratch=scratch).start_all().wait_ready()
     resource.prlimit(members.members[0].pid, resource.RLIMIT_CORE, (0, 0))
     members.members[0].send_signal(signal.SIGABRT)
@@ -332,7 +334,7 @@ def main():
     if clients_with_tls in stories and not (shutil.which("openssl") and cluster.certify(scratch)):
         stories.remove(clients_with_tls)
         suite.skip("clients_with_tls", "openssl is not installed")
-    pool = concurrent.futures.ThreadPoolExecutor(STAGES - 1)  # one stage lists places
+    pool = concurrent.futures.ThreadPoolExecutor(STAGES - 1)  # one stage lists call sites
     try:
         for story, runs in [(story, sweep.begin(story, pool)) for story in stories]:
             judge(story, runs)

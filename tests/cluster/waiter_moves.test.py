@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A client that waits for a lock at a member without a majority goes to another member."""
+"""A client that waits for a lock at a member without a quorum switches to another member."""
 import concurrent.futures
 import pathlib
 import sys

@@ -1,18 +1,18 @@
-/* A library for LD_PRELOAD that lists the places where a process calls the system, or makes the
- * call at one place fail once. system_calls.test.py drives it.
+/* Fault injection by LD_PRELOAD. The library either lists a process's call sites of system
+ * functions, or makes the call at one site fail once. system_calls.test.py drives it.
  *
- * A place is one line of words: the step of the test, the call, and the nearest return addresses in
- * the program. If a library made the call, its return address comes first. Addresses are offsets
- * into their file, so a place has the same name in each run of one build.
+ * A call site (*place*) is one line of words: the step of the test, the function, and the nearest
+ * return addresses in the program. If a library made the call, its return address comes first.
+ * Addresses are offsets into their file, so a site has the same name in each run of one build.
  *
- *   TN_CALLS_STEP    a file whose first byte is the step; the test changes it. '-': no step
- *   TN_CALLS_REPORT  a file that gets each place that was passed, or the one that has failed
- *   TN_CALLS_PLACE   the place that fails; not set: all places are listed
- *   TN_CALLS_ERROR   the error number of that failure
- *   TN_CALLS_NO_RING set: the kernel offers no io_uring
+ *   TN_CALLS_STEP     a file whose first byte is the step; the test changes it. '-': no step
+ *   TN_CALLS_REPORT   a file that gets each site that was reached, or the one that has failed
+ *   TN_CALLS_PLACE    the site that fails; if not set, all sites are listed
+ *   TN_CALLS_ERROR    the errno of that failure
+ *   TN_CALLS_NO_RING  if set, io_uring is unavailable
  *
- * It stands between the program and its libraries, so it also sees the allocator and the calls of
- * libuv and OpenSSL. A call that the C library makes for itself fails as its function does. */
+ * The library interposes on symbols, so it also sees the allocator and the calls of libuv and
+ * OpenSSL. It does not see calls inside the C library; the enclosing function fails instead. */
 /* The C library's headers give parameters reserved names. */
 /* NOLINTBEGIN(readability-inconsistent-declaration-parameter-name) */
 #undef _FORTIFY_SOURCE
@@ -51,11 +51,11 @@ enum {
     FRAMES_MAX = 32,
     PLACES_MAX = 1 << 16,
     PLACE_BYTES = 256,
-    DISK = 5,  /* return addresses that name a place; three layers wrap each call to the disk */
+    DISK = 5,  /* return addresses per call site; three layers wrap each disk call */
     OTHER = 3, /* the same, for all other calls */
 };
 
-/* The code of the program (the first) and of each library. */
+/* The address ranges of the program (first entry) and of each library. */
 static struct file {
     const char *name;
     uintptr_t base;
@@ -65,10 +65,10 @@ static uint32_t files_count;
 
 static const volatile char *step; /* NULL until the library is ready */
 static int report;
-static const char *wanted; /* NULL: places are listed */
+static const char *wanted; /* the call site that must fail; NULL: list all sites */
 static int wanted_error;
 static atomic_bool has_failed;
-static _Atomic uint64_t listed[PLACES_MAX]; /* hashes; 0: free */
+static _Atomic uint64_t listed[PLACES_MAX]; /* hashes of the listed sites; 0: unused */
 static _Thread_local __attribute__((tls_model("initial-exec"))) bool is_inside;
 
 static int note_file(struct dl_phdr_info *info, size_t size, void *data)
@@ -160,7 +160,7 @@ static bool is_new(const char *place)
     abort();
 }
 
-/* Is this the call that fails? Then errno is set. */
+/* Whether this call must fail. If so, errno is set. */
 static bool fails(const char *call, int depth)
 {
     if (step == NULL || is_inside || *step == '-' || has_failed) {
@@ -187,7 +187,7 @@ static bool fails(const char *call, int depth)
     return is_hit;
 }
 
-/* Declares `next`: the function that this library stands in front of. */
+/* Declares `next`, a pointer to the real function that this library overrides. */
 #define NEXT(name)                                                                                 \
     static _Atomic(void *) found;                                                                  \
     if (found == NULL) {                                                                           \
@@ -284,8 +284,8 @@ int io_uring_queue_init(unsigned entries, struct io_uring *ring, unsigned flags)
     return fails("ring_setup", OTHER) ? -errno : next(entries, ring, flags);
 }
 
-/* liburing runs as always, and the kernel gets a bad descriptor: of the file, so that the write
- * fails, or of the ring, so that the call is refused after the entry was published. */
+/* liburing runs unchanged, but the kernel gets a bad descriptor. A bad file descriptor makes the
+ * write fail. A bad ring descriptor makes the submission fail after the entry was published. */
 int io_uring_submit(struct io_uring *ring)
 {
     NEXT(io_uring_submit);
@@ -323,8 +323,8 @@ WRAP(int, pipe2, OTHER, -1, (int a[2], int b), a, b)
 WRAP(int, timerfd_create, OTHER, -1, (int a, int b), a, b)
 WRAP(int, epoll_create1, OTHER, -1, (int a), a)
 
-/* A lookup fails as a whole. The C library's name service does not survive each failed allocation
- * of its own, and no caller can change that. */
+/* A lookup fails only as a whole. The C library's resolver may crash if one of its own allocations
+ * fails, and no caller can prevent that. */
 int getaddrinfo(const char *host, const char *port, const struct addrinfo *hints,
                 struct addrinfo **list)
 {
@@ -338,7 +338,7 @@ int getaddrinfo(const char *host, const char *port, const struct addrinfo *hints
     return status;
 }
 
-/* Only a new entry needs memory in the kernel. */
+/* Only EPOLL_CTL_ADD allocates memory in the kernel. */
 int epoll_ctl(int loop, int operation, int file, struct epoll_event *event)
 {
     NEXT(epoll_ctl);
@@ -346,7 +346,7 @@ int epoll_ctl(int loop, int operation, int file, struct epoll_event *event)
     return is_refused ? -1 : next(loop, operation, file, event);
 }
 
-/* The pipes and counters by which threads wake each other cannot fail in this way. */
+/* Only sockets and files fail. The pipes and eventfds by which threads wake each other cannot. */
 static bool transfer_fails(int file, const char *of_socket, const char *of_file)
 {
     struct stat64 status;
