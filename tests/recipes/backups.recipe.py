@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Users, backups by command and by schedule, and going back to a backup."""
+"""Users, manual and scheduled backups, and restoring a backup."""
 import stat
 
 from manual_world import ManualWorld, three_machines_become_a_cluster
@@ -14,7 +14,8 @@ def header_at(world, host):
 
 
 def start_restored(world, saved, restored):
-    """`restored` has more options for some hosts. The others keep empty data directories."""
+    """`restored` maps the hosts that restore the backup to extra options. The others start with
+    empty data directories."""
     stop, move, restore, start = (line.split("#")[0] for line in OPERATIONS.block(
         "tenure restore /backups/store").splitlines())
     world.everywhere(f"{stop}\n{move}")

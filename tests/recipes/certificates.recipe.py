@@ -11,7 +11,7 @@ CLIENT_SETTINGS = "/etc/default/tenure"
 
 
 def certify(world, name, is_client=False):
-    """Makes NAME.key and NAME.pem in the folder of the authority, on the first machine."""
+    """Creates NAME.key and NAME.pem in the CA's folder on the first machine."""
     commands = OPERATIONS.block("-subj /CN=a ")
     if is_client:
         commands = re.sub(rf"{OPERATIONS.inline('-addext')} \S+", "", commands)

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-"""Members run as a chart for etcd runs them: they have names, listen on the wildcard address, and
-get new addresses. One has its options in flags, one in variables, and one in a file."""
+"""Members run as under a Helm chart for etcd: they have DNS names, listen on the wildcard address,
+and get new IP addresses. One is configured by flags, one by environment variables, and one by a
+file."""
 import concurrent.futures
 import json
 import os
@@ -20,8 +21,8 @@ client-transport-security:
   auto-tls: false
 """
 LOGINS_COUNT = 16  # at each member
-RENEWALS_COUNT = 3000  # three times the resets that nghttp2 takes for a flood
-DATA, HEADERS, RESET, SETTINGS, GOAWAY, WINDOW = 0, 1, 3, 4, 7, 8  # the frames of HTTP/2
+RENEWALS_COUNT = 3000  # three times nghttp2's limit for a reset flood
+DATA, HEADERS, RESET, SETTINGS, GOAWAY, WINDOW = 0, 1, 3, 4, 7, 8  # HTTP/2 frame types
 ACK, END, END_HEADERS, CANCEL = 1, 1, 4, 8
 
 
@@ -73,7 +74,7 @@ def a_proxy_on_the_same_host_passes_its_own_name(world):
 
 
 def the_election_timeout_is_changed_one_member_at_a_time(world):
-    """The shortest lease of keys lasts for one and a half election timeouts, in whole seconds."""
+    """The minimum lease TTL is one and a half election timeouts, rounded up to seconds."""
     def shortest_leases():
         return {world.call(host, "lease/grant", TTL=1)["TTL"] for host in world.members}
 
@@ -124,7 +125,8 @@ def frame(kind, flags, stream, payload=b""):
 
 
 def a_client_cancels_each_stream_after_its_answer(world):
-    """KeepAliveOnce of Go's client does so. A library would hide the end of the connection."""
+    """KeepAliveOnce of etcd's Go client does this. The test sends raw frames, because a library
+    would hide that the connection was closed."""
     fields = ((":method", "POST"), (":scheme", "http"), (":authority", "localhost"),
               (":path", "/etcdserverpb.Lease/LeaseKeepAlive"), ("content-type", "application/grpc"))
     head = b"".join(bytes([0, len(name), *name.encode(), len(value), *value.encode()])
@@ -163,7 +165,7 @@ def many_clients_log_in_at_once(world):
 
 
 def logins_get_their_share_of_a_busy_processor(world):
-    """The judge is the processor time that another program gets meanwhile, not the clock."""
+    """Compares with the CPU time that a competing process gets, not with wall-clock time."""
     def used_ns(process):
         return sum(int(path.read_text().split()[0])
                    for path in pathlib.Path(f"/proc/{process.pid}/task").glob("*/schedstat"))

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The commands of etcd_compatibility.md: first keys, members that come and go, a full store."""
+"""The commands of etcd_compatibility.md: first keys, adding and removing members, a full store."""
 import json
 import re
 
@@ -82,7 +82,8 @@ def the_leader_is_removed(world):
 @COMPATIBILITY.tests("A full store")
 @RECOVERY.tests("A full store")
 def a_full_store_gets_room_again(world):
-    host = next(host for host in world.members if host.short != "b")  # b has no localhost
+    # Host b does not listen on localhost.
+    host = next(host for host in world.members if host.short != "b")
     client = store.Client(world, host)
 
     def is_refused():
@@ -107,16 +108,16 @@ def a_full_store_gets_room_again(world):
         status, out = world.attempt(host, "tenure put /big x", TENURE_ENDPOINTS=endpoint)
         expect(status == 1 and "tenure compact" in out and "tenure alarm disarm" in out,
                "a refusal names the commands that help", out)
-        if not world.is_etcd:  # the status is of tenure's own API
+        if not world.is_etcd:  # `tenure status` needs tenure's own API
             status, out = world.attempt(host, "tenure status", TENURE_ENDPOINTS=endpoint)
             expect(status == 3 and "of 96.0 MiB" in out and "alarm  NOSPACE" in out,
                    "the status has size, quota and alarm", (status, out))
     world.compare(host, is_whole=False)
     world.call(host, "kv/deleterange", key=store.encoded("/big"))
     world.has_history = False
-    world.compactions_allowed = 1  # the watcher may connect anew, from its last event on
+    world.compactions_allowed = 1  # the watcher may reconnect from its last event
     world.sh(host, COMPATIBILITY.block("tenure alarm disarm"))
-    if world.is_etcd:  # its file shrinks only so, and it raises the alarm again until then
+    if world.is_etcd:  # etcd raises the alarm again until a defrag shrinks its file
         world.etcdctl(host, "defrag --cluster")
         for other in world.members:
             world.etcdctl(other, "defrag")

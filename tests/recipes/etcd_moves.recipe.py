@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Members of etcd_compatibility.md come, move and go. Each next step follows its answer at once, as
-in the scripts of kubeadm and Cluster API."""
+"""Members are added, moved and removed as in etcd_compatibility.md. Each step starts as soon as the
+previous one is acknowledged, as in the scripts of kubeadm and Cluster API."""
 import re
 import time
 
@@ -18,7 +18,7 @@ def identity(world, host):
 
 
 def order(world, host, words):
-    """Repeats a command that is refused for the moment."""
+    """Runs an etcdctl command, and retries while it fails with a temporary error."""
     def attempt():
         status, out = world.attempt(host, f"etcdctl --endpoints {host.address}:2379 "
                                           f"--command-timeout 60s {words}")
@@ -68,7 +68,7 @@ def one_host_starts(world):
 def the_only_member_moves_to_another_host(world):
     old, new = world.members[0], add(world, "b", COMPATIBILITY.inline("--learner"))
     promote(world, new)
-    if world.is_etcd:  # it promotes a learner that has not loaded its snapshot yet
+    if world.is_etcd:  # etcd promotes a learner that has not loaded its snapshot yet
         world.await_health()
     order(world, old, replaced(COMPATIBILITY.inline("move-leader ID"), "ID", identity(world, new)))
     status = world.call(old, "maintenance/status")
@@ -136,7 +136,7 @@ def a_member_gets_another_port(world):
 def five_members_become_one(world):
     while len(world.members) > 2:
         remove(world, world.members[-1], world.members[0])
-    if world.is_etcd:  # a leader that is removed may stop before the last member knows it
+    if world.is_etcd:  # a removed etcd leader may stop before the last member learns of it
         order(world, world.leader(), f"move-leader {identity(world, world.members[0])}")
     remove(world, world.members[1], world.members[0])
 

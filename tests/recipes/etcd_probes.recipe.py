@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
-"""What harnesses, load balancers and rolling updates ask of members that run with etcd's options.
+"""The health probes that test harnesses, load balancers and rolling updates use, at members that
+run with etcd's options.
 
-tests/node/api_probes_test.c has each cell of the table in api.md. These are the states that
-separate hosts can be brought into.
+tests/node/api_probes_test.c covers each cell of the table in api.md. This recipe covers the states
+that can be produced on separate hosts.
 """
 import contextlib
 import os
@@ -21,7 +22,7 @@ DISK_CALLS = "pwrite64,pwritev,pwritev2,fsync,fdatasync"
 
 
 def passes(world, host, path):
-    """Asks the port for monitors. None if etcd is too old for the probe."""
+    """Whether the probe passes on the metrics port. None if this etcd is too old for it."""
     status, out = world.attempt(host, "curl -s -m 30 -o /dev/null -w '%{http_code}' "
                                       f"'http://{host.address}:2381{path}'")
     if out == "404" and world.is_etcd_before(*((3, 6) if "non_learner" in path else (3, 5, 11))):
@@ -52,7 +53,8 @@ def start(world, host, more=""):
 
 @contextlib.contextmanager
 def out_of_service(world, host):
-    """The others stay ready meanwhile. Afterwards the member gets ready, if need be by a start."""
+    """Stops the member for the `with` block. The others must stay ready. Afterwards the member must
+    become ready again, and is restarted if necessary."""
     everyone = world.members
     world.members = [one for one in everyone if one is not host]
     world.stop(host)
@@ -70,7 +72,8 @@ def others_go_on(world):
 
 
 def start_and_inject(world, host, fault):
-    """strace can't reach into io_uring, so a first one denies that. Returns the second one."""
+    """Starts the member and injects the fault with strace. strace cannot inject into io_uring, so a
+    first strace disables io_uring. Returns the second strace process."""
     def tracer():
         status = pathlib.Path(f"/proc/{server.pid}/status").read_text()
         return int(re.search(r"TracerPid:\s*(\d+)", status)[1])
@@ -92,7 +95,7 @@ def the_lines_for_harnesses_wait_for_a_majority(world):
     knock = f"exec 3<>/dev/tcp/{first.address}/2380"
     eventually("the peer port opens", lambda: [world.sh(others[0], knock)])
     knocker = world.background(others[0], f"while {knock}; do sleep 0.01; done", "knocks")
-    if not world.is_etcd:  # it opens no port for monitors before that
+    if not world.is_etcd:  # etcd does not open its metrics port without a quorum
         await_probes(world, first, ["/livez"], ["/readyz", "/health"])
     expect(LINES[-1] not in world.log(first), "one of three is not ready", world.log(first))
     for host in others:
@@ -101,7 +104,7 @@ def the_lines_for_harnesses_wait_for_a_majority(world):
     for host in world.members:
         eventually(f"{host.name} logs the three lines",
                    lambda: all(re.search(line, world.log(host)) for line in lines))
-        world.etcdctl(host, "put ready yes")  # a harness does not repeat its first request
+        world.etcdctl(host, "put ready yes")  # a harness does not retry its first request
         await_probes(world, host, PROBES)
     expect(knocker.poll() is None, "the peer port stays open", others[0].path("knocks").read_text())
     knocker.terminate()
@@ -170,7 +173,7 @@ def a_member_whose_disk_fails_ends(world):
 
 
 def a_member_whose_disk_is_full_is_not_ready(world):
-    """etcd ends. tenured waits for space."""
+    """etcd exits. tenured waits for free space."""
     def runs_out():
         for _ in range(8):
             world.call(world.members[0], "kv/put", key="YmlnCg==", value="eHh4" * 300_000)

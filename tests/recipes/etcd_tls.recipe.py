@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""The manual's command line for etcd, with certificates: a leader that fails, and the manual's
-procedures for certificates."""
+"""The manual's etcd command line with TLS: a leader failure, and the manual's procedures for
+certificates."""
 import re
 import socket
 import ssl
@@ -13,7 +13,7 @@ PEER_FILES = r"--peer-\S*file \S+"
 
 
 def certify(world, name, address=None, authority="ca", more_names=""):
-    """Makes NAME.key and NAME.pem on host a. Without an address they are a client's."""
+    """Creates NAME.key and NAME.pem on host a. Without an address it is a client certificate."""
     commands = replaced(OPERATIONS.block("-subj /CN=a "), "DNS:localhost",
                         f"DNS:localhost,IP:{address},IP:127.0.0.1{more_names}")
     if address is None:
@@ -185,12 +185,12 @@ def revoked_clients_are_refused(world):
 
 @OPERATIONS.tests("Another authority")
 def an_intermediate_authority_takes_over(world):
-    """The revocation list is still that of the old authority."""
+    """The revocation list still comes from the old CA."""
     def trust(files):
         world.sh(world.office, f"cat {files} >trusted")
         for host in world.members:
             deliver(world, host, "trusted", OPERATIONS.inline("ca.pem"))
-        if world.is_etcd:  # it reads this file only at its start
+        if world.is_etcd:  # etcd reads this file only at startup
             members_restart_one_after_the_other(world)
 
     def use_new_files():
@@ -223,7 +223,7 @@ def an_intermediate_authority_takes_over(world):
 
 
 def a_revoked_authority_takes_its_clients_along(world):
-    """Only the authority above it is trusted, and each client sends its chain."""
+    """Only the parent CA is trusted, and each client sends its chain."""
     for name in ("kept", "closed"):
         make = OPERATIONS.block("/CN=tenure-ca").strip().replace("tenure-ca", name)
         world.sh(world.office, make.replace(" ca.", f" {name}.") + " -CA team.pem -CAkey team.key")
@@ -262,7 +262,8 @@ def update_peer_url(world, host, url):
 
 
 def move_members(world, old, new, lines):
-    """Each member listens at both kinds of URL, gets the new one, and then starts with its line."""
+    """Each member first listens at both the old and the new URL. Then its peer URL is updated, and
+    it restarts with its entry of `lines`."""
     for host in world.members:
         both = f"--listen-peer-urls {old},{new}".replace("HOST", host.address)
         world.lines[host] = re.sub(r"--listen-peer-urls \S+", both, world.lines[host])

@@ -1,6 +1,5 @@
 """Three hosts whose servers start with etcd's command line. With SERVER=etcd in the environment,
-the first etcd of the PATH runs under the name tenured, and shows whether a recipe asks for the
-right thing."""
+the first etcd in the PATH runs under the name tenured. That validates the recipe itself."""
 import os
 import re
 import shutil
@@ -34,7 +33,7 @@ class EtcdWorld(World):
         return host.address
 
     def line_for(self, host, scheme):
-        """The manual's command line, which is that of host a, for one of the members."""
+        """The manual's command line, which is written for host a, adapted to this member."""
         line = OPERATIONS.block("--initial-cluster a=").strip()
         own, rest = line.split("--initial-cluster ")
         own = replaced(replaced(own, "--name a", f"--name {host.short}"), "10.0.0.1", host.address)

@@ -15,7 +15,7 @@ import tempfile
 
 from world import cluster, tap
 
-# An engine passes the signals of its command line on to process 1.
+# A container engine forwards its signals to PID 1.
 ENGINE = """#!/bin/bash
 {command} "$@" &
 trap 'kill $(cat /proc/$!/task/$!/children)' TERM

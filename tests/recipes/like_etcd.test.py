@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # timeout: 600
-"""Three separate hosts start with etcd's ordinary command line, carry a real store, and are backed
-up, restarted and restored without harm."""
+"""Three separate hosts start with etcd's ordinary command line and hold a realistic store. They are
+backed up, restarted and restored, and no client may lose anything."""
 from etcd_world import EtcdWorld, members_restart_one_after_the_other
 from pages import COMPATIBILITY, OPERATIONS, replaced
 from world import eventually, expect, play, store
@@ -52,11 +52,12 @@ def the_snapshot_is_restored_after_a_wrong_deletion(world):
             world.sh(host, "rmdir /var/lib/tenure; etcdctl snapshot restore /backups/store "
                            f"--name {host.short} --data-dir /var/lib/tenure --initial-cluster "
                            f"{listed} --initial-advertise-peer-urls http://{host.address}:2380")
-        world.traffic.must_list = True  # etcd 3.4 lets revisions fall, and tells no watcher
+        world.traffic.must_list = True  # etcd 3.4 lowers the revision without telling watchers
     else:
         commands = OPERATIONS.block("tenure restore /backups/store").splitlines()
         restore = next(line for line in commands if line.startswith("tenure restore"))
-        for host, name in zip(world.members, ("--name a", "--name b", "")):  # c's start names it
+        # Host c gets its name at startup.
+        for host, name in zip(world.members, ("--name a", "--name b", "")):
             world.sh(host, replaced(restore, "--name a", name))
     for host in world.members:
         world.start(host)

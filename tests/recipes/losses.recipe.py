@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""recovery.md, and "When something is lost" of operations.md: machines, disks, parts of logs, and
-the majority."""
+"""Disaster recovery, by recovery.md and "When something is lost" of operations.md: lost machines,
+lost disks, damaged logs, and lost quorum."""
 import json
 
 from manual_world import ManualWorld, damage_log, three_machines_become_a_cluster
@@ -9,14 +9,14 @@ from world import eventually, expect, play, store
 
 
 def write_much(world, host, mebibytes):
-    """Makes the log longer, and leaves no key."""
+    """Grows the log without leaving a key in the store."""
     for _ in range(mebibytes):
         world.call(host, "kv/put", key=store.encoded("/big"), value=store.encoded("x" * 2**20))
     world.call(host, "kv/deleterange", key=store.encoded("/big"))
 
 
 def status_of(world, host, command="tenure status --json"):
-    """Also without a majority, where the command ends with 1."""
+    """The node's status. Works without a quorum too, where the command exits with 1."""
     status, out = world.attempt(host, command)
     expect(status == 0 or (status == 1 and "(no quorum)" in out), f"{host.name} answers", out)
     return json.loads(out.splitlines()[-1])["nodes"][0]
@@ -136,7 +136,7 @@ def a_member_starts_on_a_full_disk_and_goes_on_when_there_is_space(world):
 def one_member_goes_on_after_the_majority_is_lost(world):
     *lost, survivor = world.members
     saved = list(world.traffic.acknowledged)
-    world.compare(survivor, is_whole=False)  # so it has all of these
+    world.compare(survivor, is_whole=False)  # ensures that the survivor has all of these
     for host in lost:
         host.crash()
     symptom = RECOVERY.inline("not connected to a majority of the members")

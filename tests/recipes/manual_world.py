@@ -1,5 +1,5 @@
-"""Hosts that are set up as operations.md teaches: tenured is a service of systemd, clients use the
-member of their own host, and the service `billing` runs under a lock on all hosts."""
+"""Hosts that are set up as in operations.md: tenured is a systemd service, clients use the member
+on their own host, and the service `billing` runs under a lock on all hosts."""
 import sys
 
 from pages import OPERATIONS, replaced
@@ -7,7 +7,7 @@ from world import HERE, SHARED, World, cluster, eventually, expect, hosts, traff
 
 SETTINGS = "/etc/default/tenured"
 LOG = "/var/log/tenured.log"
-# The kernel's lock on a shared file shows whether two copies ever run at once.
+# flock on a shared file detects whether two copies ever run at once.
 BILLING = f"""#!/bin/sh
 cd {hosts.MACHINE}{SHARED}
 exec 9>>billing.lock
@@ -21,7 +21,7 @@ class ManualWorld(World):
     def __init__(self):
         super().__init__()
         self.has_billing = False
-        self.lock_servers = []  # hosts that give locks, while their store is closed
+        self.lock_servers = []  # hosts that serve locks while their store is closed
         for name in ("starts", "overlaps"):
             (SHARED / f"billing.{name}").touch()
 
@@ -73,7 +73,7 @@ class ManualWorld(World):
                       for one in self.json(host, "tenure members")["members"])
 
     def await_ready(self, followers=()):
-        """Until all members have each other as connected voters, and none is "not ready"."""
+        """Waits until all members list each other as connected voters, and none is "not ready"."""
         wanted = sorted((host.short, "follower" if host in followers else "voter", True)
                         for host in self.members)
 
@@ -97,7 +97,7 @@ class ManualWorld(World):
                "the next member may stop", members)
 
     def boot(self, host):
-        """After Host.crash()."""
+        """Boots the host after Host.crash()."""
         host.plug()
         self.sh(host, "rm -rf /run/*; systemctl default")
 
@@ -119,7 +119,7 @@ class ManualWorld(World):
         return [(line.split()[0], int(line.split()[1])) for line in lines]
 
     def billing_host(self):
-        """Waits until the program runs, under the lock that the members know."""
+        """Waits until the program runs on the host that owns the lock, and returns that host."""
         def find():
             starts = self.billing_starts()
             expect(starts, "the program has started")
@@ -128,7 +128,7 @@ class ManualWorld(World):
             expect(host, "its last start was on a member's host", starts)
             lock = self.json(host, "tenure who billing")
             is_running = cluster.run(["flock", "-n", SHARED / "billing.lock", "true"])[0] == 1
-            # The lock gets a higher token when it outlasts a restart of its member.
+            # The lock gets a higher token when it survives a restart of its member.
             expect(is_running and lock.get("token", 0) >= starts[-1][1]
                    and lock["owner"]["name"] == host.short, "it runs", (starts, lock))
             return host

@@ -23,14 +23,14 @@ class Page:
             r"^##+ (?:\d+\. )?(.+)$|^\*\*([^*]{1,70})\*\*", prose, re.MULTILINE)]
 
     def block(self, words):
-        """The text of the one block of code that has these words."""
+        """The only code block that contains these words."""
         found = [block for block in self.blocks if words in block]
         if len(found) != 1:
             raise LookupError(f"{self.path} has {len(found)} blocks with \"{words}\", not one")
         return found[0]
 
     def inline(self, code):
-        """A command or setting that stands in a sentence or a table."""
+        """Returns `code` after checking that the page has it as inline code."""
         if code not in self.spans:
             raise LookupError(f"{self.path} does not have `{code}`")
         return code
@@ -41,7 +41,7 @@ class Page:
 
 
 def replaced(text, old, new):
-    """A command for another host or name than that of the page's example."""
+    """Adapts a command from a page to another host or name. Fails if it lacks `old`."""
     if old not in text:
         raise LookupError(f"the page's text does not have \"{old}\": {text}")
     return text.replace(old, new)

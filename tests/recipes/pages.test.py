@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""The recipes and the pages agree, also the recipes that do not run in `make test`.
+"""The recipes match the manual, including the recipes that do not run in `make test`.
 
-Each command that a recipe takes from a page stands there. Each block of code, each heading and each
-paragraph with a bold title has a recipe, or is listed here with the reason why it has none.
+Each command that a recipe takes from a page must be on that page. Each code block, heading and
+paragraph with a bold title must have a recipe, or be listed here with the reason why it has none.
 """
 import ast
 import pathlib

@@ -15,9 +15,9 @@ from world import HERE, PATIENCE, cluster, hosts, tap
 sys.path.append(str(HERE.parent / "install"))
 from repository import publish  # noqa: E402
 
-INTERPRETER = "/usr/bin/python3"  # the one that Debian's packages serve
+INTERPRETER = "/usr/bin/python3"  # the interpreter that sees Debian's packages
 PEERS = "a=db1:2380,b=db2:2380,c=db3:2380"
-# What the first example leaves to its reader. All hosts write to one file.
+# The functions that the first example leaves to the reader. All hosts write to one file.
 STORAGE = """import socket, time
 parts = range(3)
 def store(part, token):
@@ -25,7 +25,8 @@ def store(part, token):
         print(token, socket.gethostname(), part, file=storage)
     time.sleep(0.1)
 """
-# Goes into the block of the second example: a member that ends early takes the majority away.
+# Appended inside the block of the second example, because a member that exits early would break the
+# quorum.
 ENDING = """    import os, time
     while group.read(lambda: counter.total) < 15:
         time.sleep(0.1)
@@ -51,7 +52,7 @@ def pip_installs_the_modules(machines, scratch):
     url = publish(scratch / "tenure", ["pyproject.toml", "README.md", "LICENSE", "python"])
     line = replaced(PYTHON.inline("pip install git+URL"), "URL", url)
     for host in machines:
-        host.path("/usr/local/lib").unlink(missing_ok=True)  # it leads to the machine's folder
+        host.path("/usr/local/lib").unlink(missing_ok=True)  # a link to the real machine's folder
         host.path("/usr/local/lib").mkdir()
         shutil.copy(cluster.BUILD / "lib/libtenure.so.0", host.path("/usr/local/lib"))
         status, out, err = host.shell(

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""A cluster that is founded from a list: monitoring, configuration, sockets and lease times."""
+"""A cluster that is bootstrapped from a member list: monitoring, configuration, sockets and lease
+times."""
 import json
 import re
 import stat

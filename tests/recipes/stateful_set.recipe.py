@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
-"""The life of packaging/kubernetes/tenure.yaml, by the commands of kubernetes.md.
+"""The lifecycle of the StatefulSet in packaging/kubernetes/tenure.yaml, by the commands of
+kubernetes.md.
 
-Cluster plays the parts of Kubernetes that the manifest relies on. Each pod is a new host with a new
-address, and has the command line, variables, volumes and probes of the manifest.
+The class Cluster imitates the parts of Kubernetes that the manifest relies on. Each pod is a new
+host with a new address, and has the command line, variables, volumes and probes of the manifest.
 """
 import itertools
 import re
@@ -68,7 +69,7 @@ class Cluster(World):
             log="/var/log/server.log", env=cluster.environment(**variables))
 
     def delete(self, ordinal, status=0):
-        """The volume stays."""
+        """Deletes the pod, and keeps its volume."""
         host, server = self.pods.pop(ordinal), self.servers.pop(ordinal)
         server.terminate()
         expect(server.wait(PATIENCE) == status, f"{host.pod} ends with {status}", server.returncode)
@@ -88,7 +89,7 @@ class Cluster(World):
                 eventually(f"pod {ordinal} passes its {probe}", lambda: self.passes(ordinal, probe))
 
     def roll(self):
-        """The next pod goes as soon as the last one is ready."""
+        """A rolling update: each pod is deleted as soon as the previous one is ready."""
         for ordinal in sorted(self.pods, reverse=True):
             self.delete(ordinal)
             self.await_traffic()

@@ -7,7 +7,7 @@ import json
 KEYS_COUNT = 100_000
 REWRITTEN_COUNT = 10_000  # the first keys have two versions
 DELETED_COUNT = 2_500  # further keys that are only in the history
-LEASES = range(1001, 1021)  # each has every 1000th key
+LEASES = range(1001, 1021)  # each is attached to every 1000th key
 LEASE_SECONDS = 7200
 USERS = ("reader1", "reader2", "reader3")
 PREFIX = "/data/"
@@ -71,7 +71,7 @@ class Client:
         raise Failed(f"{path} at {self.host.name}: {problem}")
 
     def stream(self, path, **body):
-        """The messages of a stream. It always ends with Failed."""
+        """Yields the messages of a stream. It always ends by raising Failed."""
         try:
             for line in self.send(path, body):
                 message = json.loads(line)
@@ -104,17 +104,17 @@ def lease_of(number):
 
 
 class Content:
-    """What the store was filled with. `patiently` repeats a function until it does not fail."""
+    """The data that the store was filled with. `patiently` retries a function until it succeeds."""
 
     def __init__(self, client, patiently):
-        self.revisions = []  # of each key, after the last put
-        self.first_revision = None  # at which key 0 has its first version
+        self.revisions = []  # each key's revision after the last put
+        self.first_revision = None  # a revision at which key 0 has its first version
 
         def once(path, done, **body):
             try:
                 client.call(path, **body)
             except Failed as error:
-                if done not in str(error):  # else an earlier try without an answer has done it
+                if done not in str(error):  # else an earlier attempt succeeded without a response
                     raise
 
         for lease in LEASES:
@@ -131,7 +131,7 @@ class Content:
                                       **{**below(PREFIX), "key": key_of(KEYS_COUNT)}))
 
     def put(self, client, patiently, count, version):
-        """2,500 keys a request. With inner transactions, that is within the default limits."""
+        """Puts 2,500 keys per request. Nested transactions keep that within the default limits."""
         for first in range(0, count, 2500):
             inner = [{"request_txn": {"success": [
                 {"request_put": {"key": key_of(n), "value": value_of(n, version),

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Three etcd under systemd switch to tenure and back, while clients write, watch and lock."""
+"""Three etcd members under systemd switch to tenure and back, while clients write, watch and
+lock."""
 import shutil
 
 from pages import FROM_ETCD
@@ -9,7 +10,8 @@ from world import expect, play
 
 @FROM_ETCD.tests("With systemd")
 def all_members_switch_after_a_refusal(world):
-    """The database of etcd 3.4 does not show that it has a lease which was granted last."""
+    """etcd 3.4's database does not show that it has applied a lease grant that is the last
+    entry."""
     world.switch(spoil=True)
     expect(world.refusals_count > 0 or not world.version.startswith("3.4"), "a refusal came first")
 

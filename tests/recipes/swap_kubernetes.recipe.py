@@ -79,7 +79,7 @@ class KubeadmWorld(SwapWorld):
         self.change_manifests(FROM_ETCD.block("image: "))
 
     def is_ready(self, host):
-        """As the kubelet's probe."""
+        """The same check as the kubelet's readiness probe."""
         return self.attempt(host, "curl -sf 127.0.0.1:2381/readyz")[0] == 0
 
     def set_url(self, _host):
@@ -98,7 +98,7 @@ class KubeadmWorld(SwapWorld):
             FROM_ETCD.inline("mv /etc/kubernetes/etcd.yaml /etc/kubernetes/manifests/"))
 
     def judge(self):
-        """kubectl does not renew a watch that the API server ends."""
+        """kubectl does not restart a watch that the API server ends."""
         super().judge()
         if self.watch:
             bed = self.bed
@@ -115,7 +115,7 @@ def watched():
 
 
 def an_api_server_runs_on_etcd(world):
-    """It does not compact, as the recipe compares the history."""
+    """The API server's compaction is off, because the recipe compares the history."""
     bed = world.bed
     bed.start_api_server("https", ["--etcd-compaction-interval=0", *(
         f"--etcd-{kind}file={world.members[0].path(path)}"

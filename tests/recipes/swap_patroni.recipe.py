@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""The store of a Patroni cluster switches from etcd to tenure and back. No program of Patroni or
-PostgreSQL starts again, and the primary accepts each row."""
+"""The store of a Patroni cluster switches from etcd to tenure and back. No Patroni or PostgreSQL
+process restarts, and the primary accepts each row."""
 import concurrent.futures
 import contextlib
 import threading

@@ -1,4 +1,4 @@
-"""Three hosts with etcd, which switch to tenure and back as from_etcd.md teaches."""
+"""Three hosts with etcd, which switch to tenure and back as from_etcd.md describes."""
 import concurrent.futures
 import contextlib
 import re
@@ -19,11 +19,11 @@ ExecStart=/usr/local/bin/etcd $DAEMON_ARGS
 Restart=on-abnormal
 """
 REFUSAL = "may have acknowledged writes"
-SWITCHES_MAX = 4  # a client that the recipe can't stop may write behind the operator's key
+SWITCHES_MAX = 4  # a client that the recipe cannot stop may write after the operator's key
 
 
 class SwapWorld(World):
-    """With systemd. A subclass replaces the four methods that stop and start servers."""
+    """Uses systemd. A subclass overrides the four methods that stop and start servers."""
     scheme = "http"
 
     def __init__(self) -> None:
@@ -60,7 +60,7 @@ class SwapWorld(World):
         self.everywhere("systemctl enable --now etcd")
 
     def start_tenure(self) -> None:
-        """The host that comes last may end at once with a refusal."""
+        """Starts tenured on each host. The last one may refuse the takeover and exit at once."""
         stop, *rest = FROM_ETCD.block("ExecStart=").splitlines()
         self.everywhere(stop)
         for host in self.members:
@@ -104,7 +104,8 @@ class SwapWorld(World):
             expect((version == self.version) == (name == "etcd"), f"{name} serves", version)
 
     def switch(self, spoil: bool = False) -> None:
-        """The clients stop only after a refusal. `spoil`: a lease is granted behind the key."""
+        """The clients are paused only after a refusal. With `spoil`, a lease is granted after the
+        operator's key, to provoke a refusal."""
         for attempt in range(SWITCHES_MAX):
             logged = self.refusals_logged()
             with self.traffic.paused() if attempt or spoil else contextlib.nullcontext():

@@ -68,7 +68,7 @@ class Service:
         return variables
 
     def command(self):
-        """A word $NAME stands for the words of that variable."""
+        """The words of ExecStart, with each $NAME expanded and split."""
         variables = self.environment()
         return [part for word in shlex.split(self.last("ExecStart"))
                 for part in (variables.get(word[1:], "").split() if word[0] == "$" else [word])]
@@ -211,7 +211,7 @@ def main(*words):
         (MASKED / words[1]).touch()
     elif words[:-1] == ("unmask",):
         (MASKED / words[1]).unlink(missing_ok=True)
-    elif words == ("default",):  # what a boot starts
+    elif words == ("default",):  # start the enabled units, as a boot does
         for unit in sorted(ENABLED.iterdir(), reverse=True):
             Service(unit.name).start()
     elif words[:2] == ("clean", "--what=state"):

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # timeout: 600
-"""The first sections of operations.md: found a cluster, run jobs under locks, restart it."""
+"""The first sections of operations.md: bootstrap a cluster, run jobs under locks, restart it."""
 import shlex
 
 from manual_world import ManualWorld, three_machines_become_a_cluster

@@ -1,7 +1,8 @@
-"""Clients that write, watch and lock while a recipe runs, and the judge of what they saw.
+"""Clients that write, watch and lock while a recipe runs, and the checks of what they observed.
 
-Each client is a thread that runs until the recipe ends. After an error it goes on at the next host.
-Each key below /live/ is put once, so the store itself lists what the watcher must have got.
+Each client is a thread that runs until the recipe ends. After an error it switches to the next
+host. Each key below /live/ is put once, so the store itself lists what the watcher must have
+received.
 """
 import contextlib
 import itertools
@@ -15,20 +16,20 @@ PREFIX = "/live/"
 CALL_SECONDS = 5
 PAUSE_SECONDS = 0.1
 LOCK_SECONDS = 10
-CLIENTS_COUNT = 3  # of writers, and of lockers
+CLIENTS_COUNT = 3  # this many writers, and as many lock clients
 
 
 class Traffic:
     def __init__(self, world):
         self.world = world
         self.numbers = itertools.count()
-        self.acknowledged = {}  # the revision of each put that was answered
+        self.acknowledged = {}  # the revision of each acknowledged put
         self.watched = {}  # the watcher's copy of the keys, with their revisions
-        self.compactions_count = 0  # how often the watcher was told to read all keys again
+        self.compactions_count = 0  # how often a compaction forced the watcher to list all keys
         self.must_list = True
         self.position = 0  # the revision up to which `watched` is complete
-        self.holds = []  # begin and end of each time in which a client had the lock
-        self.leases = {}  # the last one of each locker, by its thread
+        self.holds = []  # start and end of each period in which a client held the lock
+        self.leases = {}  # each lock client's last lease, by thread id
         self.faults = []
         self.last_error = None
         self.threads = [threading.Thread(target=self.repeat, args=(work, index), daemon=True)
@@ -75,8 +76,8 @@ class Traffic:
                 self.watched[decoded(event["kv"]["key"])] = self.position = revision
 
     def lock(self, client):
-        """A hold counts only for as long as its lease certainly lasts."""
-        self.revoke(client)  # after an error
+        """The lock counts as held only for as long as its lease is certain to last."""
+        self.revoke(client)  # left over if the last attempt failed
         certain_until = now() + LOCK_SECONDS - 1
         lease = client.call("lease/grant", TTL=LOCK_SECONDS)["ID"]
         self.leases[threading.get_ident()] = lease
@@ -88,7 +89,7 @@ class Traffic:
         self.revoke(client)
 
     def revoke(self, client):
-        """Ends this thread's last lease, and so its hold or its place among the waiters."""
+        """Revokes this thread's last lease, which releases its lock or leaves the queue."""
         if lease := self.leases.get(threading.get_ident()):
             try:
                 client.call("lease/revoke", ID=lease)
@@ -99,7 +100,7 @@ class Traffic:
 
     @contextlib.contextmanager
     def paused(self):
-        """No client has a call under way. The watcher stops last, when no more events come."""
+        """Pauses all clients between calls. The watcher pauses last, when no more events come."""
         with contextlib.ExitStack() as stack:
             for turn in self.turns.values():
                 stack.enter_context(turn)
@@ -109,7 +110,7 @@ class Traffic:
         return len(self.acknowledged), len(self.holds)
 
     def keep_only(self, keys):
-        """The store goes back to an older state, which must have these writes."""
+        """The store is restored to an older state. Only these writes must survive."""
         self.acknowledged = {key: self.acknowledged[key] for key in keys}
 
     def missing_at(self, client):

@@ -1,8 +1,8 @@
-"""What all recipes share: hosts with tenure installed, the store, its clients, and the steps.
+"""The base of all recipes: hosts with tenure installed, the store, its clients, and the steps.
 
-A recipe is a program that calls play() with a kind of World and a list of steps. A step is a
-function, and one test. It passes if its own expectations hold, and if World.judge() then finds no
-harm. The steps of a recipe use one cluster in turn, so the first failure ends the recipe.
+A recipe is a program that calls play() with a subclass of World and a list of steps. A step is a
+function, and counts as one test. It passes if its own expectations hold, and if World.judge() then
+finds no violation. The steps of a recipe share one cluster, so the first failure ends the recipe.
 """
 import contextlib
 import os
@@ -26,7 +26,7 @@ import traffic  # noqa: E402
 
 PATIENCE = 120
 PATH = "/usr/local/bin:" + os.environ["PATH"]
-SHARED = hosts.ROOTS / "shared"  # for the test; a host finds it below hosts.MACHINE
+SHARED = hosts.ROOTS / "shared"  # the test's path; on a host it is below hosts.MACHINE
 SCP = f"""#!/bin/sh
 # Stands in for scp -p FILE HOST:PATH.
 exec cp "$1" "$2" "{hosts.MACHINE}{hosts.ROOTS}/${{3%%:*}}${{3#*:}}"
@@ -34,7 +34,7 @@ exec cp "$1" "$2" "{hosts.MACHINE}{hosts.ROOTS}/${{3%%:*}}${{3#*:}}"
 
 
 class Unmet(Exception):
-    """A promise of a page is not kept."""
+    """The system does not behave as the manual says."""
 
 
 def expect(holds, promise, seen=""):
@@ -43,7 +43,7 @@ def expect(holds, promise, seen=""):
 
 
 def eventually(promise, holds, seconds=PATIENCE):
-    """Repeats holds() until it returns a true value, without a failed request or expectation."""
+    """Retries holds() until it returns a true value without a failed request or expectation."""
     until = cluster.now() + seconds
     while True:
         try:
@@ -66,12 +66,12 @@ class World:
         self.network = hosts.Network()
         SHARED.mkdir(parents=True)
         self.members = []
-        self.variables = {"PATH": PATH}  # of the operator's shell
-        self.user = None  # as whom the clients log in
+        self.variables = {"PATH": PATH}  # environment of the operator's shell
+        self.user = None  # the user that the clients log in as
         self.tls = None
         self.content = self.traffic = None
         self.has_history = True
-        self.compactions_allowed = 0  # how often the watcher may be told of a compaction
+        self.compactions_allowed = 0  # how often a compaction may cancel the watcher
 
     def add(self, name, number=None):
         """A host with the programs and examples where `make install` puts them."""
@@ -90,7 +90,7 @@ class World:
         host.path(f"/usr/local/bin/{name}").symlink_to(pathlib.Path(program).resolve())
 
     def attempt(self, host, script, **variables):
-        """Types commands into a shell. It stops at the first that fails. Status and all output."""
+        """Runs the script with `bash -e`. Returns the exit status and all output."""
         status, out, _ = host.run(["bash", "-ec", f"exec 2>&1\n{script}"], seconds=2 * PATIENCE,
                                   env=cluster.environment(**{**self.variables, **variables}))
         return status, out
@@ -108,7 +108,7 @@ class World:
                                    env=cluster.environment(**self.variables))
         os.close(theirs)
         shown, questions_count = b"", 0
-        with open(ours, "r+b", buffering=0) as terminal, contextlib.suppress(OSError):  # its end
+        with open(ours, "r+b", buffering=0) as terminal, contextlib.suppress(OSError):  # EOF
             while select.select([terminal], [], [], PATIENCE)[0]:
                 shown += terminal.read(4096)
                 if shown.endswith((b": ", b"? ", b"] ")):
@@ -151,7 +151,7 @@ class World:
         self.traffic = traffic.Traffic(self)
 
     def log_in(self):
-        """After authentication is turned on."""
+        """Makes the clients log in as root. Call this after authentication is enabled."""
         self.user = "root"
         self.variables.update(TENURE_USER=f"root:{store.PASSWORD}",
                               ETCDCTL_USER=f"root:{store.PASSWORD}")
@@ -183,7 +183,7 @@ class World:
         client.close()
 
     def judge(self):
-        """The clients go on, and none of them was harmed."""
+        """Checks that the clients make progress, and that they have observed no violation."""
         clients = self.traffic
         self.await_traffic()
         for host in self.members:
@@ -221,10 +221,10 @@ def play(make_world, *steps):
         try:
             step(world)
             world.judge()
-        except Exception:  # each kind is reported as the failure of this step
+        except Exception:  # any exception fails this step
             suite.check(step.__name__, False, f"{traceback.format_exc()}\n{world.logs()}")
             break
         suite.check(step.__name__, True)
         print(f"# {cluster.now() - begin:.0f} s", flush=True)
-    # The end of this process ends the namespaces, with all programs and files in them.
+    # Exiting destroys the namespaces, with all processes and files in them.
     sys.exit(suite.finish())
