@@ -19,7 +19,7 @@
 
 #include <tenure/tenure.h>
 
-/* Release c710730 lacks this name, and has neither checkpoints nor a registration of clients. */
+/* Release c710730 lacks this macro, and has neither checkpoints nor client registration. */
 #ifdef TN_GROUP_LEASE_PREFIX
 #define HAS_CHECKPOINTS 1
 #else

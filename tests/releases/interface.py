@@ -1,8 +1,9 @@
-"""What scripts can use of a release: commands, flags, variables, routes, fields and metrics.
+"""The interface that scripts can use in a release: commands, flags, variables, routes, fields and
+metrics.
 
-interface.txt has one promise a line. Its first word names the method of Interface that tries it.
-The same methods have chosen the lines: guesses() collects what a release may offer, from its help
-and its sources, and record.py keeps each guess that holds for that release.
+interface.txt has one item per line. Its first word names the method of Interface that tests it. The
+same methods selected the lines: guesses() collects candidates from a release's help and sources,
+and record.py keeps each one that works with that release.
 """
 import functools
 import json
@@ -14,7 +15,8 @@ UNKNOWN = "no-such-thing"
 BAD_VALUE = "\x01"
 PROGRAMS = ("tenured", "tenure", "tenure-sim")
 LOCKERS = ("tenure hold", "tenure lock")
-# Commands whose variables are tried. A missing file ends each one when it has read them.
+# Commands whose environment variables are tested. A missing file makes each command exit after it
+# has read them.
 READERS = {"tenured": ["--config-file", UNKNOWN], "tenure status": ["--ca", UNKNOWN],
            **{command: ["--ca", UNKNOWN, "--wait=0", "job", "--", "true"] for command in LOCKERS}}
 PAGES = ("/health", "/version", "/v1/status", "/v1/members", "/v1/groups", "/v1/who?name=none")
@@ -57,8 +59,9 @@ class Interface:
             return answer.status, answer.headers.get("Allow", ""), answer.read().decode()
 
     def command(self, *words):
-        """A command line is read from the left, so the complaint is about the first unknown word.
-        A flag may take one of the two as its value."""
+        """Whether these words are accepted. Arguments are parsed from the left, so the error names
+        the first unknown word. Two unknown flags are appended, because a flag may take one as its
+        value."""
         return UNKNOWN in self.run(*words, f"--{UNKNOWN}", f"--{UNKNOWN}")
 
     def flag(self, *words):
@@ -66,11 +69,12 @@ class Interface:
         return words[-1] in flags_in(self.help(*words[:-1])) or self.command(*words)
 
     def action(self, *words):
-        """The word behind a command, as in `tenure lease grant`."""
+        """Whether the help lists this subcommand, as in `tenure lease grant`."""
         return words[-1] in re.findall(r"[\w-]+", self.help(*words[:-1]))
 
     def reads(self, *words):
-        """A bad value is refused with the variable's name. This misses variables for any text."""
+        """Whether a bad value is refused with the variable's name. This cannot detect variables
+        that accept any text."""
         *command, name = words
         return f"{name}:" in self.run(*command, *READERS[" ".join(command)], **{name: BAD_VALUE})
 
@@ -83,7 +87,7 @@ class Interface:
         return status == 405 and method in allowed
 
     def parameter(self, method, path, name):
-        """The first unknown one is refused."""
+        """Whether the route knows the parameter. The error names the first unknown one."""
         if method == "GET":
             return UNKNOWN in self.request("a", method, f"{path}?{name}=1&{UNKNOWN}=1")[2]
         return UNKNOWN in self.request("a", method, path, {name: 1, UNKNOWN: 1})[2]
@@ -117,7 +121,7 @@ class Interface:
                 for name, labels in re.findall(r"^(\w+)(\{.*\})? ", text, re.M)}
 
     def look_again(self):
-        """Some fields and metrics appear only when the cluster has settled."""
+        """Clears the caches: some fields and metrics appear only when the cluster has settled."""
         self.fields.cache_clear()
         self.metrics.cache_clear()
 

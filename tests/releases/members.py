@@ -1,7 +1,7 @@
-"""Servers and programs of any build, on stored directories.
+"""Runs servers and programs of any build on recorded data directories.
 
-The directories have the members' addresses in them. So each cluster has a fixed loopback address,
-and the caller needs a network of its own: enter().
+The directories contain the members' addresses. So each cluster has a fixed loopback address, and
+the caller needs its own network namespace: see enter().
 """
 import http.client
 import json
@@ -19,7 +19,7 @@ PATIENCE = 100
 
 
 class Failed(Exception):
-    """A member has not done what it was asked for."""
+    """A request to a member has failed."""
 
 
 def enter():
@@ -79,7 +79,7 @@ class Members:
         return connection.getresponse()
 
     def call(self, name, path, body=None, login=None):
-        """Waits while the member starts, or has no leader."""
+        """Sends a request, and retries while the member starts or has no leader."""
         seen = None
 
         def attempt():

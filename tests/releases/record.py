@@ -43,7 +43,7 @@ def record(release, build, scratch):
          "--group=0", "--numeric-owner", "--exclude=*.log", *answers, cwd=data)
     (target / "stored.json").write_text(json.dumps(answers, indent=1) + "\n")
 
-    # The test sees the interface in this state, too.
+    # The test examines the interface in this same state.
     servers = clusters["three_servers"]
     servers.start_servers(build)
     interface = Interface(build, servers)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""This build opens what each release has stored, and offers what each release has offered.
+"""This build opens the data of each release, and supports the interface of each release.
 
 record.py has made the files in the folders of the releases. The test needs no build of a release.
 """
@@ -39,7 +39,7 @@ def broken_promises(release, servers):
 
 
 def try_kind(release, kind, answers, folder):
-    """Returns the name of each test, and what is wrong."""
+    """Returns each test's name with its failure text, which is empty if it passed."""
     one = stored.members_of(kind, folder, RELEASES.index(release))
     opens, results = f"{kind}_of_{release}_opens_whole", {}
     try:
@@ -49,7 +49,7 @@ def try_kind(release, kind, answers, folder):
             results[f"the_interface_of_{release}_is_offered"] = "\n".join(
                 broken_promises(release, one))
         one.stop()
-    except Exception:  # each kind is reported as the failure of this test
+    except Exception:  # any exception fails this test
         results[opens] = f"{traceback.format_exc()}{one.logs()}"
         one.crash()
     return results

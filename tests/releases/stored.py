@@ -1,8 +1,8 @@
-"""What a release stores, and how a later build is compared with it.
+"""The data that a release stores, and how a later build is checked against it.
 
-Each kind has two methods. make() lets the release fill a folder, and returns what the release
-itself has then answered. check() opens the folder with another build, and raises Failed at the
-first difference. An answer may have gained fields.
+Each kind of data is a class with two methods. make() lets the release fill a folder, and returns
+the release's own responses about that data. check() opens the folder with another build, and raises
+Failed at the first difference. A response may have gained fields.
 """
 import base64
 import itertools
@@ -96,7 +96,8 @@ class Store:
         self.call("auth/enable")
 
     def cause_checkpoint(self):
-        """Requests that change nothing make the log long. Their zeros take no space when packed."""
+        """Grows the log with requests that change nothing. Their zeros compress well in the
+        archive."""
         unused = {"request_put": {"key": encoded("/unused"), "value": encoded(bytes(1 << 20))}}
         for _ in range(MEGABYTES_BEFORE_CHECKPOINT):
             self.call("kv/txn", failure=[unused])
@@ -148,13 +149,14 @@ class Store:
 
 def take_token(members, name, table, lock):
     granted = members.call(name, "/v1/acquire", {"name": lock, "table": table, "wait_ms": 10_000})
-    # The answer does not matter: on a slow machine the lock may have ended by itself.
+    # Ignore the response: on a slow machine the lock may have expired.
     members.send(name, "POST", "/v1/release", {"holding": granted["holding"]}).close()
     return granted["token"]
 
 
 def end(members):
-    """One member is stopped, and three crash, so that a release leaves both kinds of directory."""
+    """A single member stops cleanly and a cluster of three crashes, so that both kinds of directory
+    are recorded."""
     if len(members.names) == 1:
         members.stop()
     else:
@@ -162,7 +164,7 @@ def end(members):
 
 
 class Servers(Members):
-    """tenured, with locks and a store. A single member has a checkpoint and a log behind it."""
+    """tenured, with locks and a store. The single member has a checkpoint and later log entries."""
 
     def make(self, build, _program):
         self.start_servers(build, *(["--bootstrap"] if len(self.names) > 1 else []))
@@ -272,6 +274,6 @@ KINDS = {"one_server": (Servers, "a"), "three_servers": (Servers, "abc"), "backu
 
 
 def members_of(kind, folder, release_number):
-    """The cluster of a kind. No two kinds and releases have the same address."""
+    """The cluster for one kind of data. Each pair of kind and release has its own address."""
     maker, names = KINDS[kind]
     return maker(folder / kind, names, f"127.0.{release_number + 1}.{list(KINDS).index(kind) + 1}")

@@ -42,12 +42,12 @@ class UpgradeWorld(World):
         super().__init__()
         self.members = [self.add(name) for name in "abc"]
         self.a, self.b, self.c = self.members
-        self.operator = self.add("operator")  # has the clients that must never lose anything
+        self.operator = self.add("operator")  # runs the clients that must never lose anything
         self.variables["TENURE_ENDPOINTS"] = ",".join(
             f"{host.address}:2379" for host in self.members)
         self.peers = ",".join(f"{host.short}={host.address}:2380" for host in self.members)
         self.servers = {}
-        self.builds = {}  # of the server on each host
+        self.builds = {}  # the build that runs on each host
         self.holders = {}  # the processes that keep a lock or a lease, by their command lines
         self.tokens = []
         self.old_level = None
@@ -84,7 +84,7 @@ class UpgradeWorld(World):
                                            TENURE_ENDPOINTS=f"{host.address}:2379"))
 
     def await_ready(self):
-        """Until the manual lets the operator stop the next member."""
+        """Waits until the operator may stop the next member, according to the manual."""
         def is_ready(host):
             node = self.tenure(host, "status")["nodes"][0]
             listed = self.tenure(host, "members")["members"]
@@ -127,7 +127,7 @@ class UpgradeWorld(World):
         self.http(host, "/v3/kv/txn", BALLAST)
 
     def keep_doing(self, work):
-        """At each member in turn."""
+        """Repeats work() at each member in turn."""
         def repeat():
             for number in itertools.count():
                 members = self.members
@@ -184,7 +184,8 @@ class UpgradeWorld(World):
         return True
 
     def replace(self, host, build):
-        """The member then leads, and all make a checkpoint: a later step starts from that."""
+        """Restarts the member with this build and makes it lead. All members then write a
+        checkpoint, from which a later step starts."""
         self.stop(host)
         self.start(host, build)
         self.lead(host)
@@ -195,7 +196,8 @@ class UpgradeWorld(World):
                 for path in host.path(DATA).iterdir()}
 
     def saves_for_etcd(self, host):
-        """Has a snapshot etcd's format? Else the old release must be able to restore it."""
+        """Whether a snapshot has etcd's format. If not, the old release must be able to restore
+        it."""
         self.sh(self.operator, f"etcdctl --endpoints {host.address}:2379 snapshot save saved")
         if self.attempt(self.operator, "etcdctl snapshot status saved")[0] == 0:
             return True
@@ -269,8 +271,8 @@ def snapshots_and_imports_wait_for_the_level(world):
 
 
 def the_level_stays_while_the_last_old_member_is_down(world):
-    """It stays away until the others have dropped the log that it lacks. So it then loads a
-    checkpoint of the new build."""
+    """The member stays down until the others have truncated the log that it lacks. So it then loads
+    a checkpoint of the new build."""
     world.stop(world.c)
     slot = max(world.group(host)["proposed"] for host in world.members)
     for host in world.members:
@@ -304,7 +306,7 @@ def the_level_rises_when_the_last_member_is_upgraded(world):
 
 
 def the_old_program_is_refused_and_changes_no_file(world):
-    if new_level() == world.old_level:  # then a member can always go back
+    if new_level() == world.old_level:  # then a downgrade is always possible
         world.replace(world.a, OLD)
         world.replace(world.a, NEW)
         return
@@ -326,7 +328,7 @@ def an_old_newcomer_is_refused_and_a_new_one_joins(world):
         world.launch(host, OLD, join)
         eventually("the newcomer reports why", lambda: "feature level" in world.log(host))
         world.judge()
-        world.expect_level(new_level())  # also that the members are still three
+        world.expect_level(new_level())  # also checks that there are still three members
         world.servers[host].kill()
         world.servers[host].wait()
     world.launch(host, NEW, join)
