@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
-"""Programs and libraries whose structs have different sizes work together (tenure/sizes.h).
+"""Programs and libraries that were compiled with different struct sizes work together
+(tenure/sizes.h).
 
-growth/program.c runs as a program of afc5a8d9 with this library and with a later one, and as a
-later program with this library. In the later headers each struct that may grow has a new field."""
+growth/program.c runs as a program of afc5a8d9 against this library and against a future one, and as
+a future program against this library. In the future headers each extensible struct has a new
+field."""
 # build: plain
 # needs: tenure_shared
 import concurrent.futures
@@ -40,7 +42,8 @@ suite = tap.Suite()
 
 
 def grown_headers(folder, names):
-    """The flag for a copy of the headers in which these structs have grown."""
+    """Copies the headers, adds a field to these structs, and returns the compiler's include
+    flag."""
     shutil.copytree(SOURCE / "include", folder / "include")
     for path in folder.glob("include/tenure/*.h"):
         path.write_text(re.sub(rf"^(struct (?:{'|'.join(names)}) \{{.*?)^\}};",

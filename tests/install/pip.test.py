@@ -17,7 +17,7 @@ import cluster  # noqa: E402
 import tap  # noqa: E402
 from repository import publish, run  # noqa: E402
 
-PYTHON = "/usr/bin/python3"  # the one that Debian's packages serve
+PYTHON = "/usr/bin/python3"  # the interpreter that sees Debian's packages
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="pip-"))
 LOCK = """import sys, tenure
 with tenure.Client(sys.argv[1]).lock("job") as lock:

@@ -55,14 +55,14 @@ STEPS = [
     Step(r"tenure watch .*&",
          until="curl -s localhost:2379/metrics | grep '^etcd_debugging_mvcc_watcher_total 1'"),
     Step(r"id=\$\(tenure lease grant "),
-    Step(r"printf .*\| tenure txn", r"/owner.*me"),  # the watch prints this
+    Step(r"printf .*\| tenure txn", r"/owner.*me"),  # printed by the watch
     Step(r"kill %%"),
 ]
 suite = tap.Suite()
 
 
 class Shell:
-    """One bash. It and its jobs write to a file."""
+    """One bash process. Its output and that of its jobs goes to a file."""
 
     def __init__(self, folder):
         self.output = folder / "output"
@@ -101,7 +101,7 @@ def name_of(line):
 
 
 def as_cron_jobs(line):
-    """The line of a crontab as on two machines. The second one starts when the job has run."""
+    """Runs a crontab line twice, as if on two machines. The second starts once the job has run."""
     command = line.split(None, 5)[5].replace("/usr/local/bin/tenure", "build/bin/tenure")
     command = command.replace("/usr/local/bin/backup", "sh -c 'echo the job runs; touch ran'")
     return (f"{command} & for _ in $(seq 300); do [ -e ran ] && break; sleep 0.1; done; "
@@ -144,7 +144,7 @@ def main():
             suite.skip("readme", "it needs curl, and namespaces for the port 2379")
             return suite.finish()
         os.execvp("unshare", [*NAMESPACES, sys.executable, *sys.argv])
-    # This is the first process of the namespace: the kernel ends all others with it.
+    # This is PID 1 of the namespace, so the kernel kills all other processes when it exits.
     cluster.loopback_up()
     page = (cluster.SOURCE / "README.md").read_text()
     check_make(page)

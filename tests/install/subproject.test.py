@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Another CMake project takes tenure in by FetchContent and by add_subdirectory().
+"""Another CMake project includes tenure by FetchContent and by add_subdirectory().
 
 Without an option the test configures that project, and compiles only the project's own source. With
 --build (`make subproject`) it also builds the library, and runs the programs that are linked to it.

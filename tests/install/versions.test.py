@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
-"""CMake refuses a library that is too old, and names it. It accepts the oldest one that will do.
+"""CMake refuses a dependency that is too old, and names it. It accepts the minimum version.
 
-The libraries are this machine's. Copies of their files for pkg-config state other versions.
+The test uses this machine's libraries, with copies of their pkg-config files that state other
+versions.
 """
 # build: plain
 import os
@@ -14,7 +15,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "house"))
 import tap  # noqa: E402
 from repository import SOURCE, run  # noqa: E402
 
-# For each library: a release that lacks something, and the first one that has all.
+# For each library: a version that is too old, and the minimum version.
 VERSIONS = {"libuv": ("1.18.0", "1.19.0"), "openssl": ("1.1.1", "3.0.0"),
             "jansson": ("2.12", "2.13"), "libnghttp2": ("1.47.0", "1.48.0"),
             "liburing": ("2.1", "2.2"), "libxxhash": ("0.7.4", "0.8.0")}

@@ -1,6 +1,6 @@
-/* Makes a later library without building one, for growth.test.py. The sources that convert structs
- * are compiled with headers in which all structs have grown. This file gives them the functions
- * that do the work: each passes its call on to the real library. */
+/* Simulates a future library without building one, for growth.test.py. The sources that convert
+ * structs are compiled with headers in which all structs have grown. This file supplies the
+ * functions that those sources call. Each forwards to the real library. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <stdio.h>
@@ -37,7 +37,7 @@ TN_NODE_FUNCTIONS(PASS_ON, PASS_ON)
 TN_GROUP_FUNCTIONS(PASS_ON, PASS_ON)
 #undef tn__own_node_options_parse
 
-/* The variable LATER_FLAG stands for a flag that sets a later option. */
+/* The environment variable LATER_FLAG simulates a flag that sets a future option. */
 int tn__own_node_options_parse(struct tn_node_options *options, int *argc, char **argv, char *why,
                                size_t why_size)
 {

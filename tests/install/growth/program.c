@@ -1,5 +1,5 @@
-/* Calls each function that takes a struct that may grow, for growth.test.py. Each struct ends where
- * a page without access begins, so the program dies if the library reads or writes beyond one.
+/* Calls each function that takes an extensible struct, for growth.test.py. Each struct ends at a
+ * guard page, so the program crashes if the library reads or writes past its end.
  *
  * With INTERFACE it is a program of afc5a8d9. With LATER its structs end with a field `later`. */
 #define _DEFAULT_SOURCE
@@ -117,7 +117,7 @@ static struct tn_node *open_node(void)
     EDGE(tn_node_member, members, 2);
     EDGE(tn_node_table, tables, 2);
     struct tn_node *node = NULL;
-    /* By its address, the function must pass the same sizes. */
+    /* A call through a function pointer must pass the same struct sizes. */
     int (*volatile start)(struct tn_node **, const struct tn_node_options *, char *, size_t) =
         tn_node_open;
     members[0] = (struct tn_node_member){.name = "a", .peer_address = "127.0.0.1:1"};
@@ -221,7 +221,8 @@ static void on_members(struct tn_node *node, const struct tn_members *members, v
     MUST(node == data && members == NULL); /* the node does not open */
 }
 
-/* A callback would read beyond the library's struct. */
+/* The library must refuse callbacks that expect a longer struct than it has, because they would
+ * read past its end. */
 static void try_longer_structs_of_callbacks(struct tn_node *node)
 {
     const uint32_t ids[] = {ID_tn_proposal_result, ID_tn_read_result, ID_tn_leader_change,

@@ -1,4 +1,4 @@
-/* A server made of the library alone. It takes the flags of tenured, and ends at a signal. */
+/* A server that uses only the library. It takes the flags of tenured, and exits on a signal. */
 #include <stdio.h>
 #include <unistd.h>
 
