@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""The public headers keep the interface of each release, and tools/interface.py sees each break."""
+"""The public headers stay compatible with each release, and tools/interface.py detects each kind of
+break."""
 # build: plain
 import pathlib
 import re
@@ -12,7 +13,7 @@ import tap
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tools"))
 import interface  # noqa: E402
 
-# A pattern in the present interface, what replaces it, and words of the complaint.
+# Each break: a pattern in the current interface, its replacement, and the expected error text.
 BREAKS = {
     "an_inserted_field": (r"uint64_t leader_version;", r"uint64_t more; \g<0>", "uint64_t more"),
     "an_inserted_counter": (r"uint64_t frames_in;", r"uint64_t more; \g<0>", "uint64_t more"),

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Each anchor and each file name in a Markdown page exists.
+"""Each anchor and each file name that a Markdown page mentions must exist.
 
-tools/tidy.py checks that the file behind a link exists. This test checks the part behind the `#`,
-and the names of files in the text, in code spans and in blocks of code. A name counts as a file of
-the project if it begins with one of FOLDERS, or ends like a source or a page. A name that is not a
-path from the root must be the end of such a path: `node.h`, `tenure/node.h`.
+tools/tidy.py checks that the target file of a link exists. This test checks the part after the `#`,
+and the file names in text, code spans and code blocks. A name counts as a project file if it starts
+with one of FOLDERS, or has the suffix of a source or a page. A name that is not a path from the
+root must be the end of such a path: `node.h`, `tenure/node.h`.
 """
 import fnmatch
 import os
@@ -34,7 +34,7 @@ def paths_of(root):
 
 
 def lines_of(page):
-    """Number, text, and whether the line is in a block of code."""
+    """Yields each line's number, its text, and whether it is in a code block."""
     fenced = False
     for number, line in enumerate(page.read_text().splitlines(), 1):
         if line.lstrip().startswith("```"):
@@ -80,7 +80,7 @@ def missing_files(paths, line):
 
 
 def faults_of(root):
-    """For each page, what it names and the project does not have."""
+    """For each page, the anchors and files that it mentions but that do not exist."""
     paths = paths_of(root)
     faults = {}
     for name in sorted(path for path in paths if path.endswith(".md")):
@@ -93,7 +93,7 @@ def faults_of(root):
 
 
 def planted_faults():
-    """What is found in a small project whose page has right and wrong names."""
+    """The findings for a small project whose page has both valid and broken references."""
     with tempfile.TemporaryDirectory() as folder:
         root = pathlib.Path(folder)
         (root / "docs").mkdir()

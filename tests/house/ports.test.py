@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Tests that run at the same time get different ports, also if their process ids are alike."""
+"""Concurrent tests get different ports, even if their process ids are similar."""
 import pathlib
 import subprocess
 import sys
