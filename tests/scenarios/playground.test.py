@@ -28,12 +28,12 @@ SOURCE, BUILD = MUTANTS["SOURCE"], MUTANTS["BUILD"]
 PAGE = BUILD / "playground.html"
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="playground-"))
 LOOKS = list(itertools.product((1200, 360), ("light", "dark")))
-DOWN = "\ue015"  # the code of WebDriver
+DOWN = "\ue015"  # WebDriver's code for the down arrow key
 suite = tap.Suite()
 
 
 class Playground(browser.Browser):
-    """Each method waits until the page has made the changes that it was asked for."""
+    """Each method waits until the page has finished the resulting changes."""
 
     def rest(self):
         self.value("new Promise(done => setTimeout(done)).then(() => queue)"
@@ -45,13 +45,13 @@ class Playground(browser.Browser):
         self.rest()
 
     def visit(self, **words):
-        """Another address of the page that is loaded."""
+        """Navigates to another URL fragment without reloading the page."""
         self.value(f"history.replaceState(null, '', '#{urllib.parse.urlencode(words)}'),"
                    " openAddress()")
         self.rest()
 
     def shorten(self, constant):
-        """Until the next load, the page's timers of so many milliseconds take only one."""
+        """Until the next load, the page's timers of `constant` milliseconds fire after 1 ms."""
         self.value("void (window.setTimeout = (wait => (next, ms) =>"
                    f" wait(next, ms === {constant} ? 1 : ms))(setTimeout))")
 
@@ -61,7 +61,7 @@ class Playground(browser.Browser):
             self.rest()
 
     def enter(self, selector, key=browser.ENTER):
-        """By keyboard alone."""
+        """Activates the element by keyboard alone."""
         assert self.focus_by_tab(selector), f"Tab does not reach {selector}"
         self.press(key)
         self.rest()
@@ -87,7 +87,7 @@ class Playground(browser.Browser):
 
 
 def same_in_the_simulator(text, sentences, program=BUILD / "bin/tenure-sim"):
-    """What differs when tenure-sim plays the file."""
+    """Plays the scenario in tenure-sim. Returns "" if it gives the same sentences, else both."""
     (SCRATCH / "saved.txt").write_text(text)
     played = MUTANTS["run"]([program, "play", "--explain", SCRATCH / "saved.txt"])
     told = re.findall(r"^\d+\.\d+ (.*) \(\w+\)$", played.stdout, re.M)
@@ -95,7 +95,7 @@ def same_in_the_simulator(text, sentences, program=BUILD / "bin/tenure-sim"):
 
 
 def fits_each_screen(window):
-    """The looks in which the page is too wide, or has the wrong colours."""
+    """The pairs of width and colour scheme in which the page is too wide or has wrong colours."""
     wrong = []
     for width, scheme in LOOKS:
         window.pretend(width, scheme)
@@ -233,7 +233,7 @@ def own_lock(window):
 
 
 def own_log(window):
-    """By mouse. The run is then shared and saved."""
+    """Drives a log cluster by mouse. The run is then shared and saved."""
     window.pretend(1200, "light")
     window.visit(story="log_5")
     window.clicks("#propose-1", ".message", "#repeat")
