@@ -17,7 +17,7 @@ import sys
 SHARE_MIN = 0.5
 SERVICE_SHARE_MIN = 0.85
 SIMULATOR = ("src/check/", "src/sim/", "src/cmd/sim/")
-# Sources whose tests can't be counted, each with the reason.
+# Sources whose coverage cannot be measured, each with the reason.
 UNCOUNTED = {
     "src/cmd/static_resolver.c": "only the static programs have it (tests/install/static.test.py)",
     "src/os/assert.c": "it ends the process before the counts are written",

@@ -84,7 +84,7 @@ def library_of(text: str, folder: pathlib.Path) -> pathlib.Path:
     """A library with each function, and with a variable of each type."""
     stem = pathlib.Path(tempfile.mkdtemp(dir=folder), "interface")
     source, declared, library = (stem.with_suffix(suffix) for suffix in (".c", ".aux", ".so"))
-    text = re.sub(r"\w+_KINDS_END,", "", text)  # these constants count the others
+    text = re.sub(r"\w+_KINDS_END,", "", text)  # these constants change with each new kind
     source.write_text(text)
     output_of("gcc", "-fsyntax-only", "-aux-info", declared, source)
     functions = re.findall(r":NC \*/ extern (.*);", declared.read_text())
@@ -105,9 +105,9 @@ def complaint_of(command: list[str], text: str = "") -> list[str]:
 
 
 def breaks(then: str, now: str, folder: pathlib.Path) -> list[str]:
-    """What a program that was compiled with `then` can't use in `now`. `folder` gets files."""
+    """The incompatibilities of the interface `now` with `then`. `folder` is for temporary files."""
     present = {name: fields_of(body) for name, body in STRUCT.findall(now)}
-    # abidiff takes another name of a field as harmless, but sources use the name.
+    # abidiff treats a renamed field as harmless, but it breaks source compatibility.
     found = [f"struct {name} has lost the field {field}" for name, body in STRUCT.findall(then)
              for field in fields_of(body)
              if field not in present.get(name, []) and not field.startswith("reserved")]

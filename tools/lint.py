@@ -30,7 +30,7 @@ C_FLAGS = ["-xc", "-std=c17", "-Iinclude", "-Isrc", "-Itests", '-DTN_SOURCE_DIR=
 SUFFIXES = {".c": "c", ".h": "c", ".py": "python", ".sh": "shell", ".js": "js"}
 TSC_FLAGS = ["--allowJs", "--checkJs", "--noEmit", "--strict", "--skipLibCheck", "--target",
              "es2022", "--lib", "es2022,dom,dom.iterable"]
-DEBIAN_MODULES = "/usr/share/nodejs"  # only Debian's own build of node looks there by itself
+DEBIAN_MODULES = "/usr/share/nodejs"  # only Debian's build of node searches there by default
 
 
 class Unchecked(Exception):
@@ -104,7 +104,7 @@ def commands_for(root: pathlib.Path, names: list[str]) -> list[list[str]]:
                          "--Werror", *c])
     if python:
         commands.append(["flake8", "--max-line-length=100", *python])
-    # One run a file: mypy takes two scripts of the same name for one module.
+    # One run per file: mypy treats two scripts of the same name as one module.
     commands += [["mypy", "--strict", "--allow-untyped-calls", "--follow-imports=silent",
                   "--cache-dir=build/mypy", name] for name in typed]
     if shell:
