@@ -36,8 +36,9 @@ BREAKS = ("break_restart_wait", "break_one_grant", "break_repeated_answer", "bre
 SCRIPTS = ("player.js", "draw.js", "page.js")
 MANUAL = ("lease.md", "log.md", "simulation.md")
 
-# The player and what it runs. No story starts etcd's server, so its host is left out. The host's
-# functions stay imports of the module, and the page ends a run that calls one.
+# The scenario player and its dependencies. No scenario starts the etcd server, so the server's host
+# is left out. Its functions remain unresolved imports of the module, and the page aborts a run that
+# calls one.
 SOURCES = ("base/*.c", "wire/*.c", "store/*.c", "lease/*.c", "log/*.c", "convert/*.c",
            "replica/*.c", "check/growing_text.c", "check/sequence.c", "check/linear*.c",
            "sim/scenario*.c", "sim/world*.c", "sim/sim_disk*.c", "sim/machines.c",
@@ -76,7 +77,7 @@ def patch_of(mutant: str) -> pathlib.Path:
 # ---- The modules
 
 def escaped(path: pathlib.Path) -> str:
-    """For ninja."""
+    """The path, escaped for a ninja file."""
     return re.sub(r"([$ :])", r"$\1", str(path))
 
 
@@ -101,8 +102,8 @@ def plan(mutants: list[str]) -> str:
 
 
 def build_modules(folder: pathlib.Path, mutants: list[str]) -> dict[str, bytes]:
-    """Each module by its name."""
-    # Only this header is taken from the system: its neighbours are for another C library.
+    """Builds the WebAssembly modules, and returns their bytes by name."""
+    # Copy only this header from the system: the others in its folder are for another C library.
     headers = subprocess.run(["pkg-config", "--variable=includedir", "libxxhash"], check=True,
                              stdout=subprocess.PIPE, text=True).stdout.strip()
     (folder / "include").mkdir(parents=True, exist_ok=True)
@@ -117,7 +118,8 @@ def build_modules(folder: pathlib.Path, mutants: list[str]) -> dict[str, bytes]:
 
 
 def packed(modules: dict[str, bytes]) -> dict[str, object]:
-    """The modules are nearly equal, but gzip looks back only 32 KiB. So their pieces take turns."""
+    """Compresses the modules together. They are nearly equal, but gzip's window is only 32 KiB, so
+    their pieces are interleaved."""
     sizes = {name: len(module) for name, module in modules.items()}
     pieces = [module[at:at + PIECE_BYTES].ljust(PIECE_BYTES, b"\0")
               for at in range(0, max(sizes.values()), PIECE_BYTES) for module in modules.values()]

@@ -1,9 +1,8 @@
 "use strict";
-// Draws a cluster as the player has reported it: the ring with links and messages, and a card for
-// each node. A button only names a command of the scenario language, and gives it to act() of
-// page.js.
+// Draws the cluster state that the player reports: a ring with links and messages, and a card for
+// each node. Each button only passes a scenario command to act() in page.js.
 
-const RING_RADIUS = 37; // the stage is 100 wide and high
+const RING_RADIUS = 37; // the drawing is 100 units wide and high
 const DISC_RADIUS = 7;
 const MESSAGE_PIXELS = [82, 24];
 const MESSAGES_DRAWN_MAX = 40;

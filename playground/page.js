@@ -1,12 +1,12 @@
 "use strict";
-// The run, and the controls around the drawing.
+// The current run, and the controls around the drawing.
 //
-// A run is a list of commands of the scenario language. To show a step, the page plays the commands
-// up to that step. A click adds a command behind the step that is shown, in place of all later
-// ones. So the page keeps no state of the cluster, and `tenure-sim play` gives the same result.
+// A run is a list of scenario commands. To show a step, the page replays the commands up to that
+// step. A click appends a command after the current step, and discards all later commands. So the
+// page keeps no cluster state, and `tenure-sim play` gives the same result.
 
-const STEP_MS = 1700; // while it plays
-const HISTORY_MAX = 200; // steps that are listed
+const STEP_MS = 1700; // time per step during autoplay
+const HISTORY_MAX = 200; // number of steps in the history list
 
 /** The symbols in the texts of rules. */
 const TERMS = {
@@ -40,7 +40,7 @@ const OWN_RUNS = [3, 5].flatMap(nodes => [{
 
 /** @type {Run | undefined} */
 let run;
-let selected = ""; // the element of the link or message whose commands are offered
+let selected = ""; // id of the selected link or message, whose commands are offered
 let isPlaying = false;
 let playTimer = 0;
 let queue = Promise.resolve();
@@ -121,8 +121,8 @@ function isAtEnd(run) {
 }
 
 /**
- * The next step of the run. Behind its end the cluster goes on by itself. Playing stops at the end,
- * at the last objection, and when nothing happens any more.
+ * Go to the next step. After the last command the cluster keeps running by itself. Autoplay stops
+ * at the end of the run, at the last violation, and when the cluster is idle.
  */
 function forward() {
     change(async run => {
@@ -257,7 +257,7 @@ function ruleLink(id, name) {
     const link = button(id, ruleTitle(name), () => {
         seek(at => at);
         showRule(name);
-        byId("rule").onclose = () => byId(id)?.focus(); // the link has been drawn anew
+        byId("rule").onclose = () => byId(id)?.focus(); // the link was redrawn
     });
     return filled(link, {class: "rule"}, []);
 }
@@ -331,7 +331,7 @@ function draw() {
     drawSteps(run);
     drawJudge(run);
     drawCluster(run.shown.cluster, nextValue(run.shown.commands));
-    if (focused && document.activeElement === document.body) { // its element was drawn anew
+    if (focused && document.activeElement === document.body) { // the focused element was redrawn
         (byId(focused) ?? byId("step")).focus({preventScroll: true});
     }
 }

@@ -1,8 +1,8 @@
 "use strict";
-// The scenario player: gives a text to a WebAssembly module, and returns what has happened.
+// The scenario player: passes a scenario text to a WebAssembly module, and returns the result.
 //
-// A text may come from a link. So the module runs in a worker, which is ended after a time limit,
-// and each text gets a new instance with bounded memory.
+// The text may come from an untrusted link. So the module runs in a worker that is terminated after
+// a time limit, and each text gets a new instance with bounded memory.
 
 const TEXT_LENGTH_MAX = 65536;
 const PLAY_SECONDS_MAX = 15;
@@ -11,7 +11,7 @@ const ADVICE = "Play it with tenure-sim.";
 /** @type {Data} */
 const DATA = JSON.parse(document.getElementById("data")?.textContent ?? "");
 
-/** The whole program of the worker. It can use nothing else of this page. */
+/** The worker's whole program. It cannot use anything else from this page. */
 function serve() {
     /** @param {WebAssembly.Module} module @param {string} text */
     async function run(module, text) {

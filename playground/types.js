@@ -1,4 +1,5 @@
-// What the page is given. This file has only types, and is no part of the page.
+// Types of the data that the page receives. This file is only for type checks; it is not in the
+// page.
 
 // ---- By the scenario player: tn__scenario_json() in src/sim/scenario_json.c
 
