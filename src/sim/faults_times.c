@@ -4,7 +4,7 @@
  * configured with the table's time again. */
 #include "sim/faults_internal.h"
 
-static void restart_asking(struct tn__faults *faults, uint32_t process, uint32_t halvings)
+static void restart_with_time(struct tn__faults *faults, uint32_t process, uint32_t halvings)
 {
     tn__faults_crash(faults, process, tn__faults_below(faults, 4));
     faults->world->processes[process].halvings = halvings;
@@ -24,9 +24,9 @@ void tn__faults_retime(void *context, uint64_t halvings)
     }
     if (next == faults->nodes_count || tn__faults_below(faults, 4ULL * faults->nodes_count) == 0) {
         halvings = tn__faults_below(faults, 3);
-        } else if (!tn__world_is_up(world, faults->nodes_count)) {
+    } else if (!tn__world_is_up(world, faults->nodes_count)) {
         /* Only while no copy of a node runs, because a copy keeps its own options. */
-        restart_asking(faults, next, (uint32_t)halvings);
+        restart_with_time(faults, next, (uint32_t)halvings);
     }
     tn__faults_wake(faults, tn__faults_span(faults, faults->options.episode_ns / 2),
                     tn__faults_retime, halvings);
@@ -40,7 +40,7 @@ void tn__faults_retime_all(struct tn__faults *faults)
          * (HALF_OPEN). */
         if (process->halvings != 0 ||
             (process->replica != NULL && process->replica->pending_times != 0)) {
-            restart_asking(faults, i, 0);
+            restart_with_time(faults, i, 0);
         }
     }
 }

@@ -19,18 +19,18 @@ const char *const tn__change_words[TN_CHANGES_COUNT] = {
 };
 
 /* The operator's requests of one kind: removals or promotions. */
-struct judged_orders {
+struct judged_requests {
     tn_node_id open;       /* the member that the pending request names; 0: none is pending */
     uint64_t restart_word; /* identifies the run of the process that serves that request */
-    uint32_t wished;       /* members whose request has succeeded or has an unknown outcome */
+    uint32_t allowed;      /* members whose request has succeeded or has an unknown outcome */
 };
 
 struct tn__members_judge {
     struct tn__world *world;
     const struct tn__log_judge *logs;
     struct tn__roster roster; /* the newest roster that any process has learned */
-    struct judged_orders removals;
-    struct judged_orders promotions;
+    struct judged_requests removals;
+    struct judged_requests promotions;
     uint32_t learners; /* the members that were added as learners */
     /* The id of the last single-member cluster; 0 if the cluster has had over two members since. */
     tn_node_id sole;
@@ -91,19 +91,20 @@ static void judge_success(struct tn__members_judge *judge, const struct tn__sigh
 static void see_ordered(struct tn__members_judge *judge, const struct tn__sight *sight)
 {
     bool removes = sight->order->kind == TN_ORDER_REMOVE;
-    struct judged_orders *orders = removes ? &judge->removals : &judge->promotions;
+    struct judged_requests *requests = removes ? &judge->removals : &judge->promotions;
     uint64_t restart_word = judge->world->processes[sight->process].restart_word;
     tn_node_id id = sight->order->member;
     int error = -(int)sight->word;
     /* The pending request may have taken effect: it was never answered, or its member is no longer
      * found. */
-    if (orders->open != id || orders->restart_word != restart_word || error == TN_ERROR_NOT_FOUND) {
-        orders->wished |= bit_of(orders->open);
+    if (requests->open != id || requests->restart_word != restart_word ||
+        error == TN_ERROR_NOT_FOUND) {
+        requests->allowed |= bit_of(requests->open);
     }
-    orders->open = error == TN_ERROR_BUSY ? id : 0;
-    orders->restart_word = restart_word;
+    requests->open = error == TN_ERROR_BUSY ? id : 0;
+    requests->restart_word = restart_word;
     if (error == TN_OK) {
-        orders->wished |= bit_of(id);
+        requests->allowed |= bit_of(id);
         judge_success(judge, sight);
     }
     count_if(judge, removes ? TN_CHANGE_REMOVED : TN_CHANGE_PROMOTED, error == TN_OK);
@@ -113,17 +114,18 @@ static void see_ordered(struct tn__members_judge *judge, const struct tn__sight 
 
 /* ---- Rosters --------------------------------------------------------------------------------- */
 
-static uint32_t asked_for(const struct judged_orders *orders)
+static uint32_t requested(const struct judged_requests *requests)
 {
-    return orders->wished | bit_of(orders->open);
+    return requests->allowed | bit_of(requests->open);
 }
 
-static void judge_wishes(struct tn__members_judge *judge, const struct tn__sight *sight)
+static void judge_unrequested_changes(struct tn__members_judge *judge,
+                                      const struct tn__sight *sight)
 {
     const struct tn__roster *roster = sight->roster;
-    uint32_t leave = ids_of(roster, roster->leaving) & ~asked_for(&judge->removals);
+    uint32_t leave = ids_of(roster, roster->leaving) & ~requested(&judge->removals);
     uint32_t vote = ids_of(roster, roster->voters | roster->wanted) & judge->learners &
-                    ~asked_for(&judge->promotions);
+                    ~requested(&judge->promotions);
     if (leave != 0) {
         BROKEN("G6.refused", "member %d leaves without an order", __builtin_ctz(leave) + 1);
     }
@@ -160,7 +162,7 @@ static void see_members(struct tn__members_judge *judge, const struct tn__sight 
     if (roster->version <= former->version) {
         return;
     }
-    judge_wishes(judge, sight);
+    judge_unrequested_changes(judge, sight);
     judge_list(judge, sight);
     count_if(judge, TN_CHANGE_HELD, (roster->held & ~former->held) != 0);
     count_if(judge, TN_CHANGE_SECOND_VOTER,
@@ -187,7 +189,7 @@ static void see(void *context, const struct tn__sight *sight)
     } else if (sight->kind == TN_SIGHT_ORDERED) {
         see_ordered(judge, sight);
     } else if (sight->kind == TN_SIGHT_DISMISSED) {
-        judge->removals.wished |= bit_of((tn_node_id)sight->word);
+        judge->removals.allowed |= bit_of((tn_node_id)sight->word);
     } else if (sight->kind == TN_SIGHT_STARTED && process->calling == TN_CALLING_LEARNER) {
         judge->learners |= bit_of(process->id);
     }

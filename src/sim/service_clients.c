@@ -32,7 +32,8 @@ static void wake_in(struct tn__service_client *client, tn_time after)
 static void think(struct tn__service_client *client)
 {
     tn_time mean = client->all->options.think_ns;
-    wake_in(client, 1 + tn__client_below(client, client->hurries ? mean / 8 : 2 * mean));
+    wake_in(client,
+            1 + tn__client_below(client, client->has_short_think_time ? mean / 8 : 2 * mean));
 }
 
 int64_t tn__client_revision(struct tn__service_client *client)
@@ -61,7 +62,7 @@ static bool is_cut(struct tn__service_client *client)
     return is;
 }
 
-static void draw_member(struct tn__service_client *client)
+static void pick_member(struct tn__service_client *client)
 {
     const struct tn__world *world = client->all->world;
     client->process = tn__client_below(client, world->nodes_count);
@@ -71,8 +72,8 @@ static void draw_member(struct tn__service_client *client)
     }
 }
 
-static struct tn__world_stream_options draw_options(struct tn__service_client *client,
-                                                    const char *method)
+static struct tn__world_stream_options random_options(struct tn__service_client *client,
+                                                      const char *method)
 {
     struct tn__world_stream_options options = {.process = client->process,
                                                .method = method,
@@ -104,7 +105,7 @@ static enum tn__etcd_error note_end(struct tn__service_client *client,
     enum tn__etcd_error error = end != NULL ? tn__world_parcel_error(end) : TN_ETCD_ERROR_NONE;
     if (end == NULL || end->kind == TN_PARCEL_GONE || end->code == CODE_UNAVAILABLE ||
         end->code == CODE_DEADLINE_EXCEEDED || tn__client_one_in(client, 8)) {
-        draw_member(client);
+        pick_member(client);
     }
     client->needs_login |=
         error == TN_ETCD_ERROR_USER_EMPTY || error == TN_ETCD_ERROR_INVALID_TOKEN;
@@ -114,7 +115,7 @@ static enum tn__etcd_error note_end(struct tn__service_client *client,
 void tn__client_open(struct tn__service_client *client, const char *method,
                      void (*take)(void *client, const struct tn__world_parcel *parcel))
 {
-    struct tn__world_stream_options options = draw_options(client, method);
+    struct tn__world_stream_options options = random_options(client, method);
     options.take = take;
     leave(client, client->stream);
     client->stream = tn__world_stream_open(client->all->world, &options);
@@ -140,12 +141,12 @@ void tn__client_move(struct tn__service_client *client, const struct tn__world_p
 
 static void end_call(struct tn__service_client *client, const struct tn__world_parcel *end)
 {
-    bool is_well = end != NULL && end->kind == TN_PARCEL_END && end->code == 0;
+    bool is_ok = end != NULL && end->kind == TN_PARCEL_END && end->code == 0;
     enum tn__etcd_error error = note_end(client, end);
     client->call = NULL;
-    client->all->world->counts.answers += is_well;
+    client->all->world->counts.answers += is_ok;
     if (client->done != NULL) {
-        client->done(client, is_well ? client->response : NULL, error);
+        client->done(client, is_ok ? client->response : NULL, error);
     }
     think(client);
 }
@@ -169,7 +170,7 @@ void tn__client_call(struct tn__service_client *client, const char *method, cons
                      tn__client_done *done)
 {
     static const uint16_t patience_ms[] = {20, 300, 1000, 1000, 2000, 2000, 5000, 60000};
-    struct tn__world_stream_options options = draw_options(client, method);
+    struct tn__world_stream_options options = random_options(client, method);
     tn_time patience = patience_ms[tn__client_below(client, 8)] * TN_MILLISECOND;
     tn_assert(client->call == NULL);
     options.take = take_answer;
@@ -242,7 +243,7 @@ static void add_clients(struct tn__service_clients *clients, uint32_t count,
         struct tn__service_client *client = &clients->clients[clients->count++];
         *client = (struct tn__service_client){
             .all = clients, .act = act, .is_root = act == tn__client_administer};
-        draw_member(client);
+        pick_member(client);
         think(client);
     }
 }

@@ -16,7 +16,7 @@ static const struct tn__etcd_permission permissions[] = {
     {TN_ETCD_PERMISSION_READWRITE, TEXT("s"), TEXT("t")},
 };
 
-struct deed {
+struct admin_call {
     const char *method;
     const void *request;
 };
@@ -37,7 +37,7 @@ struct deed {
             REQUEST(role_revoke_permission, TEXT(ROLE), TEXT("s"), TEXT("t"))                      \
     }
 
-static const struct deed first_deeds[] = {
+static const struct admin_call setup_calls[] = {
     {"Auth/UserAdd", REQUEST(user_add, TEXT("root"), .password = TEXT(TN_SIM_ROOT_PASSWORD))},
     {"Auth/RoleAdd", REQUEST(role_add, TEXT("root"))},
     {"Auth/UserGrantRole", REQUEST(user_grant_role, TEXT("root"), TEXT("root"))},
@@ -50,7 +50,7 @@ static const struct deed first_deeds[] = {
 
 static const struct tn__etcd_user_options no_password = {true};
 
-static const struct deed later_deeds[] = {
+static const struct admin_call later_calls[] = {
     GRANT(1),
     GRANT(1),
     GRANT(1),
@@ -73,7 +73,7 @@ static const struct deed later_deeds[] = {
 
 /* Requests that need root while authentication is enabled. Other clients send them too, to test
  * that they are denied. */
-static const struct deed questions[] = {
+static const struct admin_call root_only_calls[] = {
     {"Auth/AuthStatus", NULL},
     {"Auth/UserList", NULL},
     {"Auth/RoleList", NULL},
@@ -83,7 +83,7 @@ static const struct deed questions[] = {
     {"Lease/LeaseLeases", NULL},
 };
 
-#define COUNT_OF(deeds) (sizeof(deeds) / sizeof((deeds)[0]))
+#define COUNT_OF(calls) (sizeof(calls) / sizeof((calls)[0]))
 
 static void take_step(struct tn__service_client *client, const void *response,
                       enum tn__etcd_error error)
@@ -92,20 +92,21 @@ static void take_step(struct tn__service_client *client, const void *response,
                     error == TN_ETCD_ERROR_ROLE_EXISTS;
 }
 
-void tn__client_ask(struct tn__service_client *client)
+void tn__client_call_root_only(struct tn__service_client *client)
 {
-    const struct deed *deed = &questions[tn__client_below(client, COUNT_OF(questions))];
-    tn__client_call(client, deed->method, deed->request, NULL);
+    const struct admin_call *admin_call =
+        &root_only_calls[tn__client_below(client, COUNT_OF(root_only_calls))];
+    tn__client_call(client, admin_call->method, admin_call->request, NULL);
 }
 
 void tn__client_administer(struct tn__service_client *client)
 {
     bool has_auth = client->all->options.has_auth != 0;
     uint32_t kind = tn__client_below(client, 16);
-    client->hurries = has_auth && client->step < COUNT_OF(first_deeds);
-    if (client->hurries) {
-        const struct deed *deed = &first_deeds[client->step];
-        tn__client_call(client, deed->method, deed->request, take_step);
+    client->has_short_think_time = has_auth && client->step < COUNT_OF(setup_calls);
+    if (client->has_short_think_time) {
+        const struct admin_call *admin_call = &setup_calls[client->step];
+        tn__client_call(client, admin_call->method, admin_call->request, take_step);
     } else if (kind < 3) {
         const struct tn__etcd_compaction_request request = {.revision =
                                                                 tn__client_revision(client)};
@@ -115,9 +116,10 @@ void tn__client_administer(struct tn__service_client *client)
                                                        .alarm = TN_ETCD_ALARM_NOSPACE};
         tn__client_call(client, "Maintenance/Alarm", &request, NULL);
     } else if (kind < 6) {
-        tn__client_ask(client);
+        tn__client_call_root_only(client);
     } else if (has_auth && kind < 13) {
-        const struct deed *deed = &later_deeds[tn__client_below(client, COUNT_OF(later_deeds))];
-        tn__client_call(client, deed->method, deed->request, NULL);
+        const struct admin_call *admin_call =
+            &later_calls[tn__client_below(client, COUNT_OF(later_calls))];
+        tn__client_call(client, admin_call->method, admin_call->request, NULL);
     }
 }

@@ -48,7 +48,7 @@ struct tn__service_client {
     const char *token; /* NULL: none */
     bool is_root;
     bool needs_login;
-    bool hurries; /* use a shorter think time */
+    bool has_short_think_time; /* use a shorter think time */
 
     struct tn__world_stream *call; /* the pending call; NULL: none */
     const void *response;          /* the last response message received */
@@ -112,6 +112,6 @@ void tn__client_watch(struct tn__service_client *client);
 void tn__client_observe(struct tn__service_client *client);
 void tn__client_administer(struct tn__service_client *client);
 /* Make a call that needs root while authentication is enabled. */
-void tn__client_ask(struct tn__service_client *client);
+void tn__client_call_root_only(struct tn__service_client *client);
 
 #endif

@@ -30,7 +30,7 @@ static struct tn__span key_at(const struct writer *writer, uint32_t place)
 
 /* A few of these puts exceed the size limit, or set ignore_lease, which fails if the key is
  * missing. */
-static struct tn__etcd_put_request draw_put(const struct writer *writer, uint32_t place)
+static struct tn__etcd_put_request random_put(const struct writer *writer, uint32_t place)
 {
     uint32_t most = writer->client->all->options.value_bytes_max;
     struct tn__etcd_put_request put = {.key = key_at(writer, place)};
@@ -43,8 +43,8 @@ static struct tn__etcd_put_request draw_put(const struct writer *writer, uint32_
 }
 
 /* A request that deletes the keys from `first` to `last`, inclusive. */
-static struct tn__etcd_delete_range_request draw_deletion(const struct writer *writer,
-                                                          uint32_t first, uint32_t last)
+static struct tn__etcd_delete_range_request random_deletion(const struct writer *writer,
+                                                            uint32_t first, uint32_t last)
 {
     struct tn__etcd_delete_range_request deletion = {.key = key_at(writer, first)};
     deletion.range_end = tn__client_unique(writer->client, key_at(writer, last), 0);
@@ -52,7 +52,7 @@ static struct tn__etcd_delete_range_request draw_deletion(const struct writer *w
     return deletion;
 }
 
-static struct tn__etcd_range_request draw_range(const struct writer *writer)
+static struct tn__etcd_range_request random_range(const struct writer *writer)
 {
     bool is_all = below(writer, 2) == 0;
     struct tn__etcd_range_request range = {.key = key_at(writer, is_all ? 0 : below(writer, KEYS))};
@@ -65,7 +65,7 @@ static struct tn__etcd_range_request draw_range(const struct writer *writer)
 
 static void read_keys(const struct writer *writer)
 {
-    struct tn__etcd_range_request range = draw_range(writer);
+    struct tn__etcd_range_request range = random_range(writer);
     range.serializable = below(writer, 3) == 0;
     range.revision = below(writer, 4) == 0 ? tn__client_revision(writer->client) : 0;
     tn__client_call(writer->client, below(writer, 5) == 0 ? "KV/RangeStream" : "KV/Range", &range,
@@ -78,10 +78,10 @@ static void read_keys(const struct writer *writer)
 static void run_txn(const struct writer *writer, bool only_reads)
 {
     uint32_t place = below(writer, KEYS);
-    struct tn__etcd_range_request range = draw_range(writer);
-    struct tn__etcd_put_request put = draw_put(writer, place);
-    struct tn__etcd_put_request other = draw_put(writer, (place + below(writer, KEYS)) % KEYS);
-    struct tn__etcd_delete_range_request deletion = draw_deletion(writer, place, place);
+    struct tn__etcd_range_request range = random_range(writer);
+    struct tn__etcd_put_request put = random_put(writer, place);
+    struct tn__etcd_put_request other = random_put(writer, (place + below(writer, KEYS)) % KEYS);
+    struct tn__etcd_delete_range_request deletion = random_deletion(writer, place, place);
     struct tn__etcd_compare compare = {.result = TN_ETCD_GREATER,
                                        .target = TN_ETCD_COMPARE_MOD,
                                        .key = put.key,
@@ -116,16 +116,16 @@ void tn__client_write(struct tn__service_client *client)
     uint32_t kind = below(&writer, 20);
     uint32_t place = below(&writer, KEYS);
     if (kind < 7) {
-        const struct tn__etcd_put_request put = draw_put(&writer, place);
+        const struct tn__etcd_put_request put = random_put(&writer, place);
         tn__client_call(client, "KV/Put", &put, NULL);
     } else if (kind < 8) {
         uint32_t last = place + below(&writer, KEYS - place);
-        const struct tn__etcd_delete_range_request deletion = draw_deletion(&writer, place, last);
+        const struct tn__etcd_delete_range_request deletion = random_deletion(&writer, place, last);
         tn__client_call(client, "KV/DeleteRange", &deletion, NULL);
     } else if (kind < 13) {
         run_txn(&writer, kind == 12);
     } else if (kind == 13 && is_guarded) {
-        tn__client_ask(client);
+        tn__client_call_root_only(client);
     } else {
         read_keys(&writer);
     }

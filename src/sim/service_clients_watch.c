@@ -38,7 +38,7 @@ static void send_request(struct tn__service_client *client, struct tn__etcd_watc
     tn__world_stream_send(client->stream, &tn__etcd_watch_request_type, &request);
 }
 
-static struct tn__etcd_watch_create_request draw_watch(struct tn__service_client *client)
+static struct tn__etcd_watch_create_request random_watch(struct tn__service_client *client)
 {
     static uint32_t const filters[] = {TN_ETCD_NOPUT, TN_ETCD_NODELETE};
     uint32_t which = tn__client_below(client, WATCHED_COUNT - 1);
@@ -60,7 +60,7 @@ static struct tn__etcd_watch_create_request draw_watch(struct tn__service_client
  * duplicate id or a negative revision. */
 static void watch_once(struct tn__service_client *client, const struct tn__client_watch *other)
 {
-    struct tn__etcd_watch_create_request request = draw_watch(client);
+    struct tn__etcd_watch_create_request request = random_watch(client);
     uint32_t kind = tn__client_below(client, 4);
     request.watch_id = kind == 0 ? other->request.watch_id : 0;
     request.start_revision = kind == 1 ? -1 : request.start_revision;
@@ -73,7 +73,7 @@ static void change_watches(struct tn__service_client *client)
         &client->watches[tn__client_below(client, TN_CLIENT_WATCHES_MAX)];
     uint32_t kind = tn__client_below(client, 48);
     if (watch->request.watch_id == 0 && kind < 24) {
-        *watch = (struct tn__client_watch){.request = draw_watch(client)};
+        *watch = (struct tn__client_watch){.request = random_watch(client)};
     } else if (kind < 4) {
         struct tn__etcd_watch_cancel_request cancel = {watch->request.watch_id};
         send_request(client, (struct tn__etcd_watch_request){2, .cancel_request = &cancel});

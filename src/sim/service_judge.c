@@ -8,7 +8,7 @@
 #include "base/assert.h"
 #include "sim/service_judge_internal.h"
 
-#define PATROL_NS (250 * TN_MILLISECOND)
+#define CHECK_INTERVAL_NS (250 * TN_MILLISECOND)
 #define MILLION 1000000U
 
 /* The service checks its calls for timeouts once a second. */
@@ -16,7 +16,7 @@
 
 /* A call makes up to three proposals or reads. Each times out after this time plus a few election
  * timeouts. */
-#define ASK_NS_MAX (5 * TN_SECOND)
+#define REQUEST_TIMEOUT_NS (5 * TN_SECOND)
 
 #define CODE_DEADLINE_EXCEEDED 4U
 
@@ -57,14 +57,14 @@ static const struct tn__judged_method other_change = {"a change", TN_NEED_ROOT, 
                                                       NULL};
 static const struct tn__judged_method other_method = {"a method", TN_NEED_ROOT, NULL, NULL};
 
-tn_time tn__judged_stretched(const struct tn__service_judge *judge, tn_time span)
+tn_time tn__judged_real_span(const struct tn__service_judge *judge, tn_time span)
 {
     return span * MILLION / (MILLION - judge->world->options.lease.drift_ppm) + 1;
 }
 
 tn_time tn__judged_election(const struct tn__service_judge *judge)
 {
-    return tn__judged_stretched(judge, judge->world->options.lease.tables[0].proposer_ns);
+    return tn__judged_real_span(judge, judge->world->options.lease.tables[0].proposer_ns);
 }
 
 /* ---- What clients send ----------------------------------------------------------------------- */
@@ -173,7 +173,7 @@ static void judge_error(struct tn__service_judge *judge, const struct tn__judged
 }
 
 /* Whether the member may answer from its local store, without a linearizable read. */
-static bool may_be_old(const struct tn__judged_call *call)
+static bool may_be_stale(const struct tn__judged_call *call)
 {
     const struct tn__etcd_route *route = call->stream->route;
     return call->method->answered == tn__judge_watch || (route->traits & TN_ETCD_ALONE) != 0 ||
@@ -206,7 +206,7 @@ static void see_answered(struct tn__service_judge *judge, const struct tn__sight
     }
     call->waited = call->owed = 0;
     call->to = tn__judged_state_at(judge, parcel->slot);
-    if (may_be_old(call)) {
+    if (may_be_stale(call)) {
         call->from = tn__judged_state_at(judge, call->stream->begun_slot);
     }
     bool is_same_run =
@@ -314,36 +314,37 @@ static bool is_owed(struct tn__service_judge *judge, struct tn__judged_call *cal
 }
 
 /* Check how long a call has waited. The call has reached its member, and that member is running. */
-static void patrol_call(struct tn__service_judge *judge, struct tn__judged_call *call)
+static void check_waiting_call(struct tn__service_judge *judge, struct tn__judged_call *call)
 {
     const struct tn__world_stream_options *options = &call->stream->options;
     const struct tn__judged_member *member = &judge->members[options->process];
     tn_time now = judge->world->now;
     tn_time election = tn__judged_election(judge);
-    tn_time slack = tn__judged_stretched(judge, 3 * TICK_NS) + options->read_ns + judge->command_ns;
+    tn_time slack = tn__judged_real_span(judge, 3 * TICK_NS) + options->read_ns + judge->command_ns;
     bool follows = call->method->owes != NULL && call->method->owes != tn__judge_owes_renewal;
     bool asks = !follows && is_owed(judge, call);
-    call->waited = follows || asks ? call->waited + PATROL_NS : 0;
-    call->owed = now >= judge->steady_at && is_owed(judge, call) ? call->owed + PATROL_NS : 0;
-    tn_time unled = tn__smaller(call->waited, now - member->led_at);
+    call->waited = follows || asks ? call->waited + CHECK_INTERVAL_NS : 0;
+    call->owed =
+        now >= judge->steady_at && is_owed(judge, call) ? call->owed + CHECK_INTERVAL_NS : 0;
+    tn_time leaderless = tn__smaller(call->waited, now - member->led_at);
     tn_time stuck = tn__smaller(call->waited, member->stuck);
-    if (asks &&
-        call->waited > 3 * (tn__judged_stretched(judge, ASK_NS_MAX) + 4 * election) + slack) {
+    if (asks && call->waited >
+                    3 * (tn__judged_real_span(judge, REQUEST_TIMEOUT_NS) + 4 * election) + slack) {
         CALL_BREAKS("silent", "no answer for %" PRIu64 " ns", call->waited);
-    } else if ((asks || options->needs_leader) && unled > 4 * election + slack) {
-        CALL_BREAKS("silent", "it waits for %" PRIu64 " ns without a leader", unled);
+    } else if ((asks || options->needs_leader) && leaderless > 4 * election + slack) {
+        CALL_BREAKS("silent", "it waits for %" PRIu64 " ns without a leader", leaderless);
     } else if (follows && stuck > 3 * election + 2 * TICK_NS + slack) {
         CALL_BREAKS("silent", "it waits for %" PRIu64 " ns at a member that executes nothing",
                     stuck);
     } else if (call->owed > election + TICK_NS + options->read_ns + judge->command_ns) {
         CALL_BREAKS("silent", "it waits for %" PRIu64 " ns in a steady cluster", call->owed);
     } else if (options->timeout_ns != 0 &&
-               call->waited > tn__judged_stretched(judge, options->timeout_ns) + slack) {
+               call->waited > tn__judged_real_span(judge, options->timeout_ns) + slack) {
         CALL_BREAKS("silent", "it outlasts its timeout of %" PRIu64 " ns", options->timeout_ns);
     }
 }
 
-static void patrol_members(struct tn__service_judge *judge)
+static void check_members(struct tn__service_judge *judge)
 {
     const struct tn__world *world = judge->world;
     uint64_t version = 0;
@@ -356,7 +357,8 @@ static void patrol_members(struct tn__service_judge *judge)
         }
         uint64_t executed = tn__executor_executed(executor);
         bool is_stuck = executed == member->executed && executed < tn__executor_committed(executor);
-        member->stuck = is_stuck && !has_long_command(judge) ? member->stuck + PATROL_NS : 0;
+        member->stuck =
+            is_stuck && !has_long_command(judge) ? member->stuck + CHECK_INTERVAL_NS : 0;
         member->executed = executed;
         if (world->now >= tn__time_after(judge->steady_at, 2 * TICK_NS) &&
             tn__world_is_member(world, i) &&
@@ -376,11 +378,11 @@ static void patrol_members(struct tn__service_judge *judge)
     judge->leader_version = version;
 }
 
-static void patrol(void *context, uint64_t word)
+static void check_periodically(void *context, uint64_t word)
 {
     struct tn__service_judge *judge = context;
     struct tn__world *world = judge->world;
-    patrol_members(judge);
+    check_members(judge);
     while (judge->first_open < judge->calls_count &&
            judge->calls[judge->first_open].stream->is_over &&
            judge->calls[judge->first_open].stream->call == NULL) {
@@ -395,7 +397,7 @@ static void patrol(void *context, uint64_t word)
             continue;
         }
         if (tn__world_runs(world, call->stream->options.process) && !has_long_command(judge)) {
-            patrol_call(judge, call);
+            check_waiting_call(judge, call);
         } else {
             call->waited = 0;
         }
@@ -403,7 +405,7 @@ static void patrol(void *context, uint64_t word)
     if (world->now >= judge->steady_at) {
         tn__judge_late_leases(judge);
     }
-    tn__world_wake(world, world->now + PATROL_NS, patrol, judge, word);
+    tn__world_wake(world, world->now + CHECK_INTERVAL_NS, check_periodically, judge, word);
 }
 
 void tn__service_judge_calm(struct tn__service_judge *judge, bool is_calm)
@@ -439,7 +441,7 @@ struct tn__service_judge *tn__service_judge_new(struct tn__world *world, tn_time
     }
     if (world->options.store != 0) {
         tn__world_observe(world, see, judge);
-        tn__world_wake(world, world->now + PATROL_NS, patrol, judge, 0);
+        tn__world_wake(world, world->now + CHECK_INTERVAL_NS, check_periodically, judge, 0);
     }
     return judge;
 }

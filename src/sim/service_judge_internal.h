@@ -179,7 +179,7 @@ static inline const struct tn__etcd_header *tn__judged_header(const struct tn__w
 /* ---- service_judge.c ------------------------------------------------------------------------- */
 
 /* The real time in which the slowest allowed clock advances by `span`. */
-tn_time tn__judged_stretched(const struct tn__service_judge *judge, tn_time span);
+tn_time tn__judged_real_span(const struct tn__service_judge *judge, tn_time span);
 tn_time tn__judged_election(const struct tn__service_judge *judge);
 
 /* ---- service_judge_log.c --------------------------------------------------------------------- */
@@ -203,15 +203,15 @@ bool tn__judged_are_equal(struct tn__service_judge *judge, const struct tn__etcd
 
 typedef void tn__judge_answer(struct tn__service_judge *judge, struct tn__judged_call *call,
                               const struct tn__world_parcel *parcel);
-typedef bool tn__judge_debt(struct tn__service_judge *judge, struct tn__judged_call *call);
+typedef bool tn__judge_response_due(struct tn__service_judge *judge, struct tn__judged_call *call);
 
 tn__judge_answer tn__judge_change, tn__judge_range, tn__judge_range_part, tn__judge_txn;
 tn__judge_answer tn__judge_grant, tn__judge_renewal, tn__judge_time_to_live, tn__judge_lease_list;
 tn__judge_answer tn__judge_watch, tn__judge_login, tn__judge_auth_status;
 tn__judge_answer tn__judge_bid, tn__judge_unlock, tn__judge_proclaim, tn__judge_resign;
 tn__judge_answer tn__judge_leader, tn__judge_observation;
-tn__judge_debt tn__judge_owes_renewal, tn__judge_owes_watch, tn__judge_owes_bid;
-tn__judge_debt tn__judge_owes_observation;
+tn__judge_response_due tn__judge_owes_renewal, tn__judge_owes_watch, tn__judge_owes_bid;
+tn__judge_response_due tn__judge_owes_observation;
 
 /* ---- service_judge_leases.c ------------------------------------------------------------------ */
 

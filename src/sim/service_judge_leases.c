@@ -10,7 +10,7 @@
 #define MILLION 1000000U
 
 /* The interval at which the leader checks for expired leases. */
-#define LOOK_NS (250 * TN_MILLISECOND)
+#define EXPIRY_POLL_NS (250 * TN_MILLISECOND)
 
 /* If no majority knows the ages of the leases, a new leader waits this many election timeouts. */
 #define SURVEY_ELECTIONS 5U
@@ -86,7 +86,8 @@ static void touch_by_earlier_renewals(struct tn__service_judge *judge, int64_t i
 /* ---- Not early ------------------------------------------------------------------------------- */
 
 /* The minimum real time for which the lease must last, allowing for clock steps and drift. */
-static tn_time least_of(const struct tn__service_judge *judge, const struct tn__judged_lease *lease)
+static tn_time lifetime_min(const struct tn__service_judge *judge,
+                            const struct tn__judged_lease *lease)
 {
     const struct tn__world_clock *clock = &judge->world->processes[0].clock;
     uint32_t drift = judge->world->options.lease.drift_ppm;
@@ -95,13 +96,13 @@ static tn_time least_of(const struct tn__service_judge *judge, const struct tn__
         return ttl - TN_MICROSECOND;
     }
     return ttl + TN_KV_GRACE_NS * MILLION / (MILLION + drift) -
-           tn__judged_stretched(judge, TN_KV_GRACE_NS);
+           tn__judged_real_span(judge, TN_KV_GRACE_NS);
 }
 
 static void judge_early(struct tn__service_judge *judge, const struct tn__judged_lease *lease)
 {
     if (lease->has_expired &&
-        time_of(judge, lease->ended) < lease->promised_at + least_of(judge, lease)) {
+        time_of(judge, lease->ended) < lease->promised_at + lifetime_min(judge, lease)) {
         LEASE_BREAKS("lease.P1", "has ended at %" PRIu64 " ns, and was promised at %" PRIu64,
                      time_of(judge, lease->ended), lease->promised_at);
     }
@@ -109,7 +110,7 @@ static void judge_early(struct tn__service_judge *judge, const struct tn__judged
 
 void tn__judge_lease_granted(struct tn__service_judge *judge, int64_t id, int64_t ttl)
 {
-    tn_time heartbeat = tn__judged_stretched(judge, judge->world->options.log.heartbeat_ns);
+    tn_time heartbeat = tn__judged_real_span(judge, judge->world->options.log.heartbeat_ns);
     APPEND(judge->leases, judge->leases_count,
            (struct tn__judged_lease){.id = id,
                                      .ttl = ttl,
@@ -157,7 +158,7 @@ void tn__judge_lease_ended(struct tn__service_judge *judge, int64_t id, bool has
 
 /* The latest time at which the leader may have restarted the TTL of all leases. 0: it had no reason
  * to. */
-static tn_time anew_at(const struct tn__service_judge *judge)
+static tn_time ttls_restarted_at(const struct tn__service_judge *judge)
 {
     const struct tn__world *world = judge->world;
     tn_member_set voters = tn__world_log_status(world, judge->leader, 0).voters;
@@ -177,8 +178,9 @@ static tn_time anew_at(const struct tn__service_judge *judge)
 void tn__judge_late_leases(struct tn__service_judge *judge)
 {
     uint32_t drift = judge->world->options.lease.drift_ppm;
-    tn_time anew = anew_at(judge);
-    tn_time slack = tn__judged_stretched(judge, TN_KV_GRACE_NS + LOOK_NS) + judge->command_ns;
+    tn_time restarted_at = ttls_restarted_at(judge);
+    tn_time slack =
+        tn__judged_real_span(judge, TN_KV_GRACE_NS + EXPIRY_POLL_NS) + judge->command_ns;
     for (uint32_t i = 0; i < judge->leases_count; i++) {
         const struct tn__judged_lease *lease = &judge->leases[i];
         tn_time begins = lease->touched_at >= judge->calm_at
@@ -187,7 +189,7 @@ void tn__judge_late_leases(struct tn__service_judge *judge)
         begins = lease->unanswered > 0 ? tn__larger(begins, judge->steady_at) : begins;
         begins = tn__larger(begins, lease->learned_by);
         tn_time ttl = (tn_time)lease->ttl * (TN_SECOND / MILLION) * (MILLION + drift);
-        tn_time due = tn__larger(begins, anew) + tn__judged_stretched(judge, ttl);
+        tn_time due = tn__larger(begins, restarted_at) + tn__judged_real_span(judge, ttl);
         if (lease->ended == 0 && judge->world->now > tn__larger(due, judge->steady_at) + slack) {
             LEASE_BREAKS("lease.P3", "is still there, and was last renewed at %" PRIu64 " ns",
                          lease->touched_at);

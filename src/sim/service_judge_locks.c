@@ -57,24 +57,24 @@ static int64_t lease_of(const struct tn__judged_call *call)
 
 /* Whether a key with the call's lease exists under the lock name, so that the call is in the
  * queue. */
-static bool stands_in_line(const struct tn__service_judge *judge,
-                           const struct tn__judged_call *call, int64_t revision)
+static bool is_queued(const struct tn__service_judge *judge, const struct tn__judged_call *call,
+                      int64_t revision)
 {
     const struct tn__kv_model_state *state = &judge->model.history[revision];
-    bool stands = false;
-    for (size_t i = 0; i < state->count && !stands; i++) {
-        stands = state->pairs[i].lease == lease_of(call) &&
-                 is_below(state->pairs[i].key, *(const struct tn__span *)call->request);
+    bool is_found = false;
+    for (size_t i = 0; i < state->count && !is_found; i++) {
+        is_found = state->pairs[i].lease == lease_of(call) &&
+                   is_below(state->pairs[i].key, *(const struct tn__span *)call->request);
     }
-    return stands;
+    return is_found;
 }
 
 bool tn__judge_owes_bid(struct tn__service_judge *judge, struct tn__judged_call *call)
 {
     const struct tn__etcd_pair *holder = holder_at(judge, call, judge->model.revision);
     return holder == NULL ||
-           (lease_of(call) != 0 && (holder->lease == lease_of(call) ||
-                                    !stands_in_line(judge, call, judge->model.revision)));
+           (lease_of(call) != 0 &&
+            (holder->lease == lease_of(call) || !is_queued(judge, call, judge->model.revision)));
 }
 
 void tn__judge_bid(struct tn__service_judge *judge, struct tn__judged_call *call,

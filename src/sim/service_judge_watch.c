@@ -17,7 +17,7 @@ struct tn__judged_watcher {
     bool is_over;
     bool reads_history; /* it started at a past revision, and no response shows that it caught up */
     tn_time created_at;
-    tn_time told_at;
+    tn_time responded_at;
     struct tn__etcd_event *wanted;
     struct tn__watch_judge judge;
     struct tn__etcd_event *joined; /* events of the fragments received so far */
@@ -82,7 +82,7 @@ static bool is_cancelled(const struct tn__judged_call *call,
 bool tn__judge_owes_watch(struct tn__service_judge *judge, struct tn__judged_call *call)
 {
     tn_time quiet_ns =
-        tn__judged_stretched(judge, judge->world->options.service.notify_ns + TICK_NS);
+        tn__judged_real_span(judge, judge->world->options.service.notify_ns + TICK_NS);
     bool owes = call->answers_count < call->requests_count;
     bool is_ahead = false;
     for (uint32_t i = 0; i < call->watchers_count && !owes; i++) {
@@ -94,7 +94,7 @@ bool tn__judge_owes_watch(struct tn__service_judge *judge, struct tn__judged_cal
         is_ahead = is_ahead || !has_begun;
         owes = catch_up(judge, watcher) != NULL || is_cancelled(call, watcher) ||
                (watcher->request->progress_notify && has_begun &&
-                judge->world->now > watcher->told_at + quiet_ns);
+                judge->world->now > watcher->responded_at + quiet_ns);
     }
     return owes || (call->wants_progress && !is_ahead);
 }
@@ -147,7 +147,7 @@ static void judge_created(struct tn__service_judge *judge, struct tn__judged_cal
                                            .next = first,
                                            .reads_history = first <= response->header->revision,
                                            .created_at = parcel->sent_at,
-                                           .told_at = parcel->sent_at,
+                                           .responded_at = parcel->sent_at,
                                            .judge.is_resumed = is_resumed});
     }
 }
@@ -223,7 +223,7 @@ static void take_message(struct tn__service_judge *judge, struct tn__judged_call
         }
         tn__judge_allowed(judge, call, tn__judged_need_of(request->key), from, call->to);
     }
-    watcher->told_at = parcel->sent_at;
+    watcher->responded_at = parcel->sent_at;
     for (size_t i = 0; i < whole.events.count; i++) {
         APPEND(watcher->joined, watcher->joined_count, whole.events.at[i]);
     }

@@ -15,7 +15,7 @@
 /* The longest delay between two steps of one call. The store may execute commands in between. */
 #define TURN_NS_MAX (500 * TN_MICROSECOND)
 
-#define ROOMLESS_ONE_IN 8U
+#define BACKPRESSURE_ONE_IN 8U
 
 /* The protobuf field number of TxnResponse.responses. */
 #define RESPONSES_NUMBER 3U
@@ -34,8 +34,8 @@ struct stream_call {
     struct tn__etcd_call call; /* must be the first field */
     struct tn__world_stream *stream;
     struct open_message open[OPEN_MESSAGES_MAX]; /* indexed by nesting depth */
-    tn_time turn_at; /* the earliest real time of the call's next step */
-    bool lacks_room; /* backpressure blocks the call until its next step */
+    tn_time turn_at;       /* the earliest real time of the call's next step */
+    bool has_backpressure; /* backpressure blocks the call until its next step */
 };
 
 static struct tn__world_stream *stream_of(const struct tn__etcd_call *call)
@@ -91,7 +91,7 @@ static void set_message(struct tn__world_parcel *parcel, const struct tn__etcd_t
 }
 
 /* Pick a random arrival time for a parcel that is sent now. Parcels stay in order. */
-static tn_time draw_arrival(struct tn__world_stream *stream, struct tn__world_parcels *parcels)
+static tn_time pick_arrival(struct tn__world_stream *stream, struct tn__world_parcels *parcels)
 {
     struct tn__world *world = stream->world;
     tn_time delay = 1 + tn__random_below(&world->random, 2 * stream->options.delay_ns);
@@ -119,14 +119,14 @@ static void arrive(void *context, uint64_t word)
 static void send_written(struct tn__world_stream *stream)
 {
     if (stream->written.first != NULL) {
-        tn__world_wake(stream->world, draw_arrival(stream, &stream->written), arrive,
+        tn__world_wake(stream->world, pick_arrival(stream, &stream->written), arrive,
                        stream->written.first, 0);
         stream->written.first = NULL;
     }
 }
 
 /* Break the connection. Responses that the client has not read yet are lost. */
-static void break_off(struct tn__world_stream *stream)
+static void break_connection(struct tn__world_stream *stream)
 {
     stream->written.first = NULL;
     (void)add_parcel(stream, &stream->written, TN_PARCEL_GONE);
@@ -142,7 +142,7 @@ static void send_parcel(struct tn__world_parcel *parcel, const struct tn__world_
     struct tn__world_stream *stream = parcel->stream;
     struct tn__world_process *process = process_of(stream);
     if (before == NULL || before->sent_at != parcel->sent_at) {
-        (void)draw_arrival(stream, &stream->sent);
+        (void)pick_arrival(stream, &stream->sent);
     }
     parcel->arrives_at = stream->sent.arrives_at += after_ns;
     stream->unseen = stream->unseen != NULL ? stream->unseen : parcel;
@@ -182,7 +182,7 @@ struct tn__world_stream *tn__world_stream_open(struct tn__world *world,
         stream->next = host->streams;
         host->streams = stream;
     } else {
-        break_off(stream);
+        break_connection(stream);
     }
     send_parcel(add_parcel(stream, &stream->sent, TN_PARCEL_OPEN), NULL, options->late_ns);
     return stream;
@@ -376,9 +376,9 @@ static void write_events(struct tn__etcd_call *call, const struct tn__etcd_watch
 static bool await_room(struct tn__etcd_call *call, size_t bytes)
 {
     struct stream_call *own = (struct stream_call *)(void *)call;
-    own->lacks_room =
-        bytes > 0 && tn__random_below(&own->stream->world->random, ROOMLESS_ONE_IN) == 0;
-    return !own->lacks_room;
+    own->has_backpressure =
+        bytes > 0 && tn__random_below(&own->stream->world->random, BACKPRESSURE_ONE_IN) == 0;
+    return !own->has_backpressure;
 }
 
 /* Nothing to schedule: tn__sim_streams_run() runs after each event anyway. */
@@ -459,9 +459,9 @@ static bool give_output(struct tn__world_service *host, struct tn__world_stream 
     struct tn__etcd_call *call = stream->call;
     struct stream_call *own = (struct stream_call *)(void *)call;
     tn_time now = stream->world->now;
-    if (call->out.length == 0 && (call->has_more || own->lacks_room) && now >= own->turn_at) {
+    if (call->out.length == 0 && (call->has_more || own->has_backpressure) && now >= own->turn_at) {
         call->has_more = true;
-        own->lacks_room = false;
+        own->has_backpressure = false;
         own->turn_at = now + tn__random_below(&stream->world->random, TURN_NS_MAX);
         tn__service_room(call, tn__sim_now(host->process));
         tn__sim_service_turned(host, 1);
@@ -482,7 +482,7 @@ static tn_time due_of(const struct tn__world_stream *stream)
         return tn__smaller(due, stream->readable_at);
     }
     const struct stream_call *own = (const struct stream_call *)(const void *)call;
-    if (call != NULL && (call->has_more || own->lacks_room)) {
+    if (call != NULL && (call->has_more || own->has_backpressure)) {
         return tn__smaller(due, tn__larger(own->turn_at, stream->world->now));
     }
     return due;
@@ -515,7 +515,7 @@ void tn__sim_streams_end(struct tn__world_service *host, bool is_orderly)
             tn__service_stop(stream->call, now);
             send_written(stream);
         } else {
-            break_off(stream);
+            break_connection(stream);
         }
         if (stream->call != NULL) {
             tn__service_gone(stream->call, now);
