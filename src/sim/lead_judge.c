@@ -4,7 +4,7 @@
 #include "base/random.h"
 #include "lease/quorum.h"
 
-/* The judge polls so often in one lease time. */
+/* The number of polls per lease time. */
 #define POLLS_IN_A_LEASE 32U
 
 struct trial {
@@ -29,7 +29,7 @@ static uint32_t find_leader(const struct trial *trial)
     return TN_WORLD_NONE;
 }
 
-/* No slow job of the time before the healing is left. */
+/* Whether the process has no slow job left from the time of fault injection. */
 static bool is_prompt(const struct trial *trial, const struct tn__world_process *process)
 {
     bool is = process->writer.disk == TN_LOG_DISK_SOUND;

@@ -1,16 +1,18 @@
-/* The judge of S4: a group has a leader that can work.
+/* Checks that a group gets a leader whose state machine makes progress (S4).
  *
- * In a calm world the machine of one voter gets stuck. That voter leads, or the leader hands over
- * to it. Within three lease times another member must lead, and the stuck one must not get the
- * lease again. Or all machines get stuck at one slot, and the leader must stay. */
+ * Without other faults, the state machine of one voter gets stuck. That voter is the leader, or the
+ * leader hands over to it. Within three lease times another member must lead, and the stuck one
+ * must not get the lease again. In the other case all machines get stuck at one slot, and the
+ * leader must stay. */
 #ifndef TN_SIM_LEAD_JUDGE_H
 #define TN_SIM_LEAD_JUDGE_H
 
 #include "sim/log_judge.h"
 
-/* Try one leased group, if it has a leader and a second voter that could lead. All members have
- * executed all. `lease_ns`: the real time of a lease on the slowest clock. `election_ns`: how long
- * a new leader may need for its messages and writes. No machine is stuck afterwards. */
+/* Test one leased group, if it has a leader and a second voter that could lead. All members must
+ * have executed the whole log. `lease_ns`: the real duration of a lease on the slowest clock.
+ * `election_ns`: how long a new leader may need for its messages and writes. No machine is stuck
+ * afterwards. */
 void tn__lead_judge_try(struct tn__world *world, struct tn__log_judge *judge, tn_time lease_ns,
                         tn_time election_ns);
 

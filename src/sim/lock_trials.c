@@ -1,4 +1,4 @@
-/* Trials of locks; the header has the promises that they judge. */
+/* Fault-free tests of locks. lock_trials.h lists the guarantees that they check. */
 #include "sim/lock_trials.h"
 
 #include <stdlib.h>
@@ -15,8 +15,8 @@
 #define TRY_LEASES 8U
 #define TURN_LEASES 10U
 
-/* A member has one turn in each round. Until the members know of each other, or after attempts have
- * collided, the next owner is a random one. */
+/* Each member gets one turn per round. But the next owner is random until the members know of each
+ * other's waiters, and after attempts have collided. */
 #define OVERTAKEN_MAX 8U
 
 /* One client of a trial. */
@@ -26,10 +26,11 @@ struct entrant {
     bool is_waiting;
     bool is_holding;
     bool has_lost;                   /* its member could not renew the lease */
-    enum tn__client_verdict verdict; /* of its last answer */
+    enum tn__client_verdict verdict; /* result of its last request */
     tn_time asked;
     tn_time answered;
-    uint32_t overtaken[TN_MEMBERS_MAX]; /* grants at each member since the last one at its own */
+    /* By member: grants there since the last grant at this client's member. */
+    uint32_t overtaken[TN_MEMBERS_MAX];
 };
 
 struct tn__lock_trials {
@@ -42,7 +43,7 @@ struct tn__lock_trials {
     struct entrant entrants[ENTRANTS_MAX];
     uint32_t entrants_count;
     tn_time won;      /* when a member first won the name in this trial; TN_TIME_NEVER: none has */
-    tn_time hold_ns;  /* of each turn */
+    tn_time hold_ns;  /* how long a client holds the lock */
     tn_time think_ns; /* between a release and the next request */
     bool repeats;     /* the clients release after hold_ns, and ask again */
 };
@@ -105,8 +106,8 @@ static void end_turn(void *context, uint64_t number)
     }
 }
 
-/* If resend_ns is below a round trip, one old vote ends each attempt before the other answers are
- * there (P5). Until that vote has run out, its member misses turns and cannot renew. */
+/* If resend_ns is below a round trip, one stale vote aborts each attempt before the other responses
+ * arrive (P5). Until that vote expires, its member misses turns and cannot renew. */
 static bool do_attempts_end_early(const struct tn__lock_trials *trials)
 {
     return trials->world->options.lease.tables[0].resend_ns < 3 * trials->options.delay_ns;
@@ -250,7 +251,7 @@ void tn__lock_trials_alone(struct tn__lock_trials *trials)
 static void judge_race(struct tn__lock_trials *trials)
 {
     uint32_t winners = 0;
-    uint32_t excused = 0; /* winners after which the name was free again */
+    uint32_t excused = 0; /* winners that lost the lock again for a valid reason */
     for (uint32_t i = 0; i < trials->entrants_count; i++) {
         const struct entrant *entrant = &trials->entrants[i];
         winners += entrant->turns;
@@ -336,7 +337,7 @@ void tn__lock_trials_queue(struct tn__lock_trials *trials)
     }
     trials->repeats = false;
     end_trial(trials);
-    run_for(trials, trials->hold_ns + trials->think_ns); /* their wake-ups are over */
+    run_for(trials, trials->hold_ns + trials->think_ns); /* let their timers fire */
 }
 
 struct tn__lock_trials *tn__lock_trials_new(struct tn__world *world,

@@ -24,24 +24,25 @@ struct tn__lock_trials_options {
     /* How much sooner another frame may arrive. A trial waits so long after a release, so that no
      * later frame overtakes it. */
     tn_time jitter_ns;
-    tn_time step_ns;  /* of the clocks */
+    tn_time step_ns;  /* granularity of the clocks */
     tn_time lease_ns; /* the longest real time for which a vote excludes other members */
 };
 
 struct tn__lock_trials; /* Opaque. */
 
-/* The trials get the answers of the clients from now on. Give them back with free(). */
+/* Create the trials, which receive the clients' responses from now on. Release the result with
+ * free(). */
 struct tn__lock_trials *tn__lock_trials_new(struct tn__world *world,
                                             struct tn__lock_clients *clients,
                                             const struct tn__lock_trials_options *options);
 
-/* lock.fast, lock.wait */
+/* An uncontended lock, and a wait that times out: checks lock.fast and lock.wait. */
 void tn__lock_trials_alone(struct tn__lock_trials *trials);
 
-/* lock.winner, lock.held */
+/* Several clients try a free lock at once: checks lock.winner and lock.held. */
 void tn__lock_trials_race(struct tn__lock_trials *trials);
 
-/* lock.turns */
+/* Several clients take one lock repeatedly: checks lock.turns. */
 void tn__lock_trials_queue(struct tn__lock_trials *trials);
 
 #endif

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Every route and method of the client port, with the right that it needs.
+"""Every route and method of the client port, with the permission that it needs.
 
-Each row is tried by each kind of caller: with authentication on, with --require-login, with a
-permission file, and at the port for monitors. A route in the source that has no row here fails.
+Each kind of caller tries each row: with authentication on, with --require-login, with a permission
+file, and at the metrics port. The test fails if a route in the source has no row here.
 """
 import base64
 import collections
@@ -264,7 +264,7 @@ def with_a_file():
 
 
 def after_a_start():
-    """n3 has missed that authentication was turned on, and starts alone."""
+    """n3 was down when authentication was enabled, and then starts alone."""
     (SCRATCH / "three").mkdir()
     members = cluster.Cluster(3, flags=logins.FLAGS, scratch=SCRATCH / "three").start_all()
     first, third = Caller(members.client_ports[0]), Caller(members.client_ports[2])

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""tenured runs with the C library's allocator where it meets a mimalloc that overwrites memory."""
+"""tenured falls back to the C library's allocator if the installed mimalloc corrupts memory."""
 # build: plain
 # needs: test_preloads
 import ctypes.util
@@ -18,7 +18,7 @@ suite = tap.Suite()
 
 
 def serves_many_transactions(store):
-    """mimalloc 3.0.1 ends the server within the first few."""
+    """mimalloc 3.0.1 crashes the server within the first few transactions."""
     for number in range(100):
         store.fill(f"k/{number}", 100, "x" * 100)
     return store.count() == 10_000

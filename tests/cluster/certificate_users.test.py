@@ -60,7 +60,7 @@ def check_grpc(name, port, column):
     seen = [outcome_of(caller_of(port, issued).grpc("etcdserverpb.KV/Range", b"\x0a\x01r", more))
             for issued, more, _ in CASES]
     expected = [case[2][column] for case in CASES]
-    if name.startswith("etcd"):  # it words the refusal of a certificate without a name otherwise
+    if name.startswith("etcd"):  # etcd refuses a nameless certificate with another text
         seen[3] = seen[3].replace("denied", "login")
     suite.check(name, seen == expected, seen)
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What `tenure lock --wait 0` makes of a try that the members need long to decide."""
+"""`tenure lock --wait 0` when the members take long to decide the attempt."""
 import pathlib
 import sys
 

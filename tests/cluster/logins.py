@@ -12,7 +12,7 @@ import time
 
 import cluster
 
-PYTHON = "/usr/bin/python3"  # Debian's python3-grpcio is for this one
+PYTHON = "/usr/bin/python3"  # the interpreter that sees Debian's python3-grpcio
 PASSWORD = "word"
 NOT_EXECUTED = 'etcdserver: no leader|"joining"|"no_quorum"'
 FLAGS = ["--bcrypt-cost", "4"]
@@ -63,7 +63,8 @@ def attempts():
 
 
 def outcome_of(text):
-    """What an answer says about the caller's rights. Other errors come after that check."""
+    """Classifies a response by its authorization result. Other errors mean that the check
+    passed."""
     if re.search('user name is empty|invalid auth token|"unauthorized"|authentication is off',
                  text):
         return "login"
@@ -98,7 +99,8 @@ class Caller:
             connection.close()
 
     def settled(self, *request, **headers):
-        """As http(), once the member is there and has a leader. Until then nothing is executed."""
+        """Like http(), but retries until the member is up and has a leader. Until then nothing is
+        executed."""
         for last in attempts():
             status, text = self.http(*request, **headers)
             if last or (status != 0 and not re.search(NOT_EXECUTED, text)):

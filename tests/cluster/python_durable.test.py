@@ -32,7 +32,7 @@ def encoded(text):
 
 
 class Store:
-    """The leases are long, so only a watch can wake a waiter in time."""
+    """The leases are long, so a waiter wakes in time only if its watch works."""
 
     def __init__(self, endpoint):
         self.endpoint = endpoint
@@ -180,7 +180,7 @@ def a_client_logs_in_and_again_when_its_token_has_ended(name, store):
     with client.durable_lock(name, ttl=600):
         call = Call(waiter.acquire)
         assert wait_for(lambda: store.waiting(name))
-        store.post("auth/user/changepw", name="ann", password="secret")  # it ends her tokens
+        store.post("auth/user/changepw", name="ann", password="secret")  # invalidates her tokens
     assert call.failure() is None
     waiter.release()
     use(pickle.loads(pickle.dumps(client)))

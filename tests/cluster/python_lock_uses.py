@@ -1,7 +1,8 @@
-"""What holds for each kind of lock of the Python modules.
+"""Tests that apply to each kind of lock of the Python modules.
 
-A use gets a name, and a kind of lock with: lock(name, **options); rival(name, **options), a lock of
-another client; waiting(name), which is true when a client waits for the name.
+A test (*use*) gets a lock name and an object with three methods. lock(name, **options) makes a
+lock. rival(name, **options) makes a lock of another client. waiting(name) is true while a client
+waits for the name.
 """
 import asyncio
 import contextlib
@@ -15,7 +16,7 @@ from python_uses import (Call, failure_of, fork, interrupt, is_interrupted, sign
 
 
 def is_free(name, kind):
-    """The wait is shorter than the leases of the tests, so a lock that was left behind shows."""
+    """The wait is shorter than the tests' leases, so a leaked lock is detected."""
     with kind.rival(name, wait=4):
         return True
 

@@ -33,7 +33,7 @@ def open_node(folder, **flags):
 
 
 class Locks:
-    """Of one node. The waiters of a node are threads of the module."""
+    """The locks of one node. Its waiters are threads of the module."""
 
     def __init__(self, node):
         self.lock = self.rival = node.lock
@@ -210,7 +210,7 @@ def the_program_ends_quietly_under_daemon_threads(name):
 
 
 def a_free_lock_is_never_called_taken(name):
-    with open_node(name, lease="600s") as node:  # so long is its restart wait
+    with open_node(name, lease="600s") as node:  # the restart wait is as long
         error = failure_of(node.lock(name, wait=0).acquire)
         assert not isinstance(error, tenure.LockTaken), error
 

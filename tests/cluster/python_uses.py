@@ -1,4 +1,4 @@
-"""Runs uses of the Python modules, each in a process of its own, so that one may hang or crash."""
+"""Runs each test of the Python modules in its own process, so that a test may hang or crash."""
 import multiprocessing
 import os
 import pathlib
@@ -35,7 +35,7 @@ def status_of(child):
 
 
 def run(suite, uses, kind, *arguments):
-    """Each use gets its own name as the name of its lock."""
+    """Runs the tests. Each gets its own function name as its lock name."""
     for use in uses:
         name = use.__name__[-60:]
         status = status_of(fork(use, name, *arguments))
@@ -43,7 +43,7 @@ def run(suite, uses, kind, *arguments):
 
 
 def program(text, *arguments):
-    """Status, output and error output of a program that ends as programs do."""
+    """Runs Python source in a new interpreter. Returns status, stdout and stderr."""
     return cluster.run([sys.executable, "-W", "ignore::DeprecationWarning", "-c", text, *arguments],
                        env=cluster.environment(PYTHONPATH=os.path.dirname(tenure.__file__)))
 

@@ -147,7 +147,7 @@ def job_control(endpoint):
 
 
 def guarantee(endpoint):
-    """The group is shared, and only the command's part of it is ended."""
+    """The process group is shared, and only the command's own processes are killed."""
     beside = "sleep 100 & $T lock {} -- sh job.sh; echo $? >on; kill $! && echo yes >spared\n"
     with Shell(endpoint) as shell:
         shell.script(beside.format("lost"))

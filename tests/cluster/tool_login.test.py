@@ -55,7 +55,7 @@ def with_users():
 
 
 def keeps_its_lock(port):
-    """A new password ends all tokens of the user, as their time does."""
+    """A password change invalidates all tokens of the user, like their expiry."""
     root = Caller(port).log_in("root")
 
     def holder():

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""tools/long.py on a small repository: it goes on where it was stopped, and names what is left."""
+"""tools/long.py on a small repository: it resumes after an interruption, and lists the remaining
+steps."""
 import contextlib
 import io
 import os

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""A C test that shares its program defines only its main(). So it changes no other test."""
+"""A C test that is linked into a shared program exports only its main(), so it cannot affect other
+tests."""
 # build: plain
 # needs: test_links
 import json

@@ -23,7 +23,7 @@ import hosts  # noqa: E402
 import tap  # noqa: E402
 
 PATIENCE = 120
-# A further key may change how the server starts. Play it before you add it here.
+# Another key may change how the server starts. Implement it before you add it here.
 KNOWN_KEYS = {"image", "pull_policy", "restart", "stop_grace_period", "read_only", "cap_drop",
               "command", "environment", "ports", "volumes"}
 # Debian's own Python has the module yaml, which another one in the PATH may lack.

@@ -30,7 +30,7 @@ static struct tn_log_status status_of(const struct story *story, uint32_t proces
     return tn__world_log_status(story->world, process, 0);
 }
 
-/* The program of the newest release starts with this window. */
+/* Restart the process with the newest build and this window. */
 static void restart_with(struct story *story, uint32_t process, uint32_t window_slots)
 {
     tn__world_crash(story->world, process, TN_SIM_DISK_LOSE_ALL, 0);
@@ -57,7 +57,7 @@ static void grow_to_three(struct story *story)
     story_pass(story, 5 * TN_SECOND);
 }
 
-/* With the larger window the founder would take itself for the only voter. */
+/* With the larger window, the initial member would assume that it is the only voter. */
 static void restart_the_founder_alone(struct story *story)
 {
     tn__world_crash(story->world, 1, TN_SIM_DISK_LOSE_ALL, 0);

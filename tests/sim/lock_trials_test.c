@@ -1,4 +1,4 @@
-/* The trials of locks on slow links that keep the order of frames, as connections do. */
+/* The lock trials (sim/lock_trials.h) on slow links that keep the order of frames, as TCP does. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

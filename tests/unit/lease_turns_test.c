@@ -1,4 +1,5 @@
-/* H5 and L2 over real drivers: members take turns, and only a confirmed owner is called one. */
+/* Fairness of leases with the real drivers: members take turns (H5), and only a confirmed owner is
+ * reported as the owner (L2). */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -29,7 +30,7 @@ static void submit(struct lease_world *world, uint32_t node, enum tn_request_kin
     world_submit(world, node, &request);
 }
 
-/* The request and all that follows from it, while no time passes. */
+/* Submit the request and deliver all resulting messages, without advancing the clock. */
 static void in_turn(struct lease_world *world, uint32_t node, enum tn_request_kind kind,
                     uint8_t priority)
 {
