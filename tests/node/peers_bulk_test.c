@@ -11,6 +11,7 @@
 
 #include <cmocka.h>
 
+#include "base/lasting.h"
 #include "net/peers_internal.h"
 #include "replica/greeting.h"
 #include "support/hello.h"
@@ -26,6 +27,7 @@ struct side {
     uint32_t bulk;
     uint32_t frames;
     uint32_t pongs;
+    uint32_t warnings;
     uint32_t items_max;
     uint32_t starts; /* of the other side */
     struct tn__greeting greeting;
@@ -91,7 +93,7 @@ static uint64_t counter_of(void *owner)
 
 static void on_log(void *owner, enum tn_level level, const char *text)
 {
-    (void)owner;
+    ((struct side *)owner)->warnings += level == TN_LEVEL_WARNING ? 1 : 0;
     if (level == TN_LEVEL_ERROR) {
         print_message("# %s\n", text);
     }
@@ -318,6 +320,30 @@ static void the_bulk_connection_ends_with_the_control_connection(void **state)
     run_until(&sides[1].bulk, 2);
 }
 
+/* The test counts the ticks itself, so no connection settles meanwhile. */
+static void a_connection_that_keeps_breaking_becomes_a_warning(void **state)
+{
+    (void)state;
+    connect_both(true);
+    struct peer *peer = &sides[1].peers->peers[0];
+    peer->link->age_ticks = peer->bulk->age_ticks = 0;
+    peer->outage_ticks = peer->bulk_outage_ticks = sides[1].warnings = 0;
+    tn__peer_bulk_trouble(peer, TN_MEMBER_WAITING, TN_ERROR_CLOSED, "first");
+    tn__peer_trouble(peer, TN_MEMBER_WAITING, TN_ERROR_CLOSED, "first");
+    assert_int_equal(sides[1].warnings, 0);
+    for (uint32_t i = 0; i < TN_LASTING_S * 1000 / TN_PEERS_TICK_MS; i++) {
+        tn__peer_count_outage(peer);
+    }
+    tn__peer_bulk_trouble(peer, TN_MEMBER_WAITING, TN_ERROR_CLOSED, "again");
+    assert_int_equal(sides[1].warnings, 1);
+    tn__peer_trouble(peer, TN_MEMBER_WAITING, TN_ERROR_CLOSED, "again");
+    assert_int_equal(sides[1].warnings, 2);
+    peer->link->age_ticks = TN_PEERS_SETTLED_TICKS;
+    tn__peer_count_outage(peer);
+    tn__peer_trouble(peer, TN_MEMBER_WAITING, TN_ERROR_CLOSED, "a new outage");
+    assert_int_equal(sides[1].warnings, 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -333,6 +359,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(garbage_on_the_bulk_connection_ends_that_alone, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(the_bulk_connection_ends_with_the_control_connection, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_connection_that_keeps_breaking_becomes_a_warning, setup,
                                         teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

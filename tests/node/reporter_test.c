@@ -112,8 +112,8 @@ static bool kill_one(enum secrets secrets)
         cluster_end(&cluster);
         return false;
     }
-    uint32_t first = cluster_count_log(&cluster, 0, "member a may lead");
-    uint32_t second = cluster_count_log(&cluster, 0, "member b may lead");
+    uint32_t first = cluster_count_log(&cluster, 0, "member a may take over");
+    uint32_t second = cluster_count_log(&cluster, 0, "member b may take over");
     assert_int_equal(first + second, 1); /* one successor, and all know it */
     assert_int_equal(cluster_count_log(&cluster, 1, first != 0 ? "member a may" : "member b may"),
                      1);

@@ -360,7 +360,8 @@ static void V4_only_a_member_can_end_the_part_of_a_node(void **state)
     tn__greeting_silence(&greeting, why, sizeof(why));
     assert_int_equal(answer_to(&theirs), TN_ERROR_CLOSED);
     assert_string_equal(answer.why, why);
-    assert_string_equal(why, "the data directory of a is out of date, so it takes no part");
+    assert_string_equal(
+        why, "the data directory of a is out of date (an old copy), so it does not vote");
 }
 
 /* The list of b's last start. */
