@@ -45,7 +45,7 @@ def users_get_only_their_own_keys(world):
     world.log_in()
 
 
-@OPERATIONS.tests("Backups", "To go back to a backup")
+@OPERATIONS.tests("Backups", "To restore a backup")
 def the_cluster_goes_back_to_a_backup(world):
     first = world.members[0]
     world.saved = list(world.traffic.acknowledged)

@@ -16,6 +16,8 @@ def certify(world, name, is_client=False):
     if is_client:
         commands = re.sub(rf"{OPERATIONS.inline('-addext')} \S+", "", commands)
     world.sh(world.members[0], re.sub(r"(?<=[ =:])a(?=[ .])", name, commands))
+    # Python 3.13 and other clients verify as strictly as this.
+    world.sh(world.members[0], f"openssl verify -x509_strict -CAfile ca.pem {name}.pem")
 
 
 def deliver(world, host, source, target):
@@ -42,7 +44,7 @@ def process_of(host):
     return host.path("/run/units/tenured/main").read_text()
 
 
-@OPERATIONS.tests("Certificates", "Clients need a certificate, too")
+@OPERATIONS.tests("Certificates", "Client certificates")
 def certificates_replace_the_shared_key(world):
     first = world.members[0]
     world.sh(first, OPERATIONS.block("/CN=tenure-ca"))
@@ -75,7 +77,7 @@ def clients_on_other_machines_use_a_member(world):
              TENURE_ENDPOINTS=OPERATIONS.inline("https://a.example:2379"))
 
 
-@OPERATIONS.tests("Renewing")
+@OPERATIONS.tests("Certificate rotation")
 def a_renewed_certificate_is_used_without_a_restart(world):
     starts = world.billing_starts()
     signing = OPERATIONS.block("-subj /CN=a ").splitlines()[-1]

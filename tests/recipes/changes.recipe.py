@@ -76,7 +76,7 @@ def the_service_ends_when_tenure_itself_is_killed(world):
     eventually("billing starts anew", lambda: len(world.billing_starts()) > len(starts))
 
 
-@OPERATIONS.tests("A member has a new address")
+@OPERATIONS.tests("Changing a peer address")
 def a_member_gets_a_new_address(world):
     host = world.members[1]
     hosts.ip_batch(["address add 10.0.0.102/24 dev eth0"], host.prefix)
@@ -87,7 +87,7 @@ def a_member_gets_a_new_address(world):
                    lambda: "10.0.0.102:2380" in world.sh(other, "tenure members"))
 
 
-@OPERATIONS.tests("More members, or fewer")
+@OPERATIONS.tests("Adding and removing members")
 def two_more_members_and_a_follower_join(world):
     more = [world.prepare_another(name) for name in "def"]
     world.set(more[2], *OPERATIONS.inline("TENURED_FOLLOWER=true").split("="))

@@ -72,7 +72,7 @@ def three_hosts_start_with_certificates(world):
     world.fill()
 
 
-@COMPATIBILITY.tests("What can be relied on")
+@COMPATIBILITY.tests("Guarantees")
 def a_leader_that_is_cut_off_gives_no_stale_answer(world):
     leader, everyone = world.leader(), world.members
     key = store.encoded("/cut")
@@ -157,7 +157,7 @@ def the_versions_of_tls_are_limited_one_member_at_a_time(world):
         world.await_health()
 
 
-@OPERATIONS.tests("Renewing")
+@OPERATIONS.tests("Certificate rotation")
 def renewed_certificates_and_keys_are_used_without_a_signal(world):
     for host in world.members:
         old = eventually("the member shows its certificate", lambda: shown_certificate(world, host))
@@ -183,7 +183,7 @@ def revoked_clients_are_refused(world):
         eventually("a new list counts", lambda: not is_served(world, host, "backup"))
 
 
-@OPERATIONS.tests("Another authority")
+@OPERATIONS.tests("CA rotation")
 def an_intermediate_authority_takes_over(world):
     """The revocation list still comes from the old CA."""
     def trust(files):
@@ -278,7 +278,7 @@ def move_members(world, old, new, lines):
         expect(sorted(one["peerURLs"] for one in listed) == expected, "the URLs are new", listed)
 
 
-@OPERATIONS.tests("Without a stop")
+@OPERATIONS.tests("Enabling TLS without downtime")
 def members_move_to_http_and_back_one_at_a_time(world):
     secure, plain = "https://HOST:2380", "http://HOST:2381"
     tls_lines = dict(world.lines)

@@ -150,8 +150,8 @@ class ManualWorld(World):
             self.start_billing(host)
 
 
-@OPERATIONS.tests("Three machines", "Choose how members recognise each other", "Name the members",
-                  "Found the cluster", "Start them")
+@OPERATIONS.tests("Three machines", "Peer authentication", "Name the members",
+                  "Bootstrap the cluster", "Start them")
 def three_machines_become_a_cluster(world):
     world.prepare_three()
     world.sh(world.members[0], OPERATIONS.block("tenure init --name a"))

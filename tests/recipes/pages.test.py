@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""The recipes match the manual, including the recipes that do not run in `make test`.
+"""The recipes and the pages agree, also the recipes that do not run in `make test`.
 
-Each command that a recipe takes from a page must be on that page. Each code block, heading and
-paragraph with a bold title must have a recipe, or be listed here with the reason why it has none.
+Each command that a recipe takes from a page stands there. Each block of code, each heading and each
+paragraph with a bold title has a recipe, or is listed here with the reason why it has none.
 """
 import ast
 import pathlib
@@ -20,7 +20,7 @@ PAGES = {"README": pages.README, "OPERATIONS": pages.OPERATIONS,
 BLOCKS_WITHOUT_RECIPE = {
     "README": ["make run", "tenured --lease 1s"],  # one machine: readme.test.py
     "OPERATIONS": ["make install", "make deb"],  # tests/install
-    "COMPATIBILITY": ["etcd3:"],  # make patroni
+    "COMPATIBILITY": [],
     "PYTHON": [],
     "KUBERNETES": [  # make kubernetes; the commands of tenure are those of operations.md
         "micromamba", "for i in 1 2 3", "openssl genrsa", "alias k=", "--keys-only", "ETCD_WATCH",
@@ -37,14 +37,13 @@ TITLES_WITHOUT_RECIPE = {
     ],
     "OPERATIONS": [
         "Install",  # tests/install
-        "What is not", "One machine's clock is wrong",  # no procedure
-        "An upgrade",  # make upgrade
+        "Clock skew",  # no procedure
+        "A rolling upgrade",  # make upgrade
         '"Written by a later version"',  # tests/cluster/later_version.test.py
     ],
     "COMPATIBILITY": [
-        "Patroni", "Kubernetes",  # make patroni, make kubernetes
-        "Known gaps", "What is served", "Differences", "Limits", "Hostile clients",  # no procedure
         "Certificates as users",  # tests/cluster/certificate_users.test.py
+        "What is served", "Differences", "Limits", "Hostile clients",  # no procedure
     ],
     "PYTHON": [  # tests/cluster/python.test.py
         "A lock that is lost is always reported", "A server that is stopped", "TLS",

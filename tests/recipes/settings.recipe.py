@@ -34,7 +34,7 @@ def three_machines_with_the_same_list_found_a_cluster(world):
     world.go_into_service()
 
 
-@OPERATIONS.tests("Watching over it", "The status page")
+@OPERATIONS.tests("Monitoring", "The status page")
 @COMPATIBILITY.tests("The log behind it")
 def the_probes_and_the_status_page_answer(world):
     first, *others = world.members
@@ -64,7 +64,7 @@ def the_probes_and_the_status_page_answer(world):
     world.await_ready()
 
 
-@OPERATIONS.tests("Prometheus and Grafana", "How long things take")
+@OPERATIONS.tests("Prometheus and Grafana", "Latency")
 @COMPATIBILITY.tests("Metrics")
 def another_machine_scrapes_the_metrics(world):
     setting = OPERATIONS.inline("ETCD_LISTEN_METRICS_URLS=http://0.0.0.0:2381")

@@ -136,6 +136,7 @@ class Cluster(World):
 @KUBERNETES.tests("tenure as a StatefulSet")
 def the_first_start(world):
     world.type(KUBERNETES.block("kubectl create secret"))
+    world.type("openssl verify -x509_strict -CAfile ca.crt tls.crt")
     files = [world.operator.path(name) for name in ("ca.crt", "tls.crt", "tls.key")]
     world.use_certificate(*files)
     world.variables.update(TENURE_ENDPOINTS=f"https://tenure-0.{DOMAIN}:2379", TENURE_CA="ca.crt",
