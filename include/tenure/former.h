@@ -15,9 +15,11 @@ extern "C" {
 
 struct tn_group;
 
-/* Report that the durable state of each machine covers `slot` [any]: see covered() in
- * state_machine.h. The group may then delete its log up to there, less `log_keep_slots`. It keeps
- * the slots above the highest report, until it is closed. The function does not wait.
+/*
+ * Report that the durable state of each machine covers `slot` [any]: see covered() in
+ * state_machine.h. The group may then delete its log up to there, except for the last
+ * `log_keep_slots` slots. It keeps the slots above the highest report, until it is closed. The
+ * function does not wait.
  *
  * The group first makes a checkpoint, without the machines that have no save(). If these have
  * executed values above `slot` by then, the log is deleted only after a later call that covers
@@ -25,9 +27,10 @@ struct tn_group;
  * others have deleted, reports an error and executes nothing. Give it a copy of another member's
  * state.
  *
- * The log stays, with a warning, if a machine has neither covered() nor save(), and while the
- * cluster has feature level 1. Errors: TN_ERROR_INVALID (`slot` is not executed here yet),
- * TN_ERROR_CLOSED. */
+ * The log is kept, and a warning is logged, if a machine has neither covered() nor save(), and
+ * while the cluster has feature level 1. Errors: TN_ERROR_INVALID (`slot` is not executed here
+ * yet), TN_ERROR_CLOSED.
+ */
 TN_EXPORT int tn_group_truncate(struct tn_group *group, uint64_t slot);
 
 #ifdef __cplusplus
@@ -41,9 +44,11 @@ TN_EXPORT int tn_group_truncate(struct tn_group *group, uint64_t slot);
 #define TN_LOG_INFO TN_LEVEL_INFO
 #define TN_LOG_DEBUG TN_LEVEL_DEBUG
 
-/* Options of a group that have no effect. A program may set them, and the library does not read
- * them. All share the four bytes of padding behind `accept_loss`, so they do not keep their values.
- * With 32-bit pointers there is no such padding. */
+/*
+ * Options of a group that have no effect. A program may set them, and the library does not read
+ * them. All share the four bytes of padding after `accept_loss`, so they do not keep their values.
+ * With 32-bit pointers there is no such padding.
+ */
 #if defined(__GNUC__) && UINTPTR_MAX > UINT32_MAX
 #define TN_FORMER_GROUP_OPTIONS                                                                    \
     __extension__ struct {                                                                         \

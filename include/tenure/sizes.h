@@ -1,8 +1,10 @@
-/* How structs grow without breaking compiled programs. Programs in C and C++ call nothing of this.
+/*
+ * ABI compatibility: how structs grow without breaking compiled programs. C and C++ programs do not
+ * use this header directly.
  *
- * A function tn_f() that is marked TN_SIZED is an inline function. It calls tn_f_sized() of the
- * library, and passes a list with the sizes that the structs have in these headers. The library
- * reads and writes only so many bytes of a struct, also of those inside other structs and arrays.
+ * A function tn_f() that is marked TN_SIZED is inline. It calls tn_f_sized() in the library, and
+ * passes a list of the struct sizes in these headers. The library reads and writes only that many
+ * bytes of each struct, including structs nested in other structs and arrays.
  *   - An option that the program's headers lack has its default.
  *   - A field of a status that the library lacks is set to zero.
  *   - If the program sets an option that the library lacks, or has a callback whose struct is
@@ -10,8 +12,10 @@
  *
  * Each header ends with a table of its structs that may grow. All other structs are frozen.
  *
- * The library also has a symbol tn_f, for programs of version 0.1.0. It takes the structs of that
- * version. A binding for another language calls tn_f_sized(), with the sizes of its own structs. */
+ * The library also exports a symbol tn_f for programs of version 0.1.0, which takes the structs of
+ * that version. A binding for another language calls tn_f_sized() with the sizes of its own
+ * structs.
+ */
 #ifndef TENURE_SIZES_H
 #define TENURE_SIZES_H
 
@@ -20,8 +24,10 @@
 
 #include <tenure/export.h>
 
-/* An item of the list. The list has each struct that the function takes, and each struct in or
- * behind those. An item with id 0 ends it. */
+/*
+ * An item of the size list. The list has each struct that the function takes, and each struct that
+ * those contain or point to. An item with id 0 ends it.
+ */
 struct tn_size {
     uint32_t id; /* of the struct, from the table in its header */
     uint32_t bytes;
