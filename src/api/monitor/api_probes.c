@@ -15,10 +15,10 @@
 
 #define LOOK_NS (50 * TN_MILLISECOND)
 
-/* A store is stuck when it has committed nothing for two election timeouts, but not before this. */
+/* A store is stuck after two election timeouts without a commit, but at least this long. */
 #define STUCK_NS_MIN TN_SECOND
 
-/* ---- Facts ----------------------------------------------------------------------------------- */
+/* ---- Health conditions ----------------------------------------------------------------------- */
 
 static void note(struct tn__facts *facts, enum tn__fact fact, bool holds, const char *reason)
 {
@@ -27,8 +27,11 @@ static void note(struct tn__facts *facts, enum tn__fact fact, bool holds, const 
     }
 }
 
-/* The store needs only the last table, whose leases make its leader. The other tables are in use
- * while this node has names in them, since clients of locks ask why they wait. */
+/*
+ * Report the restart wait of each lease table. The store needs only the last table, which elects
+ * its leader. Another table counts as in use while this node has names in it, so that lock clients
+ * can see why they wait.
+ */
 static void gather_waits(const struct tn__api *api, const struct tn_lease_status *lease,
                          tn_time now, struct tn__facts *facts)
 {
@@ -81,7 +84,7 @@ static bool has_had_leader(const struct tn__etcd_store *store)
     return leader.node != 0;
 }
 
-/* The first opening of a store fails no probe of a voter: requests wait for it. */
+/* A voter passes the probes while its store opens for the first time, because requests wait. */
 static void gather_store(struct tn__api *api, tn_time now, struct tn__facts *facts)
 {
     struct tn__etcd_store *store = api->store;
@@ -103,8 +106,11 @@ static void gather_store(struct tn__api *api, tn_time now, struct tn__facts *fac
          "this member does not know yet how much time the leases of keys have left");
 }
 
-/* Operators restart the next member when this one is ready. So a member that is to vote must do so:
- * by the roster, and on the store's log if that is in use. */
+/*
+ * In a rolling restart, operators stop the next member when this one is ready. So a member that is
+ * meant to vote is ready only when it does: in the roster, and on the store's log if that is in
+ * use.
+ */
 static void gather_vote(const struct tn__api *api, struct tn__facts *facts)
 {
     const struct tn_node *node = api->node;
@@ -146,16 +152,18 @@ bool tn__api_awaits_first_leader(struct tn__api *api, tn_time begun_at)
                                  TN_API_FIRST_ELECTION_NS;
 }
 
-/* ---- Answers --------------------------------------------------------------------------------- */
+/* ---- Responses ------------------------------------------------------------------------------- */
 
 struct question {
-    uint32_t probes; /* of enum tn__probe */
+    uint32_t probes; /* set of enum tn__probe */
     uint32_t excluded;
     bool is_verbose;
 };
 
-/* Some clients of etcd search the text, so it begins as etcd's does. `healthy` is for clients of
- * release c710730. */
+/*
+ * Some etcd clients match the text of the body, so it starts exactly as etcd's does. The field
+ * `healthy` is for clients of release c710730.
+ */
 static void answer_health(struct tn__connection *connection, const char *fault)
 {
     static const char well[] = "{\"health\":\"true\",\"healthy\":true}";
@@ -177,7 +185,7 @@ static void answer_health(struct tn__connection *connection, const char *fault)
     json_decref(body);
 }
 
-/* As components of Kubernetes answer: one line a check, if asked for or if one has failed. */
+/* Respond in the format of Kubernetes components: one line per check if verbose or on a failure. */
 static void answer(struct tn__connection *connection, const struct question *question,
                    const struct tn__facts *facts)
 {
@@ -204,7 +212,7 @@ static void answer(struct tn__connection *connection, const struct question *que
                         text.bytes, text.length);
 }
 
-/* The read has taken time, so the facts are gathered again. */
+/* The linearizable read took time, so collect the health conditions again. */
 static void answer_after_read(struct tn__etcd_call *call, enum tn__etcd_error error)
 {
     struct tn__facts facts;
@@ -239,12 +247,12 @@ static void read_and_answer(struct tn__api_call *request, const struct question 
         return;
     }
     call->detail = tn__arena_take(&call->arena, sizeof(*question));
-    tn_assert(call->detail != NULL); /* the arena is empty, and its memory is certain */
+    tn_assert(call->detail != NULL); /* the arena is empty, and its allocator cannot fail */
     memcpy(call->detail, question, sizeof(*question));
     tn__service_call(call, call->begun_at);
 }
 
-/* ---- Questions ------------------------------------------------------------------------------- */
+/* ---- Requests -------------------------------------------------------------------------------- */
 
 bool tn__api_is_probe(const struct tn__http_target *target)
 {
@@ -273,7 +281,7 @@ static uint32_t probes_of(const struct tn__http_target *target)
     return tn__http_target_is(target, "/readyz") ? TN_PROBE_READYZ : 0;
 }
 
-/* As in etcd, a name that is not known excludes nothing: it may be a check of another version. */
+/* As in etcd, an unknown name excludes nothing: it may be a check of another version. */
 static uint32_t excluded_by(const struct tn__http_target *target)
 {
     uint32_t excluded = 0;
@@ -307,9 +315,9 @@ void tn__api_probe(struct tn__api_call *call)
     }
 }
 
-/* ---- Without a question ---------------------------------------------------------------------- */
+/* ---- Background polling ---------------------------------------------------------------------- */
 
-/* Harnesses and scripts that were written for etcd wait for these words. */
+/* Log etcd's startup lines. Test harnesses and scripts written for etcd wait for this text. */
 static void announce_if_serving(struct tn__api *api)
 {
     const struct tn__node_config *config = &api->node->config;

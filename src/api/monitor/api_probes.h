@@ -1,5 +1,7 @@
-/* The probes of a node: /livez, /readyz and /health. This file gathers the facts, and
- * etcd/probes.h decides. No probe opens the store. Everything runs on the loop. */
+/*
+ * A node's health endpoints: /livez, /readyz and /health. This file collects the node's status, and
+ * etcd/probes.h decides which probes fail. No probe opens the store. All runs on the event loop.
+ */
 #ifndef TN_API_API_PROBES_H
 #define TN_API_API_PROBES_H
 
@@ -11,29 +13,36 @@ struct tn__api_call;
 struct tn__http_target;
 
 struct tn__api_probes {
-    struct tn__commit_watch commits; /* of the store */
-    tn_time look_at;                 /* the first turn from then on looks at the store */
+    struct tn__commit_watch commits; /* detects that the store's commits have stalled */
+    tn_time look_at;                 /* earliest time of the next poll of the store */
     bool announces;                  /* tn__api_announce() has not written its lines yet */
 };
 
-/* What holds now. TN_FACT_NO_READ never does, as it takes a read. */
+/* Collect the current health conditions. Never sets TN_FACT_NO_READ, which needs a read. */
 void tn__api_facts(struct tn__api *api, struct tn__facts *facts);
 
 /* Is the path that of a probe, or of one of its checks? */
 bool tn__api_is_probe(const struct tn__http_target *target);
-/* Serve such a path. */
+/* Serve a request for such a path. */
 void tn__api_probe(struct tn__api_call *call);
 
-/* A turn ends. The lease of the store's leader causes turns, so the looks need no timer. */
+/*
+ * Poll the store at the end of a loop iteration. No timer is needed, because renewals of the leader
+ * lease wake the loop regularly.
+ */
 void tn__api_probes_look(struct tn__api *api, tn_time now);
 
-/* As soon as the node serves etcd's clients, log the lines by which etcd reports that [any].
- * Errors: TN_ERROR_CLOSED. */
+/*
+ * Log etcd's "ready" lines as soon as the node serves etcd's clients [any thread]. Errors:
+ * TN_ERROR_CLOSED.
+ */
 int tn__api_announce(struct tn_node *node);
 
-/* A member that has never used its store passes the probes, and the first request opens the store.
- * Does a request that began at this time still wait for that, and for the first election? */
-#define TN_API_FIRST_ELECTION_NS (3 * TN_SECOND) /* beside the wait for any leader */
+/*
+ * A member that has never used its store passes the probes, and the first request opens the store.
+ * Should a request from `begun_at` keep waiting for that and for the first election?
+ */
+#define TN_API_FIRST_ELECTION_NS (3 * TN_SECOND) /* added to the usual wait for a leader */
 bool tn__api_awaits_first_leader(struct tn__api *api, tn_time begun_at);
 
 #endif

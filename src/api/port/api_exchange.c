@@ -1,4 +1,4 @@
-/* Requests over HTTP/2 that are no calls of gRPC: see api_exchange.h. */
+/* Plain HTTP/2 requests, as opposed to gRPC calls: see api_exchange.h. */
 #define _GNU_SOURCE
 #include "api/port/api_exchange.h"
 
@@ -8,13 +8,13 @@
 #include "api/v3/etcd_grpc.h"
 #include "base/assert.h"
 
-/* Headers of an answer. The status page has most. */
+/* Most headers in one response. The status page has the most. */
 #define HEADERS_MAX 16U
 
 enum exchange_state {
-    EXCHANGE_ASKED = 0, /* the answer has not begun */
-    EXCHANGE_SENDING,   /* nghttp2 takes bytes out of `out` */
-    EXCHANGE_IDLE,      /* nghttp2 has found `out` empty, and looks again when it is told to */
+    EXCHANGE_ASKED = 0, /* the response has not started */
+    EXCHANGE_SENDING,   /* nghttp2 reads from `out` */
+    EXCHANGE_IDLE,      /* nghttp2 found `out` empty, and waits to be resumed */
     EXCHANGE_OVER,      /* the stream is reset or closed: nothing more is sent */
 };
 
@@ -22,16 +22,16 @@ struct tn__exchange {
     struct tn__http2_stream stream;
     struct tn__grpc *grpc;
     struct tn__connection *inner; /* NULL: it has ended */
-    struct tn__exchange *next;    /* of the same carrier */
+    struct tn__exchange *next;    /* the next exchange on the same carrier */
     struct tn__exchange **link;   /* what points to this one */
     int32_t id;
     enum exchange_state state;
     struct tn__buffer out;
-    size_t out_at; /* what is before it was sent */
+    size_t out_at; /* the bytes before this offset were sent */
     uint64_t sent;
 };
 
-/* ---- Beginnings and ends --------------------------------------------------------------------- */
+/* ---- Creation and teardown ------------------------------------------------------------------- */
 
 struct tn__exchange *tn__exchange_new(struct tn__grpc *grpc, int32_t id)
 {
@@ -106,7 +106,7 @@ static struct tn__http_request *request_in(const struct tn__exchange *exchange,
     return is_read ? &inner->request : NULL;
 }
 
-/* A request that is whole, or has failed, is answered in the next turn of its connection. */
+/* Schedule the inner connection once its request is complete or has failed. */
 static void queue_if_over(const struct tn__exchange *exchange)
 {
     if (request_in(exchange, TN__HTTP_STATE_DONE) != NULL ||
@@ -130,7 +130,8 @@ void tn__exchange_end_head(struct tn__exchange *exchange, bool has_body)
         tn__http_request_end_head(request, has_body);
     }
     if (request_in(exchange, TN__HTTP_STATE_BODY) != NULL) {
-        (void)tn__api_prepare_body(exchange->inner); /* else it has answered, or cut the stream */
+        /* On failure it responds, or resets the stream. */
+        (void)tn__api_prepare_body(exchange->inner);
     }
     queue_if_over(exchange);
 }
@@ -154,7 +155,7 @@ void tn__exchange_end_request(struct tn__exchange *exchange)
     }
 }
 
-/* ---- The answer ------------------------------------------------------------------------------ */
+/* ---- The response ---------------------------------------------------------------------------- */
 
 size_t tn__exchange_unsent(const struct tn__exchange *exchange)
 {
@@ -166,7 +167,7 @@ uint64_t tn__exchange_sent(const struct tn__exchange *exchange)
     return exchange->sent;
 }
 
-/* Forget what was sent. */
+/* Remove the sent bytes from the output buffer. */
 static void drop_sent(struct tn__exchange *exchange, size_t length)
 {
     struct tn__buffer *out = &exchange->out;
@@ -183,7 +184,7 @@ static void drop_sent(struct tn__exchange *exchange, size_t length)
     }
 }
 
-/* nghttp2 may send so many bytes of the answer. */
+/* nghttp2's data source callback: copy up to `room` bytes of the response. */
 static ssize_t on_room(nghttp2_session *session, int32_t id, uint8_t *bytes, size_t room,
                        uint32_t *flags, nghttp2_data_source *source, void *data)
 {
@@ -207,7 +208,7 @@ static ssize_t on_room(nghttp2_session *session, int32_t id, uint8_t *bytes, siz
         exchange->state = EXCHANGE_IDLE;
         return NGHTTP2_ERR_DEFERRED;
     } else if (length == left) {
-        tn__api_touch(inner); /* its blocks are counted again */
+        tn__api_touch(inner); /* so that its buffer use is accounted again */
         tn__api_queue(inner);
     }
     return (ssize_t)length;
@@ -219,7 +220,7 @@ static nghttp2_nv header_of(const char *name, size_t name_length, const char *va
     return (nghttp2_nv){(uint8_t *)name, (uint8_t *)value, name_length, value_length, 0};
 }
 
-/* nghttp2 copies the headers, and writes their names in small letters. */
+/* Convert an HTTP/1.1 response head. nghttp2 copies the headers and lowercases their names. */
 void tn__exchange_write_head(struct tn__exchange *exchange, const char *head, size_t length)
 {
     static const char closes[] = "Connection:"; /* HTTP/2 forbids it */

@@ -1,12 +1,14 @@
-/* The user of a request that is not of etcd's API.
+/*
+ * Authenticates and authorizes a request outside etcd's API.
  *
- * Only the service can check a user, and it may have to wait for the store. So the request makes a
- * call of the service that has its right, token and certificate, and no messages.
+ * Only the service can check a user, and it may have to wait for the store. So the request starts a
+ * service call that has its required right, its token and its certificate, and no messages.
  *
  *     READING --tn__api_check_user()--> ETCD --granted--> AUTHORIZED --its turn--> tn__api_serve()
  *                                         '----refused--> the error is the answer
  *
- * The request is served in a turn of its own, outside the service's event. */
+ * The request is then served from the connection's queue, outside the service's event.
+ */
 #define _GNU_SOURCE
 #include <stdlib.h>
 #include <string.h>
@@ -17,7 +19,7 @@
 #define CODE_UNAUTHENTICATED 16U
 
 struct login_call {
-    struct tn__etcd_port_call port; /* the first member */
+    struct tn__etcd_port_call port; /* must be the first field */
     struct tn__etcd_route route;
 };
 
@@ -54,7 +56,7 @@ static void refuse(struct tn__etcd_call *call, uint32_t code, const char *messag
                      "the key-value store of this member has stopped, so it can't check the "
                      "client's rights: ask another member");
     } else if (changes_cluster && !tn__replica_has_quorum(connection->api->node->replica)) {
-        tn__api_fail(connection, TN_API_ERROR_CONFLICT, NULL, /* no user could do it now */
+        tn__api_fail(connection, TN_API_ERROR_CONFLICT, NULL, /* fails for any user */
                      "no quorum: too many of the members are not connected: start them first");
     } else {
         tn__api_fail(connection, TN_API_ERROR_NO_QUORUM, NULL,

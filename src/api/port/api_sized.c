@@ -16,7 +16,7 @@ struct node_options {
     struct tn_node_table tables_room[TN_TABLES_MAX];
 };
 
-/* Of an array that is too long only a part is converted. The function refuses its count later. */
+/* Clamp an array's length for the conversion. Validation rejects an excessive count later. */
 static uint32_t at_most(uint32_t count, uint32_t max)
 {
     return count < max ? count : max;
@@ -54,8 +54,11 @@ int tn_node_open_sized(const struct tn_size *sizes, struct tn_node **node,
     return error != TN_OK ? error : tn__own_node_open(node, &taken.own, why, why_size);
 }
 
-/* Point `array->given` to what the program gets for the array `parsed`. That is its own array if
- * the flags have not replaced it, and else a copy in `*kept`, which lasts until the next one. */
+/*
+ * Set `array->given` to the array that is returned to the program for `parsed`. That is the
+ * program's own array unless flags have replaced it. Otherwise it is a copy in `*kept`, valid until
+ * the next call.
+ */
 static int give_array(struct tn__sized *array, const void *parsed, uint32_t count, void **kept)
 {
     if (parsed == array->own) {
@@ -82,7 +85,7 @@ static int give_node_options(struct node_options *taken)
     return error != TN_OK ? error : tn__sized_give(&taken->whole) ? TN_OK : TN_ERROR_INVALID;
 }
 
-/* An option that is later than the program must stay zero unless its flag is given. */
+/* An option that is newer than the program's headers must stay zero unless its flag is given. */
 int tn_node_options_parse_sized(const struct tn_size *sizes, struct tn_node_options *options,
                                 int *argc, char **argv, char *why, size_t why_size)
 {

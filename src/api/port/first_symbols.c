@@ -8,8 +8,10 @@ const char *tn_version(void)
     return "0.1.0";
 }
 
-/* The structs that can't grow, because no function is given their sizes. They are the items of the
- * machines' events and effects, or a callback gets them inside another struct. */
+/*
+ * The structs that cannot grow, because no function is passed their sizes. They are elements of the
+ * events and effects of the protocol machines, or a callback gets them inside another struct.
+ */
 #define FROZEN(name, bytes)                                                                        \
     _Static_assert(sizeof(void *) != 8 || sizeof(struct name) == (bytes), #name " can't grow")
 

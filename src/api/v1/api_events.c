@@ -1,4 +1,4 @@
-/* GET /v1/events: what has happened at this member (node/node_events.h), the newest first. */
+/* GET /v1/events: this member's recent events (node/node_events.h), the newest first. */
 #define _GNU_SOURCE
 #include "api/port/api.h"
 

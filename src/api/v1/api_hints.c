@@ -15,7 +15,7 @@ _Static_assert(TN_NAME_BYTES_MAX <= TN_HINT_TEXT_BYTES, "a name fits");
 _Static_assert(TN_LABEL_BYTES_MAX <= TN_HINT_TEXT_BYTES, "a label fits");
 _Static_assert(TN__CLIENT_ADDRESS_BYTES_MAX <= TN_HINT_TEXT_BYTES, "an address fits");
 
-/* ---- Bytes ----------------------------------------------------------------------------------- */
+/* ---- Encoding -------------------------------------------------------------------------------- */
 
 static void set_text(struct tn__hint *hint, enum tn__hint_text which, const char *text,
                      uint8_t length)
@@ -116,7 +116,7 @@ bool tn__hints_ask_lag(struct tn__api *api, tn_node_id member, tn_time now, uint
 
 /* ---- Holders --------------------------------------------------------------------------------- */
 
-/* The hint about the same name, or else the oldest one. */
+/* The cache entry for the same lock, or else the oldest entry. */
 static struct tn__hint *place_of_holder(struct tn__api *api, const struct tn__hint *wanted,
                                         bool *is_same)
 {
@@ -172,7 +172,7 @@ const struct tn__hint *tn__hints_ask_holder(struct tn__api *api, const struct tn
     return is_same && is_kept(hint, view->node, now) && hint->number == view->token ? hint : NULL;
 }
 
-/* ---- Notes that arrive ----------------------------------------------------------------------- */
+/* ---- Incoming messages ----------------------------------------------------------------------- */
 
 bool tn__hints_take(struct tn__api *api, tn_node_id from, struct tn__span note, tn_time now)
 {

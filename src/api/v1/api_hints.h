@@ -1,14 +1,16 @@
-/* Hints: what only another member knows. These are the holder of a lock at that member, and how far
- * its key-value store is behind. A browser may call only the member whose page it shows, so this
- * member asks for it.
+/*
+ * Hints: cached information that only another member has: which client holds a lock there, and how
+ * far its key-value store lags. A browser may only call the member that served the status page, so
+ * that member queries the others for it.
  *
- *   request with ask=1 --> question --> other member --> answer --> kept for TN_HINT_KEPT_NS
+ *   request with ask=1 --> query --> other member --> reply --> cached for TN_HINT_KEPT_NS
  *
- * No request waits. It shows the hints that are kept, and its questions serve the next request. A
- * question or an answer may be lost. Nothing is decided by a hint.
+ * No request waits. It returns the cached hints, and its queries fill the cache for the next
+ * request. Queries and replies may be lost. Hints are only displayed, and no decision depends on
+ * them.
  *
- * Both travel as notes, from TN_FEATURE_HINTS on. Their kinds lie above those of
- * service/etcd_note.h.
+ * Both are sent as best-effort peer messages (*notes*), from TN_FEATURE_HINTS on. Their kind
+ * numbers are above those of service/etcd_note.h.
  *
  *   offset  bytes  field
  *        0      8  kind (enum tn__hint_kind)
@@ -21,7 +23,8 @@
  *       37      3  lengths of the three texts
  *       40    192  name, label and address of the holder, 64 bytes each
  *
- * Fields without a meaning are zero. A member without a holder or an open store does not answer. */
+ * Unused fields are zero. A member without a lock holder or an open store does not reply.
+ */
 #ifndef TN_API_API_HINTS_H
 #define TN_API_API_HINTS_H
 
@@ -45,8 +48,8 @@ enum tn__hint_text { TN_HINT_NAME = 0, TN_HINT_LABEL, TN_HINT_ADDRESS, TN_HINT_T
 
 struct tn__hint {
     enum tn__hint_kind kind;
-    tn_node_id from; /* 0: the place is empty */
-    tn_time at;      /* of its arrival */
+    tn_node_id from; /* 0: the cache entry is empty */
+    tn_time at;      /* arrival time */
     uint64_t number;
     tn_time held_ns;
     tn_time remaining_ns;
@@ -57,24 +60,28 @@ struct tn__hint {
 };
 
 struct tn__api_hints {
-    struct tn__hint lags[TN_MEMBERS_MAX]; /* by place */
+    struct tn__hint lags[TN_MEMBERS_MAX]; /* by member index */
     struct tn__hint holders[TN_HINT_HOLDERS_MAX];
 };
 
 struct tn__api;
 
-/* Is the note of one of these kinds? */
+/* Is this peer message a hint query or reply? */
 bool tn__hints_mean(struct tn__span note);
 
-/* Answer a question, or keep an answer. False: the note is not valid. */
+/* Reply to a query, or cache a reply. False: the message is malformed. */
 bool tn__hints_take(struct tn__api *api, tn_node_id from, struct tn__span note, tn_time now);
 
-/* Ask a member, which may be this one, how many slots of the store it has not executed. False: no
- * answer is kept. */
+/*
+ * Query a member, which may be this one, for the number of store slots it has not executed, and
+ * return the cached reply in `slots`. False: none is cached.
+ */
 bool tn__hints_ask_lag(struct tn__api *api, tn_node_id member, tn_time now, uint64_t *slots);
 
-/* Ask the owner of the name for its holder. Returns the answer that is kept about this tenure,
- * valid until the next note; NULL: there is none. */
+/*
+ * Query the node that owns the lease for the lock's holder. Returns the cached reply for the same
+ * fencing token, valid until the next peer message; NULL: none is cached.
+ */
 const struct tn__hint *tn__hints_ask_holder(struct tn__api *api, const struct tn_lease_view *view,
                                             tn_time now);
 

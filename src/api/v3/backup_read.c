@@ -20,7 +20,7 @@
 #include "base/feature_level.h"
 #include "os/file_posix.h"
 
-/* Zeros fill the rest of the head. */
+/* The rest of the file header is zero. */
 #define HEAD_USED_BYTES 32U
 
 #define BEHIND_STATE_BYTES_MAX (TN_BACKUP_ALIGNMENT + TN_BACKUP_END_BYTES)
@@ -33,7 +33,10 @@ bool tn__backup_check_begin(struct tn__backup_check *check)
     return check->digest != NULL && EVP_DigestInit_ex(check->digest, EVP_sha256(), NULL) == 1;
 }
 
-/* Bytes go into the digest when they leave `end`. A digest that fails does not match. */
+/*
+ * The last bytes are held in `end`, and are hashed when they leave it. An OpenSSL error here shows
+ * later as a digest mismatch.
+ */
 void tn__backup_check_add(struct tn__backup_check *check, struct tn__span bytes)
 {
     if (bytes.count == 0) {
@@ -55,7 +58,7 @@ void tn__backup_check_add(struct tn__backup_check *check, struct tn__span bytes)
     check->bytes += bytes.count;
 }
 
-/* The program that unpacks a file with this beginning (RFC 1952, RFC 8878). NULL: none is known. */
+/* The decompressor for the file's magic bytes (RFC 1952, RFC 8878). NULL: none is recognized. */
 static const char *unpacker_of(const struct tn__backup_check *check)
 {
     return memcmp(check->head, "\x1f\x8b", 2) == 0           ? "gzip"
@@ -139,8 +142,11 @@ static bool is_snapshot(const struct tn__backup_check *check)
            tn__get_u32(check->head + TN_BOLT_META_MAGIC) == TN_BOLT_MAGIC;
 }
 
-/* Members that restore the same file need the same secret. It is the SHA-256 of the pages and one
- * more word, so the file's own digest, which may be public, does not show it. */
+/*
+ * Verify the digest, and derive the secret for auth tokens. Members that restore the same file need
+ * the same secret. It is the SHA-256 of the pages plus a suffix, so the file's own digest, which
+ * may be public, does not reveal it.
+ */
 static int finish_snapshot(struct tn__backup_reader *reader)
 {
     static const char word[] = "secret";
@@ -185,7 +191,7 @@ static int fail_to_read(struct tn__backup_reader *reader)
     return reader->error;
 }
 
-/* Read more, behind what was not taken yet. At the end of the file, judge it. */
+/* Append more input to the unconsumed bytes. At the end of the file, verify it. */
 static void read_more(struct tn__backup_reader *reader)
 {
     memmove(reader->bytes, reader->bytes + reader->first, reader->count);
@@ -212,7 +218,7 @@ static bool has_more(const struct tn__backup_reader *reader)
     return reader->error == TN_OK && !reader->is_at_end;
 }
 
-/* Begin where the file stands, and go to the state. */
+/* Read the header from the current file offset, and advance to the state. */
 static int read_head(struct tn__backup_reader *reader)
 {
     tn__backup_check_end(&reader->check);
@@ -234,7 +240,7 @@ static int read_head(struct tn__backup_reader *reader)
     return judge_head(&reader->check, &reader->why);
 }
 
-/* Check a file that can be read twice, so no memory is taken for a damaged one. */
+/* Verify a seekable file in a first pass, so that no memory is spent on loading a damaged one. */
 static int check_ahead(struct tn__backup_reader *reader, off_t begin, uint64_t bytes,
                        const struct tn__backup_progress *progress)
 {
@@ -254,7 +260,7 @@ static int check_ahead(struct tn__backup_reader *reader, off_t begin, uint64_t b
     return lseek(reader->file, begin, SEEK_SET) < 0 ? fail_to_read(reader) : read_head(reader);
 }
 
-/* Check a snapshot from a pipe. A copy in memory takes the place of the pipe. */
+/* Verify a snapshot from a pipe, and replace the pipe by a copy in memory. */
 static int copy_ahead(struct tn__backup_reader *reader)
 {
     const struct tn__files files = tn__file_posix();
@@ -319,7 +325,7 @@ static int begin_reading(struct tn__backup_reader *reader,
     return check_ahead(reader, begin, (uint64_t)(found.st_size - begin), progress);
 }
 
-/* Takes the file over. Below 0: it could not be opened, and errno has the reason. */
+/* Takes ownership of `file`. If it is negative, opening failed and errno has the reason. */
 static int take_file(struct tn__backup_reader *reader, int file, const char *name,
                      const struct tn__backup_progress *progress, char *why, size_t why_size)
 {
@@ -369,7 +375,7 @@ int tn__backup_open_unchecked(struct tn__backup_reader *reader, const char *path
     return take_path(reader, path, progress, why, why_size);
 }
 
-/* The store gets the end of the state only from a file that is whole. */
+/* The store gets the last bytes of the state only after the whole file was verified. */
 static int read_state(void *context, void *bytes, size_t capacity, size_t *count)
 {
     struct tn__backup_reader *reader = context;
@@ -434,7 +440,7 @@ int tn__backup_load(struct tn__backup_reader *reader, struct tn__kv *kv)
     const struct tn__kv_source source = {.context = reader, .read = read_state};
     int error = tn__kv_load(kv, &source);
     tn__kv_forget_members(kv);
-    while (has_more(reader)) { /* the store has refused it: the digest shows why */
+    while (has_more(reader)) { /* after a load error, the digest shows whether it is damage */
         reader->count = 0;
         read_more(reader);
     }

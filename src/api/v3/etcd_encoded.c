@@ -10,16 +10,18 @@
 #define TABLE_BITS 10U
 #define TABLE_PLACES (1U << TABLE_BITS)
 
-/* One more event is appended as long as the buffer has fewer bytes. */
+/* The cache is dropped before an append once the buffer has reached this size. */
 #define KEPT_BYTES (2U << 20)
 
-/* A transaction can change a key twice, so the address of the value names the change, too. The key
- * is compared, as a checkpoint may give that address to another change. */
+/*
+ * A cache entry. A transaction can change a key twice, so the value's address is part of the
+ * change's identity. The key is compared too, because a checkpoint load may reuse that address.
+ */
 struct tn__etcd_encoding {
-    int64_t revision; /* 0: the place is free */
+    int64_t revision; /* 0: the entry is empty */
     uintptr_t value_at;
     bool has_before;
-    size_t at; /* in the buffer: the key, and the event behind it */
+    size_t at; /* offset of the key in the buffer; the encoded event follows it */
     size_t key_bytes;
     size_t event_bytes;
 };

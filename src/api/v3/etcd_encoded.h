@@ -1,7 +1,9 @@
-/* Events as a form has encoded them, so that each is encoded once for all watchers that get it.
+/*
+ * A cache of encoded watch events, so that each is encoded once for all watchers that get it.
  *
- * The bytes are appended to one buffer, and a table finds them. When the buffer is full, all are
- * forgotten. So a watcher that is far behind the others has its events encoded again. */
+ * The bytes are appended to one buffer, and a hash table finds them. When the buffer is full, the
+ * whole cache is dropped. So the events of a watcher that lags far behind are encoded again.
+ */
 #ifndef TN_API_ETCD_ENCODED_H
 #define TN_API_ETCD_ENCODED_H
 
@@ -12,22 +14,24 @@
 
 struct tn__etcd_encoding;
 
-/* Of one form. All zero at first. */
+/* The cache for one codec (gRPC or JSON). Starts zeroed. */
 struct tn__etcd_encoded {
-    struct tn__etcd_encoding *table; /* NULL: nothing is kept */
+    struct tn__etcd_encoding *table; /* NULL: the cache is empty */
     struct tn__buffer bytes;
-    uint64_t encodings_count; /* since the start */
+    uint64_t encodings_count; /* cache misses since the start */
 };
 
 /* Append an event to the buffer. False: there is no memory. */
 typedef bool tn__etcd_encode(const struct tn__etcd_event *event, struct tn__buffer *buffer);
 
-/* The bytes of an event that points into the store, valid until the next call. False: there is no
- * memory. */
+/*
+ * Get the encoded bytes of an event that points into the store. They are valid until the next call.
+ * False: out of memory.
+ */
 bool tn__etcd_encoded_event(struct tn__etcd_encoded *encoded, const struct tn__etcd_event *event,
                             tn__etcd_encode *encode, struct tn__span *bytes);
 
-/* Forget all, and give the memory back. */
+/* Empty the cache and free its memory. */
 void tn__etcd_encoded_clear(struct tn__etcd_encoded *encoded);
 
 #endif

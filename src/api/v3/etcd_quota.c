@@ -4,14 +4,14 @@
 
 #include "node/node_internal.h"
 
-/* What a member without keys needs of each measure, with the buffers for reading its log. */
+/* Memory that a member with an empty store needs, including its buffers for reading the log. */
 static const uint64_t idle_bytes[TN_MEMORY_MEASURES] = {
     [TN_MEMORY_RESIDENT] = 128ULL << 20,
     [TN_MEMORY_DATA] = 320ULL << 20,
     [TN_MEMORY_MAPPED] = 448ULL << 20,
 };
 
-/* The warning comes at the first of these, and again only after the store was below the second. */
+/* Hysteresis: warn at the first level, and again only after the store was below the second. */
 #define WARNING_PERCENT 80U
 #define CALM_PERCENT 70U
 
@@ -55,7 +55,7 @@ void tn__etcd_quota_report(const struct tn__etcd_quota *quota)
     }
 }
 
-/* A store of the safe size needs no measurement. If /proc can't be read, the bound stays. */
+/* Measure memory only above the safe size. If /proc cannot be read, the bound is unchanged. */
 static void measure(struct tn__etcd_quota *quota, const struct tn__kv_status *status)
 {
     struct tn__kv_quota *rule = &quota->rule;

@@ -1,6 +1,8 @@
-/* The quota of this member's store: applies kv/kv_quota.h to the process, and reports on it.
+/*
+ * The quota of this member's store: applies kv/kv_quota.h to the process, and logs warnings.
  *
- * The limits of the process are read once. The loop calls the functions. */
+ * The memory limits of the process are read once. The functions run on the event loop.
+ */
 #ifndef TN_API_ETCD_QUOTA_H
 #define TN_API_ETCD_QUOTA_H
 
@@ -12,20 +14,23 @@ struct tn_node;
 struct tn__etcd_quota {
     struct tn_node *node;
     struct tn__kv_quota rule;
-    enum tn__memory_measure measure; /* of the limit that leaves the least */
-    const char *source;              /* of that limit */
-    uint64_t additions; /* puts and grants at the last look; UINT64_MAX: there was none */
+    enum tn__memory_measure measure; /* the kind of the tightest memory limit */
+    const char *source;              /* what sets that limit, for messages */
+    uint64_t additions; /* puts and lease grants at the last poll; UINT64_MAX: no poll yet */
     bool is_nearly_full_told;
     bool is_short_told;
 };
 
 void tn__etcd_quota_init(struct tn__etcd_quota *quota, struct tn_node *node);
 
-/* Report a default that the memory has lowered, or a given quota that may not fit. */
+/* Log if the memory limit has lowered the default quota, or if the configured one may not fit. */
 void tn__etcd_quota_report(const struct tn__etcd_quota *quota);
 
-/* Call this often. Warns at 80 %, and when memory becomes short. Returns true if clients have added
- * to a store that has passed its bound: writes at other members do not ask for this one's room. */
+/*
+ * Poll this regularly. Warns at 80 % of the quota, and when memory runs short. Returns true if
+ * clients have written to a store that is above its memory bound. That can happen because writes
+ * through other members do not check this member's bound.
+ */
 bool tn__etcd_quota_look(struct tn__etcd_quota *quota, const struct tn__kv_status *status);
 
 #endif

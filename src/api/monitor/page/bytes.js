@@ -1,4 +1,4 @@
-/* Keys and values. They are any bytes, and are never taken for markup.
+/* Keys and values. They are arbitrary bytes, and are never interpreted as markup.
  *
  * Bytes are held in strings with one character for each byte, as atob() returns them. So `<`
  * compares them in the order of the store. */
@@ -6,7 +6,7 @@
 /** @typedef {string} Bytes */
 /** @typedef {{from: Bytes, end: Bytes}} KeyRange `end` is not a part of it */
 
-/** It is greater than each key. */
+/** A range end that sorts after every key. */
 const NO_END = "\u0100";
 
 /** A run of characters in valid UTF-8, or else one byte as the first group. */
@@ -33,7 +33,7 @@ const toText = bytes => new TextDecoder("utf-8", {ignoreBOM: true})
     .decode(Uint8Array.from(bytes, byte => byte.charCodeAt(0)));
 
 /**
- * Plain texts and escapes in turn. The first piece is a plain text, which may be empty.
+ * Split into alternating plain text and escapes. The first piece is plain text, which may be empty.
  * @param {Bytes} bytes
  * @param {string} kept the hidden characters that stay as they are
  */
@@ -59,7 +59,7 @@ function piecesOf(bytes, kept) {
 }
 
 /**
- * Bytes for people. Escapes are marked, so a text can't pass for one.
+ * Render bytes for display. Escapes are highlighted, so plain text cannot imitate one.
  * @param {Bytes} bytes
  */
 function shownBytes(bytes, kept = "", classes = "bytes") {
@@ -90,7 +90,7 @@ const toTyped = bytes => piecesOf(bytes, "").map(
     (piece, i) => i % 2 === 1 ? piece : piece.replace(/\\(?=[xu])/g, "\\x5c")).join("");
 
 /**
- * The way back.
+ * The inverse: parse the text of an input field into bytes.
  * @param {string} text
  */
 const fromTyped = text => toBytes(text).replace(/\\x([0-9a-f]{2})|\\u\{(10\w{4}|\w{1,5})\}/gi,
@@ -115,7 +115,7 @@ function rangeOfPrefix(prefix) {
 const rangeOfKey = key => ({from: key, end: `${key}\0`});
 
 /**
- * How many of their first bytes are equal.
+ * The length of their common prefix.
  * @type {(one: Bytes, other: Bytes) => number}
  */
 function commonLength(one, other) {
@@ -128,7 +128,7 @@ function commonLength(one, other) {
 const compare = (one, other) => one < other ? -1 : one > other ? 1 : 0;
 
 /**
- * JSON with line ends and indents. Its numbers and strings stay as they were written.
+ * Pretty-print JSON. Its numbers and strings stay as they were written.
  * @param {Bytes} bytes
  * @returns {Bytes | null} null: it is not JSON
  */

@@ -73,7 +73,7 @@ const post = (path, messages, signal) => send(`/v3/${path}`, {
  * One call of etcd's API.
  * @param {string} path
  * @param {Json} request
- * @param {AbortSignal} [signal] of the view that needs it; no call begins after its end
+ * @param {AbortSignal} [signal] aborted when the view closes; no call starts after that
  * @returns {Promise<Json>}
  */
 async function call(path, request, signal) {

@@ -1,9 +1,9 @@
-/* Rates and times of this member, from /metrics. Each round adds a point. */
+/* Rates and latencies of this member, from /metrics. Each poll adds a point. */
 
 /**
  * @typedef {object} Metrics
  * @property {Map<string, number>} samples by their names with labels
- * @property {Map<string, number[][]>} buckets of histograms by name, as [border, count]
+ * @property {Map<string, number[][]>} buckets of histograms by name, as [upper bound, count]
  * @property {number} at milliseconds
  */
 /**
@@ -23,7 +23,7 @@ const rateOf = (name, factor = 1) => (now, before) => before && Math.max(0, 1000
     ((now.samples.get(name) ?? 0) - (before.samples.get(name) ?? 0)) / (now.at - before.at));
 
 /**
- * The time that 99 of 100 events since the last sample took at most.
+ * The 99th percentile of a histogram since the last sample.
  * @type {(name: string) => Chart["value"]}
  */
 const slowestOf = name => (now, before) => {
@@ -49,9 +49,9 @@ const CHARTS = [
         show: size},
 ];
 
-/** @type {(number | null)[][]} the last rounds, each with a value for each chart */
+/** @type {(number | null)[][]} the latest polls, each with a value for each chart */
 const chartRounds = [];
-/** @type {Metrics | null} of the last round; null: the member has not answered */
+/** @type {Metrics | null} of the last poll; null: the member has not answered */
 let lastMetrics = null;
 
 /**

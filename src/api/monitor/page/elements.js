@@ -1,7 +1,7 @@
-/* Elements, and the addresses that links lead to.
+/* DOM helpers, and the URL fragments that select a view.
  *
- * A view makes all its elements anew for each change, and update() brings the page into line with
- * them. So elements of views have no listeners. All that a user can do there is to follow a link.
+ * A view rebuilds all its elements for each change, and update() patches the page to match
+ * them. So elements of views have no event listeners. A user can only follow links there.
  */
 
 /** @typedef {Node | string} Part */
@@ -43,7 +43,7 @@ const section = (id, title, ...content) =>
 /**
  * @param {string[][]} columns the title of each, and its classes. Phones leave out the class `wide`
  * @param {Content[][]} rows
- * @param {string} empty the sentence that stands for a table without rows
+ * @param {string} empty the text to show if there are no rows
  */
 function table(columns, rows, empty = "") {
     const titles = columns.map(([title, classes]) => element("th", title, classes, {scope: "col"}));

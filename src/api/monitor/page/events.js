@@ -1,4 +1,4 @@
-/* The view of what has happened at this member. */
+/* The view of this member's recent events. */
 
 /** The filters, each with the kinds of /v1/events that it shows. The first is its address. */
 const EVENT_FILTERS = Object.entries({

@@ -1,7 +1,7 @@
 /* The view of keys: what begins with a prefix, as one level of a tree by "/".
  *
- * A listing skips from each folder to the key behind it. So it costs two requests for a folder,
- * however many keys that has. Sizes follow when the rows are shown. */
+ * A listing skips from each folder to the first key after it. So it costs two requests per
+ * folder, however many keys that has. Sizes follow when the rows are shown. */
 
 /**
  * @typedef {Keys & {path: Bytes, pair?: Pair}} Entry a folder, or with `pair` a single key
@@ -12,7 +12,7 @@ const CHANGES_SHOWN = 15, SAMPLES_ON_PAGE = 60, MEASURED_AT_ONCE = 10;
 const ESTIMATE_KEPT_MS = 60000, MEASURED_BYTES_PER_MS = 50;
 
 /**
- * A folder with one key stands for that key, and one with a single folder for that folder.
+ * A folder with a single key or a single subfolder is collapsed into that entry.
  * @type {(pair: Pair, range: KeyRange, signal: AbortSignal) => Promise<Entry>}
  */
 async function entryOf(pair, range, signal) {
@@ -157,7 +157,7 @@ class Folder {
     }
 
     /**
-     * The part of a path behind the folder of the prefix.
+     * The part of a path after the folder of the prefix.
      * @param {Bytes} path
      */
     nameOf(path) {

@@ -93,7 +93,7 @@ class Leases {
             pager("leases", fields, rest[ROWS_ON_PAGE]?.toString()));
     }
 
-    /** The user has more keys than were looked at. */
+    /** The user has more keys than were scanned. */
     isCut() {
         return !readsAllKeys() && this.listed > OWN_KEYS_MAX;
     }

@@ -1,12 +1,12 @@
-/* The console: rounds of requests, and the visit of the view that the address names.
+/* The console's main loop: polls the member, and refreshes the view that the URL selects.
  *
- * A round reads the member's state, and then refreshes the visit. The next round follows PERIOD_MS
- * later. A slow view does not delay the verdict. While the page is hidden it asks nothing. */
+ * A round reads the member's status, and then refreshes the view. The next round follows PERIOD_MS
+ * later. A slow view does not delay the health summary. A hidden page sends no requests. */
 
 /**
  * @typedef {object} View
  * @property {string} title
- * @property {string} [tab] the view whose tab it stands under, if it has none
+ * @property {string} [tab] the tab to highlight, if the view has none of its own
  * @property {string} [search] the label of the field `prefix`, if it has one
  * @property {boolean} [needsStore] it calls etcd's API
  * @property {(visit: Visit) => () => Promise<void>} open returns the function that reads and shows
@@ -21,7 +21,7 @@ const VIEWS = new Map(Object.entries({overview, keys: keysView, key: keyView, le
 /** @param {number} ms */
 const sleep = ms => new Promise(resolve => setTimeout(resolve, ms));
 
-/** One stay at an address. It ends with the next address, login or change of the user's rights. */
+/** One open view. It ends on navigation, on a login, or when the user's permissions change. */
 class Visit {
     /** @param {boolean} takesFocus */
     constructor(takesFocus) {
@@ -40,7 +40,7 @@ class Visit {
     }
 
     /**
-     * The login form stands between the two parts.
+     * The login form is placed between the two parts.
      * @type {(top: Content, below?: Content) => void}
      */
     show = (top, below = []) => {
@@ -71,7 +71,7 @@ class Visit {
     };
 
     async lookOnce() {
-        /* The first call of etcd's API would begin the store, and the page changes nothing. */
+        /* The first call of etcd's API would create the store, and this page only reads. */
         const mayCall = cluster.store !== undefined && !session.needsLogin;
         if (!this.view.needsStore) {
             await this.look();
@@ -91,7 +91,7 @@ class Visit {
         if (!this.signal.aborted) say($("trouble"), "");
     }
 
-    /** Look now, or after the look that is under way. */
+    /** Refresh now, or after the refresh that is in progress. */
     async refresh() {
         if (this.state !== "idle") {
             this.state = "looks again";
@@ -137,7 +137,7 @@ function beginVisit(takesFocus) {
 }
 
 /**
- * What the former user has seen leaves the page at once.
+ * Data of the previous user is removed from the page at once.
  * @type {(user: string, token: string, needsLogin: boolean) => void}
  */
 function changeUser(user, token, needsLogin) {

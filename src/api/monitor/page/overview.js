@@ -1,8 +1,8 @@
-/* The verdict, and the first view: members, charts, and the beginnings of other views. */
+/* The health summary, and the overview: members, charts, and excerpts of other views. */
 
 const STORE = 65534, ROWS_IN_OVERVIEW = 5;
 
-/** What the member has answered in the last round. */
+/** The member's responses in the last poll. */
 const cluster = {
     /** @type {Json} */ status: {},
     /** @type {Json[]} */ members: [],
@@ -13,7 +13,7 @@ const cluster = {
 /** @param {Json} group */
 const nameOfGroup = group => group.group === STORE ? "key-value store" : `log ${group.group}`;
 
-/** One sentence: the worst that is known, or that all is well. It comes behind its class. */
+/** The health summary as [CSS class, sentence]: the worst known problem, or that all is well. */
 function judge() {
     const {status, members, groups} = cluster;
     if (!status.members) return ["warn", `Not a member yet: ${status.not_ready}.`];

@@ -1,6 +1,6 @@
-/* Who looks at the store, and which keys that user may read.
+/* The logged-in user, and which keys that user may read.
  *
- * The member decides what it answers. The page reads the user's roles only to ask for nothing that
+ * The member enforces permissions. The page reads the user's roles only to avoid requests that
  * would be refused. The token stays in the tab's storage, and the password is not kept. */
 
 const RIGHTS_KEPT_MS = 10000, ALL_KEYS = {from: "\0", end: NO_END};
@@ -70,7 +70,7 @@ async function readRoles() {
     }
 }
 
-/** Fails as asksForLogin() finds, if a login is needed. */
+/** If a login is needed, this throws an error for which asksForLogin() is true. */
 async function readRights() {
     const {token, user} = session;
     if (session.readAt !== 0 && (!user || Date.now() < session.readAt + RIGHTS_KEPT_MS)) return;

@@ -2,7 +2,7 @@
  *
  * The store counts the keys of a range without a walk, but has no sum of their bytes. So a small
  * folder is read whole. A large one is cut into parts with exact counts, and the first pairs of
- * each part stand for that part. */
+ * each part are its sample. */
 
 /** @typedef {{first: Bytes, last: Bytes, count: number}} Keys the keys from first to last */
 /** @typedef {{each: number, isExact: boolean}} Measure `each`: the mean bytes of a pair */
@@ -20,7 +20,7 @@ const bytesOfPairs = pairs =>
 const rangeOfKeys = ({first, last}) => ({from: first, end: `${last}\0`});
 
 /**
- * Pages grow as far as the pairs so far let expect that the bytes stay within their bound.
+ * The page size grows while the pairs read so far suggest that the byte limit will hold.
  * @type {(keys: Keys, signal: AbortSignal) => Promise<Measure | null>} null: it is too large
  */
 async function measureWhole(keys, signal) {

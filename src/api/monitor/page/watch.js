@@ -1,8 +1,8 @@
 /* Changes of keys as they happen: one request with a watcher for each part that may be read.
  *
  * A store can change faster than a browser reads. So a watch ends after WATCH_BYTES_MAX in one
- * period, and the next round begins it anew. A watch of the present then misses changes. A watch of
- * the history goes on where it was. */
+ * period, and the next poll restarts it. A live watch then misses changes. A watch of the
+ * history resumes where it stopped. */
 
 const WATCH_BYTES_MAX = 4 << 20;
 
@@ -18,7 +18,7 @@ class Watch {
         this.visit = visit;
         this.onChange = onChange;
         this.next = next;
-        /** A request was ended for its bytes. */
+        /** A request was aborted because it exceeded the byte limit. */
         this.wasFlooded = false;
         /** The time before which no further request begins; Infinity: one is under way. */
         this.restsUntil = 0;
@@ -27,14 +27,14 @@ class Watch {
         visit.signal.addEventListener("abort", () => this.end());
     }
 
-    /** For good. */
+    /** End the watch permanently. */
     end() {
         this.isOver = true;
         this.ending.abort();
     }
 
     /**
-     * Begin a request, unless one is under way or the watch rests.
+     * Begin a request, unless one is in flight or the watch is backing off.
      * @returns {Promise<boolean>} true: it has begun or failed now, and may have missed changes
      */
     async tend() {
