@@ -9,7 +9,7 @@
 
 #include <tenure/version.h>
 
-/* In messages, behind the name of a file that has a right checksum and is not understood. */
+/* Message text to follow the name of a file that has a valid checksum but an unknown format. */
 #define TN_WRITTEN_LATER                                                                           \
     "was written by a later version of this program: use that version, or a newer one"
 
@@ -18,7 +18,7 @@
     "was written by an earlier version of this program. Start its node once, which converts a "    \
     "directory of release c710730"
 
-/* The formats of release afc5a8d9, which states neither a level nor its version to others. */
+/* The formats of release afc5a8d9, which announces neither a level nor its version to peers. */
 #define TN_FEATURE_LEVEL_FIRST 1U
 #define TN_RELEASE_FIRST_LEVEL "0.1.0"
 
@@ -31,44 +31,46 @@
 /* Commands of the store mark the enum values that their proposer does not know (protobuf.h). */
 #define TN_FEATURE_MARKED_VALUES 2U
 
-/* The once-only table drops results instead of clients when it has too many bytes. */
+/* At its size limit, the deduplication table evicts cached results instead of client sessions. */
 #define TN_FEATURE_DROPPED_RESULTS 2U
 
-/* A group in which no client has registered takes once-only ids that the program has chosen. */
+/* A group with no registered client accepts once-only (deduplication) ids chosen by the program. */
 #define TN_FEATURE_CHOSEN_IDS 2U
 
 /* A checkpoint may lack the state of machines that store it themselves. */
 #define TN_FEATURE_TRUNCATION 2U
 
-/* The roster has its second part. Learners can be held, and a change of the members is answered
- * when it is over. */
+/*
+ * The roster (member list) has its second part. A learner can be kept from automatic promotion, and
+ * a membership change is acknowledged only when it is complete.
+ */
 #define TN_FEATURE_MEMBER_ORDERS 2U
 
-/* A list of members need not name a newcomer (replica/old_lists.h). */
+/* The configured member list need not include members that join later (replica/old_lists.h). */
 #define TN_FEATURE_OLD_LISTS 2U
 
-/* Members may ask for different lease times (lease/lease_times.h). */
+/* Members may be configured with different lease times (lease/lease_times.h). */
 #define TN_FEATURE_LEASE_TIMES 2U
 
-/* Renewals of keys' leases are held in memory, by notes (service/etcd_renewals.h). */
+/* Renewals of etcd leases are replicated in memory, not in the log (service/etcd_renewals.h). */
 #define TN_FEATURE_HELD_RENEWALS 2U
 
 /* Members ask each other for holders of locks and for their lag (api/v1/api_hints.h). */
 #define TN_FEATURE_HINTS 2U
 
-/* The call Snapshot sends etcd's format over gRPC, and the store can import such a file. */
+/* The Snapshot RPC sends etcd's file format, and the store can import such a file. */
 #define TN_FEATURE_SNAPSHOTS 2U
 
 /* Members that start on etcd's data directories compare them (convert/takeover.h). */
 #define TN_FEATURE_TAKEOVER 2U
 
-/* The ranges of a transaction that can write may have any length. */
+/* Range results in a transaction that can write may have any size. */
 #define TN_FEATURE_LONG_ANSWERS 2U
 
 /* A group records its window and its mode, and its members compare them (replica/settings.h). */
 #define TN_FEATURE_GROUP_SETTINGS 3U
 
-/* A member that lags in execution leaves the lead to another one (replica/lag.h). */
+/* A member that lags in execution lets another one become the leader (replica/lag.h). */
 #define TN_FEATURE_LAG_QUERIES 3U
 
 /* A checkpoint has the last slot of each machine, and the slots whose values were skipped. */

@@ -1,8 +1,11 @@
-/* A time in which an event loop did not run, and the waits that it explains.
+/*
+ * Tracks a pause of the event loop, so that it is not mistaken for a slow disk.
  *
- * A write that is under way during a pause takes as long as the pause, however fast the disk is. So
- * a wait is no sign of a slow disk while at least half of it lies in a pause. That holds at most
- * until TN_PAUSE_GRACE_NS after the pause, so that a disk that hangs is still reported. */
+ * A write that is in flight during a pause takes at least as long as the pause, however fast the
+ * disk is. So a wait does not count against the disk while at least half of it overlaps a pause.
+ * This excuse ends at most TN_PAUSE_GRACE_NS after the pause, so a disk that hangs is still
+ * reported.
+ */
 #ifndef TN_BASE_PAUSE_H
 #define TN_BASE_PAUSE_H
 
@@ -18,8 +21,10 @@ struct tn__pause {
     tn_time ended_at;
 };
 
-/* The loop did not run between these times. A shorter pause replaces the former one only when that
- * explains no wait any more. */
+/*
+ * Record that the loop did not run between these times. A shorter pause replaces the recorded one
+ * only when that no longer excuses any wait.
+ */
 static inline void tn__pause_note(struct tn__pause *pause, tn_time begun_at, tn_time ended_at)
 {
     tn_time former_ns = pause->ended_at - pause->begun_at;
@@ -30,7 +35,7 @@ static inline void tn__pause_note(struct tn__pause *pause, tn_time begun_at, tn_
     }
 }
 
-/* Until when the pause explains a wait that began at `since`; 0: it was over before the wait. */
+/* Until when the pause excuses a wait that began at `since`; 0: the pause ended before the wait. */
 static inline tn_time tn__pause_explains_until(const struct tn__pause *pause, tn_time since)
 {
     if (pause->ended_at <= since) {

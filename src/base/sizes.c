@@ -14,7 +14,7 @@ struct shape_part {
 };
 
 struct struct_shape {
-    size_t first_end; /* where the last field of version 0.1.0 ends now; 0: the struct is later */
+    size_t first_end; /* current end of the last field of version 0.1.0; 0: a newer struct */
     const struct shape_part *parts; /* by rising offset; NULL: none */
 };
 
@@ -34,8 +34,10 @@ static const size_t own_struct_bytes[] = {TN__STRUCTS(SHAPE_BYTES)};
 static const char *const struct_names[] = {TN__STRUCTS(SHAPE_NAME)};
 static const struct tn_size own_sizes[] = {TN__STRUCTS(TN_SIZE) TN_SIZES_END};
 
-/* Each struct with its last field in version 0.1.0. A new field changes nothing here, unless it is
- * a growing struct itself: then it is a further part. */
+/*
+ * Each struct with its last field in version 0.1.0. A new field needs no change here, unless it is
+ * itself a growing struct: then add it as a part.
+ */
 /* NOLINTBEGIN(bugprone-sizeof-expression): some of these fields are pointers */
 static const struct struct_shape struct_shapes[sizeof(struct_names) / sizeof(struct_names[0])] = {
     SHAPE(tn_lease_view, name),
@@ -78,7 +80,7 @@ static const struct struct_shape struct_shapes[sizeof(struct_names) / sizeof(str
 };
 /* NOLINTEND(bugprone-sizeof-expression) */
 
-/* The size in version 0.1.0: up to the last field of then, less what its parts have gained. */
+/* The size in version 0.1.0: the end of that version's last field, minus nested structs' growth. */
 static size_t first_struct_bytes(enum tn__struct id)
 {
     const struct struct_shape *shape = &struct_shapes[id];
@@ -117,8 +119,10 @@ static struct sized_bytes cut_front(struct sized_bytes *rest, size_t count)
     return front;
 }
 
-/* Copy fields, and fill `to` up with zeros. Returns the bits of all bytes that had no place. No
- * branch depends on them, because a struct for output need not be initialised. */
+/*
+ * Copy fields, and pad `to` with zeros. Returns the bitwise OR of the bytes that did not fit. No
+ * branch depends on them, because an output struct may be uninitialized.
+ */
 static unsigned convert_fields(struct sized_bytes to, struct sized_bytes from)
 {
     size_t common = to.count < from.count ? to.count : from.count;

@@ -1,11 +1,13 @@
-/* Converts public structs between a program's headers and the library's (tenure/sizes.h).
+/*
+ * Converts public structs between a program's headers and the library's (tenure/sizes.h).
  *
  * A public function tn_f() has three parts. tn_f_sized() converts its structs with this file.
  * tn__own_f() does the work, and knows only the library's own structs. The symbol tn_f, in
  * api/port/first_symbols.c, calls tn_f_sized() with NULL for `sizes`, which means version 0.1.0.
  *
- * This relies on the rule that tools/interface.py checks: a struct grows only behind its former
- * size, and without padding. So two versions of a struct that have one size are the same. */
+ * This relies on the rule that tools/interface.py checks: a struct grows only at its end, and
+ * without padding. So two versions of a struct that have the same size are identical.
+ */
 #ifndef TN_BASE_SIZES_H
 #define TN_BASE_SIZES_H
 
@@ -37,25 +39,27 @@ struct tn__sized {
     void *own;   /* the library's: `given` itself if that is NULL or has the same layout */
     enum tn__struct id;
     uint32_t count;
-    bool is_whole; /* false: `given` has a field that is not zero, and that `own` lacks */
+    bool is_whole; /* false: `given` has a nonzero field that the library lacks */
 };
 
 /* The size of a struct in the program; 0: its headers have no such struct. */
 size_t tn__sizes_bytes(const struct tn_size *sizes, enum tn__struct id);
 
-/* Get `count` structs of a program in the library's layout. If they need a copy, it is in `room`,
- * and its fields that the program lacks are zero. */
+/*
+ * Get `count` structs of a program in the library's layout. If the layouts differ, they are copied
+ * into the buffer `room`, and fields that the program lacks are zeroed.
+ */
 struct tn__sized tn__sized_take(const struct tn_size *sizes, enum tn__struct id, const void *given,
                                 uint32_t count, void *room);
 
-/* The same for one struct, with room that lasts until the end of the block. */
+/* The same for one struct, with a buffer that lives until the end of the enclosing block. */
 #define TN__SIZED(sizes, name, given)                                                              \
     tn__sized_take(sizes, TN__STRUCT_##name, given, 1, &(struct name){0})
 
-/* Copy `own` back to the program. Returns false if a field that is not zero had no place there. */
+/* Copy `own` back to the program. Returns false if the program's struct lacks a nonzero field. */
 bool tn__sized_give(const struct tn__sized *sized);
 
-/* Return TN_ERROR_OLD_LIBRARY, and write to `why` (may be NULL) that it is for this struct. */
+/* Return TN_ERROR_OLD_LIBRARY, and write a message that names the struct to `why` (may be NULL). */
 int tn__sizes_refuse(enum tn__struct id, char *why, size_t why_size);
 
 #endif

@@ -1,5 +1,7 @@
-/* Where a member stands in a group, at one moment. The replica tells it (replica_notes.c) to those
- * who agree on something in memory, beside the group's log. */
+/*
+ * A member's status in a group at one moment. The replica provides it (replica_notes.c) for
+ * protocols that run in memory alongside the group's log, such as lease renewals.
+ */
 #ifndef TN_BASE_STANDING_H
 #define TN_BASE_STANDING_H
 
@@ -9,27 +11,27 @@
 #include <tenure/limits.h>
 #include <tenure/types.h>
 
-/* Those of the last configuration that is executed. Equal bytes mean that nothing has changed. */
+/* The voters of the last executed configuration. Compare with memcmp() to detect a change. */
 struct tn__standing_voters {
-    /* One more for each voter that has come or gone. It wraps, and only differences count. */
+    /* Incremented for each voter added or removed. It wraps, so only differences are meaningful. */
     uint16_t changes;
     uint16_t count;
-    /* By place. 0: the place has no voter, or the one that `count` includes has left. */
+    /* By member index. 0: no voter there, or a voter that has left but is still in `count`. */
     tn_node_id ids[TN_MEMBERS_MAX];
 };
 
-/* While the group is not open here, all but `run` and `self` is zero. */
+/* While the group is not open on this member, all fields but `run` and `self` are zero. */
 struct tn__standing {
-    uint64_t run;        /* the restart word of this member */
-    uint64_t executed;   /* the last such slot */
-    uint64_t committed;  /* no machine has seen a later slot, unless `is_loading` */
-    uint64_t version;    /* in which this member leads (S1); 0: it does not lead */
-    uint64_t level_slot; /* that has brought `level`; 0: a checkpoint has it */
-    uint32_t level;      /* the feature level of what is executed */
-    uint32_t loads;      /* one more each time the machines begin to load a checkpoint (K2) */
+    uint64_t run;        /* this member's restart counter */
+    uint64_t executed;   /* the last executed slot */
+    uint64_t committed;  /* no state machine has seen a later slot, unless `is_loading` */
+    uint64_t version;    /* this member's term as leader (S1); 0: it is not the leader */
+    uint64_t level_slot; /* the slot that raised `level`; 0: it came from a checkpoint */
+    uint32_t level;      /* the feature level of the executed state */
+    uint32_t loads;      /* incremented when the state machines start loading a checkpoint (K2) */
     bool is_loading;
     tn_node_id self;
-    tn_node_id leader; /* by the last leader record that is executed; it may have stopped */
+    tn_node_id leader; /* from the last executed leader record; it may be down by now */
     struct tn__standing_voters voters;
 };
 
