@@ -1,4 +1,7 @@
-/* The process group of a guarded command: its own one, or its part of the tool's (cmd_guard.h). */
+/*
+ * The process group of the command that runs under a lock. The command has its own group, or shares
+ * the tool's (cmd_guard.h).
+ */
 #ifndef TN_CMD_CMD_GUARD_GROUP_H
 #define TN_CMD_CMD_GUARD_GROUP_H
 

@@ -4,9 +4,11 @@
 
 #include "cmd/tenure/tool.h"
 
-/* With --user, let each connection that is opened with tool->tls log in when a member demands it.
- * No request is sent, so a command that needs no login still works without a majority. False after
- * a complaint. */
+/*
+ * With --user, make each connection that is opened with tool->tls log in when a member demands it.
+ * This sends no request, so a command that needs no login still works without a quorum. False: an
+ * error was reported.
+ */
 bool tn__tool_prepare_login(struct tn__tool *tool);
 
 #endif

@@ -13,7 +13,7 @@
 
 #include "cmd/cmd_progress.h"
 
-#define LINKS_MAX 40U /* in a row, as in Linux */
+#define LINKS_MAX 40U /* symbolic links in a row, as in Linux */
 
 static int fail(const struct tn__output *output, const char *reason)
 {
@@ -31,7 +31,7 @@ static int status_of_file(const struct tn__output *output, int error)
 
 /* ---- Opening --------------------------------------------------------------------------------- */
 
-/* Takes the descriptor. Below 0: errno has the reason. */
+/* Takes ownership of `stream`. If it is negative, opening failed and errno has the reason. */
 static int open_stream(struct tn__output *output, int stream)
 {
     if (stream < 0) {
@@ -44,7 +44,7 @@ static int open_stream(struct tn__output *output, int stream)
             output->tool, TN_CMD_USAGE, "usage",
             "%s is a terminal, and a backup is no text. Name a file, or use a pipe", output->name);
     }
-    (void)signal(SIGPIPE, SIG_IGN); /* a reader that has gone is reported like a full disk */
+    (void)signal(SIGPIPE, SIG_IGN); /* so that a closed pipe is reported as a write error */
     return tn__backup_check_begin(&output->check) ? TN_CMD_DONE : fail(output, "out of memory");
 }
 
@@ -65,7 +65,7 @@ static bool is_standard_output(const struct stat *found)
            own.st_ino == found->st_ino;
 }
 
-/* Replace the path of a link by that of what the link names. False: errno has the reason. */
+/* Replace the path of a symbolic link by that of its target. False: errno has the reason. */
 static bool follow(char path[TN_OUTPUT_PATH_BYTES])
 {
     char target[TN_OUTPUT_PATH_BYTES];
@@ -91,7 +91,7 @@ static bool is_open_file(const struct stat *link)
     return lstat("/proc/self", &own) == 0 && own.st_dev == link->st_dev;
 }
 
-/* The path names a regular file or nothing, perhaps by links. */
+/* Open a path that is a regular file or does not exist, after following symbolic links. */
 static int open_file(struct tn__output *output, const char *path)
 {
     struct stat found;
@@ -118,7 +118,7 @@ int tn__output_open(struct tn__output *output, const struct tn__tool *tool, cons
         return open_standard_output(output);
     }
     if (stat(path, &found) != 0) {
-        /* Linux refuses to follow a stranger's link in /tmp, so follow() must not do it either. */
+        /* Linux refuses to follow another user's link in /tmp, so follow() must not either. */
         return errno == EACCES ? status_of_file(output, TN_ERROR_READ_ONLY)
                                : open_file(output, path);
     }

@@ -1,12 +1,15 @@
-/* Where `tenure backup` writes.
+/*
+ * The output of `tenure backup`.
  *
- *   a file     is written under another name, read once more, and then renamed (api/v3/backup.h). A
- *              symbolic link stays: the file that it names is replaced.
+ *   a file     is written under a temporary name, read back to verify it, and then renamed
+ *              (api/v3/backup.h). A symbolic link is kept, and its target is replaced.
  *   a stream   is standard output, a named pipe, a device, or an open file such as /dev/fd/3. It is
- *              written as it is, and its bytes are checked as they pass.
+ *              written directly, and verified while it is written.
  *
- * If the backup goes to standard output, all that the program prints goes to standard error. Each
- * function that returns a number returns the command's status, and has reported a failure. */
+ * If the backup goes to standard output, everything else that the program prints goes to standard
+ * error. Functions that return an int return the exit status, and have already reported any
+ * failure.
+ */
 #ifndef TN_CMD_TOOL_BACKUP_OUTPUT_H
 #define TN_CMD_TOOL_BACKUP_OUTPUT_H
 
@@ -20,7 +23,7 @@ struct tn__output {
     const char *name; /* for messages */
     uint64_t bytes;   /* written so far */
     enum { TN_OUTPUT_CLOSED, TN_OUTPUT_FILE, TN_OUTPUT_STREAM } kind;
-    char path[TN_OUTPUT_PATH_BYTES]; /* FILE: it is no link */
+    char path[TN_OUTPUT_PATH_BYTES]; /* FILE: with symbolic links resolved */
     struct tn__backup_file file;     /* FILE */
     int stream;                      /* STREAM */
     struct tn__backup_check check;   /* STREAM */
@@ -31,13 +34,13 @@ int tn__output_open(struct tn__output *output, const struct tn__tool *tool, cons
 
 int tn__output_add(struct tn__output *output, struct tn__span bytes);
 
-/* All bytes were added: check them and make them durable. `head` gets that of the backup. */
+/* Verify the complete backup and make it durable. `head` gets the backup's header. */
 int tn__output_finish(struct tn__output *output, struct tn__backup_head *head);
 
-/* What a failure has left behind, as a sentence without its full stop. */
+/* Describes what a failure leaves behind, as a sentence without its full stop. */
 const char *tn__output_left(const struct tn__output *output);
 
-/* Also after a failure. Removes a file that was not finished. */
+/* Call this after a failure, too. It removes an unfinished file. */
 void tn__output_close(struct tn__output *output);
 
 /* ---- tool_backup.c --------------------------------------------------------------------------- */
@@ -48,7 +51,7 @@ struct tn__backup_sink {
     const char *left; /* as tn__output_left() */
 };
 
-/* Have a server send a backup. An etcd sends a snapshot. The bytes are not checked. */
+/* Download a backup from a server, or a snapshot if the server is etcd. It is not verified. */
 int tn__backup_fetch(struct tn__tool *tool, const struct tn__backup_sink *sink);
 
 #endif

@@ -4,10 +4,10 @@
 
 #include "cmd/tenure/tool.h"
 
-/* How all keys of a measurement begin. */
+/* The prefix of all keys that a benchmark writes. */
 #define TN_BENCH_PREFIX "tenure-bench/"
 
-/* Delete these keys. Both return the status of the command, after a complaint if it has failed. */
+/* The first function deletes these keys. Both return the exit status, and report any failure. */
 int tn__tool_bench_clear(struct tn__tool *tool);
 int tn__tool_bench_kubernetes(struct tn__tool *tool);
 

@@ -1,14 +1,16 @@
-/* bench kubernetes: the load of a cluster on its store.
+/*
+ * bench kubernetes: simulates the load that a Kubernetes cluster puts on its store.
  *
- * The load is an open loop: each write is due at a fixed time, and its duration counts from then.
- * So a store that falls behind can't hide that. One thread serves all connections.
+ * The load is open-loop: each write is scheduled for a fixed time, and its latency counts from
+ * then. So a store that falls behind cannot hide that. One thread serves all connections.
  *
- *     load the nodes and pods --> begin the watchers --> measure --> wait for what is under way
+ *     load the nodes and pods --> start the watchers --> measure --> wait for requests in flight
  *
  * Each write is a transaction that is guarded by the key's last revision, as in Kubernetes. A value
- * follows from the number of its object and the key's version, so each pair that is read can be
- * checked. A watcher must see each version once, and in order. A list must have each pod once, as
- * it was at the revision of the first page. */
+ * is derived from its object's number and the key's version, so each pair that is read can be
+ * verified. A watcher must see each version once, and in order. A list must have each pod once, as
+ * of the revision of the first page.
+ */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <stdarg.h>
@@ -32,18 +34,18 @@
 #define OBJECT_KEY_BYTES 64U
 #define OBJECT_BYTES_MAX 2048U
 #define RUN_NS (180 * TN_SECOND)   /* without --duration */
-#define PERIOD_NS (60 * TN_SECOND) /* of lists and compactions; half of a shorter run */
+#define PERIOD_NS (60 * TN_SECOND) /* between lists or compactions; at most half the run */
 #define GOAL_NS (50 * TN_MILLISECOND)
 #define PAGE_KEYS 500
 #define WATCHING_COUNT 3U  /* clients, each with a watcher of each kind */
-#define WRITES_MAX 4096U   /* under way at once */
-#define LOADS_MAX 256U     /* the same before the measurement */
-#define LEASE_EVENTS 1000U /* that share a lease, as in Kubernetes */
+#define WRITES_MAX 4096U   /* in flight at once */
+#define LOADS_MAX 256U     /* in flight at once during the initial load */
+#define LEASE_EVENTS 1000U /* events that share a lease, as in Kubernetes */
 #define STRIDE 1000003U    /* a prime: the order in which objects are written */
 
 enum kind_name { NODES, PODS, EVENTS, KINDS_END };
 
-/* At factor 1. Each event is a new key. */
+/* The workload at --factor 1. Each event is a new key. */
 static const struct {
     const char *name;
     uint32_t count;
@@ -56,29 +58,29 @@ static const struct {
 };
 
 struct object {
-    int64_t revision; /* of its last write that was answered; 0: there was none */
+    int64_t revision; /* of its last acknowledged write; 0: none */
     uint32_t version;
     uint32_t seen[WATCHING_COUNT]; /* the last version, by each client that watches */
-    bool is_written;               /* a write is under way */
+    bool is_written;               /* a write is in flight */
     bool is_unsure;                /* a write has failed, and may have been executed */
 };
 
 struct kind {
     struct object *objects;
     uint32_t count;
-    uint64_t begun;   /* writes of the load, then of the measurement */
+    uint64_t begun;   /* writes started in the current phase: load or measurement */
     int64_t revision; /* the highest of its objects */
 };
 
 struct play;
 
 struct request {
-    struct tn__tool_call call;                                /* the first member */
-    void (*take)(struct play *play, struct request *request); /* NULL: it is not under way */
+    struct tn__tool_call call;                                /* must be the first field */
+    void (*take)(struct play *play, struct request *request); /* handler; NULL: idle */
     enum kind_name kind;
     uint32_t number;  /* of the object, or of the client that watches */
-    tn_time due;      /* 0: it is not measured */
-    int64_t revision; /* a watcher's last one; the one that a list reads, 0 before its first page */
+    tn_time due;      /* scheduled time; 0: not measured */
+    int64_t revision; /* watcher: the last one seen; list: the one it reads, or 0 at first */
     struct request *next_free;
 };
 
@@ -87,31 +89,31 @@ struct play {
     double factor;
     tn_time duration;
     int epoll;
-    struct tn__arena arena;            /* of the messages that one `take` reads */
+    struct tn__arena arena;            /* for the messages that one handler decodes */
     struct tn__tool_grpc *connections; /* for writes at each endpoint, for watchers, for lists */
     uint32_t connections_count;
     struct kind kinds[KINDS_END];
     struct request writes[WRITES_MAX];
     struct request *free_writes;
-    uint32_t writes_count; /* under way */
+    uint32_t writes_count; /* in flight */
     int64_t revision;      /* the highest of all writes */
     struct request watchers[WATCHING_COUNT][KINDS_END];
     uint32_t watchers_count; /* that were created */
     struct request list;     /* `number`: the next pod */
-    int64_t list_least;      /* the revision of the writes before its beginning */
+    int64_t list_least;      /* the highest written revision when the list started */
     struct request compaction;
     int64_t compactable; /* the revision of one period ago */
     struct request grant;
-    int64_t lease; /* of events; 0: there is none yet */
+    int64_t lease; /* the lease for event keys; 0: none yet */
     uint32_t lease_uses;
     tn_time start;
     tn_time heard_at;
-    uint64_t periods; /* that have begun */
+    uint64_t periods; /* periods started so far */
 
     struct tn__histogram times;
     uint64_t done; /* writes of the measurement */
     uint64_t quick;
-    uint64_t failed; /* requests of any kind */
+    uint64_t failed; /* failed requests of any kind */
     uint64_t events;
     uint64_t lists;
     uint64_t compactions;
@@ -151,7 +153,7 @@ static struct tn__span value_of(enum kind_name kind, uint32_t number, uint32_t v
     return (struct tn__span){(const uint8_t *)words, kinds[kind].value_bytes};
 }
 
-/* The object of a pair that was read. NULL: the pair is wrong, which ends the run. */
+/* Verify a pair that was read, and return its object. NULL: it is wrong, which ends the run. */
 static struct object *check_pair(struct play *play, enum kind_name kind,
                                  const struct tn__etcd_pair *pair)
 {
@@ -184,7 +186,7 @@ static void send_request(struct request *request, struct tn__tool_grpc *connecti
     tn__tool_call_add(&request->call, type, message, type != &tn__etcd_watch_request_type);
 }
 
-/* The request is over. False: it has failed, which is counted. */
+/* Decode the response of a finished request. False: it has failed, and the failure is counted. */
 static bool take_response(struct play *play, struct request *request,
                           const struct tn__etcd_type *type, void *message)
 {
@@ -204,7 +206,7 @@ static bool take_response(struct play *play, struct request *request,
 
 /* ---- Writes ---------------------------------------------------------------------------------- */
 
-/* The guard has failed. That is right only if an earlier write was executed without an answer. */
+/* The compare has failed. That is correct only if an earlier write took effect unacknowledged. */
 static void take_conflict(struct play *play, const struct request *write,
                           const struct tn__etcd_txn_response *response)
 {
@@ -365,7 +367,7 @@ static void begin_watcher(struct play *play, uint32_t client, enum kind_name nam
                  &(struct tn__etcd_watch_request){.which = 1, .create_request = &create});
 }
 
-/* Up to which revision all watchers have seen the writes that were answered. */
+/* The revision up to which all watchers have seen the acknowledged writes. */
 static int64_t seen_by_all(const struct play *play)
 {
     int64_t least = play->revision;
@@ -437,8 +439,10 @@ static void take_compaction(struct play *play, struct request *compaction)
         take_response(play, compaction, &tn__etcd_compaction_response_type, &response);
 }
 
-/* Begin a list, and compact what is older than a period. A reader that is slower than that keeps
- * its history, so that it can be checked to its end. */
+/*
+ * Start a list, and compact what is older than one period. History that a slower reader still needs
+ * is kept, so that it can be verified to the end.
+ */
 static void begin_period(struct play *play, tn_time now)
 {
     int64_t revision =
@@ -465,12 +469,12 @@ static void begin_period(struct play *play, tn_time now)
 
 /* ---- The run --------------------------------------------------------------------------------- */
 
-/* Send what was asked, and take what comes within a millisecond. False: the run is over. */
+/* Send queued requests, and handle what arrives within a millisecond. False: the run is over. */
 static bool take_turn(struct play *play)
 {
     struct epoll_event events[16];
     for (uint32_t i = 0; i < play->connections_count; i++) {
-        (void)tn__tool_grpc_transmit(&play->connections[i]); /* an end is noticed in reading */
+        (void)tn__tool_grpc_transmit(&play->connections[i]); /* the read detects a closed socket */
     }
     int count = epoll_wait(play->epoll, events, sizeof(events) / sizeof(events[0]), 1);
     for (int i = 0; i < count; i++) {
@@ -538,7 +542,7 @@ static void prepare(struct play *play)
     }
 }
 
-/* Begin what is due. Returns true if something is due later. */
+/* Start the requests that are due. Returns true if more are scheduled. */
 static bool begin_due(struct play *play, tn_time now)
 {
     tn_time period = tn__smaller(PERIOD_NS, (play->duration + 1) / 2);
@@ -677,7 +681,7 @@ int tn__tool_bench_kubernetes(struct tn__tool *tool)
         return status;
     }
     struct play *play = make_play(tool, factor, duration);
-    tn__thread_hurry(); /* else the clients' own waits for a processor would count */
+    tn__thread_hurry(); /* so that the client's own scheduling delays do not count as latency */
     connect_all(play);
     prepare(play);
     run_load(play);

@@ -14,10 +14,10 @@
 #include "cmd/tenure/tool_lock.h"
 #include "os/clock.h"
 
-/* The value that `hold` has given to TENURE_NAME. */
+/* Holds a copy of the value that `hold` has set in TENURE_NAME. */
 #define HELD_NAME "TENURE_LOCK_HOLD"
 
-/* The `commands` of an option in a table that has one command. */
+/* Values of an option's `commands` mask, in a table with one command. */
 #define KNOWN 1U
 #define UNKNOWN 2U
 
@@ -27,13 +27,13 @@
 
 #define CONNECTION "endpoints timeout ca cert key user password-file"
 
-/* Lists of options are their names with blanks between them. */
+/* A legacy command. Option lists are names separated by spaces. */
 struct tn__former_command {
     struct tn__flags_command usage;
     enum tn__tool_command successor;
-    const char *options;    /* taken from today's table; NULL: all of the successor */
-    struct tn__flag own[2]; /* options that today's table lacks, or has in another form */
-    const char *marks; /* if the name is in use today: options that only the former one takes */
+    const char *options;    /* options from the current table; NULL: all of the successor's */
+    struct tn__flag own[2]; /* options that the current table lacks or defines differently */
+    const char *marks;      /* if the name is still in use: options that identify the legacy form */
     int (*run)(struct tn__tool *tool);
 };
 
@@ -51,8 +51,10 @@ static int hold(struct tn__tool *tool)
     return tn__tool_lock(tool);
 }
 
-/* TENURE_NAME is also the variable of --name, which names a member. So the name of a lock that
- * `hold` has put there is hidden while the options are read. */
+/*
+ * Parse with the current syntax. TENURE_NAME also sets --name, a member's name. So a lock name that
+ * `hold` has put there is hidden during parsing.
+ */
 static enum tn__flags_outcome read_today(struct tn__flags *options, int argc, char **argv)
 {
     const char *held = getenv(HELD_NAME);
@@ -71,7 +73,7 @@ static enum tn__flags_outcome read_today(struct tn__flags *options, int argc, ch
 
 /* ---- acquire and release --------------------------------------------------------------------- */
 
-/* Takes the object. */
+/* Takes ownership of `grant`. */
 static void show_grant(const struct tn__tool *tool, json_t *grant)
 {
     if (tool->json) {
@@ -85,7 +87,7 @@ static void show_grant(const struct tn__tool *tool, json_t *grant)
     json_decref(grant);
 }
 
-/* Takes the object. */
+/* Takes ownership of `release`. */
 static int show_release(const struct tn__tool *tool, json_t *release)
 {
     if (tool->json) {
@@ -111,7 +113,7 @@ static int request_lock(struct tn__tool *tool, tn_time wait, struct tn__tool_ans
         tn_time ttl = tn__flag_duration(options, "ttl") / TN_MILLISECOND;
         json_object_set_new(body, "ttl_ms", json_integer((json_int_t)ttl));
     }
-    /* The endpoints share the time, and the one that serves needs the whole wait. */
+    /* The timeout is divided among the endpoints, and any one of them may need the whole wait. */
     tool->timeout = tn__flag_duration(options, "timeout") + wait * tool->nodes_count;
     return tn__tool_call(tool, "POST", "/v1/acquire", body, NULL, answer, status);
 }
@@ -249,8 +251,10 @@ static int watch(struct tn__tool *tool)
     return tn__tool_watch_locks(tool, prefix, show_state);
 }
 
-/* `watch NAME` has a meaning in both releases, and today's counts. A person gets a hint, unless the
- * command line is clearly about keys. */
+/*
+ * `watch NAME` is valid in both syntaxes, and the current meaning wins. On a terminal, print a hint
+ * unless the command line is clearly about keys.
+ */
 static void hint_at_locks(const struct tn__flags *options)
 {
     if (options->command == &tn__tool_program.commands[TN_TOOL_WATCH] && isatty(STDERR_FILENO) &&
@@ -339,7 +343,7 @@ static bool takes(const struct tn__former_command *command, const struct tn__fla
            (command->options == NULL || is_listed(command->options, option->name, length));
 }
 
-/* The table keeps the options that the command does not take, as shared code asks for them. */
+/* The table keeps even the options that the command rejects, because shared code queries them. */
 static void make_table(struct tn__former *former, const struct tn__former_command *command)
 {
     size_t count = tn__tool_program.options_count;
@@ -361,7 +365,7 @@ static void make_table(struct tn__former *former, const struct tn__former_comman
     former->program.commands_count = 1;
 }
 
-/* The command is the first word that is neither an option nor its value. NULL: no former one. */
+/* The command is the first word that is neither an option nor its value. NULL: not a legacy one. */
 static const struct tn__former_command *find_command(char **words)
 {
     char **at = words + 1;
@@ -414,7 +418,7 @@ enum tn__flags_outcome tn__former_read(struct tn__former *former, struct tn__fla
     struct tn__flags again;
     make_table(former, command);
     outcome = tn__flags_read(&again, &former->program, argc, former->words);
-    /* Without a mark, only the missing argument tells the former `watch` from today's. */
+    /* Without a legacy option, only a missing argument identifies the legacy `watch`. */
     if (!is_clear && (outcome != TN_FLAGS_GO_ON || again.arguments_count > 0)) {
         tn__flags_free(&again);
         return TN_FLAGS_WRONG;

@@ -1,25 +1,27 @@
-/* Commands, options and variables of release c710730, for the scripts that use them.
+/*
+ * Legacy commands, options and variables of release c710730, for the scripts that use them.
  *
- * A command line that has a meaning today keeps it. Only one that today's table refuses is read
- * again, with the table of a former command. */
+ * A command line that is valid in the current syntax keeps that meaning. Only one that the current
+ * option table rejects is parsed again, with the table of a legacy command.
+ */
 #ifndef TN_CMD_TOOL_FORMER_H
 #define TN_CMD_TOOL_FORMER_H
 
 #include "cmd/tenure/tool.h"
 
-/* The table of one former command. The tool's options point into it. */
+/* The option table of one legacy command. The tool's parsed options point into it. */
 struct tn__former {
-    const struct tn__former_command *command; /* NULL: the command line is one of today */
+    const struct tn__former_command *command; /* NULL: the current syntax */
     struct tn__flags_program program;
     struct tn__flag options[TN_FLAGS_MAX];
-    char **words; /* a copy of argv, because reading reorders it */
+    char **words; /* a copy of argv, because parsing reorders it */
 };
 
 /* As tn__flags_read() with tn__tool_program, which gets the first `known` words only. */
 enum tn__flags_outcome tn__former_read(struct tn__former *former, struct tn__flags *options,
                                        int argc, int known, char **argv);
 
-/* The command of today that does the same work, and has the same kind of argument. */
+/* The current command that does the same work and takes the same kind of argument. */
 enum tn__tool_command tn__former_successor(const struct tn__former *former);
 
 int tn__former_run(const struct tn__former *former, struct tn__tool *tool);

@@ -23,7 +23,7 @@
 #define IMPORT_PATH "/v3/maintenance/import"
 #define PART_BYTES ((size_t)256 << 10)
 
-/* Behind the number of the source in the marker: the users of the target came from there. */
+/* Follows the source's cluster id in the marker key if the target's users came from that source. */
 #define WITH_USERS " with users"
 
 struct side {
@@ -40,12 +40,12 @@ struct plan {
     bool keeps_users;
     char marker[64];
     struct tn__kv *kv;
-    json_t *times; /* by the id of a lease: the seconds that are left */
+    json_t *times; /* remaining seconds, by lease id */
 };
 
-/* ---- Looking --------------------------------------------------------------------------------- */
+/* ---- Inspecting both sides ------------------------------------------------------------------- */
 
-/* Ask what a server may refuse. `*json` gets its answer, or NULL for a refusal. */
+/* Send a request that the server may refuse. `*json` gets the response, or NULL for a refusal. */
 static int try(struct tn__tool *tool, const char *path, json_t **json)
 {
     struct tn__tool_answer answer;
@@ -54,20 +54,20 @@ static int try(struct tn__tool *tool, const char *path, json_t **json)
                                     tn__clock_now() + tool->timeout, &answer);
     *json = NULL;
     if (result == TN_ERROR_MALFORMED) {
-        return TN_CMD_DONE; /* etcd's answer to an unknown path is no JSON */
+        return TN_CMD_DONE; /* etcd responds to an unknown path with plain text */
     }
     if (result != TN_OK) {
         return tn__tool_fail(tool, TN_CMD_FAILED, "unreachable", "%s", node->why);
     }
     if (answer.status == 429 || answer.status == 503 || answer.status == 504) {
-        return tn__tool_store_refused(tool, answer.json); /* a later run may be exact */
+        return tn__tool_store_refused(tool, answer.json); /* transient: a retry may be exact */
     }
     *json = answer.status == 200 ? json_incref(answer.json) : NULL;
     json_decref(answer.json);
     return TN_CMD_DONE;
 }
 
-/* etcd 3.4 has no status of authentication, but gives a token only if it is on. */
+/* etcd 3.4 has no auth status call, but it issues a token only if authentication is on. */
 static int look_at_side(struct tn__tool *tool, struct side *side)
 {
     json_t *state = NULL;
@@ -126,7 +126,7 @@ static int look_at_target(struct plan *plan, bool *may_change)
     return status;
 }
 
-/* Name what will be missing, before anything is changed. `obstacle` NULL: the copy is exact. */
+/* Warn of what will be missing, before anything is changed. `obstacle` NULL: the copy is exact. */
 static int announce(const struct plan *plan, const char *obstacle)
 {
     const struct tn__tool *to = plan->import->to;
@@ -180,7 +180,7 @@ static int add_to_download(void *context, struct tn__span bytes)
                : fail_download(download->tool);
 }
 
-/* The snapshot has secrets, so it never lies on a disk. */
+/* The snapshot contains secrets, so it is never written to disk. */
 static int load(struct plan *plan)
 {
     struct tn__tool *from = plan->import->from;
@@ -207,7 +207,7 @@ static int load(struct plan *plan)
     return status;
 }
 
-/* A snapshot has only the whole time of a lease. One that has ended since gets a second. */
+/* Query each lease's remaining time, as a snapshot has only its TTL. An expired one gets 1 s. */
 static int ask_times(struct plan *plan)
 {
     int status = TN_CMD_DONE;
@@ -243,7 +243,7 @@ struct upload {
     uint8_t bytes[PART_BYTES];
 };
 
-/* `request` is taken over. */
+/* Takes ownership of `request`. */
 static int send_part(const struct plan *plan, struct upload *upload, json_t *request)
 {
     struct tn__tool_answer answer;
@@ -339,7 +339,7 @@ static int send_all(const struct plan *plan)
     return status;
 }
 
-/* ---- The whole ------------------------------------------------------------------------------- */
+/* ---- The whole import ------------------------------------------------------------------------ */
 
 static int copy_exactly(struct plan *plan)
 {

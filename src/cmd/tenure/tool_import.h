@@ -1,12 +1,17 @@
-/* The exact way of `tenure migrate`: a snapshot of the source becomes the state of the target
- * (kv/kv_import.h).
+/*
+ * The exact mode of `tenure migrate`: a snapshot of the source becomes the state of the target
+ * (kv/kv_import.h). The steps:
  *
- *   look      what do both sides have and allow? Name what will be missing, or refuse
- *   load      the snapshot of the source into a store of this process, which checks it
- *   users     the target gets the users and roles, and the marker. So it is protected from here on
- *   parts     the store is sent as a file. Its last part replaces the state of the target at once
+ *   check     inspect the data and permissions of both sides; warn of what will be missing, or
+ *             refuse
+ *   load      load a snapshot of the source into a store in this process, which validates it
+ *   users     send the users, roles and the marker key, so that the target is protected from here
+ *             on
+ *   parts     upload the store as a file; its last part replaces the target's state atomically
  *
- * If the source has changed meanwhile, the marker stays, and the next run replaces all again. */
+ * If the source has changed meanwhile, the marker key stays, and the next run replaces everything
+ * again.
+ */
 #ifndef TN_CMD_TOOL_IMPORT_H
 #define TN_CMD_TOOL_IMPORT_H
 
@@ -15,20 +20,22 @@
 struct tn__import {
     struct tn__tool *from;
     struct tn__tool *to;
-    const char *cluster; /* the number of the source */
+    const char *cluster; /* the cluster id of the source */
 
     bool is_done;     /* false: the target is unchanged, and the caller copies or compares keys */
     int64_t revision; /* of the snapshot */
-    int64_t changes;  /* revisions that the source had made since, when the last part was sent */
+    int64_t changes;  /* new revisions at the source since the snapshot, at the last part */
     uint64_t keys;
     uint64_t leases;
 };
 
-/* Log in at the target. Without --to-user, a target that needs a user gets that of the source, as
- * an earlier run may have copied it. Returns the command's status. */
+/*
+ * Log in at the target. Without --to-user, use the source's credentials if the target needs any,
+ * because an earlier run may have copied that user. Returns the exit status.
+ */
 int tn__import_login(struct tn__tool *from, struct tn__tool *to);
 
-/* Returns the command's status. */
+/* Returns the exit status. */
 int tn__import_run(struct tn__import *import);
 
 #endif

@@ -25,7 +25,7 @@ void tn__queue_close(struct tn__tool_queue *queue);
 /* The revision that created the key at this position. */
 int64_t tn__queue_token(const struct tn__tool_queue *queue, size_t position);
 
-/* What the key of a pair is in the queue of a name of this length. */
+/* Classify a pair's key as writer, reader, limited or foreign. `name_bytes`: the name's length. */
 struct tn__durable_mode tn__queue_mode(const json_t *pair, size_t name_bytes);
 
 /* "exclusive", "shared", "limit N" or "no lock". Returns `text`. */
@@ -33,12 +33,14 @@ const char *tn__queue_mode_text(char text[TN_QUEUE_MODE_BYTES], struct tn__durab
 
 /* ---- tool_queue_show.c ----------------------------------------------------------------------- */
 
-/* Append the durable locks to `locks`: that of the name, or with `is_prefix` all that begin so.
+/*
+ * Append the durable locks to `locks`: that of the name, or with `is_prefix` all with that prefix.
  * Each is {"name", "holders", "waiters"}.
  *
- * With `member` NULL the reads are linearizable, and a failure is the command's status. Otherwise
- * `member` is the current endpoint's answer to /v1/status, and the locks are an addition to
- * tenure's own: they come from that member's copy of the store, and a failure is only a warning. */
+ * With `member` NULL the reads are linearizable, and a failure is returned as the exit status.
+ * Otherwise `member` is the current endpoint's answer to /v1/status, and the locks are an addition
+ * to tenure's own: they come from that member's copy of the store, and a failure is only a warning.
+ */
 int tn__queue_find(struct tn__tool *tool, const char *name, bool is_prefix, const json_t *member,
                    json_t *locks);
 

@@ -18,7 +18,7 @@
 /* Without --durable a scan ends after so many pages, so that a large store keeps `locks` quick. */
 #define OPTIONAL_PAGES_MAX 20U
 
-/* Of a label or a key. The value of etcd's election keys can be long. */
+/* Limit for a displayed label or key. The value of etcd's election keys can be long. */
 #define SHOWN_BYTES_MAX 200U
 
 struct search {
@@ -26,7 +26,7 @@ struct search {
     bool is_optional; /* serializable reads at one member; a failure is a warning */
 };
 
-/* Takes the request. `*answer` is set with TN_CMD_DONE. */
+/* Takes ownership of `request`. `*answer` is valid if the result is TN_CMD_DONE. */
 static int read_range(const struct search *search, json_t *request, json_t **answer)
 {
     struct tn__tool *tool = search->tool;

@@ -110,7 +110,7 @@ int tn__tool_compact(struct tn__tool *tool)
 
 /* ---- alarm ----------------------------------------------------------------------------------- */
 
-/* etcd ends one alarm of one member at a time. */
+/* The message for a cleared alarm. etcd clears one alarm of one member at a time. */
 static const char *end_of(const char *alarm)
 {
     return strcmp(alarm, "NOSPACE") == 0

@@ -1,4 +1,4 @@
-/* The end of tenured when a library runs short: see daemon_shortage.h. */
+/* Exits tenured when a library runs out of a resource: see daemon_shortage.h. */
 #define _GNU_SOURCE
 #include "cmd/tenured/daemon_shortage.h"
 
@@ -67,9 +67,11 @@ static void on_abort(int number, siginfo_t *info, void *context)
 void tn__daemon_end_on_shortage(void)
 {
     json_set_alloc_funcs(take, free);
-    /* Refused if a preloaded library has used OpenSSL. Its own allocator stays then. */
+    /* This fails if a preloaded library has used OpenSSL, which then keeps its own allocator. */
     (void)CRYPTO_set_mem_functions(take_for_openssl, resize_for_openssl, free_for_openssl);
-    /* libuv reports most failed allocations. Where it cannot, it must not rely on errno. */
+    /*
+     * libuv reports most failed allocations. A failed realloc exits here, without relying on errno.
+     */
     (void)uv_replace_allocator(malloc, resize, calloc, free); /* fails only for a NULL */
     struct sigaction action = {.sa_sigaction = on_abort,
                                .sa_flags = (int)(SA_SIGINFO | SA_RESETHAND)};

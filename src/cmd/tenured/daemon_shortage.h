@@ -1,9 +1,11 @@
-/* What tenured does when one of its libraries gets no memory, descriptor or thread: it ends with a
+/*
+ * When one of its libraries runs out of memory, file descriptors or threads, tenured exits with a
  * message and status 1. As after a kill, nothing that was acknowledged is lost.
  *
- * The libraries cannot be left to themselves. libuv calls abort(), OpenSSL follows a null pointer
- * while it starts, and jansson leaves out a field or a character without an error. The remedies
- * concern the whole process, so they belong to the program and not to libtenure. */
+ * The libraries do not handle this well themselves. libuv calls abort(), OpenSSL dereferences a
+ * null pointer during initialization, and jansson silently drops a field or a character. The hooks
+ * affect the whole process, so they belong to the program and not to libtenure.
+ */
 #ifndef TN_CMD_DAEMON_SHORTAGE_H
 #define TN_CMD_DAEMON_SHORTAGE_H
 
