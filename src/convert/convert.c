@@ -1,4 +1,4 @@
-/* The steps of a conversion, and its refusals; convert.h has the order and the invariants. */
+/* The steps and checks of a conversion. convert.h has their order and the invariants. */
 #include "convert/convert.h"
 
 #include <string.h>
@@ -9,11 +9,11 @@
 #include "convert/former_node_file.h"
 #include "store/wal_codec.h"
 
-/* Each copy is written under this name. Both releases take it for a segment that was being made. */
+/* The temporary name of each copy. Both releases treat it as an unfinished segment. */
 static const char copy_name[] = "00000001.new";
 static const char *const node_file_names[2] = {"words.0", "words.1"};
 
-/* Beside the copy of one segment: the node files grow, and the start makes two more. */
+/* Space needed in addition to one segment: the node files grow, and startup creates two more. */
 #define CONVERSION_SPARE_BYTES (4ULL * TN_NODE_RECORD_BYTES)
 
 struct conversion {
@@ -55,8 +55,10 @@ static bool is_one_history(const struct tn__former_record *early,
            memcmp(early->disk_id, late->disk_id, sizeof(late->disk_id)) == 0;
 }
 
-/* The later of the whole records. Errors: TN_ERROR_VERSION: the directory is of another release;
- * TN_ERROR_DAMAGED; those of the files. */
+/*
+ * Read the newer of the two intact records. Errors: TN_ERROR_VERSION (the directory belongs to
+ * another release), TN_ERROR_DAMAGED, file errors.
+ */
 static int read_former_record(struct conversion *conversion)
 {
     struct tn__former_record found[2];
@@ -187,7 +189,7 @@ static int begin_copy(const struct conversion *conversion, tn__file *copy)
                                          TN_FILE_WRITE | TN_FILE_CREATE | TN_FILE_EXCLUSIVE, copy);
 }
 
-/* If `error`, that of the writes, is none, the copy durably takes the place of the file `name`. */
+/* Durably rename the copy to `name`, or remove it if writing it has failed with `error`. */
 static int end_copy(const struct conversion *conversion, tn__file copy, int error, const char *name)
 {
     const struct tn__file_operations *operations = conversion->files->operations;
@@ -198,7 +200,7 @@ static int end_copy(const struct conversion *conversion, tn__file copy, int erro
         error = operations->rename(context, conversion->directory, copy_name, name);
     }
     if (error != TN_OK) {
-        (void)remove_copy(conversion); /* else the next start removes it */
+        (void)remove_copy(conversion); /* if this fails, the next start removes it */
         return error;
     }
     return operations->sync_directory(context, conversion->directory);
@@ -209,7 +211,7 @@ static uint64_t conversion_bytes(const struct conversion *conversion)
     return conversion->log.segment_bytes + CONVERSION_SPARE_BYTES;
 }
 
-/* inv. convert 1: a full disk is found while the former release can still use the directory. */
+/* Detect a full disk while the old release can still use the directory (inv. convert 1). */
 static int try_space(const struct conversion *conversion)
 {
     const struct tn__files *files = conversion->files;
@@ -246,7 +248,7 @@ static int replace_node_files(const struct conversion *conversion, bool is_done)
     return error;
 }
 
-/* Also one that an earlier start has converted: its name may be only in the cache (fault.D8). */
+/* Also rewrites a segment that is already converted: its rename may not be durable (fault.D8). */
 static int replace_segment(struct conversion *conversion, uint64_t number)
 {
     char name[TN_WAL_NAME_BYTES];
@@ -258,7 +260,7 @@ static int replace_segment(struct conversion *conversion, uint64_t number)
                                      tn__former_log_convert(&conversion->log, number, copy), name);
 }
 
-/* ---- All of it ------------------------------------------------------------------------------- */
+/* ---- The whole conversion -------------------------------------------------------------------- */
 
 static int convert_locked(struct conversion *conversion, const struct tn__memory *memory)
 {
@@ -305,7 +307,7 @@ static int lock_and_convert(struct conversion *conversion, const struct tn__memo
     return error;
 }
 
-/* `why` stays as it is for a directory of another release. */
+/* `why` is left unchanged for a directory of another release. */
 static int convert_directory(const struct tn__node_file_options *options,
                              const struct tn__memory *memory, char *why, size_t why_size)
 {
@@ -330,7 +332,7 @@ static int convert_directory(const struct tn__node_file_options *options,
     return error;
 }
 
-/* A converted member that has greeted no other one has decided nothing, unless it is alone. */
+/* A converted member that has never connected to a peer has decided nothing, unless it is alone. */
 static bool may_correct_members(const struct tn__node_record *record,
                                 const struct tn__node_file_options *options)
 {
@@ -342,7 +344,7 @@ static bool may_correct_members(const struct tn__node_record *record,
            record->members.count > 1 && record->node == options->node && !has_greeted;
 }
 
-/* The directory has other members than this start. `why` stays as it is if they must stay. */
+/* Replace the stored member list by the configured one. If not allowed, `why` is left unchanged. */
 static int correct_members(struct tn__node_file *node_file,
                            const struct tn__node_file_options *options, char *why, size_t why_size)
 {

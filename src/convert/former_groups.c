@@ -39,9 +39,9 @@ bool tn__former_group_has_founders(const struct tn__roster *roster, uint32_t key
     return present > founders / 2;
 }
 
-/* ---- Beginning ------------------------------------------------------------------------------- */
+/* ---- The first slot -------------------------------------------------------------------------- */
 
-/* The inverse of one step of tn_log_checksum(). The factors are the inverses of its factors. */
+/* Undo one step of tn_log_checksum(). The factors are the modular inverses of its factors. */
 static uint64_t take_from_chain(uint64_t chain, uint64_t word)
 {
     uint64_t z = (chain ^ chain >> 31 ^ chain >> 62) * 0x319642b2d24d8ec3ULL;

@@ -31,7 +31,7 @@ enum {
     FORMER_ENVELOPE_BYTES = 40,
 };
 
-/* One segment on its way. */
+/* State for converting one segment. */
 struct segment_pass {
     struct tn__former_log *log;
     uint64_t number;
@@ -42,8 +42,10 @@ struct segment_pass {
 
 /* ---- Records --------------------------------------------------------------------------------- */
 
-/* The version becomes 0. A CRC is linear, so four later bytes can make up for that: the payload
- * keeps its digest. They are of the proposal's number, which only the proposing process needed. */
+/*
+ * Set the envelope's version to 0 without changing the payload's digest. A CRC is linear, so four
+ * later bytes can compensate. They belong to the proposal number, which only the proposer needed.
+ */
 static void convert_envelope(uint8_t *payload)
 {
     uint32_t before = tn__crc32c(0, payload, FORMER_ENVELOPE_NUMBER);
@@ -58,7 +60,7 @@ static uint32_t former_entry_bytes(const uint8_t *entry)
     return TN_WAL_ENTRY_BYTES + (entry[FORMER_ENTRY_FLAGS] != 0 ? FORMER_BALLOT_BYTES : 0);
 }
 
-/* False: they do not fit into the record, or no node of c710730 has written them. */
+/* False: the entries do not fit into the record, or were not written by c710730. */
 static bool convert_entries(uint8_t *record, uint32_t length, uint32_t count)
 {
     uint64_t value = TN_WAL_RECORD_BYTES;
@@ -86,7 +88,7 @@ static bool convert_entries(uint8_t *record, uint32_t length, uint32_t count)
     return value == length;
 }
 
-/* All but the checksum. False: no node of c710730 has written it. */
+/* Convert all but the checksum. False: the record was not written by c710730. */
 static bool convert_record(struct tn__former_log *log, uint8_t *record, uint32_t length)
 {
     uint32_t count = tn__get_u16(record + FORMER_RECORD_COUNT);
@@ -101,15 +103,17 @@ static bool convert_record(struct tn__former_log *log, uint8_t *record, uint32_t
     return (flags & ~FORMER_FLAG) == 0 && convert_entries(record, length, count);
 }
 
-/* Enter the checksum for this seed, and return it. */
+/* Store the record's checksum for this seed, and return it. */
 static uint32_t sum_record(uint8_t *record, uint32_t length, uint32_t seed,
                            struct tn__wal_place place)
 {
     return tn__wal_record_place(record, tn__wal_record_sum(record, length), seed, place);
 }
 
-/* The whole records of a batch, as far as tn__wal_scan_salvage() would find them. The checksum over
- * all records is right afterwards if it was right before. */
+/*
+ * Convert the intact records of a batch, as far as tn__wal_scan_salvage() would find them. The
+ * batch checksum is valid afterwards if it was valid before.
+ */
 static bool convert_records(const struct segment_pass *pass, struct tn__wal_batch_head *head,
                             uint8_t *batch)
 {
@@ -159,8 +163,10 @@ static int convert_header(const struct segment_pass *pass, uint8_t *bytes)
     return TN_OK;
 }
 
-/* Does a batch that is not converted yet begin here? The segment's header may be damaged, so both
- * sizes of a block are tried. */
+/*
+ * Does an unconverted batch start here? The segment header may be damaged, so both block sizes are
+ * tried.
+ */
 static bool is_former_batch(const struct segment_pass *pass, const uint8_t *bytes, uint64_t offset,
                             struct tn__wal_batch_head *head)
 {

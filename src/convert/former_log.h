@@ -1,5 +1,6 @@
-/* The log of c710730. Segments and batches have the layout of today (store/wal_codec.h), and so has
- * the fixed part of a record. These differ:
+/*
+ * Converts the write-ahead log of release c710730. Segments, batches and the fixed part of a record
+ * have the current layout (store/wal_codec.h). These fields differ:
  *
  *                                       c710730                      converted
  *   flag of a doubtful state            2                            1
@@ -9,13 +10,14 @@
  *   envelope of a payload               version 1, always 40 bytes   level 0, which has 40 bytes
  *   disk id in header and checksums     the former one               the new one
  *
- * Every byte keeps its place. What is whole gets new checksums, and all else is copied. So a start
+ * Every byte keeps its offset. Intact data gets new checksums, and the rest is copied. So recovery
  * finds the same end, the same torn tail and the same damage as c710730 would.
  *
- * A payload keeps its length and its digest. So the chains of checksums (C3) stay equal at all
- * members, however far each log reaches, and a value that was only accepted can still be chosen.
+ * A payload keeps its length and its digest. So the chained checksums (C3) stay equal on all
+ * members, however long each log is, and a value that was only accepted can still be chosen.
  *
- * The nodes of c710730 never wrote an entry of the kind CONFIGURATION. */
+ * Nodes of c710730 never wrote an entry of the kind CONFIGURATION.
+ */
 #ifndef TN_CONVERT_FORMER_LOG_H
 #define TN_CONVERT_FORMER_LOG_H
 
@@ -23,7 +25,7 @@
 #include "store/file.h"
 
 struct tn__former_log {
-    /* The caller's. */
+    /* Input, set by the caller. */
     const struct tn__files *files;
     const struct tn__memory *memory;
     tn__file directory;
@@ -32,18 +34,20 @@ struct tn__former_log {
     const uint8_t *disk_id;
     uint32_t node;
 
-    /* What the segments have shown. */
-    uint64_t segment_bytes; /* of the longest file */
-    uint32_t group;         /* the highest id */
-    uint32_t other_node;    /* one whose ballot is in the log; 0: none */
+    /* Output, collected from the segments. */
+    uint64_t segment_bytes; /* size of the largest segment */
+    uint32_t group;         /* the highest group id */
+    uint32_t other_node;    /* another node whose ballot is in the log; 0: none */
 };
 
-/* *number becomes that of the next segment behind it; 0: there is none. Errors: as list(). */
+/* Advance *number to the next segment; 0: there is none. Errors: as list(). */
 int tn__former_log_next(const struct tn__former_log *log, uint64_t *number);
 
-/* Read a segment, and write its converted bytes to `to`; TN_FILE_NONE: only read. Errors: those of
- * the files, TN_ERROR_NO_MEMORY, TN_ERROR_NOT_EMPTY (it is of another directory), TN_ERROR_VERSION
- * (c710730 has not written it). */
+/*
+ * Read a segment, and write its converted bytes to `to`; TN_FILE_NONE: only check it. Errors: file
+ * errors, TN_ERROR_NO_MEMORY, TN_ERROR_NOT_EMPTY (it belongs to another directory),
+ * TN_ERROR_VERSION (it was not written by c710730).
+ */
 int tn__former_log_convert(struct tn__former_log *log, uint64_t number, tn__file to);
 
 #endif

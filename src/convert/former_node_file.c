@@ -59,8 +59,10 @@ void tn__former_record_write_marked(uint8_t bytes[TN_FORMER_RECORD_BYTES],
     tn__put_u32(bytes + FORMER_AT_CRC, tn__crc32c(0, bytes, FORMER_AT_CRC));
 }
 
-/* A4: a table waits as long as the one that had its position. The last one also waits as long as
- * the former last, as groups that name no table use that. */
+/*
+ * Each table inherits the restart wait of the old table at its position (A4). The last table also
+ * waits at least as long as the old last one, because groups that name no table use it.
+ */
 static void name_restart_waits(const uint8_t *waits, const struct tn__node_file_options *options,
                                struct tn__node_record *record)
 {

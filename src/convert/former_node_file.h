@@ -26,15 +26,17 @@ struct tn__former_record {
     uint8_t disk_id[TN_DISK_ID_BYTES];
 };
 
-/* False: these bytes are no whole record of this slot. */
+/* Decode the record of words.`slot`. False: the bytes are not an intact record for that file. */
 bool tn__former_record_read(struct tn__former_record *record, const uint8_t *bytes, uint64_t size,
                             uint32_t slot);
 
 void tn__former_record_write_marked(uint8_t bytes[TN_FORMER_RECORD_BYTES],
                                     const struct tn__former_record *record, uint32_t slot);
 
-/* The record of today, with the members and the names of lease tables of this start. It has another
- * disk id, so that a segment that was not converted is never read as one that was. */
+/*
+ * Build the record in the current format, with the members and lease table names of this start. It
+ * gets a new disk id, so that an unconverted segment is never read as a converted one.
+ */
 void tn__former_record_convert(const struct tn__former_record *former,
                                const struct tn__node_file_options *options,
                                struct tn__node_record *record);
