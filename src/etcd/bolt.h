@@ -1,9 +1,10 @@
-/* The pages of etcd's database file, which has the format of bbolt. A snapshot is such a file and
- * its SHA-256. buckets.h has what the pages hold.
+/*
+ * Reads and writes etcd's database file, which has the format of bbolt. A snapshot is such a file
+ * followed by its SHA-256. buckets.h describes the contents.
  *
  *     meta, meta ---> root tree: the names of buckets ---> a B+tree of records for each bucket
  *
- * Numbers are little-endian. A node begins with a head at a page, and may go on through more pages.
+ * Numbers are little-endian. A tree node starts with a page header, and may span further pages.
  *
  *     head     u64 page, u16 kind, u16 elements, u32 further pages
  *     branch   elements: u32 offset, u32 key bytes, u64 child; then the keys
@@ -12,10 +13,11 @@
  *              u64 pages, u64 transaction, u64 FNV-1a of all these
  *     bucket   u64 root, u64 0; with root 0 its only leaf follows
  *
- * An offset counts from its element. Free pages keep old data, so only the trees are read.
+ * An offset is relative to its element. Free pages keep stale data, so only the trees are read.
  *
- * Memory. Reader and writer hold one node for each level of a tree, and the longest record.
- * `memory` never returns NULL. */
+ * Memory. Reader and writer hold one node per tree level, and the longest record. `memory` never
+ * returns NULL.
+ */
 #ifndef TN_ETCD_BOLT_H
 #define TN_ETCD_BOLT_H
 
@@ -41,7 +43,7 @@
 
 enum tn__bolt_kind { TN_BOLT_BRANCH = 1, TN_BOLT_LEAF = 2, TN_BOLT_META = 4 };
 
-/* Offsets in the page of a meta. */
+/* Field offsets in a meta page. */
 enum tn__bolt_meta {
     TN_BOLT_META_MAGIC = 16,
     TN_BOLT_META_VERSION = 20,
@@ -63,8 +65,10 @@ struct tn__bolt_layout {
 
 /* ---- Reading: bolt_read.c -------------------------------------------------------------------- */
 
-/* `read` gives exactly `count` bytes, which lie below `bytes`. Its errors are passed on, and it
- * states their reasons by itself. */
+/*
+ * A random-access input of `bytes` bytes. `read` returns exactly `count` bytes from within it. Its
+ * errors are passed on, and it writes their messages itself.
+ */
 struct tn__bolt_source {
     void *context;
     uint64_t bytes;
@@ -75,38 +79,44 @@ struct tn__bolt_source {
 struct tn__bolt_reader {
     struct tn__bolt_source source;
     const struct tn__memory *memory;
-    struct tn__text *why; /* gets what is wrong with the file */
+    struct tn__text *why; /* receives the description of any damage */
     uint32_t page_bytes;
     struct tn__bolt_layout layout;
 };
 
-/* Both metas must be valid. etcd would take the other one, whose state may be older. Errors:
- * TN_ERROR_DAMAGED, those of the source. */
+/*
+ * Both meta pages must be valid. etcd would fall back to the other one, whose state may be older.
+ * Errors: TN_ERROR_DAMAGED, those of the source.
+ */
 int tn__bolt_open(struct tn__bolt_reader *reader, const struct tn__bolt_source *source,
                   const struct tn__memory *memory, struct tn__text *why);
 
-/* The bytes are valid until `visit` returns. Its error ends the walk. */
+/* Key and value are valid until `visit` returns. An error from it ends the walk. */
 struct tn__bolt_visitor {
     void *context;
     int (*visit)(void *context, struct tn__span key, struct tn__span value);
     bool needs_bucket; /* false: a missing bucket counts as empty */
 };
 
-/* Visit the records of a bucket. Even in a bad file, their keys rise, and together they are not
- * longer than the file. Errors: TN_ERROR_DAMAGED, those of the source and the visitor. */
+/*
+ * Visit the records of a bucket. Even in a corrupt file, the visited keys ascend, and the records'
+ * total size is at most the file's. Errors: TN_ERROR_DAMAGED, those of the source and the visitor.
+ */
 int tn__bolt_walk(const struct tn__bolt_reader *reader, const char *bucket,
                   const struct tn__bolt_visitor *visitor);
 
 /* ---- Writing: bolt_write.c ------------------------------------------------------------------- */
 
-/* The file begins with its layout, which is known only at its end. So the same records are added
- * twice. The first pass only counts.
+/*
+ * The file starts with its layout, which is known only at the end. So the caller adds the same
+ * records in two passes. The first pass only counts.
  *
  *     begin --> add, add ... --> end_bucket --> ... --> finish
  *
- * Buckets, and the records of each, are added in the order of their keys. */
+ * Add the buckets, and the records of each, in key order.
+ */
 
-/* A node that is not written yet. */
+/* A tree node that is still being filled. */
 struct tn__bolt_node {
     struct tn__buffer entries; /* each: u32 key bytes, u32 value bytes, key, value */
     uint32_t count;
@@ -118,21 +128,21 @@ struct tn__bolt_writer {
     bool only_counts;
     uint64_t next_page;
     struct tn__buffer out; /* the next bytes of the file; the caller empties it */
-    struct tn__bolt_node levels[TN_BOLT_LEVELS_MAX]; /* of the present bucket; 0: the leaf */
+    struct tn__bolt_node levels[TN_BOLT_LEVELS_MAX]; /* open nodes of this bucket; 0: the leaf */
     struct tn__bolt_node buckets;
 };
 
-/* `layout`: what tn__bolt_finish() has returned after the first pass; NULL: this is that pass. */
+/* `layout`: the result of tn__bolt_finish() in the first pass; NULL: this is the first pass. */
 void tn__bolt_begin(struct tn__bolt_writer *writer, const struct tn__memory *memory,
                     const struct tn__bolt_layout *layout);
 
-/* Returns room for the value, until the next call. With `only_counts` it need not be filled. */
+/* Returns a buffer for the value, valid until the next call. The first pass need not fill it. */
 uint8_t *tn__bolt_add(struct tn__bolt_writer *writer, struct tn__span key, size_t value_bytes);
 
 void tn__bolt_end_bucket(struct tn__bolt_writer *writer, const char *name);
 struct tn__bolt_layout tn__bolt_finish(struct tn__bolt_writer *writer);
 
-/* At any time. */
+/* May be called in any state. */
 void tn__bolt_free(struct tn__bolt_writer *writer);
 
 #endif

@@ -22,7 +22,7 @@ uint64_t tn__bolt_checksum(const uint8_t meta[TN_BOLT_META_END])
     return hash;
 }
 
-/* ---- The metas ------------------------------------------------------------------------------- */
+/* ---- Meta pages ------------------------------------------------------------------------------ */
 
 struct bolt_meta {
     uint32_t page_bytes; /* 0: the meta is not valid */
@@ -30,7 +30,7 @@ struct bolt_meta {
     struct tn__bolt_layout layout;
 };
 
-/* The second meta begins at its own page size. */
+/* Read the meta page at offset `at`. The second one is at an offset equal to its page size. */
 static int read_bolt_meta(const struct tn__bolt_source *source, uint32_t at, struct bolt_meta *meta)
 {
     uint8_t bytes[TN_BOLT_META_END];
@@ -88,7 +88,7 @@ int tn__bolt_open(struct tn__bolt_reader *reader, const struct tn__bolt_source *
 /* ---- Nodes ----------------------------------------------------------------------------------- */
 
 struct bolt_place {
-    uint64_t at; /* in the file */
+    uint64_t at; /* file offset */
     uint64_t bytes;
 };
 
@@ -98,16 +98,16 @@ struct bolt_node {
     uint32_t count;
 };
 
-/* Of one tree. */
+/* State of one tree traversal. */
 struct bolt_walk {
     const struct tn__bolt_reader *reader;
     const struct tn__bolt_visitor *visitor; /* NULL: this is the root tree */
-    struct tn__span wanted;                 /* root tree: the name of a bucket */
-    struct bolt_place found;                /* and its value; no bytes: it was not met */
+    struct tn__span wanted;                 /* root tree: the name of the bucket to find */
+    struct bolt_place found;                /* location of its value; 0 bytes: not found */
     uint64_t pages_left;
     bool has_key;
     struct tn__buffer key;  /* of the last record */
-    struct tn__buffer rest; /* bytes that lie behind the front of a node */
+    struct tn__buffer rest; /* buffer for bytes beyond a node's first page */
     struct tn__buffer fronts[TN_BOLT_LEVELS_MAX];
 };
 
@@ -156,7 +156,7 @@ static int read_element(struct bolt_walk *walk, const struct bolt_node *node, ui
                         TN_BOLT_ELEMENT_BYTES, element);
 }
 
-/* False: the key does not follow the last one. */
+/* Remember the key. False: it does not sort after the previous one. */
 static bool note_bolt_key(struct bolt_walk *walk, struct tn__span key)
 {
     struct tn__span last = {walk->key.bytes, walk->key.length};
@@ -172,7 +172,7 @@ static bool note_bolt_key(struct bolt_walk *walk, struct tn__span key)
     return true;
 }
 
-/* `*end`: the offset behind the record before, and then behind this one. */
+/* `*end`: on entry the end offset of the previous record, on return that of this one. */
 static int visit_element(struct bolt_walk *walk, const struct bolt_node *node, uint32_t index,
                          uint64_t *end)
 {
@@ -261,7 +261,7 @@ static int walk_page(struct bolt_walk *walk, uint64_t page, uint32_t depth)
 
 /* ---- Buckets --------------------------------------------------------------------------------- */
 
-/* `value`: that of the bucket in the root tree. */
+/* `value`: the location of the bucket's value in the root tree. */
 static int walk_bucket(struct bolt_walk *walk, struct bolt_place value)
 {
     struct bolt_node node = {

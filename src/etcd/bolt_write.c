@@ -1,11 +1,13 @@
-/* Writing etcd's database file: see bolt.h.
+/*
+ * Writing etcd's database file: see bolt.h.
  *
  * Each level of a tree has one open node. A full node is written, and becomes an entry of the level
  * above. So children lie before their branch, and the root tree is the end of the file. There is no
  * free list, as in etcd's own files.
  *
- * etcd panics at a compaction if a branch has only one child. So a full branch leaves its last
- * entry to the next one, which also gets the entry that did not fit. */
+ * etcd panics at a compaction if a branch has only one child. So a full branch moves its last entry
+ * to the next branch, together with the entry that did not fit.
+ */
 #include "etcd/bolt.h"
 
 #include "base/assert.h"
@@ -28,7 +30,7 @@ static uint8_t *extend_bolt(const struct tn__bolt_writer *writer, struct tn__buf
     return buffer->bytes + buffer->length - count;
 }
 
-/* Append zeroed pages with a head. */
+/* Append zeroed pages with a page header. */
 static uint8_t *append_pages(struct tn__bolt_writer *writer, enum tn__bolt_kind kind,
                              uint32_t count, size_t pages)
 {
@@ -79,7 +81,7 @@ static bool is_bolt_branch(const struct tn__bolt_writer *writer, const struct tn
     return node != &writer->levels[0] && node != &writer->buckets;
 }
 
-/* Returns room for the value. A branch has that in its element. */
+/* Returns a buffer for the value. In a branch, the value is written as part of the element. */
 static uint8_t *add_bolt_entry(struct tn__bolt_writer *writer, struct tn__bolt_node *node,
                                struct tn__span key, size_t value_bytes)
 {
@@ -121,8 +123,10 @@ static void append_node(struct tn__bolt_writer *writer, const struct tn__bolt_no
     }
 }
 
-/* Returns the page of the node. The node is empty then, but the bytes of its entries stay until
- * the next one is added. */
+/*
+ * Write the node, and return its page number. The node is then empty, but its entries' bytes stay
+ * valid until the next entry is added.
+ */
 static uint64_t write_node(struct tn__bolt_writer *writer, struct tn__bolt_node *node)
 {
     uint64_t page = writer->next_page;
@@ -145,7 +149,7 @@ static void pass_up(struct tn__bolt_writer *writer, uint32_t level)
     add_child(writer, level + 1, bolt_entry_at(node->entries.bytes).key, page);
 }
 
-/* Write a branch without its last entry, which stays. */
+/* Write a branch without its last entry, which becomes the first entry of the next branch. */
 static void split_branch(struct tn__bolt_writer *writer, uint32_t level)
 {
     struct tn__bolt_node *node = &writer->levels[level];
@@ -176,8 +180,10 @@ static void add_child(struct tn__bolt_writer *writer, uint32_t level, struct tn_
 
 /* ---- Buckets --------------------------------------------------------------------------------- */
 
-/* A leaf takes further pages as long as more than an eighth of it would be unused. So it ends at
- * eight pages or with its first record behind them, and etcd's quota counts little waste. */
+/*
+ * A leaf keeps growing while more than an eighth of its pages would be unused. So it ends at the
+ * latest with its first record beyond eight pages, and little padding counts against etcd's quota.
+ */
 static bool is_leaf_full(const struct tn__bolt_node *leaf, size_t more)
 {
     size_t pages = bolt_pages(leaf->bytes);

@@ -52,7 +52,7 @@ struct tn__bucket_revision {
 struct tn__span tn__bucket_revision_write(struct tn__bucket_revision revision,
                                           uint8_t bytes[TN_BUCKET_REVISION_BYTES_MAX]);
 
-/* False: it is no revision key. */
+/* False: the key is not a revision key. */
 bool tn__bucket_revision_read(struct tn__span key, struct tn__bucket_revision *revision);
 
 struct tn__bucket_lease {

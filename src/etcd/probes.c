@@ -4,8 +4,8 @@
 #include "base/assert.h"
 
 struct fact_row {
-    uint32_t own;  /* the checks that are about this fact: each of them can exclude it */
-    uint32_t also; /* what else fails */
+    uint32_t own;  /* the checks for this condition; excluding one of them ignores it */
+    uint32_t also; /* other probes and checks that it fails */
 };
 
 #define FAILS_READS (TN_CHECK_SERIALIZABLE_READ | TN_CHECK_LINEARIZABLE_READ)
@@ -77,7 +77,7 @@ void tn__probe_list(const struct tn__facts *facts, uint32_t checks, uint32_t exc
                     struct tn__text *text)
 {
     const char *joining = facts->reasons[TN_FACT_JOINING]; /* it is long, and fails all checks */
-    const char *first = NULL;                              /* the check whose line has it */
+    const char *first = NULL; /* the first check whose line shows that text */
     for (uint32_t check = 1; check <= TN_PROBE_CHECKS; check <<= 1) {
         const char *fault = tn__probe_fault(facts, check, excluded);
         if ((check & checks & ~excluded) == 0) {

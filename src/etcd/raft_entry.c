@@ -28,7 +28,7 @@ static bool begins_with_text(struct tn__span bytes, const char *text)
     return bytes.count >= count && memcmp(bytes.at, text, count) == 0;
 }
 
-/* What follows the first `text`; no bytes if it is not there. */
+/* The bytes after the first occurrence of `text`; empty if there is none. */
 static struct tn__span behind_text(struct tn__span bytes, const char *text)
 {
     size_t count = strlen(text);
@@ -40,7 +40,7 @@ static struct tn__span behind_text(struct tn__span bytes, const char *text)
     return (struct tn__span){0};
 }
 
-/* Take at most `digits` hexadecimal digits. */
+/* Consume at most `digits` hexadecimal digits. */
 static uint64_t take_hexadecimal(struct tn__span *rest, uint32_t digits)
 {
     uint64_t number = 0;
@@ -54,7 +54,9 @@ static uint64_t take_hexadecimal(struct tn__span *rest, uint32_t digits)
     return number;
 }
 
-/* `*rest` begins behind the first quote of a string, and then behind its second. */
+/*
+ * Decode a JSON string. `*rest` starts after its opening quote, and advances past the closing one.
+ */
 static void take_json_string(struct tn__span *rest, struct tn__text *text)
 {
     while (rest->count > 0) {
@@ -66,7 +68,7 @@ static void take_json_string(struct tn__span *rest, struct tn__text *text)
         if (c == '\\' && rest->count > 0) {
             c = *rest->at++;
             rest->count--;
-            c = c == 'u' ? take_hexadecimal(rest, 4) : c; /* etcd escapes <, > and & so */
+            c = c == 'u' ? take_hexadecimal(rest, 4) : c; /* etcd escapes <, > and & as \u */
         }
         tn__text_add(text, "%c", c >= ' ' && c <= UINT8_MAX ? (int)c : '?');
     }
@@ -128,7 +130,7 @@ static bool share_peer_url(const struct tn__raft_member *a, const struct tn__raf
 
 /* ---- Requests -------------------------------------------------------------------------------- */
 
-/* The field that is the kind of a request. Its number is 0 if there is not exactly one. */
+/* The field that gives a request its kind. Its number is 0 unless there is exactly one. */
 static struct tn__protobuf_field kind_of_request(struct tn__span request)
 {
     struct tn__raft_fields fields;
@@ -172,7 +174,7 @@ static enum tn__raft_effect effect_of_v2(struct tn__span request)
     if (begins_with_text(path, "/0/")) {
         return member_of_path(path) != 0 ? TN_RAFT_NAMES_MEMBER : TN_RAFT_HARMLESS;
     }
-    /* A read through the log, and the leader's clock for v2 keys. */
+    /* A quorum read, or the leader's clock tick for the expiry of v2 keys. */
     if (begins_with_text(method, "QGET") || begins_with_text(method, "SYNC")) {
         return TN_RAFT_HARMLESS;
     }
@@ -196,7 +198,7 @@ enum tn__raft_effect tn__raft_entry_effect(const struct tn__raft_fields *entry)
         return TN_RAFT_NAMES_MEMBER;
     case 3:    /* a range */
     case 11:   /* the remaining times of leases */
-    case 1012: /* a login */
+    case 1012: /* Authenticate */
     case 1013: /* these five read users and roles */
     case 1102:
     case 1106:

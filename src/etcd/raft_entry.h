@@ -1,9 +1,12 @@
-/* What the entries of etcd's log mean, and the members that follow from them. For raft_log.c.
+/*
+ * Interprets the entries of etcd's Raft log, and derives the membership from them. For raft_log.c.
+ * The protobuf messages, with their field numbers:
  *
  *     entry    {1 type, 2 term, 3 index, 4 data}; the data is empty, a change or a request
  *     change   {2 kind, 3 member, 4 the member as JSON}
- *     request  {1 or 100 its head, and one more field, whose number is the kind}
- *     of v2    {1 id, 2 method, 3 path, 4 value}; it stands alone, or as the kind 2 */
+ *     request  {1 or 100 its header, and one more field, whose number is the kind}
+ *     v2       {1 id, 2 method, 3 path, 4 value}; standalone, or as a request of kind 2
+ */
 #ifndef TN_ETCD_RAFT_ENTRY_H
 #define TN_ETCD_RAFT_ENTRY_H
 
@@ -15,25 +18,27 @@ struct tn__raft_fields {
     struct tn__protobuf_field at[5];
 };
 
-/* False: the bytes are no message. The fields before the fault are set. */
+/* False: the message is malformed. The fields before the error are set. */
 bool tn__raft_fields_read(struct tn__span message, struct tn__raft_fields *fields);
 
 enum tn__raft_effect {
     TN_RAFT_HARMLESS,
-    TN_RAFT_NAMES_MEMBER,  /* harmless, too */
-    TN_RAFT_WRITES_V2_KEY, /* these two and all unknown entries are not harmless */
+    TN_RAFT_NAMES_MEMBER,  /* sets a member's name; harmless, too */
+    TN_RAFT_WRITES_V2_KEY, /* from here on: not harmless, like any unknown entry */
     TN_RAFT_CHANGES_MEMBERS,
     TN_RAFT_MAY_WRITE,
 };
 
 enum tn__raft_effect tn__raft_entry_effect(const struct tn__raft_fields *entry);
 
-/* Execute an entry that names or changes members. False: there are too many. */
+/* Apply an entry that renames or changes members. False: there are too many members. */
 bool tn__raft_members_execute(struct tn__raft_members *members,
                               const struct tn__raft_fields *entry);
 
-/* Fill the empty `log->members` from a .snap file, and set `log->has_v2_keys`. `state` is the list
- * of voters and learners. False: there are too many. */
+/*
+ * Fill the empty `log->members` from a .snap file, and set `log->has_v2_keys`. `state` is the list
+ * of voters and learners. False: there are too many members.
+ */
 bool tn__raft_members_load(struct tn__raft_log *log, struct tn__span state, struct tn__span store);
 
 #endif

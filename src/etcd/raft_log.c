@@ -1,8 +1,10 @@
-/* Reading etcd's write-ahead log: see raft_log.h.
+/*
+ * Reads etcd's write-ahead log: see raft_log.h.
  *
- * One pass goes through all records. It keeps the entries about members, because a later record
- * can drop them. Then the newest .snap file that a record names gives the members, and the kept
- * entries above its index change them. */
+ * One pass reads all records. It buffers the membership entries, because a later record can
+ * overwrite them. Then the newest .snap file that a record refers to gives the members, and the
+ * buffered entries above its index are applied to them.
+ */
 #include "etcd/raft_log.h"
 
 #include <tenure/error.h>
@@ -14,17 +16,17 @@
 #include "etcd/raft_entry.h"
 
 #define RAFT_SECTOR_BYTES 512U
-#define RAFT_WINDOW_BYTES (256U << 10) /* of one read, unless a record is longer */
+#define RAFT_WINDOW_BYTES (256U << 10) /* size of one read, unless a record is longer */
 
 enum raft_record {
-    RAFT_RECORD_IDS = 1, /* the second of each segment */
+    RAFT_RECORD_IDS = 1, /* the second record of each segment */
     RAFT_RECORD_ENTRY = 2,
     RAFT_RECORD_STATE = 3,
-    RAFT_RECORD_SUM = 4, /* the first of each segment */
+    RAFT_RECORD_SUM = 4, /* the first record of each segment */
     RAFT_RECORD_SNAPSHOT = 5,
 };
 
-/* An entry about members. */
+/* A buffered membership entry. */
 struct raft_kept {
     uint64_t index;
     size_t at; /* in `kept_bytes` */
@@ -39,15 +41,15 @@ struct raft_reader {
     uint64_t above;
 
     const struct tn__raft_file *file;
-    uint64_t at;              /* of the present frame */
-    uint64_t records;         /* of this file, before that frame */
+    uint64_t at;              /* offset of the current frame */
+    uint64_t records;         /* records in this file before that frame */
     struct tn__buffer window; /* bytes of this file */
     uint64_t window_at;
 
     uint32_t sum;
     uint64_t unbroken_from;           /* the entries from this index to the last one have no gap */
     uint64_t v2_index;                /* of the highest entry that writes a v2 key */
-    const struct tn__raft_file *snap; /* NULL: no record has named one that exists */
+    const struct tn__raft_file *snap; /* NULL: no record refers to an existing .snap file */
     uint64_t snap_index;
     struct tn__buffer runs; /* struct tn__raft_run */
     struct tn__buffer kept; /* struct raft_kept */
@@ -216,7 +218,7 @@ static void take_snapshot_record(struct raft_reader *reader, uint64_t index, uin
     }
 }
 
-/* Its checksum is right, but does not cover the type. */
+/* Handle a record with a valid checksum. The checksum does not cover the type, so check that. */
 static int take_raft_record(struct raft_reader *reader, uint64_t type, struct tn__span data)
 {
     struct tn__raft_log *log = reader->log;
@@ -253,8 +255,10 @@ static int take_raft_record(struct raft_reader *reader, uint64_t type, struct tn
 
 /* ---- Frames ---------------------------------------------------------------------------------- */
 
-/* The present frame ends at `end`, and has no valid record. etcd syncs the first two records of a
- * segment before the file gets its name. */
+/*
+ * Handle a frame that ends at `end` and has no valid record: a torn tail, or damage. The first two
+ * records of a segment cannot be torn, because etcd syncs them before it names the file.
+ */
 static int take_invalid_frame(struct raft_reader *reader, struct tn__span body, uint64_t end)
 {
     const struct tn__raft_files *files = reader->files;
@@ -269,7 +273,7 @@ static int take_invalid_frame(struct raft_reader *reader, struct tn__span body, 
     return expect_only_zeros(reader, end);
 }
 
-/* Read the frame at `reader->at`, which begins with `head`, and go behind it. */
+/* Read the frame at `reader->at`, whose length word is `head`, and advance past it. */
 static int take_raft_frame(struct raft_reader *reader, uint64_t head)
 {
     uint64_t length = head & ((UINT64_C(1) << 56) - 1);
@@ -282,7 +286,9 @@ static int take_raft_frame(struct raft_reader *reader, uint64_t head)
     if (error != TN_OK) {
         return error;
     }
-    /* A record ends with its data. A wrong length must not make a whole record look torn. */
+    /*
+     * A record ends with its data field. A corrupt length must not make an intact record seem torn.
+     */
     struct tn__raft_fields record = {0};
     struct tn__protobuf_field field;
     struct tn__span rest = body;
@@ -385,7 +391,7 @@ static int find_raft_members(struct raft_reader *reader)
     return error;
 }
 
-/* ---- The whole ------------------------------------------------------------------------------- */
+/* ---- The whole log --------------------------------------------------------------------------- */
 
 static void free_for_raft(const struct tn__memory *memory, void *block)
 {

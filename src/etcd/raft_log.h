@@ -1,20 +1,22 @@
-/* What etcd's write-ahead log (member/wal) and its .snap files (member/snap) hold beside the
- * database (bolt.h): the ids, the members, and the entries that the database may lack.
+/*
+ * Reads what etcd's write-ahead log (member/wal) and .snap files (member/snap) hold in addition to
+ * the database (bolt.h): the ids, the members, and the entries that the database may lack.
  *
  *     segment  frames, then zeros
  *     frame    u64: 56 bits of length, 3 bits of padding; a record; the padding
  *     record   {1 type, 2 CRC-32C of the data of all records so far, 3 data}
  *     .snap    {1 CRC-32C of 2, 2 {1 the v2 store as JSON, 2 {1 members, 2 index, 3 term}}}
  *
- * An entry whose index comes again is dropped, with all entries behind it. The log's commit index
- * is not read, as it can be below a write that etcd has acknowledged.
+ * An entry is dropped, with all later ones, if its index appears again. The log's commit index is
+ * not read, because it can be below a write that etcd has acknowledged.
  *
- * The last record of the last segment is *torn* if it is cut off or has a sector of zeros, and
- * only zeros follow it. etcd has never synced that record, so it is left out. All other faults are
- * damage.
+ * The last record of the last segment is *torn* if it is truncated or has a sector of zeros, and
+ * only zeros follow it. etcd has never synced that record, so it is ignored. Any other error counts
+ * as damage.
  *
  * Memory. The reader holds the longest record, one .snap file, the entries about members, and the
- * result. `memory` never returns NULL. */
+ * result. `memory` never returns NULL.
+ */
 #ifndef TN_ETCD_RAFT_LOG_H
 #define TN_ETCD_RAFT_LOG_H
 
@@ -34,20 +36,20 @@ struct tn__raft_files {
     size_t snaps_count;
 };
 
-/* A text is empty if the files lack it, or if it is too long. */
+/* A string is empty if the files lack it, or if it is too long. */
 struct tn__raft_member {
     uint64_t id;
-    bool is_learner;      /* it may be one that etcd has refused, as it had enough learners */
+    bool is_learner;      /* etcd may have rejected this learner, because of its learner limit */
     char name[256];       /* a member that was added has none until its first start */
     char peer_urls[1024]; /* with commas between them */
 };
 
 struct tn__raft_members {
     uint32_t count;
-    struct tn__raft_member at[TN_RAFT_MEMBERS_MAX]; /* by rising id */
+    struct tn__raft_member at[TN_RAFT_MEMBERS_MAX]; /* by ascending id */
 };
 
-/* Consecutive entries that are alike. */
+/* Consecutive entries with the same term and the same `is_harmless`. */
 struct tn__raft_run {
     uint64_t first; /* index */
     uint64_t last;
@@ -64,7 +66,7 @@ struct tn__raft_log {
     bool is_torn;
     bool has_v2_keys;                /* or had some since its last snapshot */
     struct tn__raft_members members; /* after the last entry; none if it has just joined */
-    struct tn__raft_run *runs;       /* by rising index; a gap ends at or below `snapshot` */
+    struct tn__raft_run *runs;       /* by ascending index; gaps end at or below `snapshot` */
     size_t runs_count;
 };
 
