@@ -1,4 +1,4 @@
-/* Guesses at unknown words: see flags_guess.h. */
+/* Suggestions for mistyped words: see flags_guess.h. */
 #include "flags/flags_guess.h"
 
 #include <stdio.h>
@@ -17,11 +17,11 @@ static uint32_t least(uint32_t one, uint32_t other)
     return one < other ? one : other;
 }
 
-/* How many characters must be added, removed, replaced, or swapped with the next one. */
+/* The edit distance: insertions, deletions, substitutions and swaps of adjacent characters. */
 static uint32_t count_edits(const char *word, size_t word_bytes, const char *name,
                             size_t name_bytes)
 {
-    uint8_t edits[WORD_BYTES_MAX + 1][WORD_BYTES_MAX + 1]; /* by the lengths of two beginnings */
+    uint8_t edits[WORD_BYTES_MAX + 1][WORD_BYTES_MAX + 1]; /* indexed by two prefix lengths */
     for (size_t i = 0; i <= word_bytes; i++) {
         for (size_t j = 0; j <= name_bytes; j++) {
             uint32_t count = (uint32_t)(i + j);
@@ -38,7 +38,7 @@ static uint32_t count_edits(const char *word, size_t word_bytes, const char *nam
     return edits[word_bytes][name_bytes];
 }
 
-/* A name is near after one edit, or two in a longer word, or if one begins with the other. */
+/* A name is similar within one edit (two for a longer word), or if one is a prefix of the other. */
 static void consider(struct nearest *nearest, const char *word, const char *name)
 {
     size_t word_bytes = strlen(word);

@@ -4,7 +4,7 @@
 
 #include "flags/flags.h"
 
-/* ". Did you mean NAME?", to follow a complaint. "": no name is near. */
+/* ". Did you mean NAME?", to append to an error message. "": no name is similar. */
 struct tn__flags_guess {
     char text[128];
 };

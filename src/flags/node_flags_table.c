@@ -4,8 +4,10 @@
  * a user would rely on its effect, such as a limit on who may connect. */
 #include "flags/node_flags.h"
 
-/* Rows for options of etcd. Charts write `--cert-file=` for a value that is not set. So an option
- * is optional if etcd accepts an empty value. */
+/*
+ * Rows for options of etcd. Helm charts write `--cert-file=` for a value that is not set. So an
+ * option is optional if etcd accepts an empty value.
+ */
 #define ETCD_FLAG(of_kind, of_name, ...)                                                           \
     TN_FLAG(of_kind, of_name, __VA_ARGS__, .environment = "ETCD_")
 #define ETCD_NAME(of_name, ...)                                                                    \
@@ -114,7 +116,7 @@ static const struct tn__flag option_table[] = {
             .least = TN_SECOND, .most = 365 * 86400 * TN_SECOND),
     TN_FLAG(NUMBER, "backup-keep", "how many are kept; older ones are deleted", .fallback = "24",
             .least = 1, .most = 100000),
-    /* etcd's command line. What has only another name here comes first. */
+    /* etcd's options. Aliases of the options above come first. */
     ETCD_NAME("name", "name"),
     ETCD_NAME("data-dir", "data-dir"),
     ETCD_NAME("log-level", "log-level"),
