@@ -6,14 +6,14 @@
 /* A batch ends when its extra memory is more than this, and more than half of the store's. */
 #define EXTRA_BYTES_MIN ((uint64_t)1 << 20)
 
-/* The sort looks at so many words of a key, apart from the bytes that it shares with others. */
+/* The sort compares at most this many 8-byte words of a key, not counting common prefixes. */
 #define SORTED_WORDS_MAX 16U
 
-/* So many keys ahead, their memory is fetched. */
+/* Prefetch distance, in keys. */
 #define KEYS_AHEAD 8U
 
 struct batch_entry {
-    uint64_t word; /* eight bytes of the key, the first one highest */
+    uint64_t word; /* eight bytes of the key, big-endian */
     struct tn__kv_key *key;
 };
 
@@ -42,7 +42,7 @@ static void sort_by_word(struct batch_entry *entries, size_t count, struct batch
     memcpy(to, left, (size_t)(spare + half - left) * sizeof(*entries));
 }
 
-/* How many bytes all keys begin with that are equal. */
+/* The length of the common prefix of all keys. */
 static size_t common_length(const struct batch_entry *entries, size_t count)
 {
     const struct tn__kv_key *first = entries[0].key;

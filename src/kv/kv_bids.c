@@ -9,10 +9,10 @@
 struct indexed_bid {
     const struct tn__kv_key *key;
     uint32_t count;
-    uint8_t bytes[]; /* NAME/, then the create_revision with its highest byte first */
+    uint8_t bytes[]; /* NAME/, then the create_revision in big-endian */
 };
 
-/* The length comes first, so no longer name lies between two bids of one name. */
+/* The sort key. The length comes first, so no longer name sorts between two bids of one name. */
 struct tn__kv_place tn__kv_bid_place(const void *item)
 {
     const struct indexed_bid *bid = item;
@@ -43,7 +43,7 @@ static void free_bid(const struct tn__kv_store *store, struct indexed_bid *bid)
 
 /* ---- Changes --------------------------------------------------------------------------------- */
 
-/* The item of a version. NULL: it is no bid, which the last byte of most keys shows. */
+/* Build the index item for a version. NULL: it is not a bid. Most keys fail at their last byte. */
 static struct indexed_bid *make_bid(const struct tn__kv_store *store,
                                     const struct tn__kv_version *version)
 {
@@ -73,7 +73,7 @@ void tn__kv_bids_add(struct tn__kv_store *store, const struct tn__kv_version *ve
         return;
     }
     if (tn__kv_tree_find(&store->bids, tn__kv_bid_place(bid)) != NULL) {
-        free_bid(store, bid); /* inv.K10: one transaction has created both */
+        free_bid(store, bid); /* inv.K10: one transaction has created two bids */
         return;
     }
     tn__kv_tree_insert_missed(&store->bids, bid);
@@ -110,7 +110,7 @@ static bool asks_for_bid(const struct tn__etcd_range_request *request)
            memcmp(name.at, end.at, name.count - 1) == 0;
 }
 
-/* The live items from `first` to before a place. UINT64_MAX: one was marked after the revision. */
+/* Count the live items from `first` up to `place`. UINT64_MAX: one changed after `revision`. */
 static uint64_t count_before(const struct tn__kv_tree *tree, const struct tn__kv_walk *first,
                              struct tn__kv_place place, int64_t revision, uint64_t *looks)
 {
@@ -123,7 +123,10 @@ static uint64_t count_before(const struct tn__kv_tree *tree, const struct tn__kv
     return is_settled ? UINT64_MAX - left : UINT64_MAX;
 }
 
-/* The range has found->count keys. `probe` has the name, and revision 0. */
+/*
+ * Find the requested bid. False: the index lacks some of the range's found->count keys. `probe` has
+ * the name and revision 0.
+ */
 static bool select_bid(const struct tn__kv_tree *bids, const struct tn__etcd_range_request *request,
                        struct indexed_bid *probe, struct tn__kv_found_bid *found)
 {

@@ -13,7 +13,7 @@
 /* The key of a part: the marker, a zero byte, and the number. */
 #define PART_KEY_BYTES (sizeof(TN_KV_IMPORT_MARKER) + 8)
 
-/* The file of a last part. The pin keeps its parts, which never change. */
+/* The uploaded file, while its last part executes. The pin keeps the parts, which never change. */
 struct imported {
     const struct tn__kv_host *host;
     const struct tn__kv_import *request;
@@ -28,7 +28,7 @@ static struct tn__span key_of_part(uint32_t part, uint8_t bytes[PART_KEY_BYTES])
     return (struct tn__span){bytes, PART_KEY_BYTES};
 }
 
-/* `version` 0: a deletion. */
+/* Add a version at the current revision. `version` 0: a tombstone. */
 static void add_at_present(struct tn__kv_store *store, struct tn__span key, int64_t version,
                            struct tn__span value)
 {
@@ -44,7 +44,7 @@ static void add_at_present(struct tn__kv_store *store, struct tn__span key, int6
 
 /* ---- The file -------------------------------------------------------------------------------- */
 
-/* None: it is missing. A compacted part counts as missing, as members sweep at different times. */
+/* Empty: the part is missing. So is a compacted one, as members free those at different times. */
 static struct tn__span find_part(const struct tn__kv_store *store, uint32_t part)
 {
     uint8_t bytes[PART_KEY_BYTES];
@@ -96,7 +96,7 @@ static int read_parts(void *context, uint64_t at, void *bytes, size_t count)
     return TN_OK;
 }
 
-/* Without the lock. The sender has read the same file, and has reported what is wrong with it. */
+/* Runs without the lock. Error texts are dropped: the sender has validated the same file. */
 static bool read_imported(const struct tn__kv *kv, struct imported *imported,
                           struct tn__kv_store *store)
 {
@@ -122,7 +122,7 @@ static bool read_imported(const struct tn__kv *kv, struct imported *imported,
 
 /* ---- The new state --------------------------------------------------------------------------- */
 
-/* Only commands change what is read of the former state here, so this needs no lock. */
+/* Carry over what an import keeps. Only commands change those fields, so this needs no lock. */
 static void take_from_former(struct tn__kv_store *store, const struct tn__kv_store *former,
                              const struct tn__kv_import *request)
 {
@@ -154,7 +154,8 @@ static bool finish_import(struct tn__kv *kv, const struct tn__kv_import *request
     tn__kv_pin(former, &imported.pin, former->compacted);
     kv->host.unlock(kv->host.context);
     struct tn__kv_store *store = tn__kv_store_new(kv->host.memory);
-    store->renewals_count = former->renewals_count; /* an expiry on its way ends no new lease */
+    /* So that an expiry in flight matches no new lease. */
+    store->renewals_count = former->renewals_count;
     store->slot = former->slot;
     bool is_read = read_imported(kv, &imported, store);
     kv->host.lock(kv->host.context);

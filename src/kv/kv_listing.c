@@ -1,13 +1,16 @@
-/* See kv_listing.h. The items are gathered in a tree, which gives them their order.
+/*
+ * See kv_listing.h. The items are collected in a tree, which sorts them. The states:
  *
  *     LEASES -----------------------> GIVES
  *     KEYS ---> CHANGES ------------> GIVES
  *
- * KEYS finds those that have the lease at its step, and had it at the beginning. A key that has
+ * KEYS finds the keys that have the lease both now and at the start of the listing. A key that has
  * lost the lease meanwhile is in the journal, so CHANGES finds it.
  *
- * Leases have no history. LEASES passes over those whose `renewal` is from after the beginning. A
- * command gives it each lease that it has not reached, before that ends or gets a new number. */
+ * Leases have no history. LEASES skips those whose `renewal` number is from after the start. Before
+ * a command revokes or renumbers a lease that the listing has not reached, it adds it to the
+ * listing.
+ */
 #include "kv/kv_listing.h"
 
 #include <string.h>
@@ -23,15 +26,15 @@ enum listing_state { LISTS_LEASES, LISTS_KEYS, LISTS_CHANGES, LISTING_GIVES };
 struct tn__kv_listing {
     const struct tn__kv_host *host;
     struct tn__kv_store *store;
-    struct tn__kv_pin pin; /* at the revision of the beginning */
+    struct tn__kv_pin pin; /* at the revision of the start */
     int64_t lease;
-    bool is_by_id; /* else leases are listed by their due times */
+    bool is_by_id; /* false: leases are sorted by expiry time */
     enum listing_state state;
     struct tn__kv_listing *next; /* in store->listings */
-    uint64_t renewals_count;     /* the store's at the beginning */
+    uint64_t renewals_count;     /* store->renewals_count at the start */
     int64_t next_lease;          /* LEASES: the first one of the next step */
     struct tn__span next_key;    /* KEYS: the same. The pin keeps its bytes */
-    uint64_t changes_first;      /* places in the journal: what CHANGES has still to look at */
+    uint64_t changes_first;      /* journal positions that CHANGES has still to scan */
     uint64_t changes_end;
     struct tn__arena arena;   /* has each struct tn__kv_listed_lease */
     struct tn__kv_tree items; /* of those, or of struct tn__kv_key */
@@ -110,7 +113,7 @@ void tn__kv_listings_keep(const struct tn__kv_store *store, const struct tn__kv_
     }
 }
 
-/* ---- Gathering: each function returns how many items it has looked at ------------------------ */
+/* ---- Collecting: each function returns how many items it has visited ------------------------- */
 
 static uint32_t gather_leases(struct tn__kv_listing *listing, uint32_t looks_max)
 {
@@ -126,7 +129,7 @@ static uint32_t gather_leases(struct tn__kv_listing *listing, uint32_t looks_max
     return looks;
 }
 
-/* The version may be the one that a key had at the beginning. */
+/* Add the key if this version had the lease at the start of the listing. */
 static void list_key_of(struct tn__kv_listing *listing, const struct tn__kv_version *version)
 {
     if (version != NULL && version->mod_revision <= listing->pin.revision &&
@@ -179,7 +182,7 @@ bool tn__kv_listing_gather(struct tn__kv_listing *listing, uint32_t looks_max)
     return listing->state != LISTING_GIVES;
 }
 
-/* ---- Giving ---------------------------------------------------------------------------------- */
+/* ---- Output ---------------------------------------------------------------------------------- */
 
 bool tn__kv_listing_next(struct tn__kv_listing *listing, uint32_t items_max, size_t bytes_max,
                          struct tn__arena *arena, struct tn__kv_listed *part)

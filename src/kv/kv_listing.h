@@ -1,8 +1,10 @@
-/* The keys of a lease, or all leases, in steps. All functions but tn__kv_listing_free() need the
- * store's lock, which is released between two steps.
+/*
+ * Lists the keys of a lease, or all leases, in bounded steps. All functions except
+ * tn__kv_listing_free() need the store's lock, which the caller releases between steps.
  *
- * A listing has what was there when it began. Keys are in their order. Leases are in the order of
- * their ends, as in etcd. For a copy of the store they are in the order of their ids. */
+ * A listing shows the state at its start. Keys are in key order. Leases are in order of expiry, as
+ * in etcd, or in id order for a copy of the store.
+ */
 #ifndef TN_KV_KV_LISTING_H
 #define TN_KV_KV_LISTING_H
 
@@ -10,21 +12,23 @@
 
 struct tn__kv_listing; /* Opaque. */
 
-/* A part has items of one kind, in an arena. Keys point into the store. */
+/* One part of a listing: keys or leases, allocated in an arena. Keys point into the store. */
 struct tn__kv_listed {
     TN__ETCD_LIST(struct tn__span) keys;
     TN__ETCD_LIST(struct tn__etcd_lease_status) leases;
-    size_t bytes; /* about how long they are */
+    size_t bytes; /* approximate size */
 };
 
 /* `lease` 0: list all leases. */
 struct tn__kv_listing *tn__kv_listing_begin(struct tn__kv *kv, int64_t lease);
 
-/* Look at up to `looks_max` items. Returns true if there are more: then no part can be taken. */
+/* Collect up to `looks_max` items. Returns true if more remain: then no part is available yet. */
 bool tn__kv_listing_gather(struct tn__kv_listing *listing, uint32_t looks_max);
 
-/* Take up to `items_max` items of up to `bytes_max` bytes, and at least one if there is any.
- * False: these were the last, and the next part is the first one again. */
+/*
+ * Get the next part: up to `items_max` items and `bytes_max` bytes, but at least one item if any is
+ * left. False: this was the last part, and the next call starts again with the first.
+ */
 bool tn__kv_listing_next(struct tn__kv_listing *listing, uint32_t items_max, size_t bytes_max,
                          struct tn__arena *arena, struct tn__kv_listed *part);
 
@@ -38,12 +42,12 @@ struct tn__kv_listed_lease {
     int64_t id;
     int64_t ttl;
     uint64_t renewal;
-    uint64_t order; /* its due time or its id */
+    uint64_t order; /* sort key: its expiry time or its id */
 };
 
 struct tn__kv_listing *tn__kv_listing_begin_copy(struct tn__kv *kv);
 
-/* In place of tn__kv_listing_next(). NULL: all were given, and the next one is the first again. */
+/* Replaces tn__kv_listing_next(). NULL: the end, and the next call starts again with the first. */
 const struct tn__kv_listed_lease *tn__kv_listing_next_lease(struct tn__kv_listing *listing);
 
 #endif

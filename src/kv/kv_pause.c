@@ -49,7 +49,7 @@ static void list_detached(struct tn__kv_store *store)
     }
 }
 
-/* Hide the revision that is not whole, or show it again. */
+/* Hide the incomplete revision from readers, or restore it. */
 static void exchange_totals(struct tn__kv_store *store)
 {
     struct tn__kv_totals other = store->command.other;
@@ -99,7 +99,7 @@ void tn__kv_step(struct tn__kv_store *store, uint64_t looks)
 
 /* ---- The keys of a lease --------------------------------------------------------------------- */
 
-/* A key that the next revision has changed is in `detached` if it had the lease before. */
+/* Skip keys that the incomplete revision has changed: `detached` has those that had the lease. */
 static void find_kept(struct tn__kv_lease_walk *walk)
 {
     const struct tn__kv_key *key;

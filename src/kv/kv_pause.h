@@ -1,29 +1,32 @@
-/* Long commands: the thread that executes one releases the store's lock between its steps.
+/*
+ * Long commands: the executing thread releases the store's lock between steps, so that readers are
+ * not blocked.
  *
  *   IDLE --tn__kv_begin_command()--> RUNS --tn__kv_end_command()--> IDLE
  *                                    |  ^
  *                     tn__kv_pause() v  | tn__kv_resume()
  *                                   PAUSES
  *
- * A command may pause when it has made a part of the next revision. Other threads then find the
- * store as it was at the last whole revision:
+ * A command may pause with the next revision half applied. Other threads then see the store as of
+ * the last complete revision:
  *
- *   ranges, compares    read at store->revision, so they pass over the versions of the next one.
- *   watchers, hashes    read the journal. The pause sets its end back, and the resumption forward.
- *   copies              take the same revision and the same end. A checkpoint begins between two
- *                       commands, because the same thread begins it.
- *   status, quota       read the totals, which are set back in the same way. Counters are not.
- *   keys of a lease     are found by tn__kv_lease_walk. The pause lists in `detached` the versions
- *                       with a lease that were replaced. A lease is removed with the last step.
- *   the sweep           does nothing, and tn__kv_expired() names no lease.
+ *   ranges, compares    read at store->revision, so they skip the versions of the next one.
+ *   watchers, hashes    read the journal. Pausing rolls its end back, and resuming restores it.
+ *   copies              use the same revision and journal end. A checkpoint starts between two
+ *                       commands, because the same thread starts it.
+ *   status, quota       read the totals, which are rolled back in the same way. Counters are not.
+ *   keys of a lease     are found by tn__kv_lease_walk. Pausing records in `detached` the replaced
+ *                       versions that had a lease. A lease is removed in the last step.
+ *   garbage collection  (the sweep) does nothing, and tn__kv_expired() returns no lease.
  *
- * Linearizable reads wait for the end, because the command's slot is not executed before. A command
- * that ends several leases makes a revision for each, and each is seen when it is whole.
+ * Linearizable reads wait for the command's end, because its slot is not executed before. A command
+ * that revokes several leases creates a revision for each, and each is visible once it is complete.
  *
  * Invariants:
  *  inv.K7  During a pause no thread changes keys, versions or the journal, or removes a lease. So
- *          the command's walks and pointers stay valid, and it may read keys without the lock.
- *  inv.K8  A command does not pause between the removal of a lease and the end of its revision. */
+ *          the command's iterators and pointers stay valid, and it may read keys without the lock.
+ *  inv.K8  A command does not pause between the removal of a lease and the end of its revision.
+ */
 #ifndef TN_KV_KV_PAUSE_H
 #define TN_KV_KV_PAUSE_H
 
@@ -33,33 +36,33 @@
 #include "kv/kv.h"
 #include "kv/kv_store.h"
 
-/* Looks between two pauses: some tens of microseconds. */
+/* Units of work between two pauses: some tens of microseconds. */
 #define TN_KV_STEP_LOOKS 256U
 
-/* The host's bound on one step, or else the usual one for this work. */
+/* The host's limit on the work of one step, or `usual` if it sets none. */
 static inline uint32_t tn__kv_step_looks(const struct tn__kv_host *host, uint32_t usual)
 {
     return host->step_looks_max != 0 ? host->step_looks_max : usual;
 }
 
-/* Take the lock for a further step of long work. */
+/* Take the lock for the next step of long work: by host->lock_in_turn, or else by host->lock. */
 void tn__kv_lock_in_turn(const struct tn__kv_host *host);
 
-/* Report a step of the command to the host. Without the lock. */
+/* Report the command's progress to the host. Call it without the lock. */
 void tn__kv_report_step(const struct tn__kv_host *host);
 
-/* These take and release the lock. Returns the store. */
+/* The first takes the lock and returns the store. The second releases the lock. */
 struct tn__kv_store *tn__kv_begin_command(struct tn__kv *kv);
 void tn__kv_end_command(struct tn__kv_store *store);
 
-/* Release the lock. False: the caller is a reader, which keeps it and does not resume. */
+/* Release the lock. False: the caller is a reader, which keeps the lock and must not resume. */
 bool tn__kv_pause(struct tn__kv_store *store);
 void tn__kv_resume(struct tn__kv_store *store);
 
-/* Count work. A command that has done a step's work pauses and resumes. */
+/* Count `looks` units of work. After a full step's work, a command pauses and resumes. */
 void tn__kv_step(struct tn__kv_store *store, uint64_t looks);
 
-/* The keys that a lease has at the last whole revision, in their order. */
+/* Iterates in key order over the keys that a lease has at the last complete revision. */
 struct tn__kv_lease_walk {
     int64_t lease;
     int64_t revision;

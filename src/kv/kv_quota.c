@@ -5,14 +5,16 @@
 
 #define MEMORY_PER_BYTE 3U
 
-/* A limit that leaves nothing by the estimate still gives the store this part of it. */
+/* Even if the estimate leaves no memory, the store gets 1/LEAST_PART of the limit. */
 #define LEAST_PART 16U
 
-/* What the deletion of a key adds: a version, and its place in the journal. */
+/* Memory that deleting a key adds: a tombstone and its journal entry. */
 #define DELETION_BYTES 80U
 
-/* Memory is short when less than an eighth is left, or less than this. The rest is for requests
- * under way, for writes until the alarm is raised, and for reading the log at the next start. */
+/*
+ * Memory is short when less than an eighth is free, or less than this minimum. The reserve is for
+ * requests in flight, for writes until the alarm is raised, and for log replay at the next start.
+ */
 #define SPARE_BYTES_MIN (128ULL << 20)
 #define SPARE_PART 8U
 
@@ -33,7 +35,8 @@ void tn__kv_quota_measured(struct tn__kv_quota *quota, const struct tn__kv_statu
                            uint64_t used_bytes)
 {
     uint64_t spare = tn__larger(quota->limit_bytes / SPARE_PART, SPARE_BYTES_MIN);
-    uint64_t need = used_bytes + status->keys_count * DELETION_BYTES; /* the way back must fit */
+    /* Deleting all keys must fit. */
+    uint64_t need = used_bytes + status->keys_count * DELETION_BYTES;
     if (need + spare <= quota->limit_bytes) {
         quota->bound_bytes = TN_KV_NO_BOUND;
     } else if (quota->bound_bytes == TN_KV_NO_BOUND || need > quota->need_bytes + spare / 4) {

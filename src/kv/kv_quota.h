@@ -1,21 +1,23 @@
-/* How large a member lets the store become, by the memory that it may use.
+/*
+ * Limits the store's size by the memory that the member may use.
  *
- * Any store of the *safe size* fits. That size is a third of the memory that a member without
- * keys leaves: small keys take almost twice their size, a deletion adds a version to each, and a
- * checkpoint from another member is loaded beside the present state. The default quota is the safe
- * size, and at most 2 GiB.
+ * Any store up to the *safe size* fits. That is a third of the memory that an empty member leaves
+ * free: small keys take almost twice their size, deleting them adds a version to each, and a
+ * checkpoint from another member is loaded while the current state is still in memory. The default
+ * quota is the safe size, and at most 2 GiB.
  *
- * A store can pass the safe size: by a quota that the operator has set, by writes at members with
- * more memory, or in an earlier run. Then the member measures its memory:
+ * A store can exceed the safe size: through a quota that the operator has set, through writes at
+ * members with more memory, or in an earlier run. Then the member measures its memory use:
  *
  *   no bound --memory is short--> bound = the store's size then --memory is not short--> no bound
  *                                   '--shorter still: the same again, if that is lower
  *
- * The bound is a size of the store, because an allocator may keep memory that the store has freed.
- * It is never below the safe size.
+ * The bound limits the store's size and not memory use, because an allocator may keep memory that
+ * the store has freed. It is never below the safe size.
  *
- * No result of a command depends on any of this. A member without room proposes the alarm NOSPACE,
- * and the log orders it like each other command. */
+ * No command's result depends on any of this. A member that reaches its limit proposes the NOSPACE
+ * alarm, and the log orders that like any other command.
+ */
 #ifndef TN_KV_KV_QUOTA_H
 #define TN_KV_KV_QUOTA_H
 
@@ -27,18 +29,18 @@
 #define TN_KV_NO_BOUND UINT64_MAX
 
 struct tn__kv_quota {
-    uint64_t limit_bytes; /* of the memory */
+    uint64_t limit_bytes; /* the memory limit */
     uint64_t safe_bytes;
-    uint64_t quota_bytes; /* the given one, or the default */
+    uint64_t quota_bytes; /* the configured quota, or the default */
     uint64_t bound_bytes; /* TN_KV_NO_BOUND: memory is not short */
     uint64_t need_bytes;  /* the memory that was needed when the bound was set */
 };
 
-/* `idle_bytes`: of the limit, what a member needs without keys. `given_bytes` 0: the default. */
+/* `idle_bytes`: the memory that an empty member needs. `given_bytes`: the quota; 0: the default. */
 struct tn__kv_quota tn__kv_quota_of(uint64_t limit_bytes, uint64_t idle_bytes,
                                     uint64_t given_bytes);
 
-/* The process uses so much of the limit now. */
+/* Update the bound from the process's current memory use. */
 void tn__kv_quota_measured(struct tn__kv_quota *quota, const struct tn__kv_status *status,
                            uint64_t used_bytes);
 

@@ -1,5 +1,7 @@
-/* See kv_reading.h. Each compare and each range is a scan. Until the compares are decided, the pin
- * keeps all revisions that could be read at the beginning. */
+/*
+ * See kv_reading.h. Each compare and each range is a scan. Until the compares are evaluated, the
+ * pin keeps all revisions that were readable at the start.
+ */
 #include "kv/kv_reading.h"
 
 #include <string.h>
@@ -13,24 +15,24 @@
 struct tn__kv_reading {
     struct tn__kv_store *store;
     struct tn__kv_pin pin;
-    struct tn__arena *arena; /* has the pieces, and the answers of transactions */
-    struct tn__arena own;    /* of a command: that arena, which also has this struct */
-    int64_t present;         /* the store's revision at the beginning, or behind the command */
-    int64_t lowest;          /* that a range reads */
+    struct tn__arena *arena; /* holds the pieces and the transaction responses */
+    struct tn__arena own;    /* for a command: that arena, which also holds this struct */
+    int64_t present;         /* the store's revision at the start, or after the command */
+    int64_t lowest;          /* the lowest revision that a range reads */
     bool is_corrupt;
     bool is_decided;
     struct tn__etcd_txn_request request;
     struct tn__etcd_request_op op;
     struct tn__etcd_response_op answer;
     struct tn__kv_piece first;
-    struct tn__kv_piece *at;  /* that is decided or read next */
-    struct tn__kv_scan *scan; /* of its compare or range; NULL: it has not begun */
-    uint64_t given_count;     /* of its changes */
+    struct tn__kv_piece *at;  /* the next piece to evaluate or read */
+    struct tn__kv_scan *scan; /* scan for its compare or range; NULL: not started */
+    uint64_t given_count;     /* its previous values that were returned so far */
 
-    /* While the compares of `at` are decided. */
-    size_t held_count;                      /* of them */
-    struct tn__etcd_range_request compared; /* the keys of the next one */
-    bool has_key;                           /* one of those was found */
+    /* Valid while the compares of `at` are evaluated. */
+    size_t held_count;                      /* compares that were true so far */
+    struct tn__etcd_range_request compared; /* the key range of the next compare */
+    bool has_key;                           /* that range has at least one key */
 };
 
 static void end_piece_scan(struct tn__kv_reading *reading)
@@ -41,7 +43,7 @@ static void end_piece_scan(struct tn__kv_reading *reading)
     reading->scan = NULL;
 }
 
-/* ---- Deciding -------------------------------------------------------------------------------- */
+/* ---- Evaluating compares --------------------------------------------------------------------- */
 
 /* The operations of the branch become the next pieces. */
 static void take_branch(struct tn__kv_reading *reading, bool succeeded)
@@ -74,7 +76,7 @@ static void take_branch(struct tn__kv_reading *reading, bool succeeded)
     reading->at = outer->next;
 }
 
-/* A compare of a range holds if it holds for each key in it. False: it does not hold. */
+/* Run one step of a compare, which must be true for each key in its range. False: it has failed. */
 static bool go_on_comparing(struct tn__kv_reading *reading, const struct tn__etcd_compare *compare,
                             uint32_t looks_max, struct tn__arena *arena)
 {
@@ -146,7 +148,7 @@ static void give_range(struct tn__kv_reading *reading, uint32_t looks_max, size_
     piece->answer->response_range = part;
 }
 
-/* What a change of the piece has replaced; NULL: there was no such key. */
+/* The previous version for the piece's change number `at`; NULL: the key did not exist. */
 static const struct tn__kv_version *replaced_by(const struct tn__kv_reading *reading, uint64_t at)
 {
     const struct tn__kv_version *before =
@@ -280,14 +282,14 @@ void tn__kv_reading_end(struct tn__kv_reading *reading)
 
 /* ---- Commands -------------------------------------------------------------------------------- */
 
-/* How far a command had come before an operation. */
+/* The state of a command's execution before one of its operations. */
 struct command_progress {
     int64_t revision;
     uint64_t place;
     const struct tn__kv_changed *changed;
 };
 
-/* The piece at `at` was executed with this response. Go behind it and its inner pieces. */
+/* Record the response of the executed piece at `at`, and advance past it and its nested pieces. */
 static void take_executed(struct tn__kv_reading *reading, struct command_progress *progress,
                           const struct tn__etcd_response_op *done)
 {
@@ -332,7 +334,7 @@ static struct tn__etcd_request_op copy_request(struct tn__arena *arena,
     void *request = tn__kv_take(arena, type->bytes);
     uint8_t *bytes = memcpy(tn__kv_take(arena, message.count + 1), message.at, message.count);
     bool is_read = tn__protobuf_read(type, bytes, message.count, arena, request);
-    tn_assert(is_read); /* as before the execution */
+    tn_assert(is_read); /* it was decoded once before, for the execution */
     switch (executed->command) {
     case TN_KV_PUT:
         return (struct tn__etcd_request_op){TN_ETCD_OP_PUT, .request_put = request};
@@ -345,8 +347,10 @@ static struct tn__etcd_request_op copy_request(struct tn__arena *arena,
     }
 }
 
-/* No sweep frees what the command could read, until a later command compacts it. So the pin may
- * come last, and the pieces are made without the lock. */
+/*
+ * What the command could read is not freed until a later command compacts it. So the pieces are
+ * built without the lock, and the pin is taken last.
+ */
 struct tn__kv_reading *tn__kv_reading_of(struct tn__kv *kv, const struct tn__kv_executed *executed)
 {
     struct tn__arena arena;

@@ -1,18 +1,21 @@
-/* An answer that is read from the store in steps: that of a transaction that only reads, or the
- * long one of a command. All functions need the store's lock, which is released between two steps.
+/*
+ * A response that is read from the store in bounded steps: that of a read-only transaction, or the
+ * long response of an executed command. All functions need the store's lock, which the caller
+ * releases between steps.
  *
- *     tn__kv_reading_begin() --> DECIDES: the compares, also of inner transactions
+ *     tn__kv_reading_begin() --> DECIDES: evaluate the compares, also of nested transactions
  *                                   v
  *     a command was executed --> READS: one piece after the other --> tn__kv_reading_end()
- *                                 ^--' behind the last one
+ *                                 ^--' starts again after the last piece
  *
- * The answer consists of *pieces*, in the order of its bytes: the transaction, then each operation
- * of the branch that is taken. The operations of an inner transaction follow it at once. A step
- * gives a *stretch* of them. All errors are found before the first piece is given.
+ * The response consists of *pieces*, in wire order: the transaction, then each operation of the
+ * chosen branch. A nested transaction is followed directly by its operations. A step returns a
+ * *stretch* of consecutive pieces. All errors are found before the first piece is returned.
  *
- * The reading of a command (struct tn__kv_long_result) holds no pair. A put or a deletion finds
- * what it has replaced in the journal, and a range sees the changes of the operations before it. A
- * pin keeps all that, also when the store is compacted or replaced. */
+ * For a command (struct tn__kv_long_result), no key-value pair is copied. A put or a delete finds
+ * the previous values in the journal, and a range sees the changes of the operations before it. A
+ * pin keeps that data, even if the store is compacted or replaced.
+ */
 #ifndef TN_KV_KV_READING_H
 #define TN_KV_KV_READING_H
 
@@ -20,40 +23,46 @@
 
 struct tn__kv_changed;
 
-/* A transaction or an operation. */
+/* One transaction or operation in the response. */
 struct tn__kv_piece {
     struct tn__kv_piece *next;  /* NULL: it is the last one */
-    struct tn__kv_piece *outer; /* the transaction that has it; NULL: it is the first one */
-    uint32_t depth;             /* how many transactions are around it */
+    struct tn__kv_piece *outer; /* the enclosing transaction; NULL: the top level */
+    uint32_t depth;             /* nesting depth */
     const struct tn__etcd_request_op *op;
-    /* An operation has the part of the last step here. Only its first part has a header. */
+    /* For an operation, the part that the last step has read. Only its first part has a header. */
     struct tn__etcd_response_op *answer;
-    size_t bytes; /* for the caller; 0 at first */
+    size_t bytes; /* free for the caller's use; initially 0 */
 
-    /* The reading's own. */
-    int64_t revision;                     /* of the store behind the operation */
-    const struct tn__kv_changed *changed; /* by the operations before it */
-    uint64_t place;                       /* of its first change in the journal */
+    /* Private to kv_reading.c. */
+    int64_t revision;                     /* the store's revision after the operation */
+    const struct tn__kv_changed *changed; /* key ranges that earlier operations have changed */
+    uint64_t place;                       /* journal position of its first change */
     uint64_t changes_count;
 };
 
-/* If it begins with the first piece and `is_end`, then that piece's answer is the whole one. */
+/*
+ * The result of one step. If it starts at the first piece and `is_end`, it is the whole response.
+ */
 struct tn__kv_stretch {
-    struct tn__kv_piece *first; /* NULL: the step has only looked at compares */
+    struct tn__kv_piece *first; /* NULL: the step has only evaluated compares */
     struct tn__kv_piece *last;
-    size_t bytes; /* about how long it is */
-    bool is_open; /* `last` is a range or a deletion, which goes on in the next stretch */
-    bool is_end;  /* the next step begins anew with the first piece */
+    size_t bytes; /* approximate size */
+    bool is_open; /* `last` is a range or delete that continues in the next step */
+    bool is_end;  /* the response is complete; a further step starts again */
 };
 
-/* tn__kv_check() has accepted the request, and tn__kv_only_reads() holds. The request and the arena
- * must stay until tn__kv_reading_end(). */
+/*
+ * Preconditions: tn__kv_check() has accepted the request, and tn__kv_only_reads() is true. The
+ * request and the arena must stay valid until tn__kv_reading_end().
+ */
 struct tn__kv_reading *tn__kv_reading_begin(struct tn__kv *kv,
                                             const struct tn__etcd_txn_request *request,
                                             struct tn__arena *arena);
 
-/* One step, with the bounds of tn__kv_scan_next(). The parts are in `arena`, and point
- * into the store. No step may follow an error: CORRUPT, COMPACTED, FUTURE_REVISION. */
+/*
+ * Run one step, with the limits of tn__kv_scan_next(). The results are in `arena`, and point into
+ * the store. Errors, after which no step may follow: CORRUPT, COMPACTED, FUTURE_REVISION.
+ */
 enum tn__etcd_error tn__kv_reading_next(struct tn__kv_reading *reading, uint32_t looks_max,
                                         size_t bytes_max, struct tn__arena *arena,
                                         struct tn__kv_stretch *stretch);

@@ -1,4 +1,4 @@
-/* States that members have loaded from database files of their own: see kv_snapshot.h. */
+/* Compares the states that members have loaded from their own database files: see kv_snapshot.h. */
 #include "kv/kv_snapshot_internal.h"
 
 #include <tenure/error.h>
@@ -32,7 +32,7 @@ static uint64_t hash_live_keys(const struct tn__kv_store *store)
     return hash;
 }
 
-/* The journal's hash covers each record of the file, also those that a compaction had left. */
+/* The journal's hash covers each record of the file, including leftovers of a compaction. */
 struct tn__kv_snapshot_hashes tn__kv_snapshot_hashes(const struct tn__kv *kv)
 {
     const struct tn__kv_store *store = kv->store;
@@ -58,7 +58,7 @@ void tn__kv_snapshot_set_secret(struct tn__kv *kv, const uint8_t secret[TN_KV_SE
     struct tn__kv_auth *auth = &kv->store->auth;
     if (auth->state.enabled) {
         memcpy((uint8_t *)auth->state.secret.at, secret, TN_KV_SECRET_BYTES); /* in auth->bytes */
-        int error = tn__kv_auth_load(auth, auth->bytes);                      /* for their hash */
+        int error = tn__kv_auth_load(auth, auth->bytes); /* to update their hash */
         tn_assert(error == TN_OK);
     }
 }

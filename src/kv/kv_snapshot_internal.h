@@ -5,21 +5,21 @@
 #include "kv/kv_internal.h"
 #include "kv/kv_snapshot.h"
 
-/* Of revisions, versions and the changes of users. The rest is room for later ones. */
+/* Limit for revisions, versions and the auth revision in a file. It leaves headroom for growth. */
 #define TN_KV_SNAPSHOT_NUMBER_MAX (INT64_MAX - (INT64_C(1) << 59))
 
 /* ---- kv_snapshot_read.c ---------------------------------------------------------------------- */
 
-/* State that a record of the bucket is wrong. Returns TN_ERROR_DAMAGED. */
+/* Write the error message for an invalid record in the bucket. Returns TN_ERROR_DAMAGED. */
 int tn__kv_snapshot_refuse(const struct tn__bolt_reader *file, const char *bucket,
                            const char *what);
 
-/* Read the message of a record. Errors: TN_ERROR_DAMAGED, TN_ERROR_VERSION. */
+/* Decode a record's protobuf message. Errors: TN_ERROR_DAMAGED, TN_ERROR_VERSION. */
 int tn__kv_snapshot_message(const struct tn__bolt_reader *file, const char *bucket,
                             const struct tn__etcd_type *type, struct tn__span bytes,
                             struct tn__arena *arena, void *message);
 
-/* Fill a new state with all but users and roles. Errors: as tn__kv_snapshot_load(). */
+/* Load everything but users and roles into a new store. Errors: as tn__kv_snapshot_load(). */
 int tn__kv_snapshot_fill(const struct tn__kv_host *host, struct tn__kv_store *store,
                          const struct tn__bolt_reader *file, struct tn__kv_snapshot_found *found);
 

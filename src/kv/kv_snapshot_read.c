@@ -1,7 +1,10 @@
-/* A state from etcd's database file: see kv_snapshot.h.
+/*
+ * Loads a store from etcd's database file: see kv_snapshot.h.
  *
- * The records of the bucket "key" are in the order of revisions, so they become the journal. etcd
- * may not have finished its last compaction. The store's own sweep does that, record by record. */
+ * The records of the bucket "key" are in revision order, so they become the journal. etcd may not
+ * have finished its last compaction. The store's own garbage collection does that, record by
+ * record.
+ */
 #include "kv/kv_snapshot_internal.h"
 
 #include <tenure/error.h>
@@ -55,7 +58,7 @@ static int fill_meta(void *context, struct tn__span key, struct tn__span value)
     struct tn__bucket_revision at;
     if (tn__span_compare(key, tn__span_of(TN_BUCKET_COMPACTION_BEGUN)) != 0 &&
         tn__span_compare(key, tn__span_of(TN_BUCKET_COMPACTION_FINISHED)) != 0) {
-        return TN_OK; /* it is about etcd's log */
+        return TN_OK; /* other keys concern etcd's Raft log */
     }
     if (!tn__bucket_revision_read(value, &at) || !is_counted(at.revision, 0)) {
         return tn__kv_snapshot_refuse(filling->file, TN_BUCKET_META, "a wrong compacted revision");
@@ -82,7 +85,7 @@ static int fill_key(void *context, struct tn__span key, struct tn__span value)
         return tn__kv_snapshot_refuse(filling->file, TN_BUCKET_KEYS, "a wrong revision");
     }
     if (value.count == 0 && at.revision <= store->compacted) {
-        return TN_OK; /* of `etcdutl snapshot restore --bump-revision`: it is no key */
+        return TN_OK; /* a placeholder of `etcdutl snapshot restore --bump-revision` */
     }
     int error = tn__kv_snapshot_message(filling->file, TN_BUCKET_KEYS, &tn__etcd_pair_type, value,
                                         &filling->arena, &pair);
@@ -132,7 +135,7 @@ static int fill_lease(void *context, struct tn__span key, struct tn__span value)
     return TN_OK;
 }
 
-/* The hashes cover the leases of the versions. */
+/* Recompute the journal's hashes, which cover the lease id of each version. */
 static void hash_journal_anew(struct tn__kv_store *store)
 {
     struct tn__kv_journal former = store->journal;
@@ -144,7 +147,7 @@ static void hash_journal_anew(struct tn__kv_store *store)
     tn__kv_journal_clear(&former);
 }
 
-/* inv.K3: a key that names a missing lease gets none. Returns how many there were. */
+/* Detach keys from leases that do not exist (inv.K3). Returns the number of such keys. */
 static uint64_t detach_orphans(struct tn__kv_store *store)
 {
     uint64_t count = 0;
@@ -196,7 +199,7 @@ static int fill_own(void *context, struct tn__span key, struct tn__span value)
 {
     struct filling *filling = context;
     if (tn__span_compare(key, tn__span_of(TN_KV_BUCKET_CEILING)) != 0) {
-        return TN_OK; /* a later version adds only what may be stale, and so may be missing */
+        return TN_OK; /* keys of newer versions are optional, so they can be ignored */
     }
     if (value.count != 8) {
         return tn__kv_snapshot_refuse(filling->file, TN_KV_BUCKET, "a wrong ceiling");

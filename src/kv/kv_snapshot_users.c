@@ -1,8 +1,10 @@
-/* Users and roles from etcd's database file: see kv_snapshot.h.
+/*
+ * Loads users and roles from etcd's database file: see kv_snapshot.h.
  *
- * The buckets are in the order of names, as inv.K5 needs them. The lists within a record are sorted
- * here. What etcd may have and the store must not is left out, where that changes no rights: a role
- * of a user that does not exist, and a second permission for the same keys. */
+ * The buckets are in name order, as inv.K5 requires. The lists within a record are sorted here. Two
+ * things that etcd allows and the store does not are normalized, without changing any permission: a
+ * user's role that does not exist is dropped, and permissions for the same keys are merged.
+ */
 #include "kv/kv_snapshot_internal.h"
 
 #include <tenure/error.h>
@@ -30,7 +32,9 @@ static int refuse_size(const struct gathering *gathering)
     return TN_ERROR_TOO_LARGE;
 }
 
-/* Read a message from a copy of its record. It begins with its name, which is the key. */
+/*
+ * Decode a user or role from a copy of its record. Its first field, the name, must equal the key.
+ */
 static int gather_message(struct gathering *gathering, const char *bucket,
                           const struct tn__etcd_type *type, struct tn__span key,
                           struct tn__span value, void *message)
@@ -50,7 +54,7 @@ static int gather_message(struct gathering *gathering, const char *bucket,
                : error;
 }
 
-/* Append an item to a list. Returns the first one. */
+/* Append an item to a list. Returns the start of the list. */
 static void *gather_item(struct gathering *gathering, struct tn__buffer *list, const void *item,
                          size_t item_bytes)
 {
@@ -88,7 +92,7 @@ static void *sorted_by(struct tn__arena *arena, void *items, size_t count, size_
 
 /* ---- The buckets ----------------------------------------------------------------------------- */
 
-/* The type that allows what both allow. One without a name allows nothing. */
+/* The union of two permission types. An unknown type allows nothing. */
 static uint32_t joined_type(uint32_t a, uint32_t b)
 {
     bool both_allow = a <= TN_ETCD_PERMISSION_READWRITE && b <= TN_ETCD_PERMISSION_READWRITE;
@@ -128,7 +132,7 @@ static int gather_role(void *context, struct tn__span key, struct tn__span value
     return TN_OK;
 }
 
-/* After all roles. */
+/* Precondition: all roles are loaded. */
 static int gather_user(void *context, struct tn__span key, struct tn__span value)
 {
     struct gathering *gathering = context;

@@ -1,11 +1,13 @@
-/* The state at one revision as etcd's database file: see kv_snapshot.h.
+/*
+ * Writes the state at one revision as etcd's database file: see kv_snapshot.h.
  *
  *     SORTS --> COUNTS: all buckets, for the layout --> WRITES: all buckets again --> ENDS
  *
- * As a copy (kv_checkpoint.c), a snapshot takes users and alarms when it begins, lists the leases,
- * and pins the rest. The file has all records in the order of revisions. The journal has that
- * order, but the keys that are older than the journal must be sorted first. That takes a pointer
- * for each of them. */
+ * Like a checkpoint (kv_checkpoint.c), a snapshot copies users and alarms at its start, lists the
+ * leases, and pins the rest. The file has all records in revision order. The journal has that
+ * order, but the keys that are older than the journal must be sorted first. That takes one pointer
+ * each.
+ */
 #include "kv/kv_snapshot.h"
 
 #include <tenure/error.h>
@@ -18,11 +20,11 @@
 #include "kv/kv_pause.h"
 #include "kv/kv_range.h"
 
-/* Of one step. */
+/* Limits of one step. */
 #define SNAPSHOT_STEP_RECORDS 512U
 #define SNAPSHOT_STEP_BYTES ((size_t)32 << 10)
 
-/* A long record is given out in pieces, as clients of gRPC limit a message. */
+/* A long record is returned in pieces, because gRPC clients limit the message size. */
 #define SNAPSHOT_PIECE_BYTES_MAX ((size_t)256 << 10)
 
 enum snapshot_state { SNAPSHOT_SORTS, SNAPSHOT_COUNTS, SNAPSHOT_WRITES, SNAPSHOT_ENDS };
@@ -34,10 +36,10 @@ struct snapshot_alarm {
     uint8_t bytes[SNAPSHOT_ALARM_BYTES_MAX]; /* its message, which is the key of its record */
 };
 
-/* Where a pass is. */
+/* The position within a pass. */
 struct snapshot_pass {
     uint32_t bucket;
-    uint64_t done;                   /* changes of the journal, in the bucket of keys */
+    uint64_t done;                   /* journal changes written so far to the key bucket */
     struct tn__kv_walk old;          /* the next of the old keys */
     struct tn__bucket_revision last; /* of the last record */
 };
@@ -48,7 +50,7 @@ struct tn__kv_snapshot {
     struct tn__kv_snapshot_options options;
     struct tn__kv_pin pin;
     int64_t compacted;
-    uint64_t changes_first; /* places in the journal */
+    uint64_t changes_first; /* journal positions */
     uint64_t changes_end;
     struct tn__kv_auth auth;
     struct tn__kv_listing *leases; /* NULL: the file has only users */
@@ -56,13 +58,13 @@ struct tn__kv_snapshot {
     struct snapshot_alarm alarms[TN_KV_ALARMS_MAX]; /* sorted */
 
     enum snapshot_state state;
-    struct tn__buffer next_key;          /* SORTS: the next key to look at */
+    struct tn__buffer next_key;          /* SORTS: the next key to visit */
     struct tn__kv_version *next_version; /* of that key; NULL: its last one */
     struct tn__kv_tree old;              /* the versions from before the journal, by revision */
     struct snapshot_pass pass;
     struct tn__bolt_layout layout; /* from WRITES on */
     struct tn__bolt_writer writer;
-    size_t given; /* bytes of writer.out */
+    size_t given; /* bytes of writer.out that were returned */
 };
 
 /* ---- The beginning --------------------------------------------------------------------------- */
@@ -127,7 +129,7 @@ struct tn__kv_snapshot *tn__kv_snapshot_begin(struct tn__kv *kv,
     return snapshot;
 }
 
-/* Returns false at the end of the keys. */
+/* One step of sorting the versions that are older than the journal. False: all are sorted. */
 static bool sort_old_keys(struct tn__kv_snapshot *snapshot)
 {
     struct tn__buffer *next = &snapshot->next_key;
@@ -283,7 +285,9 @@ static bool save_leases(struct tn__kv_snapshot *snapshot)
     return true;
 }
 
-/* The revision is that of the last record, or the compacted one after tn__kv_raise(). */
+/*
+ * A reader derives the revision from the last record, or from the compacted one if that is higher.
+ */
 static bool save_meta(struct tn__kv_snapshot *snapshot)
 {
     uint8_t bytes[TN_BUCKET_REVISION_BYTES_MAX];
@@ -307,7 +311,7 @@ static bool save_own(struct tn__kv_snapshot *snapshot)
 
 /* ---- The passes ------------------------------------------------------------------------------ */
 
-/* Returns false behind the last bucket. etcd expects those without a function, too. */
+/* Write one step. False: all buckets are done. etcd also expects the empty ones (NULL here). */
 static bool save_some(struct tn__kv_snapshot *snapshot)
 {
     static const struct {
