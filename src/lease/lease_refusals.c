@@ -1,4 +1,4 @@
-/* What refusals show about the owner of a name; the header has the rule. */
+/* Derives a lease's owner from rejections: see lease_refusals.h. */
 #include "lease/lease_refusals.h"
 
 #include "lease/quorum.h"

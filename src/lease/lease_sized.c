@@ -14,7 +14,7 @@ int tn_lease_options_complete_sized(const struct tn_size *sizes, struct tn_lease
     return error;
 }
 
-/* The program's struct had no place for the defaults of later options, so fill them in again. */
+/* The program's struct cannot hold the defaults of newer options, so fill them in again. */
 static const struct tn_lease_options *lease_options_of(struct tn__sized sized)
 {
     if (sized.own != sized.given) {

@@ -1,4 +1,4 @@
-/* The machine's side of lease_times.h. */
+/* Implements lease_times.h in the lease protocol's state machine. */
 #include "lease/lease_times.h"
 
 #include "base/assert.h"
@@ -6,7 +6,10 @@
 #include "base/random.h"
 #include "lease/lease_machine.h"
 
-/* Q1: D_A or D_Q for another lease time. `own` is that of the node's options. */
+/*
+ * The acceptor's hold time (D_A) or restart wait (D_Q) for a proposer with another lease time (Q1).
+ * `own` is the configured value, whose safety margin is kept.
+ */
 static tn_time outlasting(const struct tn_lease *lease, const struct tn__lease_table *table,
                           tn_time own, tn_time proposer_ns)
 {

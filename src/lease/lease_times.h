@@ -1,31 +1,35 @@
-/* Lease times that change while the cluster runs, one member at a time.
+/*
+ * Changing the lease time while the cluster runs, one member at a time.
  *
- * A node *asks* for the lease time of its options, and may *use* another one. Rule Q5 in
- * replica/replica_times.c chooses the time that a node uses. Safety does not depend on that choice.
- * Q1 to Q4 keep leases apart, whatever times the members use:
+ * A node's options request a lease time, but the node may *use* another one. Rule Q5 in
+ * replica/replica_times.c chooses it. Safety does not depend on that choice: Q1 to Q4 prevent
+ * overlapping leases, whatever times the members use.
  *
- * Q1  Prepare and Accept name the time that the proposer counts on. The acceptor holds the lease by
- *     T2 for that time, and adds the margin of its own options.
- * Q2  Its restart wait rises first, durably, and falls last (restart_wait.h).
- * Q3  A report (J5) names the reporter's restart wait, and J6 waits for the longest one.
- * Q4  The deadlines of a node's attempts never fall, so no owner loses time that it was told. A
- *     node takes over no lock (H4) that lasts longer than its own lease time.
+ * Q1  Prepare and Accept carry the lease time that the proposer relies on. The acceptor holds the
+ *     lease for that time according to T2, plus the margin of its own options.
+ * Q2  The acceptor's restart wait is raised first, durably, and lowered last (restart_wait.h).
+ * Q3  A report (J5) carries the reporter's restart wait, and J6 waits for the longest one.
+ * Q4  The deadlines of a node's attempts never decrease, so no owner loses time that it was
+ *     granted. A node takes over no lock (H4) that lasts longer than its own lease time.
  *
- * A machine names times only after tn__lease_name_times(). Without that, and towards a program
- * that names none, all durations must be equal. The greeting and the digest in Prepare check it. */
+ * Messages carry lease times only after tn__lease_name_times(). Without that, and with a peer that
+ * sends none, all durations must be equal. The handshake and the digest in Prepare check that.
+ */
 #ifndef TN_LEASE_LEASE_TIMES_H
 #define TN_LEASE_LEASE_TIMES_H
 
 #include <tenure/lease.h>
 
-/* Follow Q1 and Q3 from now on. Before the first step. */
+/* Send lease times in messages from now on (Q1, Q3). Call it before the first step. */
 void tn__lease_name_times(struct tn_lease *lease);
 
-/* Use this lease time in the table `index` from now on. The waits between renewals and retries
- * change in proportion. Precondition: the machine names times, and has a node file. */
+/*
+ * Use this lease time in the table `index` from now on. Renewal and retry intervals scale in
+ * proportion. Precondition: tn__lease_name_times() was called, and there is a node file.
+ */
 void tn__lease_use_time(struct tn_lease *lease, uint32_t index, tn_time proposer_ns, tn_time now);
 
-/* The options of a table as the node has asked for them, and as it uses them. */
+/* A table's options as configured, and as currently in use. */
 const struct tn_lease_table_options *tn__lease_asked(const struct tn_lease *lease, uint32_t table);
 const struct tn_lease_table_options *tn__lease_used(const struct tn_lease *lease, uint32_t table);
 

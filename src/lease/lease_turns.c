@@ -1,4 +1,4 @@
-/* Members that wait for one name take turns; the header has the rule. */
+/* Round-robin among the members that wait for a lease: see lease_turns.h. */
 #include "lease/lease_turns.h"
 
 #include "lease/quorum.h"
@@ -22,7 +22,7 @@ static struct tn_message *send_hint(struct tn__lease_turn *turn, uint32_t table,
     return tn__lease_send(turn, table, slot, kind, to, ballot);
 }
 
-/* A hint for which the step has no room is left out. The next attempt has the same effect. */
+/* The hint is dropped if the step's output is full. The next attempt has the same effect. */
 static void announce_to(struct tn__lease_turn *turn, uint32_t table,
                         const struct tn__lease_contender *contender, tn_member_set to)
 {
@@ -68,8 +68,10 @@ void tn__lease_turns_withdraw(struct tn__lease_turn *turn, uint32_t table,
     }
 }
 
-/* The member that has got its turn from this node has released the name. This node need not stand
- * back any more, unless a third member is next. */
+/*
+ * The member to which this node has handed the lease has released it. This node need not hold back
+ * its attempts any longer, unless a third member is next.
+ */
 static void end_stand_back(const struct tn__lease_turn *turn, const struct tn_message *release,
                            struct tn__lease_contender *contender)
 {
@@ -112,8 +114,10 @@ void tn__lease_turns_note(struct tn__lease_turn *turn, const struct tn_message *
     }
 }
 
-/* The place of the most preferred voter that waits, and among equal ones of the first after this
- * node; the place of this node if there is none. */
+/*
+ * The index of the waiting voter with the best priority. A tie goes to the first one after this
+ * node. Returns this node's own index if none waits.
+ */
 static uint32_t next_in_turn(const struct tn_lease *lease,
                              const struct tn__lease_contender *contender, uint8_t priority)
 {

@@ -1,4 +1,5 @@
-/* Members that wait for one name take turns (H5 in docs/lease.md).
+/*
+ * Fairness: members that wait for the same lease get it in round-robin order (H5 in docs/lease.md).
  *
  * A Prepare shows that its sender wants the name, and with which priority. Each contender keeps
  * these senders, whether it owns the name or not, so the next owner knows them too:
@@ -8,17 +9,19 @@
  *                      <------------------
  *           Accept or Release of m, or a Release that names m as the successor
  *
- * An owner whose client is done hands the name over (H1) to the next member that waits, in the
- * cyclic order of places.
+ * An owner whose client is done hands the lease over (H1) to the next waiting member, in the cyclic
+ * order of member indexes.
  *
- * A waiter's next attempt may be a lease time away. So it sends *hints*: a Prepare when it begins
- * to wait, the same to each member that begins to contend later, and a Release when it gives up.
- * Their ballot has the attempt number 0, which is below that of every attempt.
+ * A waiter's next attempt may be a lease time away. So it sends *hints*: a Prepare when it starts
+ * to wait, the same to each member that starts to contend later, and a Release when it gives up.
+ * Their ballot has the attempt number 0, which is below that of every real attempt.
  *
  * Invariants
- *   1  a hint changes no acceptor and no attempt. A release that knows no hints answers it as any
- *      Prepare or Release with a low ballot, which outbids no attempt and clears no lease
- *   2  safety does not depend on the set of waiting members: a wrong entry costs one stand-back */
+ *   1. A hint changes no acceptor and no attempt. An older version without hints handles it like
+ *      any Prepare or Release with a low ballot, which preempts no attempt and clears no lease.
+ *   2. Safety does not depend on the set of waiting members: a wrong entry costs one needless
+ *      delay.
+ */
 #ifndef TN_LEASE_LEASE_TURNS_H
 #define TN_LEASE_LEASE_TURNS_H
 
@@ -31,12 +34,14 @@ bool tn__lease_turns_is_hint(const struct tn_message *message);
 void tn__lease_turns_note(struct tn__lease_turn *turn, const struct tn_message *message,
                           uint32_t slot);
 
-/* If the contender waits in turn, inform the other members of that. */
+/* If the contender waits for its turn, send a hint to the other members. */
 void tn__lease_turns_announce(struct tn__lease_turn *turn, uint32_t table,
                               const struct tn__lease_contender *contender);
 
-/* Does the contender wait in turn, and has this node just promised another member's attempt? A
- * Prepare would outbid that attempt, and its votes could block the name for a lease time. */
+/*
+ * Does the contender wait for its turn, and has this node just promised another member's attempt? A
+ * Prepare would preempt that attempt, whose votes could then block the lease for a lease time.
+ */
 bool tn__lease_turns_is_second(const struct tn__lease_turn *turn, uint32_t table,
                                const struct tn__lease_contender *contender);
 
@@ -44,8 +49,10 @@ bool tn__lease_turns_is_second(const struct tn__lease_turn *turn, uint32_t table
 void tn__lease_turns_withdraw(struct tn__lease_turn *turn, uint32_t table,
                               const struct tn__lease_contender *contender);
 
-/* If the contender owns the name and another member with `priority` or a better one waits, hand the
- * name over to it, as tn__lease_give_up() does. Returns true then. */
+/*
+ * If the contender owns the lease and another member with `priority` or a better one waits, hand
+ * the lease over to it, as tn__lease_give_up() does. Returns true in that case.
+ */
 bool tn__lease_turns_pass(struct tn__lease_turn *turn, uint32_t table,
                           struct tn__lease_contender *contender, uint8_t priority,
                           tn_time not_before);

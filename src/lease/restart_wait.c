@@ -46,7 +46,7 @@ bool tn__restart_wait_fall(struct tn__restart_wait *wait, tn_time now)
         return false;
     }
     wait->named = wait->least;
-    wait->durable = tn__smaller(wait->durable, wait->least); /* the record may land at any time */
+    wait->durable = tn__smaller(wait->durable, wait->least); /* the write may persist at any time */
     return true;
 }
 

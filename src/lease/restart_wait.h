@@ -1,19 +1,22 @@
-/* The restart wait of one lease table, as the node file has it (A4, T3): a rule object.
+/*
+ * The restart wait of one lease table: how long an acceptor must not vote after a restart, so that
+ * the leases that it has forgotten expire (A4, T3). It is stored in the node file.
  *
  * Members may use different lease times for a while (lease_times.h). So an acceptor does not rely
- * on its own: each Accept names the time that its proposer counts on.
+ * on its own: each Accept carries the time that its proposer relies on.
  *
- *   a longer lease is asked --> NAMED: records say the longer wait --> DURABLE: it may be accepted
- *   the last such lease is over --> records say the node's own wait again
+ *   a longer lease is requested --> NAMED: new records have the longer wait --> DURABLE: accept it
+ *   the last such lease has expired --> new records have the node's own wait again
  *
- * Q2  An acceptor accepts a lease only if each record that a restart may find has a restart wait
- *     that outlasts the lease. The wait in the records falls only when all such leases are over.
+ * Q2  An acceptor accepts a lease only if every record that a restart may find has a restart wait
+ *     that outlasts the lease. The recorded wait is lowered only when all such leases have expired.
  *
- * Invariants (tn__restart_wait_check; tests/explore/lease_times_test.c searches inv.Q2):
+ * Invariants (tn__restart_wait_check; tests/explore/lease_times_test.c model-checks inv.Q2):
  *   1. least <= named, and durable <= named.
- *   inv.Q2  While an owner counts on a vote, no restart of that acceptor ends its wait.
+ *   inv.Q2  While an owner relies on a vote, the restart wait of that acceptor does not end.
  *
- * Relies on: records are written in the order of their numbers. */
+ * Relies on: records are written in the order of their numbers.
+ */
 #ifndef TN_LEASE_RESTART_WAIT_H
 #define TN_LEASE_RESTART_WAIT_H
 
@@ -22,30 +25,32 @@
 #include <tenure/types.h>
 
 struct tn__restart_wait {
-    tn_time least;   /* what this node's own lease times need */
-    tn_time named;   /* what each record says from now on; no accepted lease lasts longer */
-    tn_time durable; /* each record that a restart may find says at least this */
-    tn_time until;   /* `named` does not fall before */
-    uint64_t write;  /* the first record that says `named`, and may succeed; 0: there is none */
+    tn_time least;   /* the wait that this node's own lease times need */
+    tn_time named;   /* the wait in new records; no accepted lease lasts longer */
+    tn_time durable; /* every record that a restart may find has at least this wait */
+    tn_time until;   /* `named` is not lowered before this time */
+    uint64_t write;  /* the first record with `named` that has not failed; 0: none */
 };
 
-/* A start. `former`: what the node file says. The node does not vote before wait->until. */
+/* Initialize at startup. `former`: the wait in the node file. No votes before wait->until. */
 void tn__restart_wait_init(struct tn__restart_wait *wait, tn_time former, tn_time least,
                            tn_time now);
 
-/* This node's own need has changed. */
+/* Set the wait that this node's own lease times need. */
 void tn__restart_wait_need(struct tn__restart_wait *wait, tn_time least, tn_time now);
 
-/* Q2: may a lease be accepted that needs this wait? If not, and wait->write is 0, make a record. */
+/*
+ * May a lease that needs this wait be accepted (Q2)? If not and wait->write is 0, write a record.
+ */
 bool tn__restart_wait_covers(struct tn__restart_wait *wait, tn_time needed, tn_time now);
 
-/* When the wait can fall; TN_TIME_NEVER: it is the least. */
+/* When the wait can be lowered; TN_TIME_NEVER: it is already at its minimum. */
 tn_time tn__restart_wait_falls_at(const struct tn__restart_wait *wait);
 
-/* Let it fall, if that time has come. True: make a record. */
+/* Lower the wait if that is due. True: the caller must write a record. */
 bool tn__restart_wait_fall(struct tn__restart_wait *wait, tn_time now);
 
-/* The record with this number is made. Returns what it says. */
+/* Call when building the record with this number. Returns the wait to store in it. */
 tn_time tn__restart_wait_record(struct tn__restart_wait *wait, uint64_t write);
 
 void tn__restart_wait_written(struct tn__restart_wait *wait, uint64_t write);
