@@ -28,7 +28,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* What a key adds to the name, with the terminator: "/limit4294967295--8000000000000000". */
+/* Buffer size for a key's suffix, the longest being "/limit4294967295--8000000000000000". */
 #define TN_DURABLE_SUFFIX_BYTES 40U
 
 #define TN_DURABLE_LIMIT_MAX UINT32_MAX
@@ -66,13 +66,17 @@ size_t tn__durable_suffix(char suffix[TN_DURABLE_SUFFIX_BYTES], struct tn__durab
  * slash. 0: there is none. */
 size_t tn__durable_name_bytes(const char *key, size_t key_bytes);
 
-/* What a key with this lease is in the queue of the name that is its first `name_bytes` bytes.
- * The key of NAME/PART is foreign to NAME, and so is a key that does not name its own lease. */
+/*
+ * Classify a key with this lease, for the lock that its first `name_bytes` bytes name. The key of
+ * NAME/PART is foreign to NAME, and so is a key that does not contain its own lease id.
+ */
 struct tn__durable_mode tn__durable_parse(const char *key, size_t key_bytes, size_t name_bytes,
                                           int64_t lease);
 
-/* Decide for the client at `position`. For a writer, the key just before it is enough of the
- * queue. */
+/*
+ * Decide whether the client at `position` holds the lock. For a writer, `queue` need only have the
+ * key just before it.
+ */
 struct tn__durable_decision tn__durable_decide(const struct tn__durable_mode *queue,
                                                size_t position);
 
