@@ -1,8 +1,11 @@
-/* Memory for a window that the options did not name (G7).
+/*
+ * Grows a log machine for a larger window (slots in flight) than its options gave (G7).
  *
- * A machine gets its rings once, for the window of its options. If the log records a larger one,
- * the machine stays safe: it proposes and accepts no slot beyond its rings. But it can't finish
- * Phase 1 while another member reports such a slot. So its caller moves it to larger memory. */
+ * A log machine's ring buffers are allocated once, for the window of its options. If the log
+ * records a larger window, the machine stays safe: it proposes and accepts no slot beyond its
+ * buffers. But it cannot finish Phase 1 while another member reports such a slot. So its caller
+ * moves it to larger memory.
+ */
 #ifndef TN_LOG_LOG_ENLARGE_H
 #define TN_LOG_LOG_ENLARGE_H
 

@@ -1,5 +1,4 @@
-/* See log_outrun.h. A vote leaves only when its slot is durable (V2), so it proves a working
- * disk. */
+/* See log_outrun.h. A vote is sent only once its slot is durable (V2), so it proves a good disk. */
 #include "log/log_outrun.h"
 
 #include "base/assert.h"

@@ -1,12 +1,15 @@
-/* Which members have stored what the leader's own disk has not (replica/stall.h). */
+/* Finds the members whose disks are ahead of the leader's own (replica/stall.h). */
 #ifndef TN_LOG_LOG_OUTRUN_H
 #define TN_LOG_LOG_OUTRUN_H
 
 #include <tenure/log.h>
 
-/* The voter to lead in this leader's place: of those among `connected` that have voted for slots
- * beyond its own vote and owe it no answer, the one with the most slots. 0: they are no majority,
- * so none of them could commit anything; or this member does not lead. */
+/*
+ * Choose a successor for a leader whose disk stalls. Candidates are the `connected` voters that
+ * have acknowledged more slots than the leader itself, and have no overdue reply. Returns the one
+ * with the most slots. 0: they are not a majority, so none could commit; or this member is not the
+ * leader.
+ */
 tn_node_id tn__log_outrunner(const struct tn_log *log, tn_member_set connected);
 
 #endif

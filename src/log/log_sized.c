@@ -14,7 +14,7 @@ int tn_log_options_complete_sized(const struct tn_size *sizes, struct tn_log_opt
     return error;
 }
 
-/* The program's struct had no place for the defaults of later options, so fill them in again. */
+/* The program's struct cannot hold the defaults of newer options, so fill them in again. */
 static const struct tn_log_options *log_options_of(struct tn__sized sized)
 {
     if (sized.own != sized.given) {
