@@ -1,15 +1,18 @@
-/* Calls back: which process answers at an address? See "Calls back" in peers.h.
+/*
+ * Verifies a joining node's address by connecting back to it. See "Calls back" in peers.h.
  *
  *   this member                                  the process at the address
  *   HELLO, with TN_HELLO_NEWCOMER as receiver -->
  *                                             <-- HELLO of a newcomer: its name and its disk id
  *                                             <-- or a REFUSAL, if it is a member
  *
- * The connection ends after the answer. It proves nothing, because a newcomer with a key or with a
- * checked certificate gets no such call. It has TLS if the newcomer's own connection has.
+ * The connection ends after the reply. It does not authenticate: a joining node with the cluster
+ * key or a verified certificate gets no such call. It uses TLS if the node's own connection does.
  *
- * inv. 1: an address has one entry and at most one connection, and is dialled at most once a tick.
- * inv. 2: an answer is kept for KEPT_TICKS at most. */
+ * Invariants:
+ *   1. An address has one entry and at most one connection, and is dialled at most once a tick.
+ *   2. A reply is cached for at most KEPT_TICKS.
+ */
 #define _GNU_SOURCE
 #include "net/peers_internal.h"
 
@@ -18,7 +21,7 @@
 
 #include "base/assert.h"
 
-/* 10 s: a newcomer asks again within TN_PEERS_BACK_OFF_MS_MAX. */
+/* 10 s: a joining node retries within TN_PEERS_BACK_OFF_MS_MAX. */
 #define KEPT_TICKS 20U
 
 /* ---- One call -------------------------------------------------------------------------------- */

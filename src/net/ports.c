@@ -24,7 +24,7 @@ static void remove_file(const struct tn__port *port)
     }
 }
 
-/* Has a process left the file of its socket behind? Then nothing listens there. */
+/* Is this a stale unix socket file, on which nothing listens? */
 static bool is_left_behind(const struct sockaddr_un *address)
 {
     struct stat status;
@@ -97,7 +97,7 @@ void tn__port_leave(struct tn__ports *ports, const struct tn__port *port, int fi
     int duplicate = kept != NULL ? fcntl(file, F_DUPFD_CLOEXEC, 0) : -1;
     if (duplicate < 0) {
         free(kept);
-        remove_file(port); /* first: later it could be the file of the next process */
+        remove_file(port); /* before the close: later it may be the next process's file */
         return;
     }
     *kept = (struct tn__kept_port){.next = ports->first, .port = *port, .file = duplicate};

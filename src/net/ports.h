@@ -1,16 +1,18 @@
-/* Sockets that listen: binding them, and keeping them open while no listener has them.
+/*
+ * Listening sockets: binds them, and keeps them open between one listener and the next.
  *
- * A node that opens closes its listeners and makes new ones: after each round of asking for
- * admission, and on another loop when it serves. tenured also tries the whole opening again. In
- * between, struct tn__ports keeps the sockets, so a connection waits in the kernel and is not
- * refused.
+ * While a node starts, it closes its listeners and creates new ones: after each round of join
+ * requests, and on another event loop when it begins to serve. tenured also retries the whole
+ * startup. In between, struct tn__ports keeps the sockets open, so that a connection waits in the
+ * kernel's backlog and is not refused.
  *
  *     bound ---> a listener's ---> closed
  *                  |      ^          ^
  *                  v      |          |
  *                  kept in tn__ports -+
  *
- * One thread uses a struct tn__ports: the one that opens the node. */
+ * One thread uses a struct tn__ports: the one that opens the node.
+ */
 #ifndef TN_NET_PORTS_H
 #define TN_NET_PORTS_H
 
@@ -18,11 +20,11 @@
 #include <stdint.h>
 #include <sys/socket.h>
 
-/* What a socket is bound for. Two with port 0 may have the same address. */
+/* Identifies a listening socket. Two sockets with port 0 may have the same address. */
 struct tn__port {
-    struct sockaddr_storage address; /* the bytes behind the address are zero */
+    struct sockaddr_storage address; /* unused bytes are zero */
     bool is_ipv6_only;
-    uintptr_t service; /* equal for the listeners that follow each other */
+    uintptr_t service; /* tag that a listener shares with its successors */
 };
 
 /* Zeroed, it is empty. */
@@ -30,8 +32,10 @@ struct tn__ports {
     struct tn__kept_port *first;
 };
 
-/* The socket that `ports` keeps for this port, or else a new one that is bound. The file of a unix
- * socket that a former process has left is replaced. `ports` may be NULL. Negative: -errno. */
+/*
+ * Return the socket that `ports` keeps for this port, or else bind a new one. A stale unix socket
+ * file of an earlier process is replaced. `ports` may be NULL. Negative: -errno.
+ */
 int tn__port_open(struct tn__ports *ports, const struct tn__port *port);
 
 /* The caller is about to close `file`. Keep a duplicate. If `ports` is NULL or that fails, remove

@@ -1,4 +1,4 @@
-/* Contexts: the files of one side, read and replaced. See tls.h. */
+/* TLS contexts: loading and reloading one side's certificate, key, CA and CRL files. See tls.h. */
 #define _GNU_SOURCE
 #include "net/tls_internal.h"
 
@@ -44,7 +44,7 @@ static int refuse_file(const char *what, const char *file, const char *reason, c
     return TN_ERROR_TLS;
 }
 
-/* Check a file before OpenSSL opens it, which would wait for the other end of a FIFO. */
+/* Check the file's type first, because OpenSSL would block on opening a FIFO. */
 static int check_file(const char *what, const char *file, char *why, size_t why_size)
 {
     struct stat status;
@@ -64,7 +64,7 @@ static int64_t seconds_until(const ASN1_TIME *end)
     return (int64_t)days * 86400 + seconds;
 }
 
-/* Add the lists from here to the end of the file. False: one of them is damaged. */
+/* Add the CRLs from the current offset to the end of the file. False: one is damaged. */
 static bool read_lists(STACK_OF(X509_CRL) * lists, BIO *input, bool is_der)
 {
     X509_CRL *list;
@@ -185,7 +185,7 @@ static int context_load(struct tn__tls_context *context, const struct tn__tls_fi
     if (SSL_CTX_check_private_key(ssl) != 1) {
         return refuse_file("key", files->key_file, NULL, why, why_size);
     }
-    /* Access of the file's group is a choice: it is how services share a key. */
+    /* Group access is not reported: it is how services share a key. */
     struct stat key;
     context->key_is_open = stat(files->key_file, &key) == 0 && (key.st_mode & S_IRWXO) != 0;
     /* Lets a client choose, of several certificates, one that this side accepts. */
@@ -195,7 +195,7 @@ static int context_load(struct tn__tls_context *context, const struct tn__tls_fi
     return files->crl_file != NULL ? load_lists(context, files->crl_file, why, why_size) : 0;
 }
 
-/* The protocol for a client that offers some. A proxy offers both, and gRPC needs HTTP/2. */
+/* The ALPN callback. It prefers HTTP/2, because a proxy offers both protocols and gRPC needs it. */
 static int on_protocols(SSL *ssl, const unsigned char **chosen, unsigned char *chosen_length,
                         const unsigned char *offered, unsigned int offered_length, void *context)
 {
@@ -261,7 +261,7 @@ void tn__tls_context_replace(struct tn__tls_context *context, struct tn__tls_con
     context->edition = former.edition + 1;
     context->serves_clients = former.serves_clients;
     *fresh = former;
-    tn__tls_context_close(fresh); /* each session has a reference to what it began with */
+    tn__tls_context_close(fresh); /* open sessions keep a reference to their SSL_CTX */
 }
 
 void tn__tls_context_serve_clients(struct tn__tls_context *context)

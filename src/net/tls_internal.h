@@ -18,15 +18,15 @@
 
 struct tn__tls_context {
     SSL_CTX *ssl;
-    STACK_OF(X509_CRL) * lists; /* of revoked certificates; NULL: none */
-    uint32_t edition;           /* how often the files were replaced */
+    STACK_OF(X509_CRL) * lists; /* certificate revocation lists; NULL: none */
+    uint32_t edition;           /* generation: how often the files were reloaded */
     bool key_is_open;           /* every user of this machine has access to the key's file */
     bool serves_clients;        /* the other side is a client, not a member */
 };
 
 struct tn__tls {
     const struct tn__tls_context *context;
-    uint32_t edition; /* of the context, whose revocation list was asked last */
+    uint32_t edition; /* the context's generation at the last revocation check */
     SSL *ssl;
     BIO *input;    /* from the wire; owned by ssl */
     BIO *output;   /* to the wire; owned by ssl */
@@ -34,13 +34,13 @@ struct tn__tls {
     bool failed_by_date;
 };
 
-/* The first cause in OpenSSL's queue, as words. */
+/* Write the first error in OpenSSL's error queue as text. */
 void tn__tls_cause(char *text, size_t text_size);
 
-/* OpenSSL's callback that judges the chain which the other side of a session shows. */
+/* OpenSSL's callback that verifies the peer's certificate chain. */
 int tn__tls_verify(X509_STORE_CTX *chain, void *unused);
 
-/* All that a certificate names, as tn__tls_names() writes it. */
+/* Write all names in a certificate, in the format of tn__tls_names(). */
 void tn__tls_names_of(const X509 *certificate, char *text, size_t text_size);
 
 #endif

@@ -12,11 +12,13 @@
 #include "base/text.h"
 #include "net/tls_trust.h"
 
-/* The longest name of a certificate's owner: a DNS name. */
+/* The longest subject name: that of a DNS name. */
 #define NAME_BYTES_MAX 255
 
-/* A name in a certificate, as UTF-8. One with a zero byte in it is no name: "ops", a zero and more
- * would pass for "ops". So is one that callers would have to cut. */
+/*
+ * Copy a certificate's name as UTF-8. A name with a zero byte is ignored, because "ops\0more" would
+ * pass for "ops". So is a name that callers would have to truncate.
+ */
 static void take_name(const ASN1_STRING *name, char *text, size_t text_size)
 {
     unsigned char *bytes = NULL;
@@ -30,7 +32,8 @@ static void take_name(const ASN1_STRING *name, char *text, size_t text_size)
 static void first_dns_name(const X509 *certificate, char *text, size_t text_size)
 {
     GENERAL_NAMES *list = X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
-    for (int i = 0; i < sk_GENERAL_NAME_num(list) && text[0] == '\0'; i++) { /* -1 of no list */
+    /* num() of NULL is -1. */
+    for (int i = 0; i < sk_GENERAL_NAME_num(list) && text[0] == '\0'; i++) {
         const GENERAL_NAME *name = sk_GENERAL_NAME_value(list, i);
         if (name->type == GEN_DNS) {
             take_name(name->d.dNSName, text, text_size);
@@ -94,7 +97,7 @@ bool tn__tls_made_out_to(const struct tn__tls *tls, const char *host, const char
     return fits;
 }
 
-/* One alternative name as words; kinds that say nothing of a host are left out. */
+/* Append one subject alternative name. Only DNS names and IP addresses are written. */
 static bool add_alternative(struct tn__text *text, const GENERAL_NAME *name, const char *before)
 {
     if (name->type == GEN_DNS) {
@@ -122,7 +125,7 @@ void tn__tls_names_of(const X509 *certificate, char *text, size_t text_size)
     tn__text_add(&names, "%s", subject[0] != '\0' ? subject : "no common name");
     GENERAL_NAMES *list = X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
     const char *before = " (";
-    for (int i = 0; i < sk_GENERAL_NAME_num(list) && !names.cut; i++) { /* -1 of no list */
+    for (int i = 0; i < sk_GENERAL_NAME_num(list) && !names.cut; i++) { /* num() of NULL is -1 */
         if (add_alternative(&names, sk_GENERAL_NAME_value(list, i), before)) {
             before = ", ";
         }
@@ -131,7 +134,7 @@ void tn__tls_names_of(const X509 *certificate, char *text, size_t text_size)
         tn__text_add(&names, ")");
     }
     for (char *c = text; *c != '\0'; c++) {
-        if (*c < ' ' || *c > '~') { /* a stranger has chosen them, and they are logged */
+        if (*c < ' ' || *c > '~') { /* untrusted input that goes into the log */
             *c = '?';
         }
     }

@@ -1,5 +1,7 @@
-/* A certificate that a node makes for itself. It serves to encrypt, and proves nothing to a side
- * that was not given a copy. See tn__tls_sign_own() in tls.h. */
+/*
+ * Self-signed certificates. They allow encryption, but authenticate the node only to a peer that
+ * has a copy. See tn__tls_sign_own() in tls.h.
+ */
 #define _GNU_SOURCE
 #include "net/tls_internal.h"
 
@@ -20,7 +22,7 @@
 
 #define SERIAL_BITS 127
 
-/* The certificate is valid from so long ago, for a client whose clock is behind. */
+/* The certificate is backdated by this much, for a client whose clock is behind. */
 #define EARLY_S 3600L
 
 static bool add_extension(X509 *certificate, int kind, const char *value)
@@ -51,7 +53,7 @@ static bool add_hosts(X509 *certificate, const char *addresses)
     return !names.cut && add_extension(certificate, NID_subject_alt_name, bytes);
 }
 
-/* It has no common name, so it names no user if a client shows it. */
+/* The certificate has no common name, so it identifies no user if a client presents it. */
 static bool sign(X509 *certificate, EVP_PKEY *key, const char *addresses, uint32_t years)
 {
     X509_NAME *subject = X509_get_subject_name(certificate);
@@ -72,12 +74,14 @@ static bool sign(X509 *certificate, EVP_PKEY *key, const char *addresses, uint32
            add_hosts(certificate, addresses) && X509_sign(certificate, key, EVP_sha256()) > 0;
 }
 
-/* Write the key, or else the certificate. A file that a crash has cut is made anew at the next
- * start, so none is synced. */
+/*
+ * Write the key, or the certificate if `key` is NULL. There is no fsync, because the next start
+ * regenerates a file that a crash has truncated.
+ */
 static int write_file(const char *path, const EVP_PKEY *key, const X509 *certificate, char *why,
                       size_t why_size)
 {
-    (void)unlink(path); /* so that the mode is that of a new file; else open() reports the cause */
+    (void)unlink(path); /* so that the mode applies; if this fails, open() reports why */
     int file = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, key != NULL ? 0600 : 0644);
     BIO *output = file >= 0 ? BIO_new_fd(file, BIO_NOCLOSE) : NULL;
     bool is_written =

@@ -15,7 +15,7 @@
 
 /* ---- Hosts ----------------------------------------------------------------------------------- */
 
-/* An address in digits as the 16 bytes of IPv6. False: it is a name. */
+/* Parse an IP address into the 16 bytes of IPv6. False: `host` is a name. */
 static bool parse_address(const char *host, struct in6_addr *address)
 {
     *address = (struct in6_addr){.s6_addr = {[10] = 0xff, [11] = 0xff}};
@@ -51,7 +51,7 @@ static bool has_name(X509 *certificate, const char *host)
 {
     GENERAL_NAMES *list = X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
     bool found = false;
-    for (int i = 0; i < sk_GENERAL_NAME_num(list) && !found; i++) { /* -1 of no list */
+    for (int i = 0; i < sk_GENERAL_NAME_num(list) && !found; i++) { /* num() of NULL is -1 */
         const GENERAL_NAME *name = sk_GENERAL_NAME_value(list, i);
         found = name->type == GEN_DNS && matches(name->d.dNSName, host);
     }
@@ -66,7 +66,7 @@ bool tn__tls_is_for_host(X509 *certificate, const char *host)
     if (parse_address(host, &address)) {
         return has_address(certificate, &address);
     }
-    return host[0] != '.' && has_name(certificate, host); /* to OpenSSL a dot means "all below" */
+    return host[0] != '.' && has_name(certificate, host); /* OpenSSL: ".x" is any subdomain */
 }
 
 bool tn__tls_expect_host(SSL *session, const char *host)
@@ -80,14 +80,14 @@ bool tn__tls_expect_host(SSL *session, const char *host)
     return SSL_set1_host(session, host) == 1 && SSL_set_tlsext_host_name(session, server) == 1;
 }
 
-/* ---- Verdicts -------------------------------------------------------------------------------- */
+/* ---- Verification ---------------------------------------------------------------------------- */
 
 static SSL *session_of(const X509_STORE_CTX *chain)
 {
     return X509_STORE_CTX_get_ex_data(chain, SSL_get_ex_data_X509_STORE_CTX_idx());
 }
 
-/* Is the fault that OpenSSL has found none by the rules 2 and 3? */
+/* Do rules 2 and 3 of tls_trust.h allow what OpenSSL has rejected? */
 static bool is_pardoned(const X509_STORE_CTX *chain)
 {
     X509 *certificate = X509_STORE_CTX_get_current_cert(chain);
@@ -127,8 +127,10 @@ void tn__tls_trust(SSL_CTX *context)
 
 /* ---- Revocation ------------------------------------------------------------------------------ */
 
-/* The operator has chosen the lists, and a list can only refuse. So its signature is not checked,
- * and one that should have been renewed is still used: tn__tls_context_remark() reports that. */
+/*
+ * The operator has chosen the CRLs, and a CRL can only deny access. So its signature is not
+ * checked, and an expired one is still used: tn__tls_context_remark() warns of that.
+ */
 bool tn__tls_has_revoked(const STACK_OF(X509_CRL) * lists, const STACK_OF(X509) * certificates)
 {
     for (int i = 0; i < sk_X509_CRL_num(lists); i++) {
