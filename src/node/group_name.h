@@ -1,4 +1,4 @@
-/* What messages call a group. Operators do not know the numbers of the node's own groups. */
+/* A group's name in messages. Operators do not know the numbers of the built-in groups. */
 #ifndef TN_NODE_GROUP_NAME_H
 #define TN_NODE_GROUP_NAME_H
 

@@ -5,7 +5,7 @@
 
 #define YEARS_MAX 1000U
 
-/* What is given for one port. */
+/* The TLS options of one port. */
 struct given {
     const struct tn_node_tls *tls;
     uint32_t self_signed_years;
@@ -19,7 +19,7 @@ static bool copy_text(char *copy, size_t copy_size, const char *text)
     return (size_t)snprintf(copy, copy_size, "%s", text != NULL ? text : "") < copy_size;
 }
 
-/* The place where etcd keeps such a file. False: it is too long. */
+/* Build the path at which etcd keeps this self-signed file. False: it is too long. */
 static bool name_own_file(char *path, size_t path_size, const char *data_dir,
                           const struct given *given, const char *name)
 {

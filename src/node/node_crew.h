@@ -1,8 +1,10 @@
-/* A crew: threads that are started when they are needed, and joined together.
+/*
+ * A set of threads that are started on demand and joined together.
  *
  *   open --tn__crew_join()--> closed: no further thread starts
  *
- * The owner tells the threads to return before it joins them. */
+ * The owner must signal the threads to return before it joins them.
+ */
 #ifndef TN_NODE_NODE_CREW_H
 #define TN_NODE_NODE_CREW_H
 
@@ -19,10 +21,10 @@ struct tn__crew {
 
 void tn__crew_init(struct tn__crew *crew);
 
-/* Start one more thread [any]. Errors: TN_ERROR_NO_MEMORY, TN_ERROR_CLOSED. */
+/* Start one more thread [any thread]. Errors: TN_ERROR_NO_MEMORY, TN_ERROR_CLOSED. */
 int tn__crew_start(struct tn__crew *crew, void *(*run)(void *), void *argument);
 
-/* Close the crew, and wait until all its threads have returned [not one of them]. */
+/* Refuse new threads, and wait until all have returned. Do not call it from one of them. */
 void tn__crew_join(struct tn__crew *crew);
 
 #endif

@@ -59,8 +59,10 @@ void tn__node_event_if_slow(struct tn_node *node, enum tn__node_event_kind kind,
     }
 }
 
-/* The lease of a group shows a change when it happens. The group's log would show old changes as
- * new ones, whenever this member starts or catches up. */
+/*
+ * Leader changes are taken from the group's lease, which shows them as they happen. The group's log
+ * would replay old changes whenever this member starts or catches up.
+ */
 void tn__node_events_notice(struct tn_node *node, const struct tn_notice *notice)
 {
     if ((notice->kind != TN_NOTICE_OPENED && notice->kind != TN_NOTICE_LEARNED) ||

@@ -1,11 +1,13 @@
-/* What has happened at a node since its start, for people: the last events of each kind.
+/*
+ * A node's recent events for operators: the latest ones of each kind since its start.
  *
- * Each kind has a ring of its own, so a hundred checkpoints do not push out a change of the leader.
- * Slow writes come in bursts. One event stands for all of its kind within TN_NODE_EVENTS_BURST_NS.
+ * Each kind has its own ring buffer, so that a hundred checkpoints do not push out a leader change.
+ * Slow writes come in bursts, so all within TN_NODE_EVENTS_BURST_NS are merged into one event.
  *
- * Every client may read the events. So their texts have no keys, no users and no paths.
+ * Every client may read the events, so their texts contain no keys, users or paths.
  *
- * Any thread may add events. The mutex is never held while another one is taken. */
+ * Any thread may add events. No other mutex is taken while this one is held.
+ */
 #ifndef TN_NODE_NODE_EVENTS_H
 #define TN_NODE_NODE_EVENTS_H
 
@@ -31,21 +33,21 @@ enum tn__node_event_kind {
 };
 
 struct tn__node_event {
-    tn_time at;         /* of a burst: its first event */
-    tn_time longest_ns; /* of the slow writes of a burst; 0: it is another kind */
-    uint64_t count;     /* 0: the place is empty */
+    tn_time at;         /* for a burst, the time of its first event */
+    tn_time longest_ns; /* the slowest write of a burst; 0: another kind of event */
+    uint64_t count;     /* merged events; 0: the entry is empty */
     char text[TN_NODE_EVENT_TEXT_BYTES];
 };
 
 struct tn__node_event_ring {
-    uint32_t newest; /* its place */
+    uint32_t newest; /* index in `events` */
     struct tn__node_event events[TN_NODE_EVENTS_OF_KIND];
 };
 
 struct tn__node_events {
     pthread_mutex_t mutex; /* for `rings` */
     struct tn__node_event_ring rings[TN_NODE_EVENT_KINDS_END];
-    tn_node_id leaders[TN_GROUP_ID_MAX + 1]; /* [loop] by group, the last one; 0: none was seen */
+    tn_node_id leaders[TN_GROUP_ID_MAX + 1]; /* [loop] last leader of each group; 0: none seen */
 };
 
 /* Add an event. A long text is cut. */
@@ -58,11 +60,11 @@ __attribute__((format(printf, 4, 5))) void tn__node_log_event(struct tn_node *no
                                                               enum tn_level level,
                                                               const char *format, ...);
 
-/* A write has ended now. Add an event of one of the two slow kinds, if it took long. */
+/* Call when a write ends. If it was slow, this adds an event of `kind`. */
 void tn__node_event_if_slow(struct tn_node *node, enum tn__node_event_kind kind, tn_time begun_at,
                             tn_time now);
 
-/* Add an event if the notice shows that a group has another leader. Log the store's [loop]. */
+/* Add an event if the notice shows a leader change. For the store, also log it [loop]. */
 void tn__node_events_notice(struct tn_node *node, const struct tn_notice *notice);
 
 void tn__node_events_copy(struct tn_node *node, enum tn__node_event_kind kind,

@@ -4,7 +4,7 @@
 
 #include "base/text.h"
 
-/* The id of the machine that has covered the most. */
+/* The id of the state machine with the highest persisted slot. */
 static uint32_t furthest_machine(const struct tn__executor *executor)
 {
     uint32_t place = 0;
@@ -33,7 +33,7 @@ int tn__group_check_covered(const struct tn_group *group, char *why, size_t why_
     return TN_OK;
 }
 
-/* The executor gets the slot of the read from the replica. */
+/* The result is not needed: the replica passes the read's slot to the executor. */
 static void ignore_read(void *data, const struct tn_read_result *result)
 {
     (void)data;
@@ -69,8 +69,10 @@ void tn__group_report_covered(struct tn_group *group)
                      group->id, furthest_machine(executor),
                      (unsigned long long)executor->covered_most);
     }
-    /* Only level 1 evicts for bytes. A start counts covered results as 0 bytes, and evicts
-     * fewer. */
+    /*
+     * Only feature level 1 evicts once-only ids by the size of their results. After a restart,
+     * covered results count as 0 bytes, so that member evicts fewer ids than the others.
+     */
     if (!group->too_large_told && executor->state.once.was_too_large && has_covered(executor)) {
         group->too_large_told = true;
         tn__node_log(group->node, TN_LEVEL_ERROR,

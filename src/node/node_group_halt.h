@@ -5,8 +5,10 @@
 
 #include <tenure/group.h>
 
-/* Report once for each opening that the group has met something of a later version [the thread
- * that runs the group]. */
+/*
+ * Log, once per opening, that the group has halted at data of a newer version [the thread that runs
+ * the group].
+ */
 void tn__group_report_halt(struct tn_group *group);
 
 /* [any] */

@@ -5,11 +5,11 @@
 
 #include "node/node_groups.h"
 
-/* The group has the settings `kept`. Warn of each option in `wanted` that differs. */
+/* Apply the group's stored settings `kept`. Warn of each option in `wanted` that differs. */
 void tn__group_use_settings(struct tn_group *group, const struct tn__settings *wanted,
                             const struct tn__settings *kept);
 
-/* `differs` and `enlarge` of the replica's world. `context` is the node. */
+/* The replica's callbacks world.differs and world.enlarge. `context` is the node. */
 void tn__group_differs(void *context, uint32_t key, tn_node_id member,
                        const struct tn__settings *own, const struct tn__settings *other);
 struct tn_log *tn__group_enlarge(void *context, uint32_t key, size_t bytes);

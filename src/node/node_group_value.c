@@ -20,7 +20,7 @@ struct value_query {
     uint64_t slot;
     enum tn__slot_effect effect;
     bool has_halted;
-    struct tn_log_value value; /* with a reference; of the kind NONE: it is not read yet */
+    struct tn_log_value value; /* holds a reference; kind NONE: not read yet */
 };
 
 static void retain_value(const struct tn_log_value *value)

@@ -11,7 +11,7 @@
 
 struct search {
     struct tn__checkpoint_place place;
-    char found[TN_WHY_BYTES_MAX + 1]; /* a sentence about the file of a later version */
+    char found[TN_WHY_BYTES_MAX + 1]; /* message about the file of a newer version */
     bool is_later;
 };
 
@@ -20,7 +20,7 @@ static int read_part(void *context, void *bytes, size_t capacity, size_t *count)
     return tn_checkpoint_read(context, bytes, capacity, count);
 }
 
-/* Returns the error that has ended the reading. No machine of a program is asked. */
+/* Scan a checkpoint without calling application state machines. Returns the error that ended it. */
 static int read_parts(struct tn_checkpoint *from, uint32_t key)
 {
     struct tn__system_state state = {0};
@@ -81,7 +81,7 @@ static void search_directory(struct search *search)
     const struct tn__files *files = &search->place.files;
     enum tn__node_file_reading reading = tn__node_file_glance(files, search->place.directory);
     search->is_later = reading == TN_NODE_FILE_LATER;
-    if (search->is_later || reading == TN_NODE_FILE_OTHER) { /* an earlier log has another layout */
+    if (search->is_later || reading == TN_NODE_FILE_OTHER) { /* older logs have another layout */
         return;
     }
     search_log(search);

@@ -1,9 +1,11 @@
-/* The feature level in the runtime. The replica decides (replica/levels.h), and this file carries
- * it out:
+/*
+ * The feature level in the runtime. The replica decides (replica/levels.h), and this file applies
+ * the decisions:
  *
- *   decided --> the greeting refuses older programs at once; their connections end with the turn
+ *   decided --> the handshake refuses older programs at once; their connections end with the turn
  *           --> the writer of the node file --> tn__node_level_written()
- *   used    --> other threads read it by tn_node_feature_level() */
+ *   used    --> other threads read it by tn_node_feature_level()
+ */
 #define _GNU_SOURCE
 #include "node/node_level.h"
 

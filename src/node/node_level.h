@@ -6,7 +6,7 @@
 
 struct tn_node;
 
-/* The replica's world.levels. `context` is the node. */
+/* The replica's callback world.levels. `context` is the node. */
 void tn__node_level_change(void *context, const struct tn__levels *levels);
 
 /* The write of this level to the node file has ended. */

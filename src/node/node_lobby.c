@@ -10,10 +10,10 @@
 #include "os/clock.h"
 #include "os/entropy.h"
 
-/* How often the limits of time are looked at: of the wait, and of the client port. */
+/* How often the timeouts of the wait and of the client port are checked. */
 #define LOOK_MS 250U
 
-/* ---- Events of the peers that the owner may leave out ---------------------------------------- */
+/* ---- Default handlers for peer events -------------------------------------------------------- */
 
 static enum tn__frame_fault on_items(void *owner, uint32_t member, const uint8_t *bytes,
                                      const struct tn__frame_header *header)
@@ -70,7 +70,7 @@ static void on_log(void *owner, enum tn_level level, const char *text)
     (void)text;
 }
 
-/* A refused node tries again and again, so each reason is logged once. */
+/* A rejected node keeps retrying, so each reason is logged once. */
 static void on_stranger(void *owner, const char *client, const char *why)
 {
     struct tn__lobby *lobby = owner;
@@ -114,7 +114,7 @@ static void on_look(uv_timer_t *timer)
     }
 }
 
-/* The reason is made anew after each event, so clients get it as soon as a member has answered. */
+/* Rebuild the status text in each iteration, so that clients see a member's reply at once. */
 static void on_turn(uv_prepare_t *turn)
 {
     struct tn__lobby *lobby = turn->data;
@@ -127,12 +127,12 @@ static void on_turn(uv_prepare_t *turn)
     }
 }
 
-/* The client port is there as long as this wait. Errors: those of the listener. */
+/* Open the client port for the duration of this wait. Errors: those of the listener. */
 static int open_clients(struct tn__lobby *lobby, char *why, size_t why_size)
 {
     struct tn_node *node = lobby->node;
     node->waits_for = lobby->waits_for;
-    node->turn_begun = true; /* the node has no turns yet, and the API would begin one */
+    node->turn_begun = true; /* keeps the API from starting a turn of the unopened node */
     uv_prepare_init(&lobby->loop, &lobby->turn);
     lobby->turn.data = lobby;
     uv_prepare_start(&lobby->turn, on_turn);

@@ -1,19 +1,22 @@
-/* The lobby: where a node meets other nodes before it opens (node_join.c, a takeover from etcd).
+/*
+ * The startup listener (*lobby*): lets a node talk to other nodes before it opens, to join a
+ * cluster (node_join.c) or to take over from etcd.
  *
- * The node has its options and certificates, but no id and no data. A loop of the lobby's own runs
- * while the caller waits (node_loop.h). The peers (net/peers.h) carry frames, with the node's TLS
- * or key. The client port tells what the node waits for (api_waiting.c).
+ * The node has its options and certificates, but no id and no data. A separate event loop runs
+ * while the caller waits (node_loop.h). Peer connections (net/peers.h) use the node's TLS or
+ * cluster key. The client port reports what the node is waiting for (api_waiting.c).
  *
- *   open --> wait, wait ... --> close */
+ *   open --> wait, wait ... --> close
+ */
 #ifndef TN_NODE_NODE_LOBBY_H
 #define TN_NODE_NODE_LOBBY_H
 
 #include "node/node_internal.h"
 
-/* So many different refusals of other nodes are logged. */
+/* At most this many distinct rejections of other nodes are logged. */
 #define TN_LOBBY_REFUSALS_MAX 8U
 
-/* It is the first field of its owner, whose address all callbacks get. */
+/* Must be the first field of its owner's struct. All callbacks get that address. */
 struct tn__lobby {
     struct tn_node *node;
     uv_loop_t loop; /* uv_stop() ends a wait */
@@ -23,23 +26,23 @@ struct tn__lobby {
     struct tn__peers *peers; /* during a wait */
     struct tn_node_counters counters;
     uint64_t random;
-    uint64_t waited_ms;                       /* in all waits */
-    uint32_t refusals[TN_LOBBY_REFUSALS_MAX]; /* that were logged: CRC-32C of address and reason */
+    uint64_t waited_ms;                       /* total of all waits */
+    uint32_t refusals[TN_LOBBY_REFUSALS_MAX]; /* already logged: CRC-32C of address and reason */
     uint32_t refusals_count;
     char waits_for[700];
 };
 
 struct tn__lobby_wait {
-    /* Only on_hello is needed. Without on_agreed, each connection ends after its greeting. */
+    /* Only on_hello is required. Without on_agreed, each connection ends after its handshake. */
     struct tn__peers_events events;
     const struct tn__hello *hello;
     const struct tn__peers_member *members;
     uint32_t self;
-    const char *listens; /* NULL: no other node dials this one */
-    /* Called after all events of a turn, and at the end. It adds what the node waits for. */
+    const char *listens; /* peer address to listen on; NULL: do not listen */
+    /* Called after each loop iteration, and at the end. It writes what the node waits for. */
     void (*on_turn)(void *owner, struct tn__text *waits_for);
-    uint64_t ms_max;    /* the wait ends when all waits together have taken so long */
-    uint64_t linger_ms; /* for frames that have not left at the end */
+    uint64_t ms_max;    /* timeout for the total of all waits */
+    uint64_t linger_ms; /* time to flush unsent frames at the end */
 };
 
 /* `lobby` is zeroed. Errors: TN_ERROR_IO. */
@@ -53,8 +56,10 @@ int tn__lobby_wait(struct tn__lobby *lobby, const struct tn__lobby_wait *wait,
 /* Precondition: the owner has called uv_close() for its own handles. */
 void tn__lobby_close(struct tn__lobby *lobby);
 
-/* Make a node that serves only for a lobby, and has not looked at its data directory. Its `ports`
- * are as in tn__node_open(). Errors: as there. In node.c. */
+/*
+ * Create a node that is usable only for the startup listener, and has not opened its data
+ * directory. `ports` and the errors are as in tn__node_open(). In node.c.
+ */
 int tn__node_begin(struct tn_node **node, const struct tn_node_options *options,
                    tn__node_front_open *open_front, struct tn__ports *ports, char *why,
                    size_t why_size);

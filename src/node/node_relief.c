@@ -9,7 +9,7 @@
 #include "os/memory.h"
 #include "os/thread.h"
 
-/* Between two looks of the watcher. A run holds up other groups for at most twice as long. */
+/* The watchdog's poll interval. A run delays other groups for at most twice as long. */
 #define LOOK_NS (5 * TN_MILLISECOND)
 
 void tn__relief_sleep(sem_t *semaphore, tn_time wait_ns)
@@ -22,10 +22,12 @@ void tn__relief_sleep(sem_t *semaphore, tn_time wait_ns)
     (void)sem_clockwait(semaphore, CLOCK_MONOTONIC, &when);
 }
 
-/* ---- The leader ------------------------------------------------------------------------------ */
+/* ---- The executing thread -------------------------------------------------------------------- */
 
-/* The leader clears `asleep`, then reads `dozes`. The watcher sets `dozes`, then reads `asleep`. So
- * one of them sees the other's value. */
+/*
+ * The leader clears `asleep`, then reads `dozes`. The watchdog sets `dozes`, then reads `asleep`.
+ * So one of them sees the other's value.
+ */
 void tn__relief_wake(struct tn__relief *relief)
 {
     if (atomic_load(&relief->dozes) && atomic_exchange(&relief->dozes, false)) {
@@ -62,7 +64,7 @@ static void doze(struct tn__relief *relief)
     atomic_store(&relief->dozes, false);
 }
 
-/* True: this thread leads. False: the node stops. */
+/* The watchdog's loop. True: this thread has become the leader. False: the node stops. */
 static bool watch(struct tn__relief *relief)
 {
     uint64_t seen = 0;
@@ -85,7 +87,9 @@ static bool watch(struct tn__relief *relief)
 
 static void *run_spare(void *argument);
 
-/* Have another thread watch. Without a new thread, the next one that gives its group back does. */
+/*
+ * Request a new watchdog. If no thread can start, the next one to hand back its group takes over.
+ */
 static int open_vacancy(struct tn__relief *relief)
 {
     int error = TN_OK;
@@ -100,7 +104,7 @@ static int open_vacancy(struct tn__relief *relief)
 static void fill_vacancies(struct tn__relief *relief)
 {
     for (;;) {
-        while (sem_wait(&relief->vacancy) != 0) { /* a signal came */
+        while (sem_wait(&relief->vacancy) != 0) { /* interrupted by a signal */
         }
         if (!watch(relief)) {
             (void)sem_post(&relief->vacancy); /* the next spare thread ends, too */
@@ -138,7 +142,7 @@ static void *run_first_leader(void *argument)
     return NULL;
 }
 
-/* ---- Life ------------------------------------------------------------------------------------ */
+/* ---- Start and stop -------------------------------------------------------------------------- */
 
 int tn__relief_start(struct tn__relief *relief, const struct tn__relief_options *options)
 {

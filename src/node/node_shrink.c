@@ -7,11 +7,11 @@
 #include "node/node_groups.h"
 #include "os/memory.h"
 
-/* Memory is given back when the state has lost this part of its size, and at least so much. */
+/* Memory is released when the state has shrunk by 1/LOST_PART, and by at least LOST_BYTES_MIN. */
 #define LOST_PART 8U
 #define LOST_BYTES_MIN (4U << 20)
 
-/* How often. The pause begins with a second and doubles, so the last time is after 15 s. */
+/* Number of releases. The interval starts at a second and doubles, so the last is after 15 s. */
 #define TIMES 5U
 
 #define EAGER_NS (TN_SECOND / 2)

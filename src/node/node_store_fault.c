@@ -6,20 +6,20 @@
 #include "node/node_groups.h"
 #include "os/clock.h"
 
-/* A member that lacks a slot asks for it many times a second. */
+/* Rate limit for logging failed reads: a lagging member requests a slot many times a second. */
 #define FAILED_READ_TOLD_NS (60 * TN_SECOND)
 
 #define HOW_TO_REPLACE                                                                             \
     "Replace this member: while a majority of undamaged members runs, stop it, move its data "     \
     "directory away, and start it with an empty one"
 
-/* Other members can take the place of this one. */
+/* Can this member be wiped and rebuilt from the others? */
 static bool is_replaceable(const struct tn_node *node)
 {
     return node->config.roster.version != 0 && !tn__replica_is_alone(node->replica);
 }
 
-/* V4: is a group open in which this member never votes again? */
+/* Has this member lost a promise in an open group, so that it never votes there again (V4)? */
 static bool has_lost_a_promise(const struct tn_node *node)
 {
     const struct tn__replica *replica = node->replica;
@@ -43,7 +43,7 @@ static bool has_lost_a_promise(const struct tn_node *node)
 void tn__store_look_for_lost_promise(struct tn__store *store)
 {
     const struct tn_node *node = store->groups->node;
-    /* The start has reported what a single node can do. */
+    /* For a single node, the advice was already logged at startup. */
     if (store->lost_promise_told || tn__replica_is_alone(node->replica) ||
         !has_lost_a_promise(node)) {
         return;
@@ -82,7 +82,7 @@ const char *tn__node_disk_fault(const struct tn_node *node)
 void tn__store_read_failed(struct tn__store *store, uint32_t key, uint64_t slot, int error)
 {
     if (error != TN_ERROR_DAMAGED && error != TN_ERROR_IO) {
-        return; /* the slot was given up meanwhile, or memory is short: the disk is not at fault */
+        return; /* the slot was compacted meanwhile, or memory is short: not a disk fault */
     }
     struct tn_node *node = store->groups->node;
     tn_time now = tn__clock_now();
@@ -153,15 +153,19 @@ static void report_hang(struct tn__store *store, uint32_t key, enum tn__stall_ve
     }
 }
 
-/* The replica gives each verdict once. So one that a pause explains is kept for a later look. A
- * hand-over is reported at once, because other disks were seen to be faster. */
+/*
+ * The replica reports each stall verdict only once. So one that a process pause may explain is kept
+ * for a later check. A leadership transfer is logged at once, because other disks were seen to be
+ * faster.
+ */
 void tn__store_stalled(void *context, uint32_t key, enum tn__stall_verdict verdict,
                        tn_time waits_ns, tn_node_id successor)
 {
     struct tn_node *node = context;
     struct tn__store *store = &node->groups->store;
     tn_time now = node->replica->now;
-    tn__pause_note(&node->pause, node->turn_began_at, now); /* the self-check comes later */
+    /* The loop's own pause check runs later. */
+    tn__pause_note(&node->pause, node->turn_began_at, now);
     if (store->hangs || verdict == TN_STALL_HANDS_OVER ||
         now >= tn__pause_explains_until(&node->pause, now - waits_ns)) {
         report_hang(store, key, verdict, waits_ns, successor);

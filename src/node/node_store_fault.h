@@ -1,5 +1,7 @@
-/* What is wrong with the disk of a node that runs, for its operator: messages, and the reason that
- * health checks give. None of it ends the node, which still serves what it can. */
+/*
+ * Reports disk faults of a running node to the operator, in log messages and health checks. None of
+ * them stops the node, which keeps serving what it can.
+ */
 #ifndef TN_NODE_NODE_STORE_FAULT_H
 #define TN_NODE_NODE_STORE_FAULT_H
 
@@ -8,14 +10,16 @@
 struct tn_node;
 struct tn__store;
 
-/* Why no other member should be stopped or restarted now, in a sentence; NULL: the disk is in good
- * order [loop]. */
+/*
+ * Describes the disk fault because of which no other member should be stopped or restarted now;
+ * NULL: the disk is healthy [loop].
+ */
 const char *tn__node_disk_fault(const struct tn_node *node);
 
-/* Report once that the damage can't be repaired, if a promise may be lost (V4) [loop]. */
+/* If a Paxos promise may be lost (V4), log once that the damage cannot be repaired [loop]. */
 void tn__store_look_for_lost_promise(struct tn__store *store);
 
-/* A slot could not be read from the log [the reading thread]. */
+/* Report that a slot could not be read from the log [the reading thread]. */
 void tn__store_read_failed(struct tn__store *store, uint32_t key, uint64_t slot, int error);
 
 /* The replica's world.transfer_failed; `context` is the node [loop]. */
@@ -25,12 +29,15 @@ void tn__store_transfer_failed(void *context, uint32_t key, uint64_t slot, int e
 void tn__store_stalled(void *context, uint32_t key, enum tn__stall_verdict verdict,
                        tn_time waits_ns, tn_node_id successor);
 
-/* When a pause no longer explains the wait for the disk; TN_TIME_NEVER: no report is held back. The
- * second function reports the disk from then on [loop]. */
+/*
+ * A disk stall is not reported while a pause of the process may explain it (base/pause.h). The
+ * first function returns when that ends; TN_TIME_NEVER: no report is deferred. The second one logs
+ * the deferred report once it is due [loop].
+ */
 tn_time tn__store_doubt_due(const struct tn__store *store);
 void tn__store_look_at_doubt(struct tn__store *store, tn_time now);
 
-/* A job of the log has ended [loop]. */
+/* Call when a disk job of the log has completed [loop]. */
 void tn__store_answered(struct tn__store *store, tn_time now);
 
 #endif

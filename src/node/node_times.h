@@ -4,13 +4,13 @@
 
 #include <tenure/node.h>
 
-/* The times of the node file; without one, those of the options. */
+/* Get the lease times from the node file, or from the options if there is none. */
 void tn__node_times_at_start(const struct tn_node *node, tn_time lease_ns[TN_TABLES_MAX]);
 
-/* Tell the operator of each table that does not use the time of the options. */
+/* Log each table that does not yet use its configured lease time. */
 void tn__node_times_say_kept(const struct tn_node *node);
 
-/* For tn__replica_world.lease_time. */
+/* The replica's callback world.lease_time. */
 void tn__node_times_change(void *context, uint32_t table, tn_time proposer_ns);
 
 #endif
