@@ -26,7 +26,7 @@ static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static struct entry *entries;
 static bool has_handlers;
 static bool has_pipe; /* false also if no descriptor was free: then the parent does not wait */
-static int done[2];   /* a pipe, which ends when the child has closed the entries */
+static int done[2];   /* a pipe that reaches EOF when the child has closed the entries */
 
 static bool is_open(const struct entry *entry)
 {
@@ -89,7 +89,7 @@ int tn__fork_close_in_child(int file)
     tn_assert(file >= 0);
     struct stat status;
     struct entry *entry = malloc(sizeof(*entry));
-    if (entry == NULL || fstat(file, &status) != 0) { /* an open file fails only for memory */
+    if (entry == NULL || fstat(file, &status) != 0) { /* fstat() fails only with ENOMEM here */
         free(entry);
         return TN_ERROR_NO_MEMORY;
     }

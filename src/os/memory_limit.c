@@ -1,8 +1,10 @@
-/* See memory_limit.h, and proc(5) and cgroups(7) for the files.
+/*
+ * See memory_limit.h, and proc(5) and cgroups(7) for the files.
  *
  * /proc/self/cgroup names the process's cgroup in each hierarchy. /proc/self/mountinfo shows where
  * a hierarchy is mounted, and which of its cgroups is at the top there: a container sees only its
- * own. Version 1 also reports the lowest limit of the parents that are out of sight. */
+ * own. Version 1 also reports the lowest limit of the parents that are not visible.
+ */
 #define _GNU_SOURCE
 #include "os/memory_limit.h"
 
@@ -24,8 +26,10 @@ static FILE *open_below(const char *root, const char *folder, const char *name)
     return (size_t)length < sizeof(path) ? fopen(path, "re") : NULL;
 }
 
-/* The number behind `label` on the first line that begins with it. Closes the file, which may be
- * NULL. TN_MEMORY_UNLIMITED: there is no number, as in "max". */
+/*
+ * The number after `label` on the first line that begins with it. Closes the file, which may be
+ * NULL. TN_MEMORY_UNLIMITED: there is no number, as in "max".
+ */
 static uint64_t take_number(FILE *file, const char *label)
 {
     char line[256];
@@ -49,7 +53,7 @@ static uint64_t take_number(FILE *file, const char *label)
 
 struct hierarchy {
     const char *type;       /* of its file system */
-    const char *controller; /* in its lists; "": it has none */
+    const char *controller; /* name in the controller lists; "": none */
     struct {
         const char *name;
         const char *label;
@@ -63,7 +67,7 @@ static const struct hierarchy hierarchies[] = {
     {"cgroup2", "", {{"memory.max", ""}, {"memory.high", ""}}},
 };
 
-/* `list` has commas between its words, and is cut at them. */
+/* Is `word` in the comma-separated `list`? This modifies `list`. */
 static bool has_word(char *list, const char *word)
 {
     for (const char *one; (one = strsep(&list, ",")) != NULL;) {

@@ -6,7 +6,7 @@
 #include <stdint.h>
 
 enum tn__memory_measure {
-    TN_MEMORY_RESIDENT, /* pages in use that no file holds: bounded by cgroups and the machine */
+    TN_MEMORY_RESIDENT, /* anonymous resident pages: limited by cgroups and physical memory */
     TN_MEMORY_DATA,     /* private mappings that can be written: RLIMIT_DATA */
     TN_MEMORY_MAPPED,   /* all mappings: RLIMIT_AS */
     TN_MEMORY_MEASURES
@@ -22,8 +22,10 @@ struct tn__memory_limit {
 /* The lowest limit of each measure. Swap does not count. */
 void tn__memory_limits(struct tn__memory_limit limits[TN_MEMORY_MEASURES]);
 
-/* The lowest limit of this process's cgroup and its parents, of version 1 or 2. `root` stands
- * before each path; "": the real files. A file that is missing sets no limit. */
+/*
+ * The lowest limit of this process's cgroup and its parents, for cgroup v1 or v2. `root` is a
+ * prefix for all paths; "": the real files. A missing file sets no limit.
+ */
 uint64_t tn__memory_cgroup_limit(const char *root);
 
 /* Bytes in use now. False: /proc can't be read. */

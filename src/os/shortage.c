@@ -1,4 +1,4 @@
-/* The last message of a process that has run short. It allocates nothing and takes no lock. */
+/* See shortage.h. This code allocates nothing and takes no lock. */
 #define _GNU_SOURCE
 #include "os/shortage.h"
 
@@ -9,7 +9,7 @@
 
 #include "os/journal.h"
 
-/* A standard error that is not read must not keep the process alive. */
+/* A blocked standard error must not keep the process alive. */
 #define WRITE_WAIT_MS 1000
 
 _Noreturn void tn__shortage_end(enum tn__shortage shortage)

@@ -1,5 +1,8 @@
-/* The end of a process that lacks something without which it can neither go on nor stop in order.
- * That is no bug, so it ends with a message and a status, and leaves no core file. */
+/*
+ * Exits a process that has run out of a resource without which it can neither continue nor shut
+ * down cleanly. That is not a bug, so it exits with a message and a status, and without a core
+ * dump.
+ */
 #ifndef TN_OS_SHORTAGE_H
 #define TN_OS_SHORTAGE_H
 
@@ -9,8 +12,7 @@ enum tn__shortage {
     TN_SHORTAGE_THREADS,
 };
 
-/* Write the message to standard error, and end with status 1 [any thread, also in a handler of a
- * signal]. */
+/* Write the message to standard error, and exit with status 1 [any thread or signal handler]. */
 _Noreturn void tn__shortage_end(enum tn__shortage shortage);
 
 #endif
