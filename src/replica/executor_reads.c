@@ -1,19 +1,21 @@
-/* The executor's reads. They have a queue of their own, so that no entry stands before them.
+/*
+ * The executor's reads. They have their own queue, so that they do not wait behind log entries.
  *
  *   loop: spare --> given     executor: given --the slot is executed--> answered
  *           ^                             '--> waiting, by slots ---------^  |
  *           '---------------- loop: `passed` <-------------------------------'
  *
- * `given` and `answered` are lists without a lock. One side pushes a read (release), and the other
- * side takes the whole list (acquire).
+ * `given` and `answered` are lock-free lists. One side pushes a read (release), and the other side
+ * takes the whole list (acquire).
  *
- * At most `items_max` reads are queued that have to wait for their slot. As many places again are
- * for reads whose slot is executed. So a machine that stands still keeps none of those waiting. */
+ * At most `items_max` queued reads wait for their slot. The same capacity again is reserved for
+ * reads whose slot is already executed. So a stalled state machine cannot crowd those out.
+ */
 #include "replica/executor.h"
 
 #include "base/assert.h"
 
-/* The loop keeps so many records for later reads. */
+/* Size limit of the event loop's free list of read records. */
 #define SPARE_READS_MAX 64U
 
 struct tn__executor_read {
@@ -31,7 +33,7 @@ static void push_read(_Atomic(struct tn__executor_read *) *list, struct tn__exec
                                                     memory_order_relaxed));
 }
 
-/* All reads of the list, the oldest first. */
+/* Detach and return all reads of the list, the oldest first. */
 static struct tn__executor_read *take_reads(_Atomic(struct tn__executor_read *) *list)
 {
     struct tn__executor_read *oldest = NULL;
@@ -124,7 +126,7 @@ void tn__executor_close_reads(struct tn__executor *executor)
 
 /* ---- The executor ---------------------------------------------------------------------------- */
 
-/* Behind the reads of the same or a lower slot. As a rule that is the end, or the beginning. */
+/* Insert in slot order, after reads of the same slot. Usually that is at the tail or the head. */
 static void add_waiting(struct tn__executor_reads *reads, struct tn__executor_read *read)
 {
     bool is_last = reads->first != NULL && reads->last->slot <= read->slot;

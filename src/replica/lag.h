@@ -1,23 +1,25 @@
-/* A member whose state machines lag, and who should lead then (S4): a rule object.
+/*
+ * Detects a member whose state machines lag, so that another member leads instead (S4).
  *
- * A leader that does not execute answers no proposal, and its program never learns that it leads.
- * But a long command delays all members alike, and then no other one would lead better. So a member
- * compares itself with the others. With L the duration of the group's lease:
+ * A leader that does not execute completes no proposal, and its program never learns that it leads.
+ * But a long command delays all members alike, and then no other one would be a better leader. So a
+ * member compares itself with the others. With L the duration of the group's lease:
  *
- *   IDLE     has executed all. No timer runs.
+ *   IDLE     has executed everything. No timer runs.
  *     |      a commit
- *   WATCHED  a check each L / 4
- *     |      a slot that was committed at the check before is not executed
- *   LATE     each check queries the others. One that can lead has executed more: that is the mark
+ *   WATCHED  a check every L / 4
+ *     |      a slot that was committed at the previous check is not executed
+ *   LATE     each check queries the others. If one that can lead is ahead, its slot is the mark
  *     |      the mark is not reached within 3 L / 4
- *   LAGS     the member is no candidate, and releases the lease. That ends when it reaches a mark
- *            in time, is not late, or has had no such answer for L.
+ *   LAGS     the member does not campaign, and releases the lease. That ends when it reaches a mark
+ *            in time, is no longer late, or has seen no member ahead for L.
  *
- * The key-value store reports the steps of a long command. A member is not late while it takes
- * them, as its clients would else get errors for a leader that changes without need.
+ * The key-value store reports progress during a long command. A member is not late while it makes
+ * such progress, because a needless leader change would cause errors for its clients.
  *
  * So a stuck member lags after at most 3 L / 2 and a round trip. The member that is furthest ahead
- * never lags, so one candidate always remains. */
+ * never lags, so one candidate always remains.
+ */
 #ifndef TN_REPLICA_LAG_H
 #define TN_REPLICA_LAG_H
 
@@ -25,27 +27,29 @@
 
 #include <tenure/types.h>
 
-/* Of one group. All zero at first. */
+/* Lag detection for one group. Starts zeroed. */
 struct tn__lag {
     tn_time check_at;  /* of the next check; 0: IDLE */
-    uint64_t due_slot; /* was committed at the last check */
+    uint64_t due_slot; /* the last committed slot at the last check */
     uint64_t mark;     /* another member had executed this slot at `marked_at`; 0: none */
     tn_time marked_at;
     tn_time answered_at; /* when a member that can lead was last seen ahead */
-    uint32_t steps;      /* the executor's count at the last check */
-    tn_node_id ahead;    /* that member */
+    uint32_t steps;      /* the executor's progress counter at the last check */
+    tn_node_id ahead;    /* the member that was last seen ahead */
     bool lags;
 };
 
-/* Slots up to `committed` wait for their execution. Precondition: the member is IDLE. */
+/* Start checking: slots up to `committed` are not executed yet. Precondition: the state is IDLE. */
 void tn__lag_watch(struct tn__lag *lag, uint64_t committed, tn_time now, tn_time lease_ns);
 
-/* `check_at` has come. `committed`: at any member, as far as is known. Returns true if the others
- * are to be queried. */
+/*
+ * Run the check that is due at `check_at`. `committed`: the highest commit known at any member.
+ * Returns true if the caller must query the other members.
+ */
 bool tn__lag_check(struct tn__lag *lag, uint64_t executed, uint32_t steps, uint64_t committed,
                    tn_time now, tn_time lease_ns);
 
-/* A member that can lead has executed `slot`, and this one `executed`. */
+/* Handle a reply: a member that can lead has executed `slot`, and this one `executed`. */
 void tn__lag_hear(struct tn__lag *lag, tn_node_id member, uint64_t slot, uint64_t executed,
                   tn_time now);
 

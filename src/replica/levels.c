@@ -22,7 +22,7 @@ void tn__levels_connected(struct tn__levels *levels, uint32_t member,
     tn_assert(member < TN_MEMBERS_MAX && program->known >= levels->decided);
     levels->peers[member] = (struct tn__levels_peer){
         .known = program->known, .stored = program->level, .has_disk = program->has_disk};
-    levels->asked_version = 0; /* U2: this process may have started after the question */
+    levels->asked_version = 0; /* U2: the peer may have started after the query */
     tn__levels_learn(levels, program->level);
 }
 
@@ -97,7 +97,7 @@ bool tn__levels_take(struct tn__levels *levels, uint32_t level)
 {
     if (level > levels->used) {
         tn__levels_learn(levels, level);
-        tn__levels_use(levels, true); /* this member may pass on what the frame holds */
+        tn__levels_use(levels, true); /* this member may forward the frame's contents */
     }
     return level <= levels->used;
 }

@@ -1,28 +1,33 @@
-/* The feature level of a cluster, as one member has it (base/feature_level.h): a rule object.
+/*
+ * One member's view of the cluster's feature level (base/feature_level.h), and the rules for
+ * raising it during a rolling upgrade. Pure state and functions.
  *
  *   all have announced it --> all have answered --> DECIDED --> STORED --> USED
  *           U1                      U2                U3          U4        U5
  *
- * U1  A greeting announces the highest level that the program knows. The announcement ends with
- *     its connection.
- * U2  A member that has such announcements of all members of a roster asks each of them. If all
- *     answer before a connection or the roster changes, it proposes the level. An announcement
- *     alone is not enough: a connection outlasts its process, and that member may have gone back.
- * U3  The cluster log decides the level, unless it has decided a later roster before.
- * U4  A member that learns of a level ends its connections with programs that do not know it,
- *     refuses such programs, and writes the level to its node file.
+ * U1  The handshake announces the highest level that the program supports. The announcement is
+ *     valid only as long as its connection.
+ * U2  A member that has announcements from all members of a roster (member list) queries each of
+ *     them. If all reply before a connection or the roster changes, it proposes the level. An
+ *     announcement alone is not enough: a connection can outlast its process, and that member may
+ *     have been downgraded.
+ * U3  The cluster log commits the level, unless it has committed a newer roster first.
+ * U4  A member that learns of a level disconnects and refuses programs that do not support it, and
+ *     writes the level to its node file.
  * U5  A member uses a level only after all of U4. Each frame carries the level that its sender
- *     uses. A member that has not done U4 for that level drops the frame, and learns of the level.
+ *     uses. A member that has not completed U4 for that level drops the frame, and learns the level
+ *     from it.
  *
- * So that few frames are dropped, a member tells the others what it has stored, and waits a moment
- * for them before it uses a level. Safety does not depend on that.
+ * To drop fewer frames, a member notifies the others of the level it has stored, and waits briefly
+ * for them before it uses that level. Safety does not depend on that.
  *
- * Invariants (tn__levels_check; tests/explore/levels_test.c searches those of a cluster):
- *   1. used <= stored <= decided <= known, and none of them falls.
- *   2. Each connected program knows the level that is used.
- *   inv.U1  Nothing of a level reaches a member that has not stored the level.
- *   inv.U2  No level is decided before all members of a roster have run programs that know it, at
- *           one instant. */
+ * Invariants (tn__levels_check; tests/explore/levels_test.c model-checks the cluster-wide ones):
+ *   1. used <= stored <= decided <= known, and none of them decreases.
+ *   2. Each connected program supports the level in use.
+ *   inv.U1  No data of a level reaches a member that has not stored the level.
+ *   inv.U2  A level is decided only after all members of a roster have, at one instant, run
+ *           programs that support it.
+ */
 #ifndef TN_REPLICA_LEVELS_H
 #define TN_REPLICA_LEVELS_H
 
@@ -31,9 +36,9 @@
 #include "wire/level_codec.h"
 
 struct tn__levels_peer {
-    uint8_t known; /* 0: not connected */
+    uint8_t known; /* the highest level that it supports; 0: not connected */
     uint8_t stored;
-    bool has_disk; /* else it can't take part in the cluster log, and no level is proposed */
+    bool has_disk; /* false: it has no cluster log, so no level is proposed */
 };
 
 struct tn__levels {
@@ -41,45 +46,49 @@ struct tn__levels {
     uint32_t decided;
     uint32_t stored;
     uint32_t used;
-    uint64_t question;      /* U2: the number of the last one */
-    uint32_t asked_version; /* of the roster that the question is about; 0: it counts no more */
+    uint64_t question;      /* the number of the last query (U2) */
+    uint32_t asked_version; /* roster version of that query; 0: the query is void */
     tn_member_set answered;
-    struct tn__levels_peer peers[TN_MEMBERS_MAX]; /* by place */
+    struct tn__levels_peer peers[TN_MEMBERS_MAX]; /* by member index */
 };
 
-/* `stored`: what the node file has. No question of an earlier start had a number above `question`.
- */
+/* `stored`: the level in the node file. `question`: at least any query number of earlier runs. */
 void tn__levels_init(struct tn__levels *levels, uint32_t known, uint32_t stored, uint64_t question);
 
-/* U1. Precondition: the program knows the decided level, and its own is known here. The greeting
- * makes sure of both. */
+/*
+ * Record a peer's announcement (U1). Precondition, which the handshake ensures: the peer supports
+ * the decided level, and this program supports the peer's level.
+ */
 void tn__levels_connected(struct tn__levels *levels, uint32_t member,
                           const struct tn__program *program);
 void tn__levels_disconnected(struct tn__levels *levels, uint32_t member);
 
-/* The level that all of `others` and this program know, if it is above the decided one; else 0. */
+/*
+ * The highest level that this program and all `others` support, if above the decided one; else 0.
+ */
 uint32_t tn__levels_next(const struct tn__levels *levels, tn_member_set others);
 
-/* U2, for the roster of this version, which has `others` beside this member. Returns the members
- * that are to get levels->question now. 0: all have answered, so propose tn__levels_next().
- * Precondition: that is not 0. */
+/*
+ * Query the `others` of the roster with this version (U2). Returns the members that must be sent
+ * levels->question now. 0: all have replied, so propose tn__levels_next(). Precondition:
+ * tn__levels_next() is not 0.
+ */
 tn_member_set tn__levels_ask(struct tn__levels *levels, tn_member_set others, uint32_t version);
 
-/* A connected member has sent this. Precondition: its level is known here. */
+/* Handle a LEVEL message of a connected member. Precondition: this program supports its level. */
 void tn__levels_hear(struct tn__levels *levels, uint32_t member,
                      const struct tn__level_message *message);
 
-/* The cluster log has decided this level. Precondition: it is known here. */
+/* Record that the cluster log has committed this level. Precondition: this program supports it. */
 void tn__levels_learn(struct tn__levels *levels, uint32_t level);
 
-/* U4: the node file has this level. */
+/* Record that the level is durable in the node file (U4). */
 void tn__levels_written(struct tn__levels *levels, uint32_t level);
 
-/* U5: use the stored level if that is allowed. `has_waited`: also if some member has not stored it.
- */
+/* Start using the stored level if allowed (U5). `has_waited`: even if a peer has not stored it. */
 void tn__levels_use(struct tn__levels *levels, bool has_waited);
 
-/* U5: may a frame of this level be taken? Precondition: the level is known here. */
+/* May a frame of this level be accepted (U5)? Precondition: this program supports the level. */
 bool tn__levels_take(struct tn__levels *levels, uint32_t level);
 
 void tn__levels_check(const struct tn__levels *levels);

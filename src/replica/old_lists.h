@@ -1,21 +1,24 @@
-/* Lists of members that unit files keep while the cluster grows (G1).
+/*
+ * Prevents a split brain caused by outdated member lists, which stay in unit files while the
+ * cluster grows (G1).
  *
- * A list founds a cluster when all of its members run with it and with empty directories
- * (census.h). The present cluster must not be able to go on beside that one. So:
+ * A configured member list bootstraps a new cluster when all of its members run with it and with
+ * empty data directories (census.h). The existing cluster must not be able to keep a quorum then.
+ * So:
  *
- *   While a list can found, the voters that it does not name are no majority.
+ *   While a list can bootstrap a cluster, the voters that it does not name are not a majority.
  *
- * A list can't found if one of its names has left the cluster, or if the member of one of its
- * names runs with another list or none. membership.h keeps the rule at each admission and each
- * change of the voters. A node changes the voters only while it is connected to a majority. By the
- * rule, that has a member of each list that can found. So a list that the node does not know does
- * no harm.
+ * A list cannot bootstrap if one of its members has left the cluster, or runs with another list or
+ * none. membership.h enforces the rule at each admission and each change of the voters. A node
+ * changes the voters only while it is connected to a majority. By the rule, that majority includes
+ * a member of each list that can bootstrap. So a list that the node does not know does no harm.
  *
- * Outside the rule is an operator who gives a member a list that is outvoted already, or leaves a
- * removed machine running with its list and an empty directory.
- * tests/explore/old_lists_search_test.c searches the rest.
+ * The rule does not cover an operator who configures a list that is already outvoted, or who leaves
+ * a removed machine running with its list and an empty directory.
+ * tests/explore/old_lists_search_test.c model-checks all other cases.
  *
- * Pure. */
+ * Pure.
+ */
 #ifndef TN_REPLICA_OLD_LISTS_H
 #define TN_REPLICA_OLD_LISTS_H
 
@@ -24,16 +27,20 @@
 /* A cluster, as one node knows it. */
 struct tn__lists_view {
     const struct tn__roster *roster;
-    /* By place, what each member has stated last. Of a member that is not connected this may be
-     * out of date, or unknown, with the count 0. */
+    /*
+     * The list that each member last announced, by member index. For a disconnected member it may
+     * be outdated, or unknown (count 0).
+     */
     const struct tn__listed *lists;
     tn_member_set connected;
     tn_member_set voters;
 };
 
-/* May the cluster make this change? Not if a list breaks the rule only after it. A list that breaks
- * the rule before is passed over, as no refusal would repair that. But it excuses no other list:
- * it may be one that its members have dropped long ago. */
+/*
+ * May the cluster make this change? Not if the change makes a list violate the rule. A list that
+ * already violates it is ignored, because refusing would not repair that. The other lists are still
+ * checked, since the violating one may have been dropped by its members long ago.
+ */
 bool tn__lists_allow(const struct tn__lists_view *before, const struct tn__lists_view *after);
 
 #endif

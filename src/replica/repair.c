@@ -5,8 +5,10 @@
 
 #include "base/assert.h"
 
-/* Does the loop have all foundings that the cluster log has committed? Fixed members have no
- * cluster log, and their world opens all groups at the start. */
+/*
+ * Has the event loop seen all group creations that the cluster log has committed? A cluster with a
+ * fixed membership has no cluster log, and opens all groups at startup.
+ */
 static bool has_all_foundings(const struct tn__replica *replica)
 {
     const struct tn__replica_members *members = &replica->members;
@@ -16,18 +18,20 @@ static bool has_all_foundings(const struct tn__replica *replica)
     }
     struct tn_log_status status;
     tn_log_status(group->log, replica->now, &status);
-    /* The executor stores a founding, then its slot. This reads the slot, then the foundings. */
+    /* The executor publishes a group creation, then its slot. So read them in the reverse order. */
     return tn__executor_executed(group->executor) >= status.committed &&
            atomic_load(&members->cluster_log.foundings) == NULL;
 }
 
-/* The log gets a state for the group, unless it has one. Foundings come newest first, so an id of
- * which nothing is known gets its latest key. */
+/*
+ * Make sure that the log has a state record for the group. Group creations are visited newest
+ * first, so an unknown id gets its latest key.
+ */
 static int keep_named_group(struct tn__recovery *recovery, struct tn__wal *wal, uint32_t key)
 {
     uint32_t id = key & TN_GROUP_ID_MAX;
     if (id >= recovery->groups_count) {
-        return TN_OK; /* this world can't open it */
+        return TN_OK; /* this node cannot open such a group */
     }
     bool is_unknown = recovery->groups[id] == NULL;
     struct tn__recovery_group *group = tn__recovery_group(recovery, id);

@@ -1,26 +1,28 @@
-/* What this node does so that the feature level rises (U1 to U5; levels.h has the rules).
+/*
+ * Drives the raising of the feature level on this node (U1 to U5; levels.h has the rules).
  *
  *   connection, LEVEL frame, other frame, cluster log, node file --> levels --> follow_levels():
- *       a level is decided --> the world ends connections, and writes the node file
+ *       a level is decided --> the runtime disconnects older programs, and writes the node file
  *       a level is stored  --> the other members get a notice
  *       a level is used    --> frames and proposals carry it
  *
- * The coordinator (replica_members.c) asks and proposes. Frames and writes can be lost, so both
- * are repeated.
+ * The coordinator (replica_members.c) queries the members and proposes the level. Frames and writes
+ * can be lost, so both are retried.
  *
- * Invariant: while a level can be proposed, or is decided and not used, members.look_at is not
- * NEVER. A node without a data directory needs no look: it stores a level at once, and makes
- * nothing of it before it has got a frame of it. */
+ * Invariant: while a level can be proposed, or is decided and not yet used, the timer
+ * members.look_at is set. A node without a data directory needs no timer: it counts a level as
+ * stored at once, and produces nothing of that level before it has received a frame of it.
+ */
 #include <tenure/error.h>
 
 #include "base/assert.h"
 #include "lease/quorum.h"
 #include "replica/replica.h"
 
-/* Between two questions. */
+/* The interval between two queries. */
 #define ASK_NS (100 * TN_MILLISECOND)
 
-/* The longest wait for other members to store a level, and between two tries to write it. */
+/* The longest wait for other members to store a level, and the retry interval for writing it. */
 #define STORE_NS TN_SECOND
 
 static void send_level_message(struct tn__replica *replica, tn_member_set to,
@@ -46,7 +48,7 @@ static void show_levels(struct tn__replica *replica)
     }
 }
 
-/* Carry out what has changed since `former`. */
+/* Apply the effects of what has changed since `former`. */
 static void follow_levels(struct tn__replica *replica, const struct tn__levels *former)
 {
     struct tn__levels *levels = &replica->levels;
@@ -126,7 +128,7 @@ void tn__replica_level_written(struct tn__replica *replica, uint32_t level, tn_t
     follow_levels(replica, &former);
 }
 
-/* U2. */
+/* Query the members that have not replied, or propose the level once all have (U2). */
 static void ask_or_propose(struct tn__replica *replica, uint32_t level)
 {
     uint32_t version = replica->members.roster.version;
@@ -138,7 +140,7 @@ static void ask_or_propose(struct tn__replica *replica, uint32_t level)
     }
     uint8_t bytes[TN_ENVELOPE_BYTES_MIN + TN_LEVEL_VALUE_BYTES];
     tn__level_value_write(bytes + TN_ENVELOPE_BYTES_MIN, level, version);
-    (void)tn__replica_decide(replica, bytes, sizeof(bytes)); /* the next look repeats it */
+    (void)tn__replica_decide(replica, bytes, sizeof(bytes)); /* the next poll retries it */
 }
 
 void tn__replica_do_levels(struct tn__replica *replica, bool coordinates)

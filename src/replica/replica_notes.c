@@ -1,5 +1,7 @@
-/* Notes: what the users of a group tell each other beside its log. The replica carries their bytes
- * and does not look into them. A note may be lost, and nothing of it is written. */
+/*
+ * Notes: best-effort messages that the users of a group exchange outside its log. The replica
+ * treats them as opaque bytes. They may be lost, and are never written to disk.
+ */
 #include "base/assert.h"
 #include "lease/quorum.h"
 #include "replica/replica.h"
@@ -16,7 +18,7 @@ void tn__replica_send_note(struct tn__replica *replica, tn_node_id to, const voi
     }
 }
 
-/* E12: a place counts only for the member that the configuration means. */
+/* Map voter indexes to ids. An index counts only if the same member still has it (E12). */
 static struct tn__standing_voters name_voters(const struct tn__replica *replica,
                                               const struct tn__executed_voters *executed)
 {
@@ -32,8 +34,10 @@ static struct tn__standing_voters name_voters(const struct tn__replica *replica,
     return voters;
 }
 
-/* The executor shows voters and level before the slot that has brought them. So they are at least
- * those of `executed`. */
+/*
+ * The executor publishes voters and level before the slot that changed them. So they are at least
+ * as new as `executed`.
+ */
 void tn__replica_standing(const struct tn__replica *replica, uint32_t group, tn_time now,
                           struct tn__standing *standing)
 {

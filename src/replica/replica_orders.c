@@ -1,10 +1,12 @@
-/* Changes of the members that newcomers and operators ask for (membership.h has the rules).
+/*
+ * Membership changes that joining nodes and operators request (membership.h has the rules).
  *
- *   question --> a rule makes the next roster --> cluster log      the caller asks again
- *            '-> the roster shows the change already, or the rule refuses it: the answer
+ *   request --> a rule computes the next roster --> cluster log      the caller retries
+ *           '-> the roster has the change already, or the rule refuses it: the final result
  *
- * So the replica keeps nothing between two questions. replica_members.c carries out what a roster
- * wishes. */
+ * So the replica keeps no state between two requests. replica_members.c carries out the changes
+ * that a roster calls for.
+ */
 #include <tenure/error.h>
 
 #include "base/assert.h"
@@ -12,10 +14,10 @@
 #include "lease/quorum.h"
 #include "replica/replica.h"
 
-/* An order is not refused for a wait that ends so soon. */
+/* A change that is blocked for less than this gets TN_ERROR_BUSY (retry) instead of a refusal. */
 #define SOON_NS (2 * TN_SECOND)
 
-/* Is the answer there already? Else have the next roster decided. */
+/* Return the result if it is final. Otherwise propose the next roster. */
 static int have(struct tn__replica *replica, int error, const struct tn__roster *next)
 {
     bool done = error == TN_OK && next->version == replica->members.roster.version;
@@ -59,7 +61,7 @@ int tn__replica_remove_member(struct tn__replica *replica, tn_node_id id, uint32
     return have(replica, tn__members_leave(roster, (uint32_t)place, &view, &next), &next);
 }
 
-/* J6: may the vote of this member change at that time? */
+/* May this member be promoted or demoted at time `when` (J6)? */
 static bool is_turn_of(const struct tn__replica *replica, tn_node_id member, tn_time when)
 {
     const struct tn__roster *roster = &replica->members.roster;
@@ -89,7 +91,7 @@ int tn__replica_obey(struct tn__replica *replica, struct tn__members_order *orde
         tn__members_obey(&members->roster, order, &view, may_soon, &next) == TN_OK) {
         return TN_ERROR_BUSY;
     }
-    /* A member that has got its vote without being wanted is a voter before the groups follow. */
+    /* A member promoted without this request is a voter before the groups have applied that. */
     if (order->kind == TN_ORDER_PROMOTE && error == TN_OK && !members->is_followed) {
         return TN_ERROR_BUSY;
     }
@@ -97,7 +99,7 @@ int tn__replica_obey(struct tn__replica *replica, struct tn__members_order *orde
     if (error == TN_OK && answer == TN_ERROR_BUSY) {
         order->proposed_in = members->roster.version;
     }
-    /* A refusal leaves nothing wished, but a proposal can be decided until another one is. */
+    /* A refusal must have no effect, but our earlier proposal can commit until another one does. */
     return answer != TN_OK && order->proposed_in == members->roster.version ? TN_ERROR_BUSY
                                                                             : answer;
 }

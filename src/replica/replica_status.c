@@ -6,7 +6,7 @@
 #include "lease/quorum.h"
 #include "log/log_enlarge.h"
 
-/* Between two reports of the members that differ. */
+/* The interval between reports of members whose settings differ. */
 #define DIFFERENCE_REPORT_NS (60 * TN_SECOND)
 
 /* ---- Messages -------------------------------------------------------------------------------- */
@@ -39,7 +39,7 @@ static void send_status(const struct tn__replica_group *group, enum tn_log_messa
     }
 }
 
-/* False: no member of this version sends such a statement. */
+/* Record the sender's settings. False: the message is invalid here. */
 static bool hear_settings(struct tn__replica_group *group, const struct tn_log_message *message)
 {
     struct tn__replica *replica = group->replica;
@@ -151,7 +151,9 @@ static void report_members(struct tn__replica_group *group, tn_member_set member
     }
 }
 
-/* The log has shown other settings than the group was opened with, by its record or a checkpoint.
+/*
+ * Switch to the settings that the log's record or a checkpoint has, if they differ from the
+ * options.
  */
 static void adopt_settings(struct tn__replica_group *group, const struct tn_log_status *status)
 {

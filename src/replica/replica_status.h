@@ -1,23 +1,25 @@
-/* The members of a group exchange their status: their settings (settings.h), and how far they have
+/*
+ * The members of a group exchange their status: their settings (settings.h), and how far they have
  * executed (lag.h). For replica*.c only.
  *
  *   a round of the comparison, or a member that is late --> STATUS_QUERY to all others --> STATUS
  *
- * Both messages have the same fields, and the receiver uses either. They may be lost, and nothing
- * of them is written. A group with a record and without a fault sends none. */
+ * Both messages have the same fields, and the receiver uses either. They may be lost, and are never
+ * stored. A healthy group with recorded settings sends none.
+ */
 #ifndef TN_REPLICA_REPLICA_STATUS_H
 #define TN_REPLICA_REPLICA_STATUS_H
 
 #include "replica/replica.h"
 
-/* A STATUS_QUERY or a STATUS has come. */
+/* Handle a STATUS_QUERY or STATUS message. */
 void tn__replica_take_status(struct tn__replica_group *group, const struct tn_log_message *message);
 
-/* G7: add the own settings to a PREPARE that is about to leave. */
+/* Add this member's settings to an outgoing PREPARE (G7). */
 void tn__replica_stamp_prepare(const struct tn__replica_group *group,
                                struct tn_log_message *message);
 
-/* G7: may this message reach the log machine? The settings of a PREPARE are noted and removed. */
+/* May this message reach the log machine (G7)? Also records and strips a PREPARE's settings. */
 bool tn__replica_admits(struct tn__replica_group *group, struct tn_log_message *message);
 
 /* G7: use the recorded settings, compare with the other members, and propose the record when all

@@ -1,7 +1,9 @@
-/* Which lease times this node uses (lease/lease_times.h has the rules that make any of them safe).
+/*
+ * Chooses the lease times that this node uses. lease/lease_times.h makes any choice safe.
  *
- * Q5  A node keeps the lease time that its node file has, until all members are connected and ask
- *     for the time that it asks for. Then it uses that one, and has the world store it. */
+ * Q5  A node keeps the lease time in its node file until all members are connected and configured
+ *     with the same time as this node. Then it switches to that time, and has the runtime store it.
+ */
 #include "lease/lease_times.h"
 #include "replica/replica.h"
 

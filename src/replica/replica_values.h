@@ -1,4 +1,4 @@
-/* What a program finds when it reads the log of a group (K4): tn_group_value(). */
+/* The status of a slot when a program reads a group's log with tn_group_value() (K4). */
 #ifndef TN_REPLICA_REPLICA_VALUES_H
 #define TN_REPLICA_REPLICA_VALUES_H
 
@@ -11,8 +11,10 @@ enum tn__slot_effect {
     TN_SLOT_SKIPPED, /* its value had no effect */
 };
 
-/* For a group that is here, with an executor. The store may still lack a held slot that an earlier
- * copied checkpoint has replaced. */
+/*
+ * Precondition: the group is open and has an executor. Even a slot that is reported as present may
+ * be missing on disk, if a checkpoint from another member has replaced it.
+ */
 enum tn__slot_effect tn__replica_slot_effect(const struct tn__replica *replica, uint32_t group,
                                              uint64_t slot);
 

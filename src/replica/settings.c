@@ -6,14 +6,14 @@
 #include "lease/quorum.h"
 #include "log/log_enlarge.h"
 
-/* A word has the window's logarithm in bits 0 to 3, the mode in 4 and 5, and the table above. */
+/* Encoding: log2 of the window in bits 0 to 3, the mode in bits 4 and 5, and the table above. */
 #define WORD_MODE_SHIFT 4U
 #define WORD_TABLE_SHIFT 6U
 
-/* After so many whole rounds, a connected member without a statement has not opened the group. */
+/* A connected member that sends nothing for this many full rounds has not opened the group. */
 #define SILENT_ROUNDS 2U
 
-/* ---- Words ----------------------------------------------------------------------------------- */
+/* ---- Encoding -------------------------------------------------------------------------------- */
 
 uint32_t tn__settings_word(const struct tn__settings *settings)
 {
@@ -104,10 +104,12 @@ bool tn__comparison_may_change(const struct tn__comparison *comparison, tn_membe
     return has_waited && tn__comparison_other_settings(comparison) == 0;
 }
 
-/* ---- An opening ------------------------------------------------------------------------------ */
+/* ---- Opening a group ------------------------------------------------------------------------- */
 
-/* The first record that the log calls committed, or else the last one that it has accepted: all
- * members had stated that one. NULL: there is none. */
+/*
+ * The first committed settings record, or else the last accepted one, on which all members had
+ * agreed. NULL: there is none.
+ */
 static const struct tn_log_entry *find_record(const struct tn__recovery_group *found)
 {
     const struct tn_log_entry *record = NULL;
@@ -121,8 +123,10 @@ static const struct tn_log_entry *find_record(const struct tn__recovery_group *f
     return record;
 }
 
-/* Without a record, a checkpoint or an earlier opening by this process shows how the log was read.
- * Without these, a promise with a token shows that a lease has led the group. */
+/*
+ * Without a record, use the settings of a checkpoint or of an earlier opening by this process.
+ * Without those, a promise with a fencing token shows that the group's mode is LEASED.
+ */
 static struct tn__settings find_settings(const struct tn__recovery_group *found,
                                          const struct tn_log_configurations *saved,
                                          const struct tn_log_options *log)

@@ -1,14 +1,16 @@
-/* The slots whose values had no effect (K4): repeated requests, and those that were refused for
+/*
+ * The slots whose values had no effect (K4): repeated requests, and those that were refused for
  * their once-only id or their leader.
  *
  * The log has such a value like any other. Only the execution shows that it is skipped, and the log
  * before a checkpoint is never executed again. So each member keeps these slots for as long as it
  * keeps their values, and writes them into its checkpoints.
  *
- * A start may find slots again that were given up, as their segment was still needed. So a
- * checkpoint also has the slot from which on its set is complete, and no earlier one is shown.
+ * After a restart, compacted slots may reappear because their segment was still needed. So a
+ * checkpoint also records the slot from which its set is complete, and earlier slots are hidden.
  *
- * Invariant: the slots rise strictly. */
+ * Invariant: the slots are strictly ascending.
+ */
 #ifndef TN_REPLICA_SKIPPED_SLOTS_H
 #define TN_REPLICA_SKIPPED_SLOTS_H
 

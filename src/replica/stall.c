@@ -3,8 +3,10 @@
 
 #include "base/assert.h"
 
-/* A disk counts as hanging after so many leases. The rest of the third lease is for the looks and
- * the hand-over. */
+/*
+ * A disk counts as stalled after this many lease durations. The third one is left for the checks
+ * and the leadership transfer.
+ */
 #define STALL_LEASES 2U
 #define STALL_LOOKS_PER_LEASE 4U
 
