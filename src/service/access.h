@@ -48,12 +48,12 @@ struct tn__access_policy {
     bool may_operate;
 };
 
-/* What the store knows of the client. */
+/* The result of authenticating the client. */
 enum tn__access_user {
     TN_USER_UNCHECKED = 0, /* the store was not asked yet */
     TN_USER_AUTH_OFF,      /* authentication is off, or the node has no store */
     TN_USER_ANONYMOUS,
-    TN_USER_STALE,   /* its token is of a password that was changed, or of a deleted user */
+    TN_USER_STALE,   /* its token predates a password change, or its user is deleted */
     TN_USER_UNKNOWN, /* its certificate has a name that no user has */
     TN_USER_ORDINARY,
     TN_USER_ROOT,

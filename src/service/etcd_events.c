@@ -8,12 +8,14 @@
 /* Bytes of events in one part. */
 #define PART_EVENTS_BYTES (48U << 10)
 
-/* In protobuf, at most: the header and the other fields of a response; the tag and the length of an
- * event. */
+/*
+ * Upper bounds on protobuf overhead: a response's header and other fields, and an event's tag and
+ * length.
+ */
 #define AROUND_EVENTS_BYTES 64U
 #define AROUND_EVENT_BYTES 6U
 
-/* So long a client may take no part of an answer that is compacted. */
+/* How long a client may stop reading a response whose revisions are already compacted. */
 #define LONG_ANSWER_PAUSE_NS (20 * TN_SECOND)
 
 uint32_t tn__etcd_events_bytes(const struct tn__service *service)
@@ -26,7 +28,7 @@ static size_t response_bytes(const struct tn__etcd_watch_response *response)
     return tn__protobuf_size(&tn__etcd_watch_response_type, response);
 }
 
-/* See `write_events` of a form. */
+/* See `write_events` in struct tn__etcd_form. */
 static void write_events(struct tn__etcd_call *call, const struct tn__etcd_watch_response *part,
                          uint64_t bytes, bool is_end)
 {
@@ -91,9 +93,9 @@ bool tn__etcd_send_events(struct tn__etcd_call *call, struct tn__etcd_watch_resp
     return true;
 }
 
-/* ---- Long answers ---------------------------------------------------------------------------- */
+/* ---- Long responses -------------------------------------------------------------------------- */
 
-/* False: the client has no room for it. */
+/* False: the part does not fit into the client's send buffer. */
 static bool send_part(struct tn__etcd_call *call, struct tn__etcd_long_answer *answer,
                       struct tn__etcd_watch_response *part)
 {
@@ -153,8 +155,10 @@ bool tn__etcd_go_on_long(struct tn__etcd_call *call, struct tn__etcd_long_answer
     return true;
 }
 
-/* The watcher can't be cancelled within a message. Its client learns of the compaction when it
- * watches again. */
+/*
+ * A watcher cannot be cancelled in the middle of a message, so the whole call fails. The client
+ * learns of the compaction when it watches again.
+ */
 void tn__etcd_tick_long(struct tn__etcd_call *call, struct tn__etcd_long_answer *answer)
 {
     struct tn__service *service = call->service;

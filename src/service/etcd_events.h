@@ -1,49 +1,56 @@
-/* One answer with events, for a watcher. It has whole revisions, and so any length.
+/*
+ * Sends one WatchResponse with events. A response has whole revisions, so its size is unbounded.
  *
- * A short answer is written at once. A *long* one is read from the journal in steps, twice:
+ * A short response is written at once. A *long* one is read from the store's journal of changes in
+ * steps, in two passes:
  *
  *     MEASURE: count its events and bytes --> WRITE: part after part, as the client reads
  *
- * The parts are one message. If the watcher takes fragments and the answer is longer than a request
- * may be, each part is a message of its own. In both cases the stream sends nothing else meanwhile:
- * a client joins a fragment with the next message, whichever watcher that is for.
+ * The parts form one message. If the watcher accepts fragments and the response exceeds the request
+ * size limit, each part is a message of its own. In both cases the stream sends nothing else
+ * meanwhile, because a client joins a fragment with the next message, whichever watcher that is
+ * for.
  *
- * A long answer holds a pin, so no compaction cuts it off. */
+ * A long response pins its revisions, so a compaction cannot cut it off.
+ */
 #ifndef TN_SERVICE_ETCD_EVENTS_H
 #define TN_SERVICE_ETCD_EVENTS_H
 
 #include "service/etcd_internal.h"
 
-/* A message without events has at most about so many bytes. */
+/* Approximate upper bound on the size of a message without events. */
 #define TN_ETCD_NOTICE_BYTES 256U
 
 struct tn__etcd_long_answer {
-    struct tn__kv_events *events; /* NULL: no long answer is under way */
+    struct tn__kv_events *events; /* NULL: no long response is in progress */
     struct tn__etcd_header header;
     int64_t watch_id;
     bool takes_fragments;
     bool is_measured;
     bool has_begun;        /* a part was written */
-    uint64_t events_count; /* that are measured, and not written */
-    uint64_t bytes;        /* of the whole message in protobuf, as far as it is measured */
+    uint64_t events_count; /* events that were counted and are not written yet */
+    uint64_t bytes;        /* protobuf size of the whole message, as far as it is measured */
     tn_time stepped_at;
 };
 
-/* Bytes of events in one part. An answer with twice as many is long. */
+/* Bytes of events in one part. A response with twice as many counts as long. */
 uint32_t tn__etcd_events_bytes(const struct tn__service *service);
 
-/* Write a short answer, in fragments if it needs them. False: the client has no room for it. */
+/* Write a short response, in fragments if needed. False: the client's send buffer is full. */
 bool tn__etcd_send_events(struct tn__etcd_call *call, struct tn__etcd_watch_response *response,
                           bool takes_fragments);
 
-/* Take a step of an answer that has `events`, `header`, `watch_id` and `takes_fragments` [with the
- * lock]. The last one ends it. False: the client has no room for the next part. */
+/*
+ * Run one step of a long response [with the lock]. The caller has set `events`, `header`,
+ * `watch_id` and `takes_fragments`. The last step ends the response. False: the next part does not
+ * fit into the client's send buffer.
+ */
 bool tn__etcd_go_on_long(struct tn__etcd_call *call, struct tn__etcd_long_answer *answer);
 
-/* Once a second: end the call if its client does not read, and so keeps compacted history. */
+/* Called once a second. Ends the call if its client stops reading and so pins compacted history. */
 void tn__etcd_tick_long(struct tn__etcd_call *call, struct tn__etcd_long_answer *answer);
 
-/* With the lock. Also if none is under way. */
+/* Free the long response, if there is one [with the lock]. */
 void tn__etcd_end_long(struct tn__etcd_long_answer *answer);
 
 #endif

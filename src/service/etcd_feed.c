@@ -3,10 +3,10 @@
 
 #include "base/assert.h"
 
-/* A follower that has so many events waiting is BEHIND. */
+/* A follower with this many pending events becomes BEHIND. */
 #define FOLLOWER_EVENTS_MAX 1000U
 
-/* The timer's pause after the store was found in use. */
+/* Retry delay when another thread has the store's lock. */
 #define FEED_PAUSE_NS (1 * TN_MILLISECOND)
 
 /* ---- Followers ------------------------------------------------------------------------------- */
@@ -139,7 +139,7 @@ void tn__etcd_take_news(struct tn__service *service, struct tn__etcd_follower *f
 
 /* ---- Steps ----------------------------------------------------------------------------------- */
 
-/* Places mean nothing behind a jump. A follower without events had seen all before the jump. */
+/* A jump invalidates journal positions. A follower without pending events was up to date before. */
 static void tell_jump(struct tn__etcd_feed *feed, struct tn__etcd_follower *follower)
 {
     struct tn__kv_watcher *watcher = &follower->watcher;
@@ -173,8 +173,10 @@ static void begin_telling(struct tn__etcd_feed *feed, enum tn__etcd_telling tell
     feed->next = tn__etcd_index_next(&feed->index, NULL, key);
 }
 
-/* Find what to tell next, unless that is known. False: there is nothing. Rights come last, since a
- * follower checks them by itself before it takes events. */
+/*
+ * Select the next notification, unless one is in progress. False: there is none. Permission changes
+ * come last, because a follower checks its permissions anyway before it reads events.
+ */
 static bool find_news(struct tn__service *service, struct tn__kv_news *news)
 {
     struct tn__etcd_feed *feed = &service->feed;
@@ -241,7 +243,7 @@ void tn__service_changed(struct tn__service *service, tn_time now)
     tn__etcd_event_end(service);
 }
 
-/* Other events come between two steps. */
+/* One nanosecond later, so that other events can run between two steps. */
 void tn__etcd_feed_soon(struct tn__service *service)
 {
     service->feed.step_at = service->now + 1;

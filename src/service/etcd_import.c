@@ -1,12 +1,12 @@
-/* The call Import, which etcd lacks: one part of a database file (kv/kv_import.h). */
+/* The Import RPC, an extension of etcd's API: uploads a part of a database file (kv_import.h). */
 #include "service/etcd_internal.h"
 
 #include "base/feature_level.h"
 #include "kv/kv_import.h"
 
-#define IMPORT_UNIMPLEMENTED 12U /* the code of gRPC */
+#define IMPORT_UNIMPLEMENTED 12U /* gRPC status code */
 
-/* The usual check of the quota may take waiting parts for compacted history. */
+/* The usual quota check could mistake the uploaded parts for compacted history. */
 static bool has_room_for_import(struct tn__service *service, const struct tn__kv_import *request)
 {
     struct tn__kv_status status;

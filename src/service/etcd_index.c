@@ -10,7 +10,7 @@ static bool has_no_end(const struct tn__etcd_entry *entry)
     return entry->end.count == 1 && entry->end.at[0] == 0;
 }
 
-/* Does the range of `a` end behind that of `b`? */
+/* Does the range of `a` end after that of `b`? */
 static bool reaches_farther(const struct tn__etcd_entry *a, const struct tn__etcd_entry *b)
 {
     if (has_no_end(a) || has_no_end(b)) {
@@ -53,7 +53,7 @@ static void set_child(struct tn__etcd_entry *parent, uint32_t side, struct tn__e
     }
 }
 
-/* The parent of `entry` gets `other` in its place, which may be NULL. */
+/* Link `other`, which may be NULL, to the parent of `entry` in place of `entry`. */
 static void replace_entry(struct tn__etcd_index *index, const struct tn__etcd_entry *entry,
                           struct tn__etcd_entry *other)
 {
@@ -67,7 +67,7 @@ static void replace_entry(struct tn__etcd_index *index, const struct tn__etcd_en
     }
 }
 
-/* The child on this side takes the place of the entry. Returns that child. */
+/* Rotate: the child on `side` becomes the root of the subtree. Returns that child. */
 static struct tn__etcd_entry *lift_child(struct tn__etcd_index *index, struct tn__etcd_entry *entry,
                                          uint32_t side)
 {
@@ -80,7 +80,7 @@ static struct tn__etcd_entry *lift_child(struct tn__etcd_index *index, struct tn
     return child;
 }
 
-/* What is below the entry has changed. Mend it, and all entries above it. */
+/* Rebalance the entry and all its ancestors after its subtree has changed. */
 static void balance_upward(struct tn__etcd_index *index, struct tn__etcd_entry *entry)
 {
     for (; entry != NULL; entry = entry->parent) {
@@ -117,7 +117,7 @@ void tn__etcd_index_add(struct tn__etcd_index *index, struct tn__etcd_entry *ent
 
 void tn__etcd_index_remove(struct tn__etcd_index *index, struct tn__etcd_entry *entry)
 {
-    struct tn__etcd_entry *lowest = entry->parent; /* whose subtree changes */
+    struct tn__etcd_entry *lowest = entry->parent; /* the lowest entry whose subtree changes */
     struct tn__etcd_entry *heir = entry->children[entry->children[0] == NULL];
     tn_assert(entry->height > 0);
     if (entry->children[0] != NULL && entry->children[1] != NULL) {
@@ -156,7 +156,7 @@ static bool subtree_reaches(const struct tn__etcd_entry *top, const struct tn__s
     return top != NULL && reaches_key(top->farthest, key);
 }
 
-/* The first entry of a subtree that reaches the key. There is one. */
+/* The first entry in the subtree whose range does not end before the key. One must exist. */
 static struct tn__etcd_entry *first_reaching(struct tn__etcd_index *index,
                                              struct tn__etcd_entry *top, const struct tn__span *key)
 {
@@ -173,8 +173,10 @@ static struct tn__etcd_entry *first_reaching(struct tn__etcd_index *index,
     }
 }
 
-/* The next entry that reaches the key has it, unless it begins behind the key. Then all further
- * ones do. */
+/*
+ * Find the next entry that does not end before the key. It contains the key unless it starts after
+ * it, and in that case all later entries start after it, too.
+ */
 struct tn__etcd_entry *tn__etcd_index_next(struct tn__etcd_index *index,
                                            const struct tn__etcd_entry *after,
                                            const struct tn__span *key)

@@ -1,37 +1,42 @@
-/* An index of ranges of keys: which of them have a given key?
+/*
+ * An interval tree of key ranges, to find the ranges that contain a given key.
  *
- * It is an AVL tree in the order of the ranges' first keys. Each entry knows the range below it
- * that reaches farthest, so a search leaves out each subtree that ends before the key. Adding and
- * removing take logarithmic time, and so does each entry that a search finds. The entries are their
- * owners' memory. */
+ * It is an AVL tree ordered by start key. Each entry points to the range with the highest end in
+ * its subtree, so a search skips subtrees that end before the key. Insertion, removal and each
+ * search result take logarithmic time. The callers allocate the entries.
+ */
 #ifndef TN_SERVICE_ETCD_INDEX_H
 #define TN_SERVICE_ETCD_INDEX_H
 
 #include "base/span.h"
 
 struct tn__etcd_entry {
-    /* As in requests. No end: the one key. An end of one zero byte: all keys from `key` on. The
-     * bytes stay while the entry is in an index. */
+    /*
+     * The range, as in etcd's requests. Empty `end`: only `key`. An `end` of one zero byte: all
+     * keys from `key` on. The bytes must stay valid while the entry is in an index.
+     */
     struct tn__span key;
     struct tn__span end;
 
     struct tn__etcd_entry *parent;
     struct tn__etcd_entry *children[2];
-    const struct tn__etcd_entry *farthest; /* of this one and all below it */
+    const struct tn__etcd_entry *farthest; /* the range with the highest end in this subtree */
     uint32_t height;                       /* 0: it is in no index */
 };
 
 /* All zero: empty. */
 struct tn__etcd_index {
     struct tn__etcd_entry *root;
-    uint64_t visits_count; /* entries that all functions have looked at */
+    uint64_t visits_count; /* total entries visited, as a measure of work */
 };
 
 void tn__etcd_index_add(struct tn__etcd_index *index, struct tn__etcd_entry *entry);
 void tn__etcd_index_remove(struct tn__etcd_index *index, struct tn__etcd_entry *entry);
 
-/* The first entry behind `after` that has the key; NULL: there is none. `after` NULL: the first of
- * all. `key` NULL: any entry. The order of entries stays when others are added or removed. */
+/*
+ * The first entry after `after` whose range contains `key`; NULL: none. `after` NULL: search from
+ * the start. `key` NULL: any entry matches. Insertions and removals keep the order of the others.
+ */
 struct tn__etcd_entry *tn__etcd_index_next(struct tn__etcd_index *index,
                                            const struct tn__etcd_entry *after,
                                            const struct tn__span *key);

@@ -1,13 +1,13 @@
-/* What the files of the service share. */
+/* Declarations shared by the files of the service. service.h explains the terms. */
 #ifndef TN_SERVICE_ETCD_INTERNAL_H
 #define TN_SERVICE_ETCD_INTERNAL_H
 
 #include "service/etcd_call.h"
 
-/* How often all calls are looked at. */
+/* Interval of the periodic check of all calls. */
 #define TN_ETCD_TICK_NS TN_SECOND
 
-/* What one step of a long answer takes. Its looks are bounded by options.step_looks_max. */
+/* Output bytes per step of a long response. options.step_looks_max bounds the step's work. */
 #define TN_ETCD_STEP_BYTES (48U << 10)
 
 static inline size_t tn__etcd_step_bytes(const struct tn__etcd_call *call)
@@ -15,7 +15,7 @@ static inline size_t tn__etcd_step_bytes(const struct tn__etcd_call *call)
     return call->form->step_bytes != 0 ? call->form->step_bytes : TN_ETCD_STEP_BYTES;
 }
 
-/* Call a function of the host's table. */
+/* Invoke a callback of the host. */
 #define TN__HOST(service, function) (service)->options.host->function((service)->options.context)
 #define TN__HOST_WITH(service, function, ...)                                                      \
     (service)->options.host->function((service)->options.context, __VA_ARGS__)
@@ -29,56 +29,60 @@ static inline void tn__etcd_free(const struct tn__memory *memory, void *block)
 
 /* ---- etcd_store.c ---------------------------------------------------------------------------- */
 
-/* Each event runs between these two. The end of the outermost one frees the calls that are OVER. */
+/* These two bracket each event. Ending the outermost event frees the calls that are OVER. */
 void tn__etcd_event_begin(struct tn__service *service, tn_time now);
 void tn__etcd_event_end(struct tn__service *service);
 
-/* As tn__etcd_lock(), but without waiting. False: the store is in use. */
+/* Non-blocking tn__etcd_lock(). False: another thread has the lock. */
 bool tn__etcd_try_lock(struct tn__service *service);
 
-/* Memory for the messages of one step. */
+/* Initialize an arena for the messages of one step. */
 void tn__etcd_arena_init(const struct tn__service *service, struct tn__arena *arena);
 
 /* ---- etcd_ask.c: while the store is open ----------------------------------------------------- */
 
-/* Propose ask->command, which is a command of kv.h. With NONE, ask->result has its result. The
- * outcome is never "not done" for a command that may be executed later. */
+/*
+ * Propose ask->command, a command of kv.h. On success, ask->result has its result. An error that
+ * means "not executed" is never reported for a command that may still be executed.
+ */
 void tn__etcd_propose(struct tn__etcd_ask *ask);
-/* The same for the command of a call. It WAITS while many others are under way. */
+/* The same for a client's command, with backpressure: it is queued while many are in flight. */
 void tn__etcd_propose_in_turn(struct tn__etcd_ask *ask);
-/* End an ask that WAITS, without its done(). */
+/* Remove a queued operation (state WAITS) from the backlog, without calling done(). */
 void tn__etcd_withdraw(struct tn__etcd_ask *ask);
 
-/* The same in one attempt of at most `timeout`, for the keeper. It is not counted as a client's. */
+/* Propose in one attempt of at most `timeout`, for maintenance. Client metrics do not count it. */
 void tn__etcd_propose_once(struct tn__etcd_ask *ask, tn_time timeout);
 
-/* A read of the latest state in one attempt, for the opening. */
+/* A linearizable read in one attempt, for opening the store. */
 void tn__etcd_read_once(struct tn__etcd_ask *ask, tn_time timeout);
 
-/* Returns true if the store has all that was committed before the call: then `done` does not run.
- * Else `done` runs when the store has it. */
+/*
+ * Start a linearizable read. Returns true if the store is already up to date: then `done` is not
+ * called. Otherwise `done` is called when the read ends.
+ */
 bool tn__etcd_read(struct tn__etcd_ask *ask);
 
-/* May what was begun then still wait for the group? Without a leader it ends sooner. */
+/* May an operation that began at `begun_at` keep waiting? Without a leader it times out sooner. */
 bool tn__etcd_has_patience(const struct tn__service *service, tn_time begun_at);
 
-/* End the attempts of the clients' commands soon. Further attempts follow. */
+/* Cancel the current attempts of all client proposals. The proposals are retried. */
 void tn__etcd_cancel_attempts(struct tn__service *service);
 
-/* Free what the ask holds. It is not under way. */
+/* Free the operation's buffers. Precondition: it is idle. */
 void tn__etcd_ask_clear(struct tn__etcd_ask *ask);
 
 /* ---- etcd_member.c --------------------------------------------------------------------------- */
 
-/* Make the attempt of the opening that is due by `try_at`. */
+/* Continue opening the store. Called when `try_at` is due. */
 void tn__etcd_try_opening(struct tn__service *service);
-/* A survey has finished. */
+/* A lease age query has finished. */
 void tn__etcd_member_surveyed(struct tn__service *service);
 
-/* Once a second, while the store is open. */
+/* Check this member's health. Called once a second while the store is open. */
 void tn__etcd_find_fitness(struct tn__service *service);
 
-/* Why this member can't serve the call, or can't go on with it; NONE: it can. */
+/* The error for a call that this member cannot accept or continue; NONE: it can. */
 enum tn__etcd_error tn__etcd_obstacle(const struct tn__etcd_call *call, bool is_new);
 
 void tn__etcd_member_check(const struct tn__service *service);
@@ -87,20 +91,22 @@ void tn__etcd_member_check(const struct tn__service *service);
 
 bool tn__etcd_awaits_outcome(const struct tn__etcd_call *call);
 
-/* Let a SERVED call wait for the latest state. `state` names what follows then. */
+/* Suspend a SERVED call for a linearizable read. `state` selects how it continues afterwards. */
 void tn__etcd_await_latest(struct tn__etcd_call *call, enum tn__etcd_state state);
 
-/* The call has its user: let its family serve it. */
+/* Pass an authenticated call to its handler. */
 void tn__etcd_serve_route(struct tn__etcd_call *call);
 
-/* The call waits no longer. It is SERVED, or OVER if its client has gone. Returns true if its
- * answer is OPEN. */
+/*
+ * End the call's wait. It becomes SERVED, or OVER if its client has disconnected. Returns true if
+ * its response is still OPEN.
+ */
 bool tn__etcd_resume(struct tn__etcd_call *call);
 
 /* The store has opened: serve the call if it is PARKED. */
 void tn__etcd_unpark(struct tn__etcd_call *call);
 
-/* Once a second: end the call if its time is over or this member can't serve it. */
+/* Called once a second: end the call if it has timed out or this member cannot serve it. */
 void tn__etcd_tick(struct tn__etcd_call *call);
 
 /* Free a call that is OVER. */
@@ -110,37 +116,37 @@ void tn__etcd_call_check(const struct tn__etcd_call *call);
 
 /* ---- etcd_auth.c ----------------------------------------------------------------------------- */
 
-/* Does the right of the call's route depend on its user? Then the store must be open. */
+/* Does the call's method need a permission check of its user? Then the store must be open. */
 bool tn__etcd_needs_user(const struct tn__etcd_call *call);
 
-/* The verdict for a call that has its user, by the state that this member has now. */
+/* Authorize an authenticated call against this member's local state. */
 enum tn__access_verdict tn__etcd_access(const struct tn__etcd_call *call);
 
-/* Answer a verdict that is a refusal. */
+/* Respond with the error for a denied access. */
 void tn__etcd_deny(struct tn__etcd_call *call, enum tn__access_verdict verdict);
 
-/* Find the user of the call, and let the family serve it, or refuse its token. */
+/* Authenticate the call and pass it to its handler, or reject its token. */
 void tn__etcd_serve_user(struct tn__etcd_call *call);
 
-/* The read of FINDS_USER has succeeded. */
+/* Continue authentication after the linearizable read of state FINDS_USER has succeeded. */
 void tn__etcd_find_user(struct tn__etcd_call *call);
 
 /* ---- etcd_keeper.c --------------------------------------------------------------------------- */
 
 void tn__etcd_keeper_init(struct tn__service *service);
 
-/* Do what is due by `chore_at` and `sweep_at`. */
+/* Run the maintenance that is due by `chore_at` and `sweep_at`. */
 void tn__etcd_keeper_timer(struct tn__service *service);
 
 /* ---- etcd_renewals.c ------------------------------------------------------------------------- */
 
 void tn__etcd_renewals_init(struct tn__service *service);
 void tn__etcd_renewals_end(struct tn__service *service);
-/* The outermost event is about to end. */
+/* Deliver the messages that this member has sent to itself, before the outermost event ends. */
 void tn__etcd_take_own_notes(struct tn__service *service);
-/* The store has opened, or the group has another leader: ask again at once. */
+/* Resend pending requests at once, because the store has opened or the leader has changed. */
 void tn__etcd_renewals_hasten(struct tn__service *service);
-/* Once a second while the member is busy with a long command. */
+/* Hold back renewal timeouts and lease expiry. Called once a second during a long command. */
 void tn__etcd_renewals_wait(struct tn__service *service);
 tn_time tn__etcd_renewals_deadline(const struct tn__service *service);
 void tn__etcd_renewals_timer(struct tn__service *service);
@@ -148,13 +154,13 @@ void tn__etcd_renewals_check(const struct tn__service *service);
 
 /* ---- etcd_feed.c ----------------------------------------------------------------------------- */
 
-/* Have the timer take a step. */
+/* Schedule the feed's next step on the timer. */
 void tn__etcd_feed_soon(struct tn__service *service);
 
 /* Once a second. */
 void tn__etcd_feed_tick(struct tn__service *service);
 
-/* Do what is due by `step_at`. */
+/* Run the step that is due by `step_at`. */
 void tn__etcd_feed_timer(struct tn__service *service);
 
 void tn__etcd_feed_check(const struct tn__service *service);
@@ -166,17 +172,19 @@ void tn__etcd_drop_watchers(struct tn__service *service);
 
 /* ---- etcd_lists.c ---------------------------------------------------------------------------- */
 
-/* Answer with this lease and its keys; NULL: with all leases [with the lock]. The call gets another
- * family. */
+/*
+ * Respond with this lease and its keys, or with all leases if `lease` is NULL [with the lock]. This
+ * replaces the call's handler.
+ */
 void tn__etcd_answer_list(struct tn__etcd_call *call,
                           const struct tn__etcd_lease_time_to_live_response *lease);
 
 /* ---- etcd_txn.c ------------------------------------------------------------------------------ */
 
-/* Answer with call->ask.result.reading. The call gets another family. */
+/* Respond with call->ask.result.reading. This replaces the call's handler. */
 void tn__etcd_answer_reading(struct tn__etcd_call *call);
 
-/* ---- Where the families begin ---------------------------------------------------------------- */
+/* ---- Entry points of the RPC handlers -------------------------------------------------------- */
 
 void tn__etcd_range(struct tn__etcd_call *call);
 void tn__etcd_range_stream(struct tn__etcd_call *call);

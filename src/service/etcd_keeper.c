@@ -1,40 +1,42 @@
-/* The keeper: what the service does for the store without a call. It runs in the timer.
+/*
+ * Periodic maintenance of the store (the *keeper*), driven by the timer.
  *
- * A *look* goes through the chores in their order. A chore may make one command, and the look goes
- * on when that has ended. If a command fails, a later look finds the same to do.
+ * Each pass runs these tasks in order. A task may propose one command, and the pass continues when
+ * that has ended. If a command fails, a later pass finds the same work again.
  *
  *   MEASURE --> ALARM --> LEASES --> SEATS --> HISTORY --> a pause --> MEASURE
- *                          '--' more are over
+ *                          '--' more have expired
  *
- * Beside the looks, compacted data is freed in steps with pauses. So no lease waits for that.
+ * Compacted data is freed separately, in steps with pauses, so that it never delays lease expiry.
  *
- * A long command may hold the store, and the host's thread has other work meanwhile. So the keeper
- * never waits for the store. It tries again a moment later. */
+ * A long command may hold the store's lock, and the host's thread has other work meanwhile. So
+ * maintenance never blocks on the lock. It retries a moment later.
+ */
 #include "service/etcd_renewals.h"
 
 #include "base/assert.h"
 #include "base/numbers.h"
 
-/* The pause between two looks. */
+/* The delay between two maintenance passes. */
 #define KEEPER_LOOK_NS (250 * TN_MILLISECOND)
 
-/* The same while the store is beyond its safe size (kv/kv_quota.h) and accepts writes. */
+/* The same while the store exceeds its safe size (kv/kv_quota.h) and accepts writes. */
 #define KEEPER_CLOSE_LOOK_NS (25 * TN_MILLISECOND)
 
-/* The pause between two steps of freeing, and after the store was found in use. */
+/* The delay between two steps of freeing, and before retrying the store's lock. */
 #define KEEPER_PAUSE_NS (1 * TN_MILLISECOND)
 
-/* The longest wait for a command. */
+/* Timeout of a maintenance proposal. */
 #define KEEPER_COMMAND_NS (10 * TN_SECOND)
 
-/* Leases that end with one command, and such commands of one look. */
+/* Most leases that one command revokes, and most such commands in one pass. */
 #define EXPIRED_MAX 500U
 #define EXPIRIES_MAX 20U
 
-/* Changes that are freed in one step. */
+/* Most compacted changes that one step frees. */
 #define SWEPT_MAX 256U
 
-/* ---- Chores: with the lock ------------------------------------------------------------------- */
+/* ---- Tasks: with the lock -------------------------------------------------------------------- */
 
 static void make_chore_command(struct tn__service *service, enum tn__kv_command command,
                                const void *request)
@@ -44,7 +46,7 @@ static void make_chore_command(struct tn__service *service, enum tn__kv_command 
     tn__kv_command(command, request, service->options.memory, bytes);
 }
 
-/* Stop the writes of all members before this one runs out of memory. */
+/* Raise NOSPACE, which stops writes on all members, before this one runs out of memory. */
 static void guard_memory(struct tn__service *service)
 {
     if (!tn__kv_fits_memory(service->kv, service->options.quota->bound_bytes)) {
@@ -57,7 +59,7 @@ static void guard_memory(struct tn__service *service)
     }
 }
 
-/* End leases whose time is over. Returns true if the next command may end more of them. */
+/* Build a command that revokes expired leases. Returns true if another one may follow. */
 static bool expire_leases(struct tn__service *service)
 {
     struct tn__etcd_keeper *keeper = &service->keeper;
@@ -75,8 +77,10 @@ static bool expire_leases(struct tn__service *service)
     return keeper->expiries_count < EXPIRIES_MAX;
 }
 
-/* Note which members have taken the places that were reserved, and end the places of members that
- * have gone. One change in each look. */
+/*
+ * Record which members have joined with a reservation of MemberAdd, and drop the reservations of
+ * members that have left. One change per pass.
+ */
 static void tend_seats(struct tn__service *service)
 {
     const struct tn__service_roster roster = TN__HOST(service, roster);
@@ -94,7 +98,7 @@ static void tend_seats(struct tn__service *service)
     }
 }
 
-/* Compact what is older than the history that is kept. */
+/* Auto-compaction: compact the revisions that are older than the retention. */
 static void shorten_history(struct tn__service *service, const struct tn__kv_status *status)
 {
     const struct tn__etcd_compaction_request request = {
@@ -104,9 +108,9 @@ static void shorten_history(struct tn__service *service, const struct tn__kv_sta
     }
 }
 
-/* ---- Looks ----------------------------------------------------------------------------------- */
+/* ---- Maintenance passes ---------------------------------------------------------------------- */
 
-/* Without the lock, as the host may read files and write messages. */
+/* Runs without the lock, because the host may read files and log messages. */
 static void begin_look(struct tn__service *service, const struct tn__kv_status *status)
 {
     struct tn__etcd_keeper *keeper = &service->keeper;
@@ -123,7 +127,7 @@ static void begin_look(struct tn__service *service, const struct tn__kv_status *
     }
 }
 
-/* Do the next chore, and release the lock. */
+/* Run the next task, and release the lock. */
 static void do_chore(struct tn__service *service, const struct tn__kv_status *status)
 {
     struct tn__etcd_keeper *keeper = &service->keeper;
@@ -151,7 +155,7 @@ static void do_chore(struct tn__service *service, const struct tn__kv_status *st
     tn__etcd_unlock(service);
 }
 
-/* The next chore of a look follows at once, and the next look after a pause. */
+/* The next task of a pass runs at once, and the next pass after a delay. */
 static void plan_chore(struct tn__service *service)
 {
     struct tn__etcd_keeper *keeper = &service->keeper;

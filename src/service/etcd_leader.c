@@ -1,14 +1,16 @@
-/* The leader of a name is its oldest key: `Leader` and `Observe`. See etcd_election.c. */
+/*
+ * The election RPCs Leader and Observe. An election's leader is its oldest key (etcd_election.c).
+ */
 #include "service/etcd_leader.h"
 
 #include <string.h>
 
 #include "base/assert.h"
 
-/* Bytes of events that an observer takes in one turn. */
+/* Most bytes of events that an observer reads in one step. */
 #define OBSERVER_BYTES (48U << 10)
 
-/* ---- The keys of a name ---------------------------------------------------------------------- */
+/* ---- The keys of an election or lock --------------------------------------------------------- */
 
 bool tn__etcd_make_place(struct tn__etcd_call *call, struct tn__span name,
                          struct tn__etcd_place *place)
@@ -91,7 +93,7 @@ void tn__etcd_follow_key(struct tn__etcd_call *call, struct tn__etcd_follower *f
 
 /* ---- The leader ------------------------------------------------------------------------------ */
 
-/* `revision`: of the store, when that was the leader. */
+/* Send the election's leader. `revision`: the store's revision at which it was the leader. */
 static void tell_leader(struct tn__etcd_call *call, struct tn__etcd_pair *leader, int64_t revision,
                         bool is_last)
 {
@@ -110,7 +112,7 @@ static void find_leader(struct tn__etcd_call *call)
     tn__etcd_lock(call->service);
     if (!tn__etcd_may_read_place(call, call->detail) ||
         !tn__etcd_search_place(call, call->detail, &arena, &found)) {
-        /* It is answered, or goes on. */
+        /* The call has got an error, or the search continues in a later step. */
     } else if (found.kvs.count > 0) {
         tell_leader(call, &found.kvs.at[0], found.header->revision, true);
     } else {
@@ -138,13 +140,15 @@ void tn__etcd_leader(struct tn__etcd_call *call)
     }
 }
 
-/* An observer follows the key of one leader after the other. Without a leader it follows all keys
- * of the name. */
+/*
+ * State of an Observe call. It watches the current leader's key, or all keys of the election while
+ * there is no leader.
+ */
 struct observation {
     struct tn__etcd_place place;
-    struct tn__buffer key; /* of the leader; empty: there is none */
+    struct tn__buffer key; /* the leader's key; empty: no leader */
     struct tn__etcd_follower follower;
-    struct tn__kv_events *events; /* of a long revision that the follower has passed; or NULL */
+    struct tn__kv_events *events; /* unsent events of a large revision; or NULL */
 };
 
 static void begin_leader(struct tn__etcd_call *call, struct tn__arena *arena)
@@ -174,7 +178,7 @@ static void begin_leader(struct tn__etcd_call *call, struct tn__arena *arena)
     key->length = leader->key.count;
     tn__etcd_follow_key(call, &observation->follower, (struct tn__span){key->bytes, key->length},
                         (struct tn__span){0}, revision + 1, false);
-    observation->follower.watcher.whole_bytes_max = UINT32_MAX; /* only for its looks */
+    observation->follower.watcher.whole_bytes_max = UINT32_MAX; /* limit work, not bytes */
     tell_leader(call, leader, revision, false);
 }
 
@@ -186,7 +190,7 @@ static void drop_observed(struct observation *observation)
     }
 }
 
-/* One step. False: what comes next was compacted. */
+/* Read one step's events. False: the next events were compacted. */
 static bool find_observed(struct tn__service *service, struct observation *observation,
                           struct tn__arena *arena, struct tn__etcd_watch_response *response)
 {
@@ -215,7 +219,7 @@ static bool has_unobserved(const struct observation *observation)
     return observation->events != NULL || tn__etcd_has_news(&observation->follower);
 }
 
-/* Send the values that the leader has put since. Returns true if there may be more to send. */
+/* Send the leader's new values. Returns true if there may be more to send. */
 static bool follow_leader(struct tn__etcd_call *call, struct tn__arena *arena)
 {
     struct observation *observation = call->detail;
@@ -252,7 +256,7 @@ static void go_on_observing(struct tn__etcd_call *call)
     tn__etcd_arena_init(call->service, &arena);
     tn__etcd_lock(call->service);
     if (!tn__etcd_may_read_place(call, &observation->place)) {
-        /* It is answered. */
+        /* The call has got the permission error. */
     } else if (observation->key.length == 0) {
         begin_leader(call, &arena);
         call->has_more = call->has_more || tn__etcd_has_news(&observation->follower);

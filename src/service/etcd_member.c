@@ -1,49 +1,52 @@
-/* What this member can do for clients: has it the store, and does it keep up with the others?
+/*
+ * Can this member serve clients? This file opens the store at startup, and checks its health.
  *
- *   CLOSED --tn__service_opened()--> READS --has the store--> RAISES --> SURVEYS --> OVER
- *                                     '--' it has not         (only after a recovery)
+ *   CLOSED --tn__service_opened()--> READS --up to date-----> RAISES --> SURVEYS --> OVER
+ *                                     '--' retry              (only after a recovery)
  *
- * Opening. At a start the store has the state of an earlier time, or none. It opens after a read of
- * the latest state. Without a majority there is no later state than the member's own. So after a
- * read that has failed, the store opens if it has all of that. A part of a first copy is no state
- * of its own: the log must have reached the slot at which this member has joined.
+ * Opening. At startup the store is stale or empty. It opens after a linearizable read. Without a
+ * quorum, no state newer than the member's own is available. So after a failed read, the store
+ * opens if it has executed all of its own log. A partial first copy does not count: the log must
+ * have reached the slot at which this member joined.
  *
- * Many operators stop the next member as soon as this one answers. So calls wait a moment longer,
- * until the member knows how old its leases are (Y8).
+ * In a rolling restart, operators often stop the next member as soon as this one responds. So calls
+ * wait a moment longer, until the member has learned the ages of its leases (Y8).
  *
- * Fitness. Once a second the service finds out whether the member is
+ * Health. Once a second the service checks whether the member is
  *
  *   LEADERLESS  it has known no leader for three election timeouts;
- *   BEHIND      its log has failed, or for as long and two seconds it has executed no slot and no
- *               step of what is committed: its disk is full or hangs, or it waits for a checkpoint;
- *   HALTED      its store executes nothing until the next start.
+ *   BEHIND      its log has failed, or it has made no progress on committed slots for three
+ *               election timeouts plus two seconds: its disk is full or hangs, or it waits for a
+ *               checkpoint;
+ *   HALTED      its store executes nothing until the next restart.
  *
- * Then clients are sent elsewhere, and the calls end that would wait in silence:
+ * Clients are then sent to other members, and calls that would otherwise hang are ended:
  *
- *               a stream with `needs_leader`   a call that follows the store   other calls
- *   LEADERLESS  "no leader"                    ends with `needs_leader`        go on
- *   BEHIND      the same, if it follows        ends                            go on
+ *               a stream with `needs_leader`   a call that watches the store   other calls
+ *   LEADERLESS  "no leader"                    ends with `needs_leader`        continue
+ *   BEHIND      the same, if it watches        ends                            continue
  *   HALTED      "server stopped"               the same                        the same
  *
- * Commands and reads of the latest state end by their own time (etcd_ask.c). That time does not
- * count while the member is *busy*: it knows a leader, a command has taken steps since the last
- * look, and a slot that was committed then is still not executed. */
+ * Proposals and linearizable reads have their own timeouts (etcd_ask.c). These are suspended while
+ * the member is *busy* with a long command: it knows a leader, a command has made progress since
+ * the last check, and a slot that was committed then is still not executed.
+ */
 #include "service/etcd_internal.h"
 
 #include "base/assert.h"
 #include "base/numbers.h"
 
-/* An opening waits so long for a majority, and pauses so long behind an attempt that has failed. */
+/* How long an attempt to open waits for a quorum, and the delay after a failed attempt. */
 #define OPENING_NS (5 * TN_SECOND)
 #define OPENING_PAUSE_NS (50 * TN_MILLISECOND)
 
-/* The first survey is awaited for so long while there is a leader, and for OPENING_NS at most. */
+/* Calls wait this long for the first lease age query once there is a leader. OPENING_NS caps it. */
 #define FIRST_SURVEY_NS (500 * TN_MILLISECOND)
 
-/* Election timeouts without a leader, or without progress. */
+/* The member is unhealthy after this many election timeouts without a leader or progress. */
 #define ELECTIONS_MAX 3U
 
-/* One step or one write may take so much longer. */
+/* Extra time allowed for one slow execution step or disk write. */
 #define SLOW_COMMAND_NS (2 * TN_SECOND)
 
 static struct tn__service_facts facts_of(const struct tn__service *service)
@@ -81,7 +84,7 @@ void tn__etcd_member_surveyed(struct tn__service *service)
     }
 }
 
-/* `has_majority` false: no survey can succeed. */
+/* Without a quorum no lease age query can succeed, so calls do not wait for one. */
 static void open_for_clients(struct tn__service *service, bool has_majority)
 {
     tn_assert(!service->is_open && service->member.try_at == TN_TIME_NEVER);
@@ -164,7 +167,7 @@ void tn__service_opened(struct tn__service *service, tn_time now)
     tn__etcd_event_end(service);
 }
 
-/* ---- Fitness --------------------------------------------------------------------------------- */
+/* ---- Health ---------------------------------------------------------------------------------- */
 
 static tn_time patience_of(const struct tn__service *service)
 {
@@ -178,12 +181,14 @@ static void set_busy(struct tn__service *service, bool is_busy)
     if (is_busy) {
         tn__etcd_renewals_wait(service);
     } else if (was_busy) {
-        tn__etcd_cancel_attempts(service); /* they are long */
+        tn__etcd_cancel_attempts(service); /* retry them with the normal, shorter timeout */
     }
 }
 
-/* The wait for a slot counts from the first look that finds it, as the process itself may have
- * stood still. */
+/*
+ * A stall is timed from the first check that finds it, because the whole process may have been
+ * paused before.
+ */
 void tn__etcd_find_fitness(struct tn__service *service)
 {
     struct tn__etcd_own_state *member = &service->member;
@@ -211,8 +216,10 @@ void tn__etcd_find_fitness(struct tn__service *service)
                                                                      : TN_ETCD_FIT;
 }
 
-/* A store that was just opened answers reads before its first election is over. New calls that need
- * a leader are taken meanwhile. */
+/*
+ * A store that has just opened serves reads before its first election has ended. During that time
+ * it also accepts new calls that need a leader.
+ */
 static bool lacks_leader(const struct tn__service *service, bool is_new)
 {
     const struct tn__etcd_own_state *member = &service->member;
@@ -221,8 +228,11 @@ static bool lacks_leader(const struct tn__service *service, bool is_new)
     return is_due && !tn__etcd_is_led(service);
 }
 
-/* A call with a command under way waits for its outcome, also in a store that has halted. "No
- * leader" promises that nothing was done. A bid that waits has put its key. */
+/*
+ * A call with a proposal in flight waits for its outcome, even if the store has halted. "No leader"
+ * guarantees that the call had no effect, so a lock waiter, which has already put its key, gets a
+ * timeout instead.
+ */
 enum tn__etcd_error tn__etcd_obstacle(const struct tn__etcd_call *call, bool is_new)
 {
     const struct tn__service *service = call->service;

@@ -1,4 +1,4 @@
-/* Notes as bytes: see etcd_note.h. */
+/* Encoding and decoding of the lease renewal messages: see etcd_note.h. */
 #include "service/etcd_note.h"
 
 #include <string.h>

@@ -1,14 +1,15 @@
-/* Notes: what the services of the members tell each other about leases of keys (etcd_renewals.h).
+/*
+ * Wire format of the messages (*notes*) that members exchange to renew leases (etcd_renewals.h).
  *
  *   offset  bytes  field
  *        0      8  kind (enum tn__note_kind)
- *        8      8  id of the question: the restart word of the member that asks,
- *       16      8  and a number that it has not used since that start
+ *        8      8  request id, first half: the sender's restart counter
+ *       16      8  request id, second half: a number that is unique since that restart
  *       24      8  slot
  *       32         items of 16 bytes: the id of a lease, and a value
  *
- * An answer has the id of its question. Where it has items, they are those of the question with
- * other values. */
+ * A reply has the id of its request. If it has items, they are the request's, with other values.
+ */
 #ifndef TN_SERVICE_ETCD_NOTE_H
 #define TN_SERVICE_ETCD_NOTE_H
 
@@ -21,29 +22,29 @@
 #define TN_NOTE_ITEMS_MAX 2048U
 
 enum tn__note_kind {
-    TN_NOTE_RENEW = 1,  /* Y1, to the leader. Values: enum tn__note_wish */
-    TN_NOTE_RENEWED,    /* values: seconds, TN_NOTE_MISSING or TN_NOTE_LATER */
-    TN_NOTE_HOLD,       /* Y2, from the leader */
-    TN_NOTE_HELD,       /* without items */
-    TN_NOTE_ASK_VOTERS, /* Y7, from the leader, with a slot */
-    TN_NOTE_ASK_LEADER, /* Y8, with a slot */
-    TN_NOTE_AGES,       /* Y5. Values: nanoseconds */
-    TN_NOTE_UNSURE,     /* instead of AGES, without items */
-    TN_NOTE_BUSY,       /* Y11, before RENEWED, without items */
+    TN_NOTE_RENEW = 1,  /* to the leader (Y1); values: enum tn__note_wish */
+    TN_NOTE_RENEWED,    /* reply; values: seconds, TN_NOTE_MISSING or TN_NOTE_LATER */
+    TN_NOTE_HOLD,       /* leader to voters: record these renewals (Y2) */
+    TN_NOTE_HELD,       /* reply to HOLD, without items */
+    TN_NOTE_ASK_VOTERS, /* new leader to voters: report lease ages (Y7); has a slot */
+    TN_NOTE_ASK_LEADER, /* member to leader: report lease ages (Y8); has a slot */
+    TN_NOTE_AGES,       /* reply to ASK_* (Y5); values: nanoseconds */
+    TN_NOTE_UNSURE,     /* reply instead of AGES: the ages are unknown; no items */
+    TN_NOTE_BUSY,       /* interim reply to RENEW during a long command (Y11); no items */
     TN_NOTE_KINDS_END,
 };
 
 enum tn__note_wish {
-    TN_NOTE_WISH_RENEW = 0, /* the answer is the TTL */
-    TN_NOTE_WISH_LOOK,      /* the answer is the time that is left */
+    TN_NOTE_WISH_RENEW = 0, /* renew the lease, and return its TTL */
+    TN_NOTE_WISH_LOOK,      /* only return the remaining time */
 };
 
 #define TN_NOTE_MISSING UINT64_MAX     /* there is no such lease */
-#define TN_NOTE_LATER (UINT64_MAX - 1) /* ask again */
+#define TN_NOTE_LATER (UINT64_MAX - 1) /* retry later */
 
 struct tn__note_id {
     uint64_t run;
-    uint64_t number; /* 0: there is no question */
+    uint64_t number; /* 0: no request */
 };
 
 struct tn__note_item {
@@ -51,7 +52,7 @@ struct tn__note_item {
     uint64_t value;
 };
 
-/* A note that was read. It points into its bytes. */
+/* A decoded message. It points into the encoded bytes. */
 struct tn__note {
     enum tn__note_kind kind;
     struct tn__note_id id;
@@ -65,11 +66,11 @@ static inline bool tn__note_id_equal(struct tn__note_id one, struct tn__note_id 
     return one.run == other.run && one.number == other.number;
 }
 
-/* False: the bytes are no note. */
+/* Decode a message. False: it is malformed. */
 bool tn__note_read(struct tn__span bytes, struct tn__note *note);
 struct tn__note_item tn__note_item(const struct tn__note *note, uint32_t at);
 
-/* Writing. `memory` never fails. A note that is begun replaces what the buffer had. */
+/* Encoding. `memory` must never fail. tn__note_begin() discards the buffer's contents. */
 void tn__note_begin(struct tn__buffer *to, const struct tn__memory *memory, enum tn__note_kind kind,
                     struct tn__note_id id, uint64_t slot);
 void tn__note_add(struct tn__buffer *to, const struct tn__memory *memory,
@@ -77,10 +78,10 @@ void tn__note_add(struct tn__buffer *to, const struct tn__memory *memory,
 void tn__note_copy(struct tn__buffer *to, const struct tn__memory *memory, struct tn__span bytes);
 void tn__note_set_value(struct tn__buffer *note, uint32_t at, uint64_t value);
 
-/* Read a note that was written here. */
+/* Decode a message that this member has encoded, and that is therefore valid. */
 struct tn__note tn__note_of(const struct tn__buffer *written);
 
-/* Give its memory back. The buffer is empty then. */
+/* Free the buffer's memory and leave it empty. */
 void tn__note_drop(struct tn__buffer *note, const struct tn__memory *memory);
 
 #endif

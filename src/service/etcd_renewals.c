@@ -1,4 +1,4 @@
-/* Renewals in memory: the standing, the way of notes, and the timer. See etcd_renewals.h. */
+/* In-memory lease renewals: group status, message routing and the timer. See etcd_renewals.h. */
 #include "service/etcd_renewals.h"
 
 #include <string.h>
@@ -24,7 +24,7 @@ void tn__etcd_renewals_end(struct tn__service *service)
     tn__note_drop(&renewals->own, service->options.memory);
 }
 
-/* ---- The standing ---------------------------------------------------------------------------- */
+/* ---- Group status ---------------------------------------------------------------------------- */
 
 bool tn__etcd_holds_renewals(const struct tn__service *service)
 {
@@ -38,9 +38,9 @@ void tn__etcd_look_at_standing(struct tn__service *service)
     tn_assert(service->is_held);
     TN__HOST_WITH(service, standing, standing);
     standing->level =
-        (uint32_t)tn__larger(standing->level, former.level); /* the group has closed */
+        (uint32_t)tn__larger(standing->level, former.level); /* a closed group reports 0 */
     if (!tn__etcd_holds_renewals(service) || standing->is_loading) {
-        standing->version = 0; /* it does not lead in the sense of these rules */
+        standing->version = 0; /* these rules do not treat it as the leader then */
     }
     if (standing->version != former.version || /* Y2 */
         memcmp(&standing->voters, &former.voters, sizeof(former.voters)) != 0) {
@@ -97,13 +97,13 @@ void tn__etcd_send_to_voters(struct tn__service *service, tn_member_set but,
     const struct tn__standing *standing = &service->renewals.standing;
     for (uint32_t place = 0; place < TN_MEMBERS_MAX; place++) {
         if ((but >> place & 1U) == 0) {
-            tn_assert(standing->voters.ids[place] != standing->self); /* it needs no note */
+            tn_assert(standing->voters.ids[place] != standing->self); /* `but` must include self */
             tn__etcd_send_note(service, standing->voters.ids[place], note);
         }
     }
 }
 
-/* The question shows that the cluster has the level, even if this member has not executed it. */
+/* The request proves that the cluster has the feature level, even if this member lags. */
 void tn__etcd_answer_note(struct tn__service *service, tn_node_id to, enum tn__note_kind kind,
                           struct tn__note_id id)
 {
@@ -114,7 +114,7 @@ void tn__etcd_answer_note(struct tn__service *service, tn_node_id to, enum tn__n
     tn__note_drop(&note, service->options.memory);
 }
 
-/* ---- Taking ---------------------------------------------------------------------------------- */
+/* ---- Receiving ------------------------------------------------------------------------------- */
 
 static void take_note(struct tn__service *service, tn_node_id from, const struct tn__note *note)
 {
@@ -148,8 +148,10 @@ bool tn__service_note(struct tn__service *service, tn_node_id from, struct tn__s
     return true;
 }
 
-/* Each pair of RENEW and RENEWED answers what clients have sent, or lets it wait for the timer. So
- * this ends. */
+/*
+ * The loop terminates: each RENEW and RENEWED pair either answers the clients' requests or leaves
+ * them to the timer.
+ */
 void tn__etcd_take_own_notes(struct tn__service *service)
 {
     struct tn__etcd_renewals *renewals = &service->renewals;
@@ -167,7 +169,7 @@ void tn__etcd_take_own_notes(struct tn__service *service)
 void tn__etcd_renewals_hasten(struct tn__service *service)
 {
     if (!tn__etcd_holds_renewals(service)) {
-        return; /* the keeper's next look finds a new level */
+        return; /* the next maintenance pass detects a new feature level */
     }
     service->renewals.survey.again_at = service->now;
     if (service->renewals.line.again_at != TN_TIME_NEVER) {
@@ -175,8 +177,10 @@ void tn__etcd_renewals_hasten(struct tn__service *service)
     }
 }
 
-/* The command may end just before the next tick. A client that has given up then has a tick's time
- * to come again, also to a member that has only just begun to lead. */
+/*
+ * The long command may end just before the next tick. Two ticks leave a client that has timed out
+ * one tick to retry, even at a member that has only just become the leader.
+ */
 void tn__etcd_renewals_wait(struct tn__service *service)
 {
     service->renewals.line.asked_at = service->now;                       /* Y11 */

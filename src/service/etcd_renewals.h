@@ -1,6 +1,7 @@
-/* Renewals of leases, from the feature level TN_FEATURE_HELD_RENEWALS on. A renewal is written to
- * no disk. A majority holds it in memory, and each new leader asks a majority what it holds.
- * docs/renewals.md has the rules Y1 to Y11.
+/*
+ * Lease renewals in memory, from feature level TN_FEATURE_HELD_RENEWALS on. A renewal is not
+ * written to disk. A majority records it in memory, and each new leader queries a majority for the
+ * *age* of each lease: the time since its last renewal. docs/renewals.md has the rules Y1 to Y11.
  *
  *   client --> line (etcd_lease.c) --RENEW--> round (etcd_rounds.c) --HOLD--> voters
  *          <--                    <-RENEWED-- at the leader         <-HELD--
@@ -9,23 +10,29 @@
  *                          --ASK_LEADER--> the leader           after a start, a checkpoint, or a
  *                          <-----AGES-----                      change of the voters
  *
- * Notes may be lost, late or doubled. The line and the survey send theirs again. A round sends
- * HOLD again when its RENEW comes again. A note to this member itself is taken at the end of the
- * same event.
+ * The *line* is a member's queue of renewals. A *round* replicates one batch of them. A *survey* is
+ * a lease age query. A voter is *sure* if it knows the ages.
  *
- * Each step runs with the lock, and begins with tn__etcd_look_at_standing(). So it sees the leases
- * and the standing of one moment. The store keeps the ages, the touches and the marks (kv/kv.h).
+ * Messages may be lost, delayed or duplicated. The queue and the age query resend theirs. A round
+ * resends HOLD when its RENEW arrives again. A message to this member itself is delivered at the
+ * end of the same event.
+ *
+ * Each step runs with the store locked, and first calls tn__etcd_look_at_standing(). So it sees a
+ * consistent view of the leases and the group status. The store keeps each lease's age, renewals
+ * and expiry mark (kv/kv.h).
  *
  * Invariants (tn__etcd_renewals_check)
- *   H1  There are rounds, and a survey of the voters, only while this member leads.
- *   H2  A survey has a page only while it ASKS.
- *   H3  A call is in the line exactly if it RENEWS. Then the line has a timer or an ask. */
+ *   H1  Rounds, and an age query to the voters, exist only while this member is the leader.
+ *   H2  An age query has a page in flight only in the states ASKS_*.
+ *   H3  A call is in the queue if and only if its state is RENEWS. The queue then has a timer or a
+ *       proposal in flight.
+ */
 #ifndef TN_SERVICE_ETCD_RENEWALS_H
 #define TN_SERVICE_ETCD_RENEWALS_H
 
 #include "service/etcd_internal.h"
 
-/* After so long a question is sent again. */
+/* The interval at which an unanswered request is resent. */
 static inline tn_time tn__etcd_again_ns(const struct tn__service *service)
 {
     return service->options.election_ns / 16;
@@ -33,37 +40,37 @@ static inline tn_time tn__etcd_again_ns(const struct tn__service *service)
 
 /* ---- etcd_renewals.c ------------------------------------------------------------------------- */
 
-/* Bring renewals.standing up to date, and let survey and rounds follow it [with the lock]. */
+/* Refresh the group status, and adapt the age query and the rounds to it [with the lock]. */
 void tn__etcd_look_at_standing(struct tn__service *service);
 
-/* Did the last look find the feature level for all this? */
+/* Did the feature level allow in-memory renewals at the last refresh? */
 bool tn__etcd_holds_renewals(const struct tn__service *service);
 
 struct tn__note_id tn__etcd_new_question(struct tn__service *service);
 
-/* A member that has just started knows the leader only by its log. 0: there was none. */
+/* The holder of the leader lease, or else the last leader in the log, as after a start. 0: none. */
 tn_node_id tn__etcd_likely_leader(const struct tn__service *service);
 
-/* `to` may be this member; 0: the note is dropped. */
+/* `to` may be this member. If it is 0, the message is dropped. */
 void tn__etcd_send_note(struct tn__service *service, tn_node_id to, const struct tn__buffer *note);
-/* To the voters whose places are not in `but`. */
+/* Send to all voters except those in the set `but`. */
 void tn__etcd_send_to_voters(struct tn__service *service, tn_member_set but,
                              const struct tn__buffer *note);
-/* An answer without items. */
+/* Send a reply without items. */
 void tn__etcd_answer_note(struct tn__service *service, tn_node_id to, enum tn__note_kind kind,
                           struct tn__note_id id);
 
-/* The place of a voter, as a set; 0: the member is none. */
+/* The voter's bit in a member set; 0: the member is not a voter. */
 tn_member_set tn__etcd_voter_bit(const struct tn__service *service, tn_node_id id);
-/* Are so many a majority of the voters? */
+/* Is `count` a majority of the voters? */
 bool tn__etcd_is_majority(const struct tn__service *service, uint32_t count);
 
 /* ---- etcd_lease.c: without the lock ---------------------------------------------------------- */
 
 void tn__etcd_line_init(struct tn__service *service);
-/* RENEWED or BUSY. */
+/* Handle a RENEWED or BUSY message. */
 void tn__etcd_take_renewed(struct tn__service *service, const struct tn__note *note);
-/* Its time has come, or there is another leader. */
+/* Resend the batch or send the next one: the timer has fired, or the leader has changed. */
 void tn__etcd_line_again(struct tn__service *service);
 void tn__etcd_line_check(const struct tn__service *service);
 
@@ -72,23 +79,23 @@ void tn__etcd_line_check(const struct tn__service *service);
 void tn__etcd_take_renew(struct tn__service *service, tn_node_id from, const struct tn__note *note);
 void tn__etcd_take_hold(struct tn__service *service, tn_node_id from, const struct tn__note *note);
 void tn__etcd_take_held(struct tn__service *service, tn_node_id from, const struct tn__note *note);
-/* Begin the rounds whose slots are executed now. */
+/* Start the waiting rounds whose slots are now executed. */
 void tn__etcd_begin_rounds(struct tn__service *service);
 void tn__etcd_drop_rounds(struct tn__service *service);
 
 /* ---- etcd_survey.c: with the lock ------------------------------------------------------------ */
 
 void tn__etcd_survey_init(struct tn__service *service);
-/* The standing was `former` at the look before. */
+/* Adapt the age query to a new group status. `former` is the previous status. */
 void tn__etcd_survey_follow(struct tn__service *service, const struct tn__standing *former);
-/* ASK_VOTERS or ASK_LEADER. */
+/* Handle an ASK_VOTERS or ASK_LEADER message. */
 void tn__etcd_take_ask(struct tn__service *service, tn_node_id from, const struct tn__note *note);
-/* AGES or UNSURE. */
+/* Handle an AGES or UNSURE message. */
 void tn__etcd_take_ages(struct tn__service *service, tn_node_id from, const struct tn__note *note);
-/* Its time has come. This releases the lock. */
+/* Called when survey.again_at is due. It releases the lock. */
 void tn__etcd_survey_timer(struct tn__service *service);
 
-/* The version in which this member leads, if it has finished its survey; else 0. */
+/* This member's term as leader, if it has finished its lease age query; else 0. */
 uint64_t tn__etcd_surveyed_version(const struct tn__service *service);
 
 #endif

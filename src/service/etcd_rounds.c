@@ -1,28 +1,32 @@
-/* Rounds: the leader renews the leases of a RENEW, and has a majority hold them (Y1, Y2). See
- * etcd_renewals.h. A member has one RENEW under way at a time, so the leader has one round for it.
+/*
+ * The leader's side of lease renewal. In one *round* it renews the leases of a RENEW message and
+ * replicates that to a majority with HOLD (Y1, Y2). See etcd_renewals.h. Each member has at most
+ * one RENEW in flight, so the leader keeps one round per member.
  *
  *   FREE --RENEW--> WAITS --what was committed is executed--> HOLDS --a majority--> RENEWED, FREE
  *
- * HOLD goes first to the voters that have held the last round, and to the others only if these are
- * late. With three voters, that saves a sixth of a renewal's processor time.
+ * HOLD goes first to the voters that acknowledged the last round, and to the others only if those
+ * are late. With three voters, that saves a sixth of a renewal's CPU time.
  *
- * All rounds are dropped when the leader's version or the voters change.
+ * All rounds are dropped when the term or the voters change.
  *
- * Behind a long command, renewals wait in their round, and further ones in the lines. That wait
- * must end no lease. So the keeper holds still until they have had time to come. Another
- * member may be done with the command, so the leader answers each of its RENEWs with BUSY. */
+ * While a long command executes, renewals wait in their rounds and in the members' queues. No lease
+ * may expire because of that delay, so expiry is suspended until the renewals have had time to
+ * arrive. Another member may have finished the command already, so the leader replies BUSY to its
+ * RENEWs.
+ */
 #include "service/etcd_renewals.h"
 
 #include "base/assert.h"
 #include "base/numbers.h"
 
-/* Between two looks at how far the store has executed. */
+/* Interval for polling how far the store has executed. */
 #define EXECUTION_LOOK_NS (TN_MILLISECOND / 4)
 
-/* After so long without a majority, HOLD goes to all voters. */
+/* After this long without a majority, HOLD goes to all voters. */
 #define SPREAD_NS (2 * TN_MILLISECOND)
 
-/* A longer wait for the execution holds the keeper back. */
+/* If a round waits longer than this for execution, lease expiry is suspended. */
 #define LONG_WAIT_NS (TN_KV_GRACE_NS / 2)
 
 static void drop_round(struct tn__service *service, struct tn__etcd_round *round)
@@ -40,7 +44,7 @@ void tn__etcd_drop_rounds(struct tn__service *service)
     service->renewals.spared = 0;
 }
 
-/* Y2. Returns true if the round is over. */
+/* Reply and end the round if a majority has acknowledged it (Y2). Returns true if it has ended. */
 static bool end_if_held(struct tn__service *service, struct tn__etcd_round *round)
 {
     tn_assert(round->state == TN_ETCD_ROUND_HOLDS);
@@ -56,7 +60,7 @@ static bool end_if_held(struct tn__service *service, struct tn__etcd_round *roun
     return true;
 }
 
-/* Y1: the answer to one wish. */
+/* Handle one item of a RENEW, and return its value for the reply (Y1). */
 static uint64_t grant_wish(struct tn__service *service, struct tn__etcd_round *round,
                            struct tn__note_item wish)
 {
@@ -92,7 +96,7 @@ static void begin_holding(struct tn__service *service, struct tn__etcd_round *ro
     }
 }
 
-/* Send HOLD to the voters that were spared, if it is time. Returns when to look again. */
+/* Once SPREAD_NS has passed, send HOLD to the remaining voters. Returns when to check again. */
 static tn_time spread(struct tn__service *service, struct tn__etcd_round *round)
 {
     tn_time spreads_at = round->came_at + SPREAD_NS;
@@ -122,7 +126,7 @@ void tn__etcd_begin_rounds(struct tn__service *service)
     }
 }
 
-/* The round of the member's place. NULL: it is no member any more. */
+/* The round for the sender of a RENEW. NULL: the sender is no longer a member. */
 static struct tn__etcd_round *round_of(struct tn__service *service, tn_node_id from)
 {
     const struct tn__service_roster roster = TN__HOST(service, roster);
@@ -163,7 +167,7 @@ void tn__etcd_take_renew(struct tn__service *service, tn_node_id from, const str
     tn__etcd_begin_rounds(service);
 }
 
-/* A member that leads gets HOLD only from a former leader, which acknowledges nothing any more. */
+/* A leader ignores HOLD: it can only come from a former leader, which must not confirm renewals. */
 void tn__etcd_take_hold(struct tn__service *service, tn_node_id from, const struct tn__note *note)
 {
     if (service->renewals.standing.version != 0) {

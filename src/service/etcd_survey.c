@@ -1,11 +1,13 @@
-/* Surveys: a member learns how old its leases are (Y5 to Y9). See etcd_renewals.h.
+/*
+ * The lease age query (*survey*): a member learns how long ago each lease was last renewed (Y5 to
+ * Y9). See etcd_renewals.h.
  *
- *   IDLE --it begins to lead--------------------------------------> ASKS_VOTERS --> IDLE
- *        --it has no survey of these voters--> CATCHES_UP --read--> ASKS_LEADER --> IDLE
+ *   IDLE --becomes the leader-------------------------------------> ASKS_VOTERS --> IDLE
+ *        --no query yet with these voters----> CATCHES_UP --read--> ASKS_LEADER --> IDLE
  *
- * A survey goes through the leases in the order of their ids, one page at a time. Each page is a
- * question of its own. A checkpoint, or another version of this member as the leader, voids the
- * survey. A change of the voters lets it begin again. */
+ * A query goes through the leases in id order, one page per request. Loading a checkpoint, or a new
+ * term of this member as leader, invalidates the query. A change of the voters restarts it.
+ */
 #include "service/etcd_renewals.h"
 
 #include <string.h>
@@ -14,18 +16,20 @@
 #include "base/feature_level.h"
 #include "base/numbers.h"
 
-/* Between two pages. */
+/* The delay between two pages. */
 #define PAGE_PAUSE_NS (TN_MILLISECOND / 4)
 
-/* Before a page is sent again for the first time. */
+/* The delay before a page is first resent. */
 #define FIRST_PAUSE_NS (4 * TN_MILLISECOND)
 
-/* Y7: a page waits for a majority for so many lease times of the group. */
+/* A page waits this many election timeouts for a majority (Y7). */
 #define PATIENCE_ELECTIONS 3U
 
 /* ---- What the member knows ------------------------------------------------------------------- */
 
-/* A place with another voter is two changes that one configuration may bring at once. */
+/*
+ * Count voter changes. A voter replaced at the same index within one configuration counts as two.
+ */
 static uint32_t count_changes(const struct tn__standing_voters *from,
                               const struct tn__standing_voters *to)
 {
@@ -37,7 +41,7 @@ static uint32_t count_changes(const struct tn__standing_voters *from,
     return count;
 }
 
-/* Y9. */
+/* Are this member's lease ages reliable? Yes after a query, until the second voter change (Y9). */
 static bool is_sure(const struct tn__service *service)
 {
     const struct tn__etcd_survey *survey = &service->renewals.survey;
@@ -65,9 +69,9 @@ static bool are_same_voters(const struct tn__standing_voters *one,
     return memcmp(one, other, sizeof(*one)) == 0;
 }
 
-/* ---- Answering ------------------------------------------------------------------------------- */
+/* ---- Replying to queries --------------------------------------------------------------------- */
 
-/* False: the slot of the question is not executed yet. */
+/* Reply to an age query. False: this member has not executed the query's slot yet. */
 static bool answer_ask(struct tn__service *service, tn_node_id from, const struct tn__note *note)
 {
     if (note->kind == TN_NOTE_ASK_VOTERS && !is_sure(service)) { /* Y7 */
@@ -92,8 +96,10 @@ static bool answer_ask(struct tn__service *service, tn_node_id from, const struc
     return true;
 }
 
-/* A member learns of commits late if none of its calls waits (C1). So it keeps a question that
- * has come early, and reads the latest state for it. */
+/*
+ * A member with no waiting call learns of commits late (C1). So if it lags, it keeps the query and
+ * replies after a linearizable read.
+ */
 void tn__etcd_take_ask(struct tn__service *service, tn_node_id from, const struct tn__note *note)
 {
     struct tn__etcd_survey *survey = &service->renewals.survey;
@@ -126,9 +132,11 @@ static void finish_survey(struct tn__service *service)
     tn__etcd_member_surveyed(service);
 }
 
-/* Y7. Before the level all renewals were in the log, so the leader of that time knows them. The
- * survey begins with the version, even if the service finds that later: no former leader has known
- * a lease that was granted since. */
+/*
+ * Start a new leader's age query (Y7). A leader from before the feature level needs none, because
+ * all renewals were in the log. The query dates from the start of the term, even if the service
+ * notices the term later: no former leader knew a lease that was granted since.
+ */
 static void begin_to_lead(struct tn__service *service)
 {
     const struct tn__standing *standing = &service->renewals.standing;
@@ -153,7 +161,7 @@ void tn__etcd_survey_follow(struct tn__service *service, const struct tn__standi
         if (standing->version != former->version || has_loaded) {
             begin_to_lead(service);
         } else if (has_other_voters && survey->state == TN_ETCD_SURVEY_ASKS_VOTERS) {
-            enter_survey_state(service, TN_ETCD_SURVEY_ASKS_VOTERS); /* its touches stay */
+            enter_survey_state(service, TN_ETCD_SURVEY_ASKS_VOTERS); /* keeps renewals made since */
         } else if (has_other_voters) {
             finish_survey(service); /* Y9 */
         }
@@ -169,7 +177,7 @@ void tn__etcd_survey_follow(struct tn__service *service, const struct tn__standi
     }
 }
 
-/* The read has ended. After an error the timer reads again, and the other member asks again. */
+/* The linearizable read has ended. After an error the timer retries it, and the peer resends. */
 static void on_caught_up(struct tn__etcd_ask *ask, enum tn__etcd_error error)
 {
     struct tn__service *service = ask->service;
@@ -179,7 +187,7 @@ static void on_caught_up(struct tn__etcd_ask *ask, enum tn__etcd_error error)
     if (error == TN_ETCD_ERROR_NONE) {
         tn__etcd_lock(service);
         tn__etcd_look_at_standing(service);
-        if (survey->state == TN_ETCD_SURVEY_CATCHES_UP) { /* Y8: no replay touches any more */
+        if (survey->state == TN_ETCD_SURVEY_CATCHES_UP) { /* Y8: log replay renews no more leases */
             tn__kv_begin_survey(service->kv, service->renewals.standing.committed);
             enter_survey_state(service, TN_ETCD_SURVEY_ASKS_LEADER);
         }
@@ -202,7 +210,7 @@ void tn__etcd_survey_init(struct tn__service *service)
 
 /* ---- Pages ----------------------------------------------------------------------------------- */
 
-/* The page keeps the lowest age that was told of each lease, as it was at `told_at`. */
+/* Merge a reply into the page, which keeps each lease's lowest reported age as of `told_at`. */
 static void note_ages(struct tn__service *service, const struct tn__note *ages)
 {
     struct tn__etcd_survey *survey = &service->renewals.survey;
@@ -216,7 +224,7 @@ static void note_ages(struct tn__service *service, const struct tn__note *ages)
     survey->told_at = service->now;
 }
 
-/* Y6: the page has its result. A leader that is sure tells its own ages now. */
+/* Apply the page's ages to the store (Y6). A leader with reliable ages includes its own. */
 static void end_page(struct tn__service *service)
 {
     struct tn__etcd_survey *survey = &service->renewals.survey;
@@ -237,8 +245,10 @@ static void end_page(struct tn__service *service)
     }
 }
 
-/* Y7: end the page if a majority has told its ages, or if none will. No voter becomes sure before
- * this survey is over. Returns true if the page has ended. */
+/*
+ * End the page if a majority has reported its ages, or if none will (Y7). A voter that replied
+ * UNSURE cannot learn the ages before this query ends. Returns true if the page has ended.
+ */
 static bool end_page_if_told(struct tn__service *service)
 {
     struct tn__etcd_survey *survey = &service->renewals.survey;
@@ -257,7 +267,7 @@ static bool end_page_if_told(struct tn__service *service)
     return true;
 }
 
-/* False: no lease is left. */
+/* Build the request for the next page. False: no lease is left. */
 static bool begin_page(struct tn__service *service)
 {
     struct tn__etcd_survey *survey = &service->renewals.survey;
@@ -281,7 +291,7 @@ static bool begin_page(struct tn__service *service)
     return true;
 }
 
-/* A new leader is about to finish its own survey. So the first pauses are short. */
+/* Send or resend the page. The first retries are quick: a new leader soon ends its own query. */
 static void ask_for_ages(struct tn__service *service)
 {
     struct tn__etcd_survey *survey = &service->renewals.survey;

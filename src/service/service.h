@@ -1,60 +1,69 @@
-/* The service: etcd's server, as one deterministic object. It decides how each call ends, what a
- * watcher is sent, when a command is tried again, and when a lease ends. It has no thread, no clock
- * and no socket. Its *host* gives it events, and does what it asks for. A node's is etcd_host.h.
+/*
+ * The service: etcd's server, as one deterministic object. It decides how each RPC ends, which
+ * events a watcher gets, when a command is retried, and when a lease expires. It has no thread, no
+ * clock and no socket. Its *host* delivers events to it and performs its I/O. A node's host is
+ * etcd_host.h.
  *
- *   call, message, room, client gone, outcome, change of the store or the leader, timer
+ *   RPC, message, send buffer empty, client gone, outcome, store or leader changed, timer
  *           |                                                              each with `now`
  *           v
  *   the call's family --> reads the store (kv/kv.h), between host.hold and host.release
  *                     --> an ask --> host: propose, read --> an outcome, in a later event
  *                     --> messages, as structs --> the call's form --> the client
  *
- * A *call* is one request or stream of a client (etcd_call.h). A *family* serves the calls of some
- * methods. A *form* carries their messages: gRPC or JSON. An *ask* is one question to the store's
- * group: a command, or a read of the latest state. It takes one or more *attempts*.
+ * Terms in the names:
+ *   call     one RPC of a client, unary or streaming (etcd_call.h)
+ *   family   the handler for a set of related methods
+ *   form     the transport and codec of a call: gRPC or JSON
+ *   ask      one operation on the store's replicated log: a proposal or a linearizable read. It
+ *            takes one or more *attempts*.
+ *   note     a best-effort message between the services of two members
  *
- * A call has a state, which names what it waits for:
+ * A call's state names what it waits for:
  *
- *   NEW --> PARKED --> FINDS_USER --> CATCHES_UP --> SERVED --the form has left--> OVER
- *           (each of these three may be left out)     |  ^
+ *   NEW --> PARKED --> FINDS_USER --> CATCHES_UP --> SERVED --the transport is done--> OVER
+ *           (each of these three may be skipped)      |  ^
  *                                                     v  |
  *                          READS, CHECKS_RIGHTS, PROPOSES, RAISES_ALARM, RENEWS, HASHES
  *
- * Its answer goes from OPEN over WRITTEN to GONE, in any state. A call whose client has gone still
- * waits for its outcome, and is OVER then. It is freed when that event ends.
+ * Independently of that state, its response goes from OPEN through WRITTEN to GONE. A call whose
+ * client has disconnected still waits for the outcome of its operation. It then becomes OVER, and
+ * is freed at the end of that event.
  *
  * One put:
- *   1. The form has the request, and gives tn__service_call(). The service finds the user, checks
- *      the request, the rights and the quota, and makes a command. The call PROPOSES.
- *   2. The ask takes a once-only id, or has the group register one first. Then host.propose.
- *   3. The group commits the command, and the store executes it. The host puts the result into the
- *      ask, and gives tn__service_outcome().
- *   4. The service writes the response to the form. The form sends it, and gives
+ *   1. The transport receives the request and calls tn__service_call(). The service authenticates
+ *      the user, checks request, permissions and quota, and builds a command (state PROPOSES).
+ *   2. The operation takes a once-only id (a client session that deduplicates retries), or first
+ *      registers one with the group. Then it calls host.propose.
+ *   3. The group commits the command, and the store executes it. The host stores the result in the
+ *      operation and calls tn__service_outcome().
+ *   4. The service writes the response to the transport, which sends it and calls
  *      tn__service_gone(). A long response is read from the store in steps (etcd_txn.c).
  *
- * A restart. The service begins closed, and keeps nothing on a disk. The first call makes it ask
- * host.open, and is PARKED. The host opens the group, and gives tn__service_opened(). The service
- * waits until the store has what was committed before (etcd_member.c). Then the store is *open*,
- * and the parked calls are served. A call that is parked for one and a half election timeouts ends
- * with "no leader", unless the store is new.
+ * Restart. The service starts closed and has no durable state. The first call triggers host.open
+ * and is PARKED. The host opens the group and calls tn__service_opened(). The service waits until
+ * the store has executed all that was committed before (etcd_member.c). Then the store is *open*,
+ * and the parked calls are served. A call that is parked for 1.5 election timeouts fails with "no
+ * leader", unless the store is new.
  *
- * The leader fails. An attempt ends without a result, or tn__service_led() cancels it. The next
- * attempt has the same once-only id, so the command is executed once. If the time is over, the
- * client gets "no leader" only if no attempt can be executed any more. Else it gets "timed out".
+ * Leader failure. An attempt ends without a result, or tn__service_led() cancels it. The retry has
+ * the same once-only id, so the command is executed at most once. At the deadline, the client gets
+ * "no leader" only if no attempt can still be executed. Otherwise it gets "timed out".
  *
- * A lease is renewed by *notes* between the members, without a command (etcd_renewals.h). The timer
- * runs the *keeper* (etcd_keeper.c) four times a second. At the leader it proposes the end of the
- * leases that are over by the store's clock.
+ * Leases are renewed by messages between the members, without a log entry (etcd_renewals.h). The
+ * timer runs periodic maintenance (the *keeper*, etcd_keeper.c) four times a second. On the leader
+ * it proposes to revoke the leases that have expired by the store's clock.
  *
- * Threads. One thread gives all events. The host's functions run within an event, and give none,
- * but where it is noted. A form may give tn__service_gone() from within its functions.
+ * Threads. One thread delivers all events. The host's functions run within an event, and deliver
+ * none themselves unless noted. A transport may call tn__service_gone() from within its functions.
  *
  * Invariants (tn__service_check)
- *   S1  Before the store is open, no ask is under way but that of the opening.
- *   S2  A call waits for one thing at most, and its state names that thing.
- *   S3  A call is OVER exactly if its answer is GONE and it waits for no outcome.
- *   S4  Between events the store is not held, and no call is OVER.
- *   S5  The asks in `proposed` are those with a command of a client under way. */
+ *   S1  Until the store is open, the only operation in flight is the one that opens it.
+ *   S2  A call waits for at most one thing, and its state names that thing.
+ *   S3  A call is OVER if and only if its response is GONE and it waits for no outcome.
+ *   S4  Between events the store is not locked, and no call is OVER.
+ *   S5  The list `proposed` has exactly the clients' proposals that are in flight.
+ */
 #ifndef TN_SERVICE_SERVICE_H
 #define TN_SERVICE_SERVICE_H
 
@@ -69,147 +78,156 @@
 struct tn__service;
 struct tn__etcd_call;
 
-/* ---- Asks ------------------------------------------------------------------------------------ */
+/* ---- Operations on the log: proposals and linearizable reads --------------------------------- */
 
 enum tn__etcd_ask_state {
     TN_ETCD_ASK_IDLE = 0,
     TN_ETCD_ASK_READS,
-    TN_ETCD_ASK_REGISTERS, /* the attempt is for a once-only id */
+    TN_ETCD_ASK_REGISTERS, /* the attempt registers a once-only id */
     TN_ETCD_ASK_PROPOSES,
-    TN_ETCD_ASK_WAITS, /* in service->backlog, before its first attempt */
-    TN_ETCD_ASK_KEEPS, /* of the keeper or the opening: one attempt, without a once-only id */
+    TN_ETCD_ASK_WAITS, /* queued in service->backlog, before its first attempt */
+    TN_ETCD_ASK_KEEPS, /* maintenance or startup: one attempt, without a once-only id */
 };
 
-/* During an attempt the host reads `command`, and writes `result` and `attempt`. */
+/*
+ * One proposal or linearizable read. During an attempt the host reads `command`, and writes
+ * `result` and `attempt`.
+ */
 struct tn__etcd_ask {
     struct tn__service *service;
     enum tn__etcd_ask_state state;
-    /* Runs in the event that ends the ask. The ask is its owner's again. */
+    /* Completion callback. From here on, the owner may reuse or free the operation. */
     void (*done)(struct tn__etcd_ask *ask, enum tn__etcd_error error);
-    struct tn__buffer command;        /* in options.memory; empty: a read */
+    struct tn__buffer command;        /* allocated from options.memory; empty: a read */
     struct tn__kv_long_result result; /* of a command */
-    uint64_t client;                  /* its once-only id; 0: none */
+    uint64_t client;                  /* the once-only id, for deduplication; 0: none */
     uint64_t sequence;
-    uint64_t leader_version;     /* the group executes it only under that leader; 0: under any */
-    tn_time begun_at;            /* its patience counts from here; waits may move it */
-    bool may_happen;             /* an attempt ended with TN_ERROR_UNKNOWN */
-    void *attempt;               /* the host's */
-    struct tn__etcd_ask *before; /* in service->proposed, or in its backlog */
-    struct tn__etcd_ask *after;  /* the same; of a read: in service->reads, or in one attempt */
+    uint64_t leader_version; /* execute only under the leader of this term; 0: any */
+    tn_time begun_at;        /* start of its timeout; some waits move it forward */
+    bool may_happen;         /* an attempt ended with TN_ERROR_UNKNOWN, so it may still commit */
+    void *attempt;           /* owned by the host */
+    struct tn__etcd_ask *before; /* link in service->proposed or in the backlog */
+    struct tn__etcd_ask *after;  /* likewise; for a read, in service->reads or in its batch */
 };
 
 /* ---- The host -------------------------------------------------------------------------------- */
 
-/* The members, borrowed from the host until the event ends. */
+/* The member list. The host owns the arrays, which are valid until the event ends. */
 struct tn__service_roster {
     uint32_t count;
-    const tn_node_id *ids; /* by place; 0: the place is free */
+    const tn_node_id *ids; /* by member index; 0: unused */
     const char (*addresses)[TN_ADDRESS_BYTES_MAX + 1];
-    tn_node_id last_id; /* the highest id that was ever given */
+    tn_node_id last_id; /* the highest member id ever assigned */
     tn_node_id self;
     struct tn__span cluster_id;
 };
 
-/* The store's log at this member. All zero while the group is not there. */
+/* Status of the store's log on this member. All zero while its group is not open. */
 struct tn__service_facts {
-    uint64_t executed;     /* all slots up to this one */
-    uint64_t committed;    /* the same */
+    uint64_t executed;     /* the last executed slot */
+    uint64_t committed;    /* the last committed slot */
     uint64_t ahead;        /* the highest slot that another member is known to have committed */
     uint32_t level;        /* the feature level whose commands this member may propose */
     uint32_t steps;        /* calls of tn__kv_host.stepped; the count wraps */
-    bool has_joined;       /* this member is among those of the slot behind `committed` */
-    bool needs_checkpoint; /* no member has the next slots any more */
-    bool has_failed;       /* the log takes no part any more: TN_LOG_STATE_STOPPED */
-    bool was_recovered;    /* by `tenure recover`, and the store was not open since */
+    bool has_joined;       /* this member is in the configuration of slot `committed` + 1 */
+    bool needs_checkpoint; /* the other members have compacted the next slots */
+    bool has_failed;       /* the log has stopped after an error: TN_LOG_STATE_STOPPED */
+    bool was_recovered;    /* `tenure recover` has run, and the store was not opened since */
 };
 
-/* Of a password. bcrypt uses the first 72 bytes. */
+/* The longest password. bcrypt uses only the first 72 bytes. */
 #define TN_PASSWORD_BYTES_MAX 511U
 
 #define TN_ETCD_CODE_BYTES 32U
 #define TN_ETCD_TOKEN_BYTES_MAX TN__BASE64_LENGTH(TN_ETCD_CODE_BYTES + 16 + TN_KV_USER_BYTES_MAX)
 
-/* What a client sends instead of its password. The host makes and checks `end` and `code`. */
+/* An auth token. The host sets and verifies `end` and the signature `code`. */
 struct tn__etcd_token {
-    uint64_t end; /* seconds since 1970 */
+    uint64_t end; /* expiry, in seconds since 1970 */
     uint64_t since;
     uint32_t user_bytes;
     uint8_t user[TN_KV_USER_BYTES_MAX];
     uint8_t code[TN_ETCD_CODE_BYTES];
 };
 
-/* What the service asks of its host. All functions get `context`. */
+/* The callbacks that the host provides. Each gets options.context. */
 struct tn__service_host {
-    /* A client needs the store. Give tn__service_opened() when its group is open, once. */
+    /* Open the store's group for a client. Call tn__service_opened() once when it is open. */
     void (*open)(void *context);
-    /* The store is open from now on. */
+    /* Notification: the store now serves clients. */
     void (*report_open)(void *context);
-    /* Fill in the zeroed facts. */
+    /* Fill in the status of the log. `facts` is zeroed. */
     void (*look)(void *context, struct tn__service_facts *facts);
-    /* Is the store new, and may a call that began then still wait for its first election? */
+    /* Is the store new, and may a call from `begun_at` still wait for the first election? */
     bool (*awaits_first_leader)(void *context, tn_time begun_at);
-    /* Does the store execute nothing more, until the next start? */
+    /* Has the store stopped executing commands until the next restart? */
     bool (*has_halted)(void *context);
-    /* Between these two the store executes no command. */
+    /* Lock and unlock the store. It executes no command while it is locked. */
     void (*hold)(void *context);
     void (*release)(void *context);
-    /* As `hold`, but without waiting. False: the store is in use. */
+    /* Non-blocking `hold`. False: another thread has the lock. */
     bool (*try_hold)(void *context);
-    /* Give tn__service_changed() after each change of the store from now on, or no longer. */
+    /* Turn on or off the calls of tn__service_changed() after each change of the store. */
     void (*follow)(void *context, bool follows);
-    /* Bring options.quota up to date, by the memory that is in use. Returns true if clients have
-     * added to a store that has passed its bound. */
+    /*
+     * Update options.quota from the current memory use. Returns true if clients have written to a
+     * store that is already above its memory bound.
+     */
     bool (*measure)(void *context, const struct tn__kv_status *status);
-    /* For operators: the alarm NOSPACE was raised, or has ended. */
+    /* Report to the operator that the NOSPACE alarm was raised or cleared. */
     void (*report_alarm)(void *context, bool is_raised);
 
-    /* One attempt of at most `timeout`: propose the command with the ask's once-only id, or
-     * register an id if the ask REGISTERS. Exactly one tn__service_outcome() follows, in a later
-     * event. Only a host that has stopped may give it at once. */
+    /*
+     * Start one attempt that lasts at most `timeout`: propose the command with its once-only id, or
+     * register an id in state REGISTERS. Exactly one tn__service_outcome() follows, in a later
+     * event. Only a host that has stopped may call it synchronously.
+     */
     void (*propose)(void *context, struct tn__etcd_ask *ask, tn_time timeout);
-    /* End that attempt soon. Its outcome still follows. */
+    /* Cancel the attempt. tn__service_outcome() is still called for it. */
     void (*cancel)(void *context, struct tn__etcd_ask *ask);
-    /* Does the store have all that is committed now? False if that takes time to find out. */
+    /* Has the store executed all that is committed? False if that is not known at once. */
     bool (*is_current)(void *context);
-    /* As `propose`: the outcome is TN_OK when the store has all that is committed now. */
+    /* As `propose`, for a linearizable read: TN_OK once the store has all commits up to now. */
     void (*read)(void *context, struct tn__etcd_ask *ask, tn_time timeout);
 
-    /* The member whose time to lead has not run out, as far as this one knows; 0: none. */
+    /* The member that holds an unexpired leader lease, as far as is known here; 0: none. */
     tn_node_id (*leader)(void *context);
-    /* Does this member lead, with all that its predecessors have committed? */
+    /* Is this member the leader, with all entries that earlier leaders have committed? */
     bool (*leads)(void *context);
-    /* The version of the last leader that the store has seen. Only while the store is open. */
+    /* The term of the last leader that the store has seen. Only while the store is open. */
     uint64_t (*term)(void *context);
     struct tn__service_roster (*roster)(void *context);
-    /* Of this member in the store's group, at this moment. */
+    /* Get this member's current status in the store's group. */
     void (*standing)(void *context, struct tn__standing *standing);
-    /* Have another member's service get these bytes by tn__service_note(). They may be lost. */
+    /* Send a message to tn__service_note() of another member. Delivery is not guaranteed. */
     void (*send)(void *context, tn_node_id to, struct tn__span note);
 
-    /* Compare the password with `hash`, or make a hash of it if that is "". Exactly one
-     * tn__service_hashed() follows, in a later event. False: too many wait, and none follows. */
+    /*
+     * Compare the password with `hash`, or hash it if `hash` is "". Exactly one
+     * tn__service_hashed() follows, in a later event. False: the queue is full, and none follows.
+     */
     bool (*hash_password)(void *context, struct tn__etcd_call *call, struct tn__span password,
                           const char *hash);
-    /* Complete a token that has `user` and `since`, and write it as a text. False: no memory. */
+    /* Sign a token that has `user` and `since`, and encode it as text. False: out of memory. */
     bool (*write_token)(void *context, struct tn__etcd_token *token,
                         const uint8_t secret[TN_KV_SECRET_BYTES],
                         char text[TN_ETCD_TOKEN_BYTES_MAX + 1]);
-    /* False: the text is no token. */
+    /* Decode a token. False: the text is malformed. */
     bool (*read_token)(void *context, const char *text, struct tn__etcd_token *token);
-    /* Was the token made with this secret, and is its time not over? */
+    /* Was the token signed with this secret, and has it not expired? */
     bool (*accept_token)(void *context, const struct tn__etcd_token *token,
                          const uint8_t secret[TN_KV_SECRET_BYTES]);
     uint64_t (*random)(void *context);
-    /* Bytes that no client can guess. False: there are none. */
+    /* Get cryptographically secure random bytes. False: none are available. */
     bool (*draw_secret)(void *context, uint8_t secret[TN_KV_SECRET_BYTES]);
 
-    /* Since `hold`, the store has done so many units of work (struct tn__kv_counters). */
+    /* Account for the units of work since `hold` (struct tn__kv_counters). */
     void (*charge)(void *context, uint32_t looks_count);
-    /* May the present turn be charged with more? */
+    /* Is work budget left in this iteration of the event loop? */
     bool (*has_time)(void *context);
-    /* Give no tn__service_room() for the call in the present turn. NULL: the host has no turns. */
+    /* Defer tn__service_room() for this call to the next iteration of the loop. May be NULL. */
     void (*yield)(void *context, struct tn__etcd_call *call);
-    /* Serve a call of a method that the host has: see `hosted` of its route. */
+    /* Serve a method that the host implements itself: see `hosted` in the call's route. */
     void (*serve)(void *context, struct tn__etcd_call *call);
 };
 
@@ -217,48 +235,48 @@ struct tn__service_options {
     const struct tn__service_host *host;
     void *context;
     struct tn__kv *kv;
-    const struct tn__kv_host *kv_host; /* that `kv` was made with */
-    const struct tn__memory *memory;   /* it never returns NULL */
-    const struct tn__memory *heap;     /* it may return NULL: for what clients can do without */
-    const struct tn__kv_quota *quota;  /* only host.measure changes it */
-    tn_time history_ns;                /* see kv_history.h */
+    const struct tn__kv_host *kv_host; /* the one that `kv` was created with */
+    const struct tn__memory *memory;   /* allocator that never returns NULL */
+    const struct tn__memory *heap; /* allocator that may fail: for requests that can be refused */
+    const struct tn__kv_quota *quota; /* only host.measure changes it */
+    tn_time history_ns;               /* see kv_history.h */
     uint64_t history_revisions;
-    tn_time election_ns;        /* the lease time of the group's leader */
-    tn_time notify_ns;          /* between two messages of progress */
-    uint32_t request_bytes_max; /* of a command, and of a fragment of events */
+    tn_time election_ns;        /* election timeout: the duration of the leader lease */
+    tn_time notify_ns;          /* interval of watch progress notifications */
+    uint32_t request_bytes_max; /* limit for a command, and for a fragment of watch events */
     uint32_t step_looks_max;    /* units of work in one step of a read or the feed; 0: 1000 */
-    uint32_t whole_bytes_max;   /* a longer answer of a command goes in steps; 0: 48 KiB */
-    uint32_t reads_max;         /* attempts to read that are under way at a time; 0: 1024 */
+    uint32_t whole_bytes_max;   /* a longer response to a command is sent in steps; 0: 48 KiB */
+    uint32_t reads_max;         /* read attempts in flight at a time; 0: 1024 */
 };
 
 /* ---- State ----------------------------------------------------------------------------------- */
 
-/* Calls that renew leases, or ask for their time (etcd_lease.c). */
+/* Queue of LeaseKeepAlive and LeaseTimeToLive calls, which are sent in batches (etcd_lease.c). */
 struct tn__etcd_line {
-    struct tn__etcd_call *first; /* those of the request come first */
+    struct tn__etcd_call *first; /* the calls of the batch in flight come first */
     struct tn__etcd_call *last;
-    struct tn__buffer request; /* the note RENEW that is under way; empty: none is */
-    struct tn__etcd_ask ask;   /* of a request that is a command */
+    struct tn__buffer request; /* the RENEW message in flight; empty: none */
+    struct tn__etcd_ask ask;   /* used if the batch is proposed as a command */
     tn_time asked_at;
-    tn_time again_at;  /* then the request is sent again, or the next one is made */
-    bool has_newcomer; /* a call has come during the request */
+    tn_time again_at;  /* when to resend the batch, or to send the next one */
+    bool has_newcomer; /* a call has arrived while the batch was in flight */
 };
 
 enum tn__etcd_round_state {
     TN_ETCD_ROUND_FREE = 0,
-    TN_ETCD_ROUND_WAITS, /* for the execution of `slot` */
+    TN_ETCD_ROUND_WAITS, /* waits until `slot` is executed */
     TN_ETCD_ROUND_HOLDS,
 };
 
-/* What the leader does for one RENEW (etcd_rounds.c). */
+/* The leader's state for replicating one RENEW message (etcd_rounds.c). */
 struct tn__etcd_round {
     enum tn__etcd_round_state state;
     tn_node_id from;
     tn_member_set held;
-    tn_member_set spared; /* places that get HOLD only if the others are late */
+    tn_member_set spared; /* voters that get HOLD only if the others are late */
     tn_time came_at;
     uint64_t slot;
-    struct tn__buffer answer; /* RENEWED; while it WAITS, with the values of the RENEW */
+    struct tn__buffer answer; /* the RENEWED reply; in state WAITS it has the values of the RENEW */
     struct tn__buffer hold;
 };
 
@@ -269,44 +287,44 @@ enum tn__etcd_survey_state {
     TN_ETCD_SURVEY_ASKS_VOTERS,
 };
 
-/* etcd_survey.c */
+/* The lease age query, by which a member learns how old its leases are (etcd_survey.c). */
 struct tn__etcd_survey {
     enum tn__etcd_survey_state state;
-    bool has_finished;                 /* one, since the start and the last checkpoint */
-    struct tn__standing_voters voters; /* of that one */
-    struct tn__etcd_ask ask;           /* the read by which it catches up */
+    bool has_finished; /* a query has finished since the start and the last checkpoint load */
+    struct tn__standing_voters voters; /* the voters when that query finished */
+    struct tn__etcd_ask ask;           /* the linearizable read by which the member catches up */
     tn_time again_at;
     uint64_t slot;
-    int64_t last_lease; /* of the pages that are over; 0: none is */
-    bool gives_up;      /* no majority tells its ages: all that are left become 0 */
+    int64_t last_lease; /* the last lease id of the completed pages; 0: none */
+    bool gives_up;      /* no majority has replied, so all remaining ages become 0 */
 
-    struct tn__buffer page; /* the note ASK that is under way; empty: none is */
+    struct tn__buffer page; /* the ASK_* message in flight; empty: none */
     tn_time asked_at;
     tn_time told_at;
     tn_member_set told;
     tn_member_set unsure;
 
-    struct tn__buffer early; /* an ASK of another member, which waits for the read */
+    struct tn__buffer early; /* another member's ASK_* message, deferred until that read ends */
     tn_node_id early_from;
 };
 
-/* etcd_renewals.h */
+/* State of the in-memory lease renewals (etcd_renewals.h). */
 struct tn__etcd_renewals {
-    struct tn__standing standing; /* at the last look */
+    struct tn__standing standing; /* the group status at the last refresh */
     uint64_t questions_count;
-    struct tn__buffer own; /* a note to this member itself */
+    struct tn__buffer own; /* a pending message from this member to itself */
     struct tn__etcd_line line;
     struct tn__etcd_survey survey;
-    struct tn__etcd_round rounds[TN_MEMBERS_MAX]; /* by the place of the member that has asked */
-    tn_time rounds_at;                            /* then those that wait are looked at */
-    tn_member_set spared;                         /* the last round has not needed these places */
-    tn_time no_end_before;                        /* renewals have waited long */
+    struct tn__etcd_round rounds[TN_MEMBERS_MAX]; /* by the member index of the sender */
+    tn_time rounds_at;                            /* when to poll the waiting rounds */
+    tn_member_set spared;  /* voters that the last round did not need for its majority */
+    tn_time no_end_before; /* no lease expires before this time, as renewals were delayed */
 };
 
-/* The parts of one look of the keeper, in their order. */
+/* The tasks of one maintenance pass, in their order (etcd_keeper.c). */
 enum tn__etcd_chore {
     TN_ETCD_CHORE_MEASURE = 0,
-    TN_ETCD_CHORE_ALARM, /* left out unless host.measure has returned true */
+    TN_ETCD_CHORE_ALARM, /* skipped unless host.measure has returned true */
     TN_ETCD_CHORE_LEASES,
     TN_ETCD_CHORE_SEATS,
     TN_ETCD_CHORE_HISTORY,
@@ -314,16 +332,20 @@ enum tn__etcd_chore {
 
 struct tn__etcd_keeper {
     struct tn__etcd_ask ask;
-    enum tn__etcd_chore chore; /* the next one */
-    uint32_t expiries_count;   /* commands that have ended leases in this look */
-    tn_time chore_at; /* TN_TIME_NEVER: the ask is under way, or the store is closed or halted */
-    tn_time pause_ns; /* behind this look */
-    tn_time sweep_at; /* TN_TIME_NEVER: nothing compacted is known to be left */
+    enum tn__etcd_chore chore; /* the next task */
+    uint32_t expiries_count;   /* lease expiry commands in this pass */
+    /*
+     * When the next task runs. TN_TIME_NEVER: a proposal is in flight, or the store is closed or
+     * halted.
+     */
+    tn_time chore_at;
+    tn_time pause_ns; /* the delay after this pass */
+    tn_time sweep_at; /* when to free more compacted data; TN_TIME_NEVER: none is known */
     bool is_full;     /* the alarm NOSPACE, as it was last reported */
     struct tn__kv_history history;
 };
 
-/* The states of etcd_member.c. */
+/* The phases of opening the store at startup (etcd_member.c). */
 enum tn__etcd_opening {
     TN_ETCD_OPENING_CLOSED = 0,
     TN_ETCD_OPENING_READS,
@@ -341,57 +363,57 @@ enum tn__etcd_fitness {
 
 struct tn__etcd_own_state {
     enum tn__etcd_opening opening;
-    struct tn__etcd_ask ask; /* of the opening */
-    tn_time try_at;          /* its next attempt; TN_TIME_NEVER: none is planned */
-    tn_time surveys_until;   /* the end of SURVEYS, as far as it is known */
+    struct tn__etcd_ask ask; /* the read or proposal that opens the store */
+    tn_time try_at;          /* when to retry opening; TN_TIME_NEVER: not scheduled */
+    tn_time surveys_until;   /* current deadline of the phase SURVEYS */
 
-    /* While the store is open. */
-    enum tn__etcd_fitness fitness; /* at the last look */
-    bool has_had_leader;           /* tn__service_led() was given since the opening */
-    tn_time led_at;                /* the last look that has found a leader */
-    tn_time kept_up_at;            /* the last one that has found no wait, or progress */
-    uint64_t lacked_slot; /* the next to execute, if it was committed at the last look; else 0 */
-    uint64_t committed;   /* at the last look */
-    uint32_t steps;       /* the same */
-    bool is_busy;         /* with a long command, at the last look */
+    /* The health check's state. Valid while the store is open. */
+    enum tn__etcd_fitness fitness; /* result of the last check */
+    bool has_had_leader;           /* tn__service_led() was called since the store opened */
+    tn_time led_at;                /* the last check that found a leader */
+    tn_time kept_up_at;            /* the last check that found progress, or nothing to execute */
+    uint64_t lacked_slot; /* next slot to execute, if committed at the last check; else 0 */
+    uint64_t committed;   /* the last committed slot at the last check */
+    uint32_t steps;       /* tn__service_facts.steps at the last check */
+    bool is_busy;         /* a long command was executing at the last check */
 };
 
-/* What the feed is telling its followers (etcd_feed.h). */
+/* The notification that the feed is delivering to its subscribers (etcd_feed.h). */
 enum tn__etcd_telling {
     TN_ETCD_TELLS_NOTHING = 0,
-    TN_ETCD_TELLS_CHANGE, /* the one at the cursor, to those that have its key */
-    TN_ETCD_TELLS_JUMP,   /* to all */
-    TN_ETCD_TELLS_RIGHTS, /* to all */
+    TN_ETCD_TELLS_CHANGE, /* the change at the cursor, to subscribers of its key */
+    TN_ETCD_TELLS_JUMP,   /* the cursor has skipped revisions, to all */
+    TN_ETCD_TELLS_RIGHTS, /* permissions have changed, to all */
 };
 
 struct tn__etcd_feed {
     struct tn__etcd_index index;
     uint64_t followers_count;
-    uint64_t woken_count; /* of these: WOKEN or BEHIND */
-    uint64_t looks_count; /* changes and followers that were looked at, since the start */
-    uint64_t told_count;  /* those of them that its own steps have looked at */
-    tn_time step_at;      /* of the timer's next step; TN_TIME_NEVER: none is needed */
+    uint64_t woken_count; /* followers that are WOKEN or BEHIND */
+    uint64_t looks_count; /* units of work since the start: changes and followers visited */
+    uint64_t told_count;  /* the part of `looks_count` that the feed's own steps have done */
+    tn_time step_at;      /* when the timer runs the next step; TN_TIME_NEVER: none is needed */
 
-    /* While there are followers. */
+    /* Valid while there are followers. */
     enum tn__etcd_telling telling;
-    struct tn__etcd_entry *next; /* the follower that is told next; NULL: none is left */
-    int64_t seen;                /* the cursor is behind all changes up to this revision */
+    struct tn__etcd_entry *next; /* the next follower to notify; NULL: none is left */
+    int64_t seen;                /* the cursor has passed all changes up to this revision */
     int64_t ticked;              /* `seen` at the last tick */
     int64_t released;            /* `seen` at the tick before */
     int64_t jumped_from;         /* JUMP: the first revision that the cursor had not passed */
-    uint32_t rights;             /* tn__kv_rights(), as they were told last */
+    uint32_t rights;             /* tn__kv_rights() at the last notification */
 };
 
-/* The watchers of this member's clients. */
+/* Counts of the watch streams and watchers on this member. */
 struct tn__etcd_watch_count {
     uint64_t streams;
     uint64_t watchers;
-    uint64_t behind; /* that have something to look at */
+    uint64_t behind; /* watchers with pending notifications */
 };
 
 struct tn__etcd_watch;
 
-/* A once-only id without a request under way. */
+/* An idle once-only id (a client session for deduplication), kept for reuse. */
 struct tn__etcd_once {
     uint64_t client;
     uint64_t sequence; /* of its last request */
@@ -399,29 +421,29 @@ struct tn__etcd_once {
 
 #define TN_ETCD_ONCE_MAX 1024U
 
-/* Commands of calls that wait until fewer are under way (etcd_ask.c). */
+/* Backpressure: client proposals that wait until fewer are in flight (etcd_ask.c). */
 struct tn__etcd_backlog {
     struct tn__etcd_ask *first;
     struct tn__etcd_ask *last;
-    uint32_t proposed_count; /* of the asks in service->proposed */
-    size_t proposed_bytes;   /* of their commands */
+    uint32_t proposed_count; /* number of operations in service->proposed */
+    size_t proposed_bytes;   /* total size of their commands */
     tn_time executed_at;     /* when one of them last succeeded */
-    bool is_moving;          /* asks are being taken out of it */
+    bool is_moving;          /* the queue is being drained; prevents re-entry */
 };
 
-/* Reads that wait until fewer attempts are under way (etcd_ask.c). */
+/* Linearizable reads that wait until fewer attempts are in flight (etcd_ask.c). */
 struct tn__etcd_reads {
     struct tn__etcd_ask *first;
-    struct tn__etcd_ask *last; /* valid while there is a first one */
+    struct tn__etcd_ask *last; /* valid only if `first` is not NULL */
     uint32_t attempts_count;
-    bool is_moving; /* asks are being taken out */
+    bool is_moving; /* the queue is being drained; prevents re-entry */
 };
 
-/* The calls of one method, over gRPC and as JSON. */
+/* Metrics per RPC method, for gRPC and JSON together. */
 #define TN_ETCD_METHODS_MAX 64U
 #define TN_ETCD_CODES_END 17U
 
-/* How long calls take: the borders in milliseconds, as in etcd. */
+/* Bucket bounds of the latency histogram in milliseconds, as in etcd. */
 #define TN_ETCD_CALL_MS                                                                            \
     {                                                                                              \
         5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10000                                      \
@@ -430,12 +452,12 @@ struct tn__etcd_reads {
 
 struct tn__etcd_method_count {
     uint64_t begun;
-    uint64_t ended[TN_ETCD_CODES_END];         /* by the status of gRPC; 0: well */
-    uint64_t within[TN_ETCD_CALL_BORDERS + 1]; /* calls that took as long, between two borders */
-    tn_time spent;                             /* by all that have ended */
+    uint64_t ended[TN_ETCD_CODES_END];         /* by gRPC status code; 0: OK */
+    uint64_t within[TN_ETCD_CALL_BORDERS + 1]; /* latency histogram: calls per bucket */
+    tn_time spent;                             /* total duration of the finished calls */
 };
 
-/* The calls of clients that name one version of the API, such as "3.5". */
+/* Counts of calls by the API version that the client states, such as "3.5". */
 #define TN_ETCD_VERSIONS_MAX 8U
 #define TN_ETCD_VERSION_BYTES_MAX 15U
 
@@ -444,31 +466,31 @@ struct tn__etcd_version_count {
     uint64_t begun[2];                        /* [1]: streams */
 };
 
-/* What the service has done for the clients of this member, since its start. */
+/* Metrics for the clients of this member, since its start. */
 struct tn__etcd_counters {
-    uint64_t failed_commands; /* clients got an error, or no answer in time */
-    uint64_t failed_reads;    /* the same of reads of the latest state */
-    uint64_t repeated_reads;  /* such a read had no answer in time, and was tried again */
+    uint64_t failed_commands; /* proposals that failed or timed out */
+    uint64_t failed_reads;    /* linearizable reads that failed or timed out */
+    uint64_t repeated_reads;  /* retries of linearizable reads */
     uint64_t events;          /* sent to watchers */
-    uint64_t renewed_again;   /* leases, without a command */
-    uint64_t received_bytes;  /* messages over gRPC, with their prefixes */
+    uint64_t renewed_again;   /* lease renewals without a log entry */
+    uint64_t received_bytes;  /* gRPC messages, including their length prefixes */
     uint64_t sent_bytes;
-    struct tn__etcd_version_count versions[TN_ETCD_VERSIONS_MAX]; /* [0]: all others */
+    struct tn__etcd_version_count versions[TN_ETCD_VERSIONS_MAX]; /* [0]: all other versions */
 };
 
-/* The host may read the fields, and the forms count their bytes in `counters`. */
+/* The host may read the fields. The transports add their byte counts to `counters`. */
 struct tn__service {
     struct tn__service_options options;
     struct tn__kv *kv;
-    tn_time now;           /* of the latest event */
-    uint32_t events_count; /* that have begun and not ended */
+    tn_time now;           /* time of the latest event */
+    uint32_t events_count; /* nesting depth of the events in progress */
     bool is_held;          /* between tn__etcd_lock() and tn__etcd_unlock() */
-    uint64_t held_looks;   /* tn__kv_looks() at the first of these */
+    uint64_t held_looks;   /* tn__kv_looks() when the lock was taken */
     bool is_open;
     tn_time opened_at; /* valid if it is open */
-    uint64_t term;     /* the highest that a client was told; 0: none yet */
+    uint64_t term;     /* the highest term reported to a client; 0: none yet */
 
-    struct tn__etcd_ask *proposed; /* commands of clients under way */
+    struct tn__etcd_ask *proposed; /* client proposals in flight */
     struct tn__etcd_backlog backlog;
     struct tn__etcd_reads reads;
     struct tn__etcd_once once[TN_ETCD_ONCE_MAX];
@@ -477,21 +499,21 @@ struct tn__service {
     struct tn__etcd_keeper keeper;
     struct tn__etcd_own_state member;
     struct tn__etcd_feed feed;
-    struct tn__etcd_watch *left_watches; /* streams that are over, and still have watchers */
+    struct tn__etcd_watch *left_watches; /* closed streams whose watchers are not freed yet */
     struct tn__etcd_watch_count watch_count;
 
-    struct tn__etcd_call *calls; /* all, the newest first */
-    struct tn__etcd_call *over;  /* those to be freed when the event ends */
-    tn_time tick_at;   /* of the next look at all calls; TN_TIME_NEVER: no call, and not open */
-    tn_time ticked_at; /* when the last such look has begun */
-    struct tn__etcd_call *unticked; /* the call that it goes on with; NULL: it is over */
+    struct tn__etcd_call *calls; /* all calls, the newest first */
+    struct tn__etcd_call *over;  /* calls to free at the end of the event */
+    tn_time tick_at;   /* next periodic check of all calls; TN_TIME_NEVER: no call, and not open */
+    tn_time ticked_at; /* when the last such check began */
+    struct tn__etcd_call *unticked; /* the next call to check; NULL: the check is complete */
 
     struct tn__etcd_counters counters;
     struct tn__etcd_method_count methods[TN_ETCD_METHODS_MAX]; /* by tn__etcd_route_place() */
 };
 
 void tn__service_init(struct tn__service *service, const struct tn__service_options *options);
-/* All calls and asks have ended: free what is left. */
+/* Free the remaining state. Precondition: all calls and operations have ended. */
 void tn__service_end(struct tn__service *service);
 
 /* Assert the invariants. Not within an event. */
@@ -501,39 +523,43 @@ void tn__service_check(const struct tn__service *service);
 
 /* Each of these may free the call, by form.free. */
 
-/* A client begins a call. The call is zeroed, but for its `form`. It is NEW then. */
+/* Register a new call, in state NEW. The caller has zeroed it and set `form`. */
 void tn__service_begin(struct tn__service *service, struct tn__etcd_call *call, tn_time now);
-/* The call has its route and its token, and the form has its request: serve it. */
+/* Serve the call. The transport has set its route and token, and has received the request. */
 void tn__service_call(struct tn__etcd_call *call, tn_time now);
 /* The client has sent more messages, or its last one. */
 void tn__service_messages(struct tn__etcd_call *call, tn_time now);
-/* The call `has_more`, and its `out` is empty. */
+/* The call can produce more output: it `has_more`, and its buffer `out` is empty. */
 void tn__service_room(struct tn__etcd_call *call, tn_time now);
-/* The form does not serve the call any further. `code`: a status of gRPC. */
+/* The transport rejects the call. `code` is a gRPC status. */
 void tn__service_refuse(struct tn__etcd_call *call, uint32_t code, const char *message,
                         tn_time now);
-/* The node stops: end the answer with an error that is true. */
+/* The node shuts down: end the response with an error that fits the call's state. */
 void tn__service_stop(struct tn__etcd_call *call, tn_time now);
-/* The client has gone, or has the whole answer. */
+/* The client has disconnected, or has received the whole response. */
 void tn__service_gone(struct tn__etcd_call *call, tn_time now);
-/* The outcome of host.hash_password. `succeeded`: the password is right, or `hash` was made. The
- * hash stays as long as the call. */
+/*
+ * The outcome of host.hash_password. `succeeded`: the password is right, or `hash` was made. `hash`
+ * must stay valid as long as the call.
+ */
 void tn__service_hashed(struct tn__etcd_call *call, bool succeeded, const char *hash, tn_time now);
-/* Let the family look at a call now, as the timer does once a second. */
+/* Run the call's periodic check now. The timer does that once a second. */
 void tn__service_tick(struct tn__etcd_call *call, tn_time now);
 
 /* ---- Events of the store --------------------------------------------------------------------- */
 
-/* An attempt is over, with an error of tn_group_propose() or tn_group_read(). With TN_OK,
- * ask->result has the result of a command, and `slot` is the id of a registration. */
+/*
+ * An attempt has ended. `error` comes from tn_group_propose() or tn_group_read(). With TN_OK,
+ * ask->result has the command's result, or `slot` is the newly registered once-only id.
+ */
 void tn__service_outcome(struct tn__etcd_ask *ask, int error, uint64_t slot, tn_time now);
-/* The group is open: attempts can be made. */
+/* The group is open, so it accepts proposals and reads. */
 void tn__service_opened(struct tn__service *service, tn_time now);
 /* The store has changed. Changes in quick succession may be one event. */
 void tn__service_changed(struct tn__service *service, tn_time now);
-/* The group has another leader. */
+/* The group has a new leader. */
 void tn__service_led(struct tn__service *service, tn_time now);
-/* Another member has sent these bytes by host.send. False: they are no note. */
+/* Deliver a message that another member has sent with host.send. False: it is malformed. */
 bool tn__service_note(struct tn__service *service, tn_node_id from, struct tn__span bytes,
                       tn_time now);
 
@@ -541,29 +567,29 @@ bool tn__service_note(struct tn__service *service, tn_node_id from, struct tn__s
 tn_time tn__service_deadline(const struct tn__service *service);
 void tn__service_timer(struct tn__service *service, tn_time now);
 
-/* ---- Looking: for families and for the host -------------------------------------------------- */
+/* ---- Queries, for the RPC handlers and the host ---------------------------------------------- */
 
-/* Between these two the caller may use `kv`. */
+/* Lock and unlock the store. The caller may use `kv` in between. */
 void tn__etcd_lock(struct tn__service *service);
 void tn__etcd_unlock(struct tn__service *service);
 
-/* Fill in a header [with the lock]. */
+/* Fill in a response header [with the lock]. */
 void tn__etcd_header(struct tn__service *service, struct tn__etcd_header *header);
-/* The number of a member in etcd's API: 64 bits that no other member ever has [with the lock]. */
+/* A member's id in etcd's API: 64 bits that are never reused [with the lock]. */
 uint64_t tn__etcd_member_number(const struct tn__service *service, tn_node_id id);
 
-/* The same of a place that was reserved by MemberAdd, and of the member that takes it. */
+/* The same id for a reservation made by MemberAdd. The member that joins with it keeps the id. */
 uint64_t tn__etcd_seat_number(const struct tn__service *service,
                               const struct tn__kv_reservation *seat);
-/* The member that has such a place, or that is about to get it; 0: there is none. */
+/* The member that has joined with this reservation, or is about to; 0: none. */
 tn_node_id tn__etcd_seat_holder(const struct tn__kv_reservation *seat,
                                 struct tn__service_roster roster);
 
-/* Y9: does this member know the ages of the leases? Else the stop of another may prolong them. */
+/* Does this member know the ages of the leases? If not, stopping another may prolong them (Y9). */
 bool tn__service_is_sure(const struct tn__service *service);
-/* Would a stop leave no command of a client half-way, and no survey without its answer? */
+/* Can the member stop without interrupting a client's proposal or a peer's lease age query? */
 bool tn__service_may_stop(const struct tn__service *service);
-/* Should a client that has connected at that time make its new calls at another member? */
+/* Should a client that connected at `connected_at` be sent to another member for new calls? */
 bool tn__service_sends_away(const struct tn__service *service, tn_time connected_at, tn_time now);
 
 /* Does this node know a leader of the group? */
