@@ -1,4 +1,5 @@
-/* LEVEL frames: what members tell each other while the feature level rises (replica/levels.h).
+/*
+ * LEVEL frames, which members exchange to raise the feature level (replica/levels.h).
  *
  *   offset  bytes  field, after the frame header
  *        0      1  kind (enum tn__level_message_kind)
@@ -6,14 +7,15 @@
  *        2      6  zero
  *        8      8  number of the question; 0 in a NOTICE
  *
- * Pure. */
+ * Pure.
+ */
 #ifndef TN_WIRE_LEVEL_CODEC_H
 #define TN_WIRE_LEVEL_CODEC_H
 
 #include "wire/frame.h"
 
 enum tn__level_message_kind {
-    TN_LEVEL_MESSAGE_QUESTION = 1, /* does the process of this connection still run? */
+    TN_LEVEL_MESSAGE_QUESTION = 1, /* is the process at this connection still alive? */
     TN_LEVEL_MESSAGE_ANSWER,
     TN_LEVEL_MESSAGE_NOTICE, /* the sender has stored a level */
 };
@@ -28,7 +30,7 @@ struct tn__level_message {
 void tn__level_message_write(uint8_t *bytes, const struct tn__frame_header *header,
                              const struct tn__level_message *message);
 
-/* Read the body of an opened LEVEL frame. False: it is not valid. */
+/* Decode the body of a LEVEL frame that tn__frame_open() has accepted. False: it is invalid. */
 bool tn__level_message_read(const uint8_t *bytes, struct tn__level_message *message);
 
 #endif

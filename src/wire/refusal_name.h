@@ -1,7 +1,9 @@
-/* The cluster's name at the end of a REFUSAL (handshake.h): a zero byte, then the name.
+/*
+ * The cluster's name at the end of a REFUSAL frame (handshake.h): a zero byte, then the name.
  *
- * A member appends it for a newcomer of protocol version 5 or more whose HELLO has the digest of
- * another name. Programs of version 4 would call such a frame malformed. */
+ * A member appends it for a joining node of protocol version 5 or later whose HELLO has the digest
+ * of another cluster name. Programs of version 4 would reject such a frame as malformed.
+ */
 #ifndef TN_WIRE_REFUSAL_NAME_H
 #define TN_WIRE_REFUSAL_NAME_H
 
@@ -11,8 +13,11 @@
  * with control characters is left out. */
 uint32_t tn__refusal_add_name(uint8_t *bytes, uint32_t length, const char *name);
 
-/* Take the name off an opened REFUSAL: `header` then ends before it, for tn__refusal_read().
- * `name` "": there is none. Errors: TN_ERROR_MALFORMED (empty, too long, control characters). */
+/*
+ * Strip the name from a REFUSAL that tn__frame_open() has accepted. `header` then ends before the
+ * name, for tn__refusal_read(). `name` "": there is none. Errors: TN_ERROR_MALFORMED (empty, too
+ * long, control characters).
+ */
 int tn__refusal_cut_name(const uint8_t *bytes, struct tn__frame_header *header,
                          char name[TN_NAME_BYTES_MAX + 1]);
 
