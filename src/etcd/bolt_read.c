@@ -87,13 +87,13 @@ int tn__bolt_open(struct tn__bolt_reader *reader, const struct tn__bolt_source *
 
 /* ---- Nodes ----------------------------------------------------------------------------------- */
 
-struct bolt_place {
+struct bolt_extent {
     uint64_t at; /* file offset */
     uint64_t bytes;
 };
 
 struct bolt_node {
-    struct bolt_place place;
+    struct bolt_extent place;
     struct tn__span front; /* its first bytes, at least the head */
     uint32_t count;
 };
@@ -103,7 +103,7 @@ struct bolt_walk {
     const struct tn__bolt_reader *reader;
     const struct tn__bolt_visitor *visitor; /* NULL: this is the root tree */
     struct tn__span wanted;                 /* root tree: the name of the bucket to find */
-    struct bolt_place found;                /* location of its value; 0 bytes: not found */
+    struct bolt_extent found;               /* location of its value; 0 bytes: not found */
     uint64_t pages_left;
     bool has_key;
     struct tn__buffer key;  /* of the last record */
@@ -122,7 +122,8 @@ static int refuse_node(const struct bolt_walk *walk, const struct bolt_node *nod
     return refuse_page(walk, node->place.at / walk->reader->page_bytes, what);
 }
 
-static int read_place(const struct bolt_walk *walk, struct bolt_place place, struct tn__buffer *to)
+static int read_bolt_extent(const struct bolt_walk *walk, struct bolt_extent place,
+                            struct tn__buffer *to)
 {
     const struct tn__bolt_source *source = &walk->reader->source;
     bool room = tn__buffer_make_room(to, walk->reader->memory, (size_t)place.bytes);
@@ -144,7 +145,8 @@ static int read_in_node(struct bolt_walk *walk, const struct bolt_node *node, ui
     if (count > TN_BOLT_RECORD_BYTES_MAX) {
         return refuse_node(walk, node, "has a record of more than 256 MiB");
     }
-    int error = read_place(walk, (struct bolt_place){node->place.at + offset, count}, &walk->rest);
+    int error =
+        read_bolt_extent(walk, (struct bolt_extent){node->place.at + offset, count}, &walk->rest);
     *bytes = walk->rest.bytes;
     return error;
 }
@@ -206,7 +208,7 @@ static int visit_element(struct bolt_walk *walk, const struct bolt_node *node, u
                                     (struct tn__span){bytes + key_bytes, value_bytes});
     }
     if (tn__span_compare(key, walk->wanted) == 0) {
-        walk->found = (struct bolt_place){node->place.at + offset + key_bytes, value_bytes};
+        walk->found = (struct bolt_extent){node->place.at + offset + key_bytes, value_bytes};
     }
     return TN_OK;
 }
@@ -231,7 +233,7 @@ static int walk_page(struct bolt_walk *walk, uint64_t page, uint32_t depth)
         return refuse_page(walk, page, "lies in a circle of pages");
     }
     struct bolt_node node = {.place = {page * reader->page_bytes, reader->page_bytes}};
-    int error = read_place(walk, node.place, &walk->fronts[depth]);
+    int error = read_bolt_extent(walk, node.place, &walk->fronts[depth]);
     if (error != TN_OK) {
         return error;
     }
@@ -262,11 +264,11 @@ static int walk_page(struct bolt_walk *walk, uint64_t page, uint32_t depth)
 /* ---- Buckets --------------------------------------------------------------------------------- */
 
 /* `value`: the location of the bucket's value in the root tree. */
-static int walk_bucket(struct bolt_walk *walk, struct bolt_place value)
+static int walk_bucket(struct bolt_walk *walk, struct bolt_extent value)
 {
     struct bolt_node node = {
         .place = {value.at + TN_BOLT_BUCKET_BYTES, value.bytes - TN_BOLT_BUCKET_BYTES}};
-    int error = read_place(walk, value, &walk->fronts[0]);
+    int error = read_bolt_extent(walk, value, &walk->fronts[0]);
     if (error != TN_OK) {
         return error;
     }

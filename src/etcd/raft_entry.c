@@ -29,7 +29,7 @@ static bool begins_with_text(struct tn__span bytes, const char *text)
 }
 
 /* The bytes after the first occurrence of `text`; empty if there is none. */
-static struct tn__span behind_text(struct tn__span bytes, const char *text)
+static struct tn__span bytes_after_text(struct tn__span bytes, const char *text)
 {
     size_t count = strlen(text);
     for (size_t i = 0; i + count <= bytes.count; i++) {
@@ -84,7 +84,7 @@ static void drop_if_cut(const struct tn__text *text)
 static void read_member_name(struct tn__raft_member *member, struct tn__span json)
 {
     struct tn__text text;
-    struct tn__span rest = behind_text(json, "\"name\":\"");
+    struct tn__span rest = bytes_after_text(json, "\"name\":\"");
     tn__text_init(&text, member->name, sizeof(member->name));
     take_json_string(&rest, &text);
     drop_if_cut(&text);
@@ -93,11 +93,11 @@ static void read_member_name(struct tn__raft_member *member, struct tn__span jso
 static void read_member_urls(struct tn__raft_member *member, struct tn__span json)
 {
     struct tn__text text;
-    struct tn__span rest = behind_text(json, "\"peerURLs\":[\"");
+    struct tn__span rest = bytes_after_text(json, "\"peerURLs\":[\"");
     tn__text_init(&text, member->peer_urls, sizeof(member->peer_urls));
     take_json_string(&rest, &text);
     while (begins_with_text(rest, ",\"")) {
-        rest = behind_text(rest, ",\"");
+        rest = bytes_after_text(rest, ",\"");
         tn__text_add(&text, ",");
         take_json_string(&rest, &text);
     }
@@ -158,7 +158,7 @@ static uint64_t member_of_path(struct tn__span path)
     if (!begins_with_text(path, "/0/members/")) {
         return 0;
     }
-    struct tn__span rest = behind_text(path, "/0/members/");
+    struct tn__span rest = bytes_after_text(path, "/0/members/");
     uint64_t id = take_hexadecimal(&rest, 16);
     return tn__span_compare(rest, tn__span_of("/attributes")) == 0 ? id : 0;
 }
@@ -276,7 +276,7 @@ static bool change_raft_members(struct tn__raft_members *members, struct tn__spa
     (void)tn__raft_fields_read(change, &fields);
     uint64_t kind = fields.at[2].value;
     struct tn__span json = fields.at[4].bytes;
-    bool promotes = behind_text(json, "\"isPromote\":true").at != NULL;
+    bool promotes = bytes_after_text(json, "\"isPromote\":true").at != NULL;
     struct tn__raft_member wanted = {.id = fields.at[3].value,
                                      .is_learner = kind == RAFT_ADD_LEARNER};
     read_member_name(&wanted, json);
@@ -327,7 +327,7 @@ static struct tn__span read_stored_json(struct tn__span store, uint64_t member, 
     struct tn__text text;
     tn__text_init(&text, path, sizeof(path));
     tn__text_add(&text, "\"Path\":\"/0/members/%llx/%s\"", (unsigned long long)member, key);
-    struct tn__span rest = behind_text(behind_text(store, path), "\"Value\":\"");
+    struct tn__span rest = bytes_after_text(bytes_after_text(store, path), "\"Value\":\"");
     tn__text_init(&text, json, size);
     take_json_string(&rest, &text);
     drop_if_cut(&text);
@@ -351,6 +351,6 @@ bool tn__raft_members_load(struct tn__raft_log *log, struct tn__span state, stru
             return false;
         }
     }
-    log->has_v2_keys = behind_text(store, "\"Path\":\"/1/").at != NULL;
+    log->has_v2_keys = bytes_after_text(store, "\"Path\":\"/1/").at != NULL;
     return true;
 }

@@ -98,7 +98,7 @@ void tn__kv_bids_remove(struct tn__kv_store *store, const struct tn__kv_version 
 /* ---- Searches -------------------------------------------------------------------------------- */
 
 /* Does it ask for one key with the prefix NAME/, by create_revision? */
-static bool asks_for_bid(const struct tn__etcd_range_request *request)
+static bool is_bid_query(const struct tn__etcd_range_request *request)
 {
     struct tn__span name = request->key;
     struct tn__span end = request->range_end;
@@ -154,7 +154,7 @@ bool tn__kv_bids_find(const struct tn__kv_store *store,
                       struct tn__kv_found_bid *found)
 {
     *found = (struct tn__kv_found_bid){0};
-    if (!asks_for_bid(request)) {
+    if (!is_bid_query(request)) {
         return false;
     }
     struct tn__kv_walk first;

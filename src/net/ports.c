@@ -25,7 +25,7 @@ static void remove_file(const struct tn__port *port)
 }
 
 /* Is this a stale unix socket file, on which nothing listens? */
-static bool is_left_behind(const struct sockaddr_un *address)
+static bool is_stale_socket(const struct sockaddr_un *address)
 {
     struct stat status;
     int probe = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
@@ -49,7 +49,7 @@ static int bind_new(const struct tn__port *port)
     socklen_t length = family == AF_UNIX    ? sizeof(struct sockaddr_un)
                        : family == AF_INET6 ? sizeof(struct sockaddr_in6)
                                             : sizeof(struct sockaddr_in);
-    if (family == AF_UNIX && is_left_behind((const struct sockaddr_un *)&port->address)) {
+    if (family == AF_UNIX && is_stale_socket((const struct sockaddr_un *)&port->address)) {
         remove_file(port);
     }
     int file = socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0);

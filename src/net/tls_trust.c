@@ -88,7 +88,7 @@ static SSL *session_of(const X509_STORE_CTX *chain)
 }
 
 /* Do rules 2 and 3 of tls_trust.h allow what OpenSSL has rejected? */
-static bool is_pardoned(const X509_STORE_CTX *chain)
+static bool is_allowed_by_go(const X509_STORE_CTX *chain)
 {
     X509 *certificate = X509_STORE_CTX_get_current_cert(chain);
     X509_VERIFY_PARAM *expected = X509_STORE_CTX_get0_param(chain);
@@ -112,7 +112,7 @@ static bool is_pardoned(const X509_STORE_CTX *chain)
 
 static int on_verdict(int accepted, X509_STORE_CTX *chain)
 {
-    if (accepted != 1 && is_pardoned(chain)) {
+    if (accepted != 1 && is_allowed_by_go(chain)) {
         X509_STORE_CTX_set_error(chain, X509_V_OK);
         return 1;
     }

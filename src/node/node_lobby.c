@@ -101,7 +101,7 @@ static struct tn__peers_events all_events(struct tn__peers_events events)
 
 /* ---- Clients --------------------------------------------------------------------------------- */
 
-static void on_look(uv_timer_t *timer)
+static void on_timeout_check(uv_timer_t *timer)
 {
     struct tn__lobby *lobby = timer->data;
     const struct tn__node_front *front = &lobby->node->front;
@@ -205,7 +205,7 @@ int tn__lobby_wait(struct tn__lobby *lobby, const struct tn__lobby_wait *wait, s
     if (error != 0) {
         tn__text_add(why, "%s", trouble);
     } else {
-        uv_timer_start(&lobby->timer, on_look, 0, LOOK_MS);
+        uv_timer_start(&lobby->timer, on_timeout_check, 0, LOOK_MS);
         tn__peers_start(lobby->peers);
         tn__loop_run(&lobby->loop);
         on_turn(&lobby->turn);

@@ -55,7 +55,7 @@ bool tn__relief_end_run(struct tn__relief *relief, uint64_t run)
 
 /* ---- The other threads ----------------------------------------------------------------------- */
 
-static void doze(struct tn__relief *relief)
+static void sleep_while_idle(struct tn__relief *relief)
 {
     atomic_store(&relief->dozes, true);
     if (atomic_load(relief->options.asleep)) {
@@ -77,7 +77,7 @@ static bool watch(struct tn__relief *relief)
             return true;
         }
         if (run == 0 && ticket == seen) {
-            doze(relief);
+            sleep_while_idle(relief);
         }
         seen = ticket;
         tn__relief_sleep(&relief->look, LOOK_NS);
@@ -90,27 +90,27 @@ static void *run_spare(void *argument);
 /*
  * Request a new watchdog. If no thread can start, the next one to hand back its group takes over.
  */
-static int open_vacancy(struct tn__relief *relief)
+static int request_watchdog(struct tn__relief *relief)
 {
     int error = TN_OK;
     if (atomic_fetch_sub(&relief->spares, 1) <= 0) {
         error = tn__crew_start(&relief->crew, run_spare, relief);
         atomic_fetch_add(&relief->spares, error == TN_OK ? 1 : 0);
     }
-    (void)sem_post(&relief->vacancy);
+    (void)sem_post(&relief->watchdog_wanted);
     return error;
 }
 
-static void fill_vacancies(struct tn__relief *relief)
+static void serve_as_watchdog(struct tn__relief *relief)
 {
     for (;;) {
-        while (sem_wait(&relief->vacancy) != 0) { /* interrupted by a signal */
+        while (sem_wait(&relief->watchdog_wanted) != 0) { /* interrupted by a signal */
         }
         if (!watch(relief)) {
-            (void)sem_post(&relief->vacancy); /* the next spare thread ends, too */
+            (void)sem_post(&relief->watchdog_wanted); /* the next spare thread ends, too */
             return;
         }
-        if (open_vacancy(relief) == TN_ERROR_NO_MEMORY) {
+        if (request_watchdog(relief) == TN_ERROR_NO_MEMORY) {
             tn__node_log(relief->options.node, TN_LEVEL_WARNING,
                          "no further thread can be started for state machines, so a slow one may "
                          "delay other groups. Raise the limit of threads or of memory");
@@ -126,7 +126,7 @@ static void *run_spare(void *argument)
     struct tn__relief *relief = argument;
     tn__thread_hurry();
     tn__node_serve(relief->options.node);
-    fill_vacancies(relief);
+    serve_as_watchdog(relief);
     return NULL;
 }
 
@@ -138,7 +138,7 @@ static void *run_first_leader(void *argument)
     relief->options.lead(relief->options.context, false);
     tn__memory_leave_heap();
     atomic_fetch_add(&relief->spares, 1);
-    fill_vacancies(relief);
+    serve_as_watchdog(relief);
     return NULL;
 }
 
@@ -149,15 +149,15 @@ int tn__relief_start(struct tn__relief *relief, const struct tn__relief_options 
     *relief = (struct tn__relief){.options = *options};
     tn__crew_init(&relief->crew);
     (void)sem_init(&relief->look, 0, 0); /* these hold no resources on Linux */
-    (void)sem_init(&relief->vacancy, 0, 0);
+    (void)sem_init(&relief->watchdog_wanted, 0, 0);
     int error = tn__crew_start(&relief->crew, run_first_leader, relief);
-    return error == TN_OK && !options->is_off ? open_vacancy(relief) : error;
+    return error == TN_OK && !options->is_off ? request_watchdog(relief) : error;
 }
 
 void tn__relief_stop(struct tn__relief *relief)
 {
     atomic_store(&relief->stop, true);
     (void)sem_post(&relief->look);
-    (void)sem_post(&relief->vacancy);
+    (void)sem_post(&relief->watchdog_wanted);
     tn__crew_join(&relief->crew);
 }

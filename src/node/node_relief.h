@@ -57,7 +57,7 @@ struct tn__relief {
     _Atomic bool stop;
     _Atomic int spares; /* idle threads, minus open requests for a watchdog */
     sem_t look;
-    sem_t vacancy;
+    sem_t watchdog_wanted;
 };
 
 /* Errors: TN_ERROR_NO_MEMORY. Call tn__relief_stop() also after an error. */

@@ -21,7 +21,7 @@ void tn__shrink_expect(struct tn__shrink *shrink, tn_time now)
     shrink->eager_until = now + EAGER_NS;
 }
 
-static void look_at_memory(struct tn__shrink *shrink, struct tn_group *group, uint64_t bytes)
+static void release_memory_if_due(struct tn__shrink *shrink, struct tn_group *group, uint64_t bytes)
 {
     tn_time now = group->node->now;
     uint64_t most = tn__larger(shrink->bytes_most, bytes);
@@ -49,6 +49,6 @@ void tn__shrink_look(struct tn__shrink *shrink, struct tn_group *group, uint64_t
     if (!node->stopping && group->here) {
         tn__replica_sized(node->replica, group->key, bytes, node->now,
                           tn__random_next(&node->random));
-        look_at_memory(shrink, group, bytes);
+        release_memory_if_due(shrink, group, bytes);
     }
 }

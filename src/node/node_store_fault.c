@@ -7,7 +7,7 @@
 #include "os/clock.h"
 
 /* Rate limit for logging failed reads: a lagging member requests a slot many times a second. */
-#define FAILED_READ_TOLD_NS (60 * TN_SECOND)
+#define FAILED_READ_LOG_NS (60 * TN_SECOND)
 
 #define HOW_TO_REPLACE                                                                             \
     "Replace this member: while a majority of undamaged members runs, stop it, move its data "     \
@@ -90,7 +90,7 @@ void tn__store_read_failed(struct tn__store *store, uint32_t key, uint64_t slot,
     if (now < store->failed_read_told_at) {
         return;
     }
-    store->failed_read_told_at = now + FAILED_READ_TOLD_NS;
+    store->failed_read_told_at = now + FAILED_READ_LOG_NS;
     tn__node_log(node, TN_LEVEL_ERROR,
                  "data directory %s: entry %llu of %s can't be read from the log: %s. %s",
                  node->config.data_dir, (unsigned long long)slot,

@@ -34,8 +34,8 @@ bool tn__lag_check(struct tn__lag *lag, uint64_t executed, uint32_t steps, uint6
     return is_late;
 }
 
-void tn__lag_hear(struct tn__lag *lag, tn_node_id member, uint64_t slot, uint64_t executed,
-                  tn_time now)
+void tn__lag_record_reply(struct tn__lag *lag, tn_node_id member, uint64_t slot, uint64_t executed,
+                          tn_time now)
 {
     if (lag->check_at == 0 || slot <= executed) {
         return;

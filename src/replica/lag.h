@@ -50,7 +50,7 @@ bool tn__lag_check(struct tn__lag *lag, uint64_t executed, uint32_t steps, uint6
                    tn_time now, tn_time lease_ns);
 
 /* Handle a reply: a member that can lead has executed `slot`, and this one `executed`. */
-void tn__lag_hear(struct tn__lag *lag, tn_node_id member, uint64_t slot, uint64_t executed,
-                  tn_time now);
+void tn__lag_record_reply(struct tn__lag *lag, tn_node_id member, uint64_t slot, uint64_t executed,
+                          tn_time now);
 
 #endif

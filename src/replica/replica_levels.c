@@ -20,7 +20,7 @@
 #include "replica/replica.h"
 
 /* The interval between two queries. */
-#define ASK_NS (100 * TN_MILLISECOND)
+#define LEVEL_QUERY_NS (100 * TN_MILLISECOND)
 
 /* The longest wait for other members to store a level, and the retry interval for writing it. */
 #define STORE_NS TN_SECOND
@@ -129,7 +129,7 @@ void tn__replica_level_written(struct tn__replica *replica, uint32_t level, tn_t
 }
 
 /* Query the members that have not replied, or propose the level once all have (U2). */
-static void ask_or_propose(struct tn__replica *replica, uint32_t level)
+static void query_or_propose(struct tn__replica *replica, uint32_t level)
 {
     uint32_t version = replica->members.roster.version;
     tn_member_set silent = tn__levels_ask(&replica->levels, other_members(replica), version);
@@ -163,9 +163,9 @@ void tn__replica_do_levels(struct tn__replica *replica, bool coordinates)
     }
     uint32_t next = tn__levels_next(levels, other_members(replica));
     if (next != 0 && coordinates) {
-        ask_or_propose(replica, next);
+        query_or_propose(replica, next);
     }
     if (next != 0) {
-        tn__replica_look_at_members(replica, replica->now + ASK_NS);
+        tn__replica_look_at_members(replica, replica->now + LEVEL_QUERY_NS);
     }
 }

@@ -40,7 +40,8 @@ static void send_status(const struct tn__replica_group *group, enum tn_log_messa
 }
 
 /* Record the sender's settings. False: the message is invalid here. */
-static bool hear_settings(struct tn__replica_group *group, const struct tn_log_message *message)
+static bool record_peer_settings(struct tn__replica_group *group,
+                                 const struct tn_log_message *message)
 {
     struct tn__replica *replica = group->replica;
     struct tn__settings stated;
@@ -49,7 +50,7 @@ static bool hear_settings(struct tn__replica_group *group, const struct tn_log_m
         !tn__settings_read(message->count, &stated)) {
         return false;
     }
-    if (tn__comparison_hear(&group->comparison, message->from, message->count)) {
+    if (tn__comparison_record(&group->comparison, message->from, message->count)) {
         tn__replica_look_at_members(replica, replica->now);
     }
     return true;
@@ -57,12 +58,12 @@ static bool hear_settings(struct tn__replica_group *group, const struct tn_log_m
 
 void tn__replica_take_status(struct tn__replica_group *group, const struct tn_log_message *message)
 {
-    if (!hear_settings(group, message)) {
+    if (!record_peer_settings(group, message)) {
         return;
     }
     const struct tn__replica *replica = group->replica;
-    tn__lag_hear(&group->lag, replica->frames.options.members[message->from], message->slot,
-                 tn__executor_executed(group->executor), replica->now);
+    tn__lag_record_reply(&group->lag, replica->frames.options.members[message->from], message->slot,
+                         tn__executor_executed(group->executor), replica->now);
     if (message->kind == TN_LOG_STATUS_QUERY) {
         send_status(group, TN_LOG_STATUS, tn__member_bit(message->from));
     }
@@ -80,7 +81,8 @@ void tn__replica_stamp_prepare(const struct tn__replica_group *group,
  * end the leadership of this one. */
 bool tn__replica_admits(struct tn__replica_group *group, struct tn_log_message *message)
 {
-    if (message->kind == TN_LOG_PREPARE && message->count != 0 && hear_settings(group, message)) {
+    if (message->kind == TN_LOG_PREPARE && message->count != 0 &&
+        record_peer_settings(group, message)) {
         message->count = 0;
     }
     return (message->kind != TN_LOG_PREPARE && message->kind != TN_LOG_ABORT) ||

@@ -22,7 +22,7 @@ void tn__replica_begin_times(struct tn__replica *replica)
     }
 }
 
-static bool do_all_ask(const struct tn__replica *replica, uint32_t table, tn_time asked)
+static bool do_all_request_time(const struct tn__replica *replica, uint32_t table, tn_time asked)
 {
     const struct tn__frames_options *frames = &replica->frames.options;
     for (uint32_t i = 0; i < frames->members_count; i++) {
@@ -39,7 +39,7 @@ void tn__replica_follow_times(struct tn__replica *replica)
     for (uint32_t left = replica->pending_times; left != 0; left &= left - 1) {
         uint32_t table = (uint32_t)__builtin_ctz(left);
         tn_time asked = tn__lease_asked(replica->lease, table)->proposer_ns;
-        if (do_all_ask(replica, table, asked)) {
+        if (do_all_request_time(replica, table, asked)) {
             tn__lease_use_time(replica->lease, table, asked, replica->now);
             replica->lease_ns[table] = asked;
             replica->pending_times &= ~(1U << table);

@@ -34,7 +34,7 @@ bool tn__settings_read(uint32_t word, struct tn__settings *settings)
 
 /* ---- Comparing ------------------------------------------------------------------------------- */
 
-bool tn__comparison_hear(struct tn__comparison *comparison, uint32_t member, uint32_t word)
+bool tn__comparison_record(struct tn__comparison *comparison, uint32_t member, uint32_t word)
 {
     tn_assert(member < TN_MEMBERS_MAX && word <= UINT16_MAX);
     bool is_news = (tn__comparison_stated(comparison) & tn__member_bit(member)) == 0 ||

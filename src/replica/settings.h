@@ -63,7 +63,7 @@ static inline bool tn__settings_are_equal(const struct tn__settings *a,
 }
 
 /* Record a member's encoded settings, which must be valid. Returns true if they are new. */
-bool tn__comparison_hear(struct tn__comparison *comparison, uint32_t member, uint32_t word);
+bool tn__comparison_record(struct tn__comparison *comparison, uint32_t member, uint32_t word);
 
 /* Forget the settings at this member index: the member was removed or replaced. */
 void tn__comparison_forget(struct tn__comparison *comparison, uint32_t member);

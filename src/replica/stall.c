@@ -8,11 +8,11 @@
  * and the leadership transfer.
  */
 #define STALL_LEASES 2U
-#define STALL_LOOKS_PER_LEASE 4U
+#define STALL_CHECKS_PER_LEASE 4U
 
 tn_time tn__stall_next_look(const struct tn__stall *stall, tn_time now, tn_time lease_ns)
 {
-    tn_time step = lease_ns / STALL_LOOKS_PER_LEASE;
+    tn_time step = lease_ns / STALL_CHECKS_PER_LEASE;
     tn_assert(step > 0);
     tn_assert(stall->since <= now);
     return now - stall->since >= step ? now + step : TN_TIME_NEVER;

@@ -69,7 +69,7 @@ static size_t event_pair_bytes(const struct tn__etcd_pair *pair)
     return pair != NULL ? sizeof(*pair) + pair->key.count + pair->value.count : 0;
 }
 
-static bool has_room_for(struct tn__etcd_call *call, const struct tn__etcd_watch_response *part)
+static bool fits_send_buffer(struct tn__etcd_call *call, const struct tn__etcd_watch_response *part)
 {
     size_t bytes = AROUND_EVENTS_BYTES;
     for (size_t i = 0; i < part->events.count; i++) {
@@ -83,7 +83,7 @@ bool tn__etcd_send_events(struct tn__etcd_call *call, struct tn__etcd_watch_resp
                           bool takes_fragments)
 {
     tn_assert(response->header != NULL && (takes_fragments || !response->fragment));
-    if (!has_room_for(call, response)) {
+    if (!fits_send_buffer(call, response)) {
         return false;
     }
     if (takes_fragments) {
@@ -110,7 +110,7 @@ static bool send_part(struct tn__etcd_call *call, struct tn__etcd_long_answer *a
         part->watch_id = answer->watch_id;
         part->fragment = is_fragment && !is_end;
     }
-    if (is_fragment ? !tn__etcd_send_events(call, part, true) : !has_room_for(call, part)) {
+    if (is_fragment ? !tn__etcd_send_events(call, part, true) : !fits_send_buffer(call, part)) {
         return false;
     }
     if (!is_fragment) {

@@ -140,7 +140,7 @@ void tn__etcd_take_news(struct tn__service *service, struct tn__etcd_follower *f
 /* ---- Steps ----------------------------------------------------------------------------------- */
 
 /* A jump invalidates journal positions. A follower without pending events was up to date before. */
-static void tell_jump(struct tn__etcd_feed *feed, struct tn__etcd_follower *follower)
+static void notify_of_jump(struct tn__etcd_feed *feed, struct tn__etcd_follower *follower)
 {
     struct tn__kv_watcher *watcher = &follower->watcher;
     bool has_events = watcher->first < watcher->end;
@@ -152,12 +152,12 @@ static void tell_jump(struct tn__etcd_feed *feed, struct tn__etcd_follower *foll
     }
 }
 
-static void tell_follower(struct tn__etcd_feed *feed, struct tn__etcd_follower *follower,
-                          const struct tn__kv_news *news)
+static void notify_follower(struct tn__etcd_feed *feed, struct tn__etcd_follower *follower,
+                            const struct tn__kv_news *news)
 {
     tn_assert(is_indexed(follower->state)); /* F2 */
     if (feed->telling == TN_ETCD_TELLS_JUMP) {
-        tell_jump(feed, follower);
+        notify_of_jump(feed, follower);
     } else if (feed->telling == TN_ETCD_TELLS_RIGHTS) {
         move_follower(feed, follower, TN_ETCD_FOLLOWER_WOKEN);
     } else if (tn__kv_watch_note(&follower->watcher, news)) {
@@ -166,8 +166,8 @@ static void tell_follower(struct tn__etcd_feed *feed, struct tn__etcd_follower *
     }
 }
 
-static void begin_telling(struct tn__etcd_feed *feed, enum tn__etcd_telling telling,
-                          const struct tn__span *key)
+static void begin_notification(struct tn__etcd_feed *feed, enum tn__etcd_notification telling,
+                               const struct tn__span *key)
 {
     feed->telling = telling;
     feed->next = tn__etcd_index_next(&feed->index, NULL, key);
@@ -177,7 +177,7 @@ static void begin_telling(struct tn__etcd_feed *feed, enum tn__etcd_telling tell
  * Select the next notification, unless one is in progress. False: there is none. Permission changes
  * come last, because a follower checks its permissions anyway before it reads events.
  */
-static bool find_news(struct tn__service *service, struct tn__kv_news *news)
+static bool select_notification(struct tn__service *service, struct tn__kv_news *news)
 {
     struct tn__etcd_feed *feed = &service->feed;
     enum tn__kv_cursor_outcome outcome = tn__kv_cursor_look(service->kv, news);
@@ -186,14 +186,14 @@ static bool find_news(struct tn__service *service, struct tn__kv_news *news)
         if (feed->telling != TN_ETCD_TELLS_JUMP) {
             feed->jumped_from = feed->seen + 1;
         }
-        begin_telling(feed, TN_ETCD_TELLS_JUMP, NULL);
+        begin_notification(feed, TN_ETCD_TELLS_JUMP, NULL);
     } else if (feed->telling != TN_ETCD_TELLS_NOTHING) {
         tn_assert(feed->telling != TN_ETCD_TELLS_CHANGE || outcome == TN_KV_CURSOR_CHANGE);
     } else if (outcome == TN_KV_CURSOR_CHANGE) {
-        begin_telling(feed, TN_ETCD_TELLS_CHANGE, &news->key);
+        begin_notification(feed, TN_ETCD_TELLS_CHANGE, &news->key);
     } else if (feed->rights != tn__kv_rights(service->kv)) {
         feed->rights = tn__kv_rights(service->kv);
-        begin_telling(feed, TN_ETCD_TELLS_RIGHTS, NULL);
+        begin_notification(feed, TN_ETCD_TELLS_RIGHTS, NULL);
     }
     feed->seen = news->seen;
     return feed->telling != TN_ETCD_TELLS_NOTHING;
@@ -209,12 +209,12 @@ bool tn__etcd_feed_step(struct tn__service *service)
     if (feed->followers_count == 0) {
         return true;
     }
-    while (find_news(service, &news) && feed->looks_count < looks_end) {
+    while (select_notification(service, &news) && feed->looks_count < looks_end) {
         const struct tn__span *key = feed->telling == TN_ETCD_TELLS_CHANGE ? &news.key : NULL;
         for (; feed->next != NULL && feed->looks_count < looks_end; feed->looks_count++) {
             struct tn__etcd_entry *entry = feed->next;
             feed->next = tn__etcd_index_next(&feed->index, entry, key);
-            tell_follower(feed, (struct tn__etcd_follower *)(void *)entry, &news);
+            notify_follower(feed, (struct tn__etcd_follower *)(void *)entry, &news);
         }
         feed->looks_count += 1;
         if (feed->next == NULL && key != NULL) {

@@ -7,7 +7,7 @@
 #define IMPORT_UNIMPLEMENTED 12U /* gRPC status code */
 
 /* The usual quota check could mistake the uploaded parts for compacted history. */
-static bool has_room_for_import(struct tn__service *service, const struct tn__kv_import *request)
+static bool import_fits_quota(struct tn__service *service, const struct tn__kv_import *request)
 {
     struct tn__kv_status status;
     tn__etcd_lock(service);
@@ -26,7 +26,7 @@ void tn__etcd_import(struct tn__etcd_call *call)
     if (facts.level < TN_FEATURE_SNAPSHOTS) {
         tn__etcd_refuse(call, IMPORT_UNIMPLEMENTED,
                         "an import needs feature level 2: upgrade all members");
-    } else if (!has_room_for_import(call->service, request)) {
+    } else if (!import_fits_quota(call->service, request)) {
         tn__etcd_fail(call, TN_ETCD_ERROR_NO_SPACE);
     } else if (secret == NULL || !TN__HOST_WITH(call->service, draw_secret, secret)) {
         tn__etcd_fail(call, TN_ETCD_ERROR_TOO_MANY_REQUESTS);

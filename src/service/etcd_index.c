@@ -137,7 +137,7 @@ void tn__etcd_index_remove(struct tn__etcd_index *index, struct tn__etcd_entry *
 
 /* ---- Searching ------------------------------------------------------------------------------- */
 
-static bool begins_behind(const struct tn__etcd_entry *entry, const struct tn__span *key)
+static bool begins_after_key(const struct tn__etcd_entry *entry, const struct tn__span *key)
 {
     return key != NULL && tn__span_compare(entry->key, *key) > 0;
 }
@@ -198,5 +198,5 @@ struct tn__etcd_entry *tn__etcd_index_next(struct tn__etcd_index *index,
         behind = after->children[1];
     }
     found = found != NULL ? found : first_reaching(index, behind, key);
-    return begins_behind(found, key) ? NULL : found;
+    return begins_after_key(found, key) ? NULL : found;
 }

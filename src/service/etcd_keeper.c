@@ -4,7 +4,7 @@
  * Each pass runs these tasks in order. A task may propose one command, and the pass continues when
  * that has ended. If a command fails, a later pass finds the same work again.
  *
- *   MEASURE --> ALARM --> LEASES --> SEATS --> HISTORY --> a pause --> MEASURE
+ *   MEASURE --> ALARM --> LEASES --> RESERVATIONS --> HISTORY --> a pause --> MEASURE
  *                          '--' more have expired
  *
  * Compacted data is freed separately, in steps with pauses, so that it never delays lease expiry.
@@ -18,10 +18,10 @@
 #include "base/numbers.h"
 
 /* The delay between two maintenance passes. */
-#define KEEPER_LOOK_NS (250 * TN_MILLISECOND)
+#define KEEPER_PASS_NS (250 * TN_MILLISECOND)
 
 /* The same while the store exceeds its safe size (kv/kv_quota.h) and accepts writes. */
-#define KEEPER_CLOSE_LOOK_NS (25 * TN_MILLISECOND)
+#define KEEPER_FAST_PASS_NS (25 * TN_MILLISECOND)
 
 /* The delay between two steps of freeing, and before retrying the store's lock. */
 #define KEEPER_PAUSE_NS (1 * TN_MILLISECOND)
@@ -38,8 +38,8 @@
 
 /* ---- Tasks: with the lock -------------------------------------------------------------------- */
 
-static void make_chore_command(struct tn__service *service, enum tn__kv_command command,
-                               const void *request)
+static void make_task_command(struct tn__service *service, enum tn__kv_command command,
+                              const void *request)
 {
     struct tn__buffer *bytes = &service->keeper.ask.command;
     tn_assert(service->is_held && bytes->length == 0);
@@ -55,7 +55,7 @@ static void guard_memory(struct tn__service *service)
             .member_id = tn__etcd_member_number(service, TN__HOST(service, roster).self),
             .alarm = TN_ETCD_ALARM_NOSPACE,
         };
-        make_chore_command(service, TN_KV_ALARM, &alarm);
+        make_task_command(service, TN_KV_ALARM, &alarm);
     }
 }
 
@@ -81,7 +81,7 @@ static bool expire_leases(struct tn__service *service)
  * Record which members have joined with a reservation of MemberAdd, and drop the reservations of
  * members that have left. One change per pass.
  */
-static void tend_seats(struct tn__service *service)
+static void update_reservations(struct tn__service *service)
 {
     const struct tn__service_roster roster = TN__HOST(service, roster);
     struct tn__kv_reservation seats[TN_MEMBERS_MAX];
@@ -91,9 +91,9 @@ static void tend_seats(struct tn__service *service)
         tn_node_id holder = tn__etcd_seat_holder(seat, roster);
         if (seat->member == 0 && holder != 0) {
             seat->member = holder;
-            make_chore_command(service, TN_KV_TAKE, seat);
+            make_task_command(service, TN_KV_TAKE, seat);
         } else if (seat->member != 0 && holder == 0 && seat->member <= roster.last_id) {
-            make_chore_command(service, TN_KV_UNRESERVE, seat);
+            make_task_command(service, TN_KV_UNRESERVE, seat);
         }
     }
 }
@@ -104,14 +104,14 @@ static void shorten_history(struct tn__service *service, const struct tn__kv_sta
     const struct tn__etcd_compaction_request request = {
         .revision = tn__kv_history_look(&service->keeper.history, service->now, status->revision)};
     if (request.revision > status->compacted && TN__HOST(service, leads)) {
-        make_chore_command(service, TN_KV_COMPACT, &request);
+        make_task_command(service, TN_KV_COMPACT, &request);
     }
 }
 
 /* ---- Maintenance passes ---------------------------------------------------------------------- */
 
 /* Runs without the lock, because the host may read files and log messages. */
-static void begin_look(struct tn__service *service, const struct tn__kv_status *status)
+static void begin_maintenance_pass(struct tn__service *service, const struct tn__kv_status *status)
 {
     struct tn__etcd_keeper *keeper = &service->keeper;
     tn_assert(!service->is_held);
@@ -120,7 +120,7 @@ static void begin_look(struct tn__service *service, const struct tn__kv_status *
         keeper->is_full = status->no_space;
         TN__HOST_WITH(service, report_alarm, keeper->is_full);
     }
-    keeper->chore = is_beyond ? TN_ETCD_CHORE_ALARM : TN_ETCD_CHORE_LEASES;
+    keeper->next_task = is_beyond ? TN_ETCD_TASK_ALARM : TN_ETCD_TASK_LEASES;
     keeper->expiries_count = 0;
     if (keeper->sweep_at == TN_TIME_NEVER) {
         keeper->sweep_at = service->now;
@@ -128,54 +128,55 @@ static void begin_look(struct tn__service *service, const struct tn__kv_status *
 }
 
 /* Run the next task, and release the lock. */
-static void do_chore(struct tn__service *service, const struct tn__kv_status *status)
+static void run_keeper_task(struct tn__service *service, const struct tn__kv_status *status)
 {
     struct tn__etcd_keeper *keeper = &service->keeper;
-    switch (keeper->chore) {
-    case TN_ETCD_CHORE_MEASURE:
+    switch (keeper->next_task) {
+    case TN_ETCD_TASK_MEASURE:
         tn__etcd_unlock(service);
-        begin_look(service, status);
+        begin_maintenance_pass(service, status);
         return;
-    case TN_ETCD_CHORE_ALARM:
+    case TN_ETCD_TASK_ALARM:
         guard_memory(service);
-        keeper->chore = TN_ETCD_CHORE_LEASES;
+        keeper->next_task = TN_ETCD_TASK_LEASES;
         break;
-    case TN_ETCD_CHORE_LEASES:
-        keeper->chore = expire_leases(service) ? TN_ETCD_CHORE_LEASES : TN_ETCD_CHORE_SEATS;
+    case TN_ETCD_TASK_LEASES:
+        keeper->next_task =
+            expire_leases(service) ? TN_ETCD_TASK_LEASES : TN_ETCD_TASK_RESERVATIONS;
         break;
-    case TN_ETCD_CHORE_SEATS:
-        tend_seats(service);
-        keeper->chore = TN_ETCD_CHORE_HISTORY;
+    case TN_ETCD_TASK_RESERVATIONS:
+        update_reservations(service);
+        keeper->next_task = TN_ETCD_TASK_HISTORY;
         break;
-    case TN_ETCD_CHORE_HISTORY:
+    case TN_ETCD_TASK_HISTORY:
         shorten_history(service, status);
-        keeper->chore = TN_ETCD_CHORE_MEASURE;
+        keeper->next_task = TN_ETCD_TASK_MEASURE;
         break;
     }
     tn__etcd_unlock(service);
 }
 
 /* The next task of a pass runs at once, and the next pass after a delay. */
-static void plan_chore(struct tn__service *service)
+static void schedule_keeper_task(struct tn__service *service)
 {
     struct tn__etcd_keeper *keeper = &service->keeper;
     keeper->chore_at =
-        service->now + (keeper->chore == TN_ETCD_CHORE_MEASURE ? keeper->pause_ns : 0);
+        service->now + (keeper->next_task == TN_ETCD_TASK_MEASURE ? keeper->pause_ns : 0);
 }
 
-static void on_chore_executed(struct tn__etcd_ask *ask, enum tn__etcd_error error)
+static void on_task_executed(struct tn__etcd_ask *ask, enum tn__etcd_error error)
 {
     struct tn__etcd_keeper *keeper = &ask->service->keeper;
     tn_assert(ask == &keeper->ask && keeper->chore_at == TN_TIME_NEVER);
     tn__etcd_ask_clear(ask);
-    if (error != TN_ETCD_ERROR_NONE && keeper->chore == TN_ETCD_CHORE_LEASES &&
+    if (error != TN_ETCD_ERROR_NONE && keeper->next_task == TN_ETCD_TASK_LEASES &&
         keeper->expiries_count > 0) {
-        keeper->chore = TN_ETCD_CHORE_SEATS;
+        keeper->next_task = TN_ETCD_TASK_RESERVATIONS;
     }
-    plan_chore(ask->service);
+    schedule_keeper_task(ask->service);
 }
 
-static void take_chore(struct tn__service *service)
+static void try_keeper_task(struct tn__service *service)
 {
     struct tn__etcd_keeper *keeper = &service->keeper;
     struct tn__kv_status status;
@@ -185,14 +186,14 @@ static void take_chore(struct tn__service *service)
         return;
     }
     tn__kv_status(service->kv, &status);
-    do_chore(service, &status);
+    run_keeper_task(service, &status);
     bool is_at_risk = status.bytes > service->options.quota->safe_bytes && !status.no_space;
-    keeper->pause_ns = is_at_risk ? KEEPER_CLOSE_LOOK_NS : KEEPER_LOOK_NS;
+    keeper->pause_ns = is_at_risk ? KEEPER_FAST_PASS_NS : KEEPER_PASS_NS;
     if (keeper->ask.command.length > 0) {
         keeper->chore_at = TN_TIME_NEVER;
         tn__etcd_propose_once(&keeper->ask, KEEPER_COMMAND_NS);
     } else {
-        plan_chore(service);
+        schedule_keeper_task(service);
     }
 }
 
@@ -211,7 +212,7 @@ static void take_sweep_step(struct tn__service *service)
 void tn__etcd_keeper_init(struct tn__service *service)
 {
     service->keeper = (struct tn__etcd_keeper){
-        .ask = {.service = service, .done = on_chore_executed},
+        .ask = {.service = service, .done = on_task_executed},
         .chore_at = TN_TIME_NEVER,
         .sweep_at = TN_TIME_NEVER,
         .history = {.keep_ns = service->options.history_ns,
@@ -227,7 +228,7 @@ void tn__etcd_keeper_timer(struct tn__service *service)
         keeper->sweep_at = TN_TIME_NEVER;
     }
     while (keeper->chore_at <= service->now) {
-        take_chore(service);
+        try_keeper_task(service);
     }
     if (keeper->sweep_at <= service->now) {
         take_sweep_step(service);

@@ -41,7 +41,7 @@
 #define OPENING_PAUSE_NS (50 * TN_MILLISECOND)
 
 /* Calls wait this long for the first lease age query once there is a leader. OPENING_NS caps it. */
-#define FIRST_SURVEY_NS (500 * TN_MILLISECOND)
+#define FIRST_AGE_QUERY_NS (500 * TN_MILLISECOND)
 
 /* The member is unhealthy after this many election timeouts without a leader or progress. */
 #define ELECTIONS_MAX 3U
@@ -49,7 +49,7 @@
 /* Extra time allowed for one slow execution step or disk write. */
 #define SLOW_COMMAND_NS (2 * TN_SECOND)
 
-static struct tn__service_facts facts_of(const struct tn__service *service)
+static struct tn__service_facts log_status_of(const struct tn__service *service)
 {
     struct tn__service_facts facts = {0};
     tn_assert(service->member.opening != TN_ETCD_OPENING_CLOSED && !service->is_held);
@@ -59,14 +59,14 @@ static struct tn__service_facts facts_of(const struct tn__service *service)
 
 /* ---- Opening --------------------------------------------------------------------------------- */
 
-static void await_survey(struct tn__service *service)
+static void await_age_query(struct tn__service *service)
 {
     struct tn__etcd_own_state *member = &service->member;
     tn_assert(service->is_open && member->try_at == TN_TIME_NEVER);
     if (service->now < member->surveys_until && !tn__service_is_sure(service)) {
         if (!tn__etcd_is_led(service)) {
             member->surveys_until =
-                tn__smaller(service->now + FIRST_SURVEY_NS, service->opened_at + OPENING_NS);
+                tn__smaller(service->now + FIRST_AGE_QUERY_NS, service->opened_at + OPENING_NS);
         }
         member->try_at = service->now + OPENING_PAUSE_NS;
         return;
@@ -100,8 +100,9 @@ static void open_for_clients(struct tn__service *service, bool has_majority)
     tn__etcd_lock(service);
     bool has_leases = tn__kv_lease_after(service->kv, 0) != 0;
     tn__etcd_unlock(service);
-    service->member.surveys_until = has_majority && has_leases ? service->now + FIRST_SURVEY_NS : 0;
-    await_survey(service);
+    service->member.surveys_until =
+        has_majority && has_leases ? service->now + FIRST_AGE_QUERY_NS : 0;
+    await_age_query(service);
 }
 
 static bool has_own_state(const struct tn__service_facts *facts)
@@ -115,7 +116,7 @@ static bool has_own_state(const struct tn__service_facts *facts)
 static void take_catching_up(struct tn__service *service, bool is_latest)
 {
     struct tn__etcd_own_state *member = &service->member;
-    const struct tn__service_facts facts = facts_of(service);
+    const struct tn__service_facts facts = log_status_of(service);
     if (!is_latest && !has_own_state(&facts)) {
         member->try_at = service->now + OPENING_PAUSE_NS;
     } else if (facts.was_recovered) {
@@ -126,7 +127,7 @@ static void take_catching_up(struct tn__service *service, bool is_latest)
     }
 }
 
-static void on_opening_asked(struct tn__etcd_ask *ask, enum tn__etcd_error error)
+static void on_opening_done(struct tn__etcd_ask *ask, enum tn__etcd_error error)
 {
     struct tn__service *service = ask->service;
     tn_assert(ask == &service->member.ask && !service->is_open);
@@ -147,7 +148,7 @@ void tn__etcd_try_opening(struct tn__service *service)
     struct tn__etcd_own_state *member = &service->member;
     member->try_at = TN_TIME_NEVER;
     if (member->opening == TN_ETCD_OPENING_SURVEYS) {
-        await_survey(service);
+        await_age_query(service);
     } else if (member->opening == TN_ETCD_OPENING_RAISES) {
         tn__kv_command(TN_KV_RAISE, &(uint8_t){0}, service->options.memory, &member->ask.command);
         tn__etcd_propose_once(&member->ask, OPENING_NS);
@@ -162,7 +163,7 @@ void tn__service_opened(struct tn__service *service, tn_time now)
     tn_assert(service->member.opening == TN_ETCD_OPENING_CLOSED);
     tn__etcd_event_begin(service, now);
     service->member.opening = TN_ETCD_OPENING_READS;
-    service->member.ask = (struct tn__etcd_ask){.service = service, .done = on_opening_asked};
+    service->member.ask = (struct tn__etcd_ask){.service = service, .done = on_opening_done};
     tn__etcd_try_opening(service);
     tn__etcd_event_end(service);
 }
@@ -194,7 +195,7 @@ void tn__etcd_find_fitness(struct tn__service *service)
     struct tn__etcd_own_state *member = &service->member;
     tn_time now = service->now;
     tn_assert(service->is_open && member->led_at <= now && member->kept_up_at <= now);
-    const struct tn__service_facts facts = facts_of(service);
+    const struct tn__service_facts facts = log_status_of(service);
     bool lacks = facts.executed < facts.committed || facts.executed < facts.ahead;
     bool has_stepped = facts.steps != member->steps;
     bool is_led = tn__etcd_is_led(service);
@@ -210,10 +211,10 @@ void tn__etcd_find_fitness(struct tn__service *service)
     member->lacked_slot = lacks ? facts.executed + 1 : 0;
     bool is_behind =
         facts.has_failed || now >= member->kept_up_at + patience_of(service) + SLOW_COMMAND_NS;
-    member->fitness = TN__HOST(service, has_halted)                  ? TN_ETCD_HALTED
-                      : is_behind                                    ? TN_ETCD_BEHIND
-                      : now >= member->led_at + patience_of(service) ? TN_ETCD_LEADERLESS
-                                                                     : TN_ETCD_FIT;
+    member->last_health = TN__HOST(service, has_halted)                  ? TN_ETCD_HALTED
+                          : is_behind                                    ? TN_ETCD_BEHIND
+                          : now >= member->led_at + patience_of(service) ? TN_ETCD_LEADERLESS
+                                                                         : TN_ETCD_FIT;
 }
 
 /*
@@ -223,7 +224,7 @@ void tn__etcd_find_fitness(struct tn__service *service)
 static bool lacks_leader(const struct tn__service *service, bool is_new)
 {
     const struct tn__etcd_own_state *member = &service->member;
-    bool is_due = member->fitness != TN_ETCD_FIT || (is_new && member->has_had_leader);
+    bool is_due = member->last_health != TN_ETCD_FIT || (is_new && member->has_had_leader);
     tn_assert(!is_due || service->is_open);
     return is_due && !tn__etcd_is_led(service);
 }
@@ -239,7 +240,7 @@ enum tn__etcd_error tn__etcd_obstacle(const struct tn__etcd_call *call, bool is_
     uint8_t traits = call->route->traits;
     bool follows = (traits & TN_ETCD_FOLLOWS) != 0;
     bool has_no_effect = is_new || call->state == TN_ETCD_PARKED || (traits & TN_ETCD_STREAMS) != 0;
-    bool is_behind = follows && service->member.fitness == TN_ETCD_BEHIND;
+    bool is_behind = follows && service->member.last_health == TN_ETCD_BEHIND;
     tn_assert(tn__etcd_is_open(call));
     if ((traits & TN_ETCD_NEEDS_STORE) != 0 && TN__HOST(service, has_halted)) {
         return tn__etcd_awaits_outcome(call) ? TN_ETCD_ERROR_NONE : TN_ETCD_ERROR_STOPPED;
@@ -257,7 +258,7 @@ enum tn__etcd_error tn__etcd_obstacle(const struct tn__etcd_call *call, bool is_
 
 bool tn__service_sends_away(const struct tn__service *service, tn_time connected_at, tn_time now)
 {
-    return service->member.fitness != TN_ETCD_FIT && now >= connected_at + patience_of(service);
+    return service->member.last_health != TN_ETCD_FIT && now >= connected_at + patience_of(service);
 }
 
 void tn__etcd_member_check(const struct tn__service *service)
@@ -268,6 +269,6 @@ void tn__etcd_member_check(const struct tn__service *service)
     tn_assert(service->is_open == (member->opening >= TN_ETCD_OPENING_SURVEYS));
     tn_assert(opens || (member->ask.state == TN_ETCD_ASK_IDLE && member->try_at == TN_TIME_NEVER));
     tn_assert(member->ask.state == TN_ETCD_ASK_IDLE || member->try_at == TN_TIME_NEVER);
-    tn_assert(service->is_open || (member->fitness == TN_ETCD_FIT && !member->has_had_leader));
+    tn_assert(service->is_open || (member->last_health == TN_ETCD_FIT && !member->has_had_leader));
     tn_assert(!service->is_open || service->tick_at != TN_TIME_NEVER);
 }

@@ -11,7 +11,7 @@ void tn__etcd_renewals_init(struct tn__service *service)
 {
     service->renewals.rounds_at = TN_TIME_NEVER;
     tn__etcd_line_init(service);
-    tn__etcd_survey_init(service);
+    tn__etcd_age_query_init(service);
 }
 
 void tn__etcd_renewals_end(struct tn__service *service)
@@ -46,7 +46,7 @@ void tn__etcd_look_at_standing(struct tn__service *service)
         memcmp(&standing->voters, &former.voters, sizeof(former.voters)) != 0) {
         tn__etcd_drop_rounds(service);
     }
-    tn__etcd_survey_follow(service, &former);
+    tn__etcd_age_query_update(service, &former);
 }
 
 tn_member_set tn__etcd_voter_bit(const struct tn__service *service, tn_node_id id)
@@ -120,9 +120,12 @@ static void take_note(struct tn__service *service, tn_node_id from, const struct
 {
     static void (*const takers[TN_NOTE_KINDS_END])(struct tn__service * service, tn_node_id from,
                                                    const struct tn__note *note) = {
-        [TN_NOTE_RENEW] = tn__etcd_take_renew,    [TN_NOTE_HOLD] = tn__etcd_take_hold,
-        [TN_NOTE_HELD] = tn__etcd_take_held,      [TN_NOTE_ASK_VOTERS] = tn__etcd_take_ask,
-        [TN_NOTE_ASK_LEADER] = tn__etcd_take_ask, [TN_NOTE_AGES] = tn__etcd_take_ages,
+        [TN_NOTE_RENEW] = tn__etcd_take_renew,
+        [TN_NOTE_HOLD] = tn__etcd_take_hold,
+        [TN_NOTE_HELD] = tn__etcd_take_held,
+        [TN_NOTE_ASK_VOTERS] = tn__etcd_handle_age_query,
+        [TN_NOTE_ASK_LEADER] = tn__etcd_handle_age_query,
+        [TN_NOTE_AGES] = tn__etcd_take_ages,
         [TN_NOTE_UNSURE] = tn__etcd_take_ages,
     };
     if (note->kind == TN_NOTE_RENEWED || note->kind == TN_NOTE_BUSY) {
@@ -209,7 +212,7 @@ void tn__etcd_renewals_timer(struct tn__service *service)
     if (renewals->survey.again_at <= service->now) {
         tn__etcd_lock(service);
         tn__etcd_look_at_standing(service);
-        tn__etcd_survey_timer(service);
+        tn__etcd_age_query_timer(service);
     }
 }
 

@@ -85,15 +85,16 @@ void tn__etcd_drop_rounds(struct tn__service *service);
 
 /* ---- etcd_survey.c: with the lock ------------------------------------------------------------ */
 
-void tn__etcd_survey_init(struct tn__service *service);
+void tn__etcd_age_query_init(struct tn__service *service);
 /* Adapt the age query to a new group status. `former` is the previous status. */
-void tn__etcd_survey_follow(struct tn__service *service, const struct tn__standing *former);
+void tn__etcd_age_query_update(struct tn__service *service, const struct tn__standing *former);
 /* Handle an ASK_VOTERS or ASK_LEADER message. */
-void tn__etcd_take_ask(struct tn__service *service, tn_node_id from, const struct tn__note *note);
+void tn__etcd_handle_age_query(struct tn__service *service, tn_node_id from,
+                               const struct tn__note *note);
 /* Handle an AGES or UNSURE message. */
 void tn__etcd_take_ages(struct tn__service *service, tn_node_id from, const struct tn__note *note);
 /* Called when survey.again_at is due. It releases the lock. */
-void tn__etcd_survey_timer(struct tn__service *service);
+void tn__etcd_age_query_timer(struct tn__service *service);
 
 /* This member's term as leader, if it has finished its lease age query; else 0. */
 uint64_t tn__etcd_surveyed_version(const struct tn__service *service);

@@ -21,7 +21,7 @@
 #include "base/numbers.h"
 
 /* Interval for polling how far the store has executed. */
-#define EXECUTION_LOOK_NS (TN_MILLISECOND / 4)
+#define ROUND_POLL_NS (TN_MILLISECOND / 4)
 
 /* After this long without a majority, HOLD goes to all voters. */
 #define SPREAD_NS (2 * TN_MILLISECOND)
@@ -61,8 +61,8 @@ static bool end_if_held(struct tn__service *service, struct tn__etcd_round *roun
 }
 
 /* Handle one item of a RENEW, and return its value for the reply (Y1). */
-static uint64_t grant_wish(struct tn__service *service, struct tn__etcd_round *round,
-                           struct tn__note_item wish)
+static uint64_t serve_renew_item(struct tn__service *service, struct tn__etcd_round *round,
+                                 struct tn__note_item wish)
 {
     int64_t seconds = tn__kv_seconds_left(service->kv, wish.lease);
     if (seconds < 0) {
@@ -87,7 +87,7 @@ static void begin_holding(struct tn__service *service, struct tn__etcd_round *ro
     tn__note_begin(&round->hold, service->options.memory, TN_NOTE_HOLD,
                    tn__etcd_new_question(service), 0);
     for (uint32_t i = 0; i < wishes.count; i++) {
-        uint64_t value = grant_wish(service, round, tn__note_item(&wishes, i));
+        uint64_t value = serve_renew_item(service, round, tn__note_item(&wishes, i));
         tn__note_set_value(&round->answer, i, value);
     }
     if (!end_if_held(service, round)) {
@@ -121,8 +121,8 @@ void tn__etcd_begin_rounds(struct tn__service *service)
             begin_holding(service, round);
         }
         bool waits = round->state == TN_ETCD_ROUND_WAITS;
-        renewals->rounds_at = tn__smaller(
-            renewals->rounds_at, waits ? service->now + EXECUTION_LOOK_NS : spread(service, round));
+        renewals->rounds_at = tn__smaller(renewals->rounds_at, waits ? service->now + ROUND_POLL_NS
+                                                                     : spread(service, round));
     }
 }
 

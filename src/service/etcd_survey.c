@@ -23,7 +23,7 @@
 #define FIRST_PAUSE_NS (4 * TN_MILLISECOND)
 
 /* A page waits this many election timeouts for a majority (Y7). */
-#define PATIENCE_ELECTIONS 3U
+#define PAGE_TIMEOUT_ELECTIONS 3U
 
 /* ---- What the member knows ------------------------------------------------------------------- */
 
@@ -72,7 +72,8 @@ static bool are_same_voters(const struct tn__standing_voters *one,
 /* ---- Replying to queries --------------------------------------------------------------------- */
 
 /* Reply to an age query. False: this member has not executed the query's slot yet. */
-static bool answer_ask(struct tn__service *service, tn_node_id from, const struct tn__note *note)
+static bool answer_age_query(struct tn__service *service, tn_node_id from,
+                             const struct tn__note *note)
 {
     if (note->kind == TN_NOTE_ASK_VOTERS && !is_sure(service)) { /* Y7 */
         tn__etcd_answer_note(service, from, TN_NOTE_UNSURE, note->id);
@@ -100,10 +101,11 @@ static bool answer_ask(struct tn__service *service, tn_node_id from, const struc
  * A member with no waiting call learns of commits late (C1). So if it lags, it keeps the query and
  * replies after a linearizable read.
  */
-void tn__etcd_take_ask(struct tn__service *service, tn_node_id from, const struct tn__note *note)
+void tn__etcd_handle_age_query(struct tn__service *service, tn_node_id from,
+                               const struct tn__note *note)
 {
     struct tn__etcd_survey *survey = &service->renewals.survey;
-    if (!answer_ask(service, from, note) && service->is_open) {
+    if (!answer_age_query(service, from, note) && service->is_open) {
         tn__note_copy(&survey->early, service->options.memory, note->bytes);
         survey->early_from = from;
         survey->again_at = service->now;
@@ -112,7 +114,7 @@ void tn__etcd_take_ask(struct tn__service *service, tn_node_id from, const struc
 
 /* ---- Begin and end --------------------------------------------------------------------------- */
 
-static void enter_survey_state(struct tn__service *service, enum tn__etcd_survey_state state)
+static void enter_age_query_state(struct tn__service *service, enum tn__etcd_survey_state state)
 {
     struct tn__etcd_survey *survey = &service->renewals.survey;
     tn__note_drop(&survey->page, service->options.memory);
@@ -123,10 +125,10 @@ static void enter_survey_state(struct tn__service *service, enum tn__etcd_survey
     survey->gives_up = false;
 }
 
-static void finish_survey(struct tn__service *service)
+static void finish_age_query(struct tn__service *service)
 {
     struct tn__etcd_survey *survey = &service->renewals.survey;
-    enter_survey_state(service, TN_ETCD_SURVEY_IDLE);
+    enter_age_query_state(service, TN_ETCD_SURVEY_IDLE);
     survey->has_finished = true;
     survey->voters = service->renewals.standing.voters;
     tn__etcd_member_surveyed(service);
@@ -141,14 +143,14 @@ static void begin_to_lead(struct tn__service *service)
 {
     const struct tn__standing *standing = &service->renewals.standing;
     if (standing->level == TN_FEATURE_HELD_RENEWALS && standing->version <= standing->level_slot) {
-        finish_survey(service);
+        finish_age_query(service);
         return;
     }
     tn__kv_begin_survey(service->kv, standing->version);
-    enter_survey_state(service, TN_ETCD_SURVEY_ASKS_VOTERS);
+    enter_age_query_state(service, TN_ETCD_SURVEY_ASKS_VOTERS);
 }
 
-void tn__etcd_survey_follow(struct tn__service *service, const struct tn__standing *former)
+void tn__etcd_age_query_update(struct tn__service *service, const struct tn__standing *former)
 {
     struct tn__etcd_survey *survey = &service->renewals.survey;
     const struct tn__standing *standing = &service->renewals.standing;
@@ -161,19 +163,20 @@ void tn__etcd_survey_follow(struct tn__service *service, const struct tn__standi
         if (standing->version != former->version || has_loaded) {
             begin_to_lead(service);
         } else if (has_other_voters && survey->state == TN_ETCD_SURVEY_ASKS_VOTERS) {
-            enter_survey_state(service, TN_ETCD_SURVEY_ASKS_VOTERS); /* keeps renewals made since */
+            enter_age_query_state(service,
+                                  TN_ETCD_SURVEY_ASKS_VOTERS); /* keeps renewals made since */
         } else if (has_other_voters) {
-            finish_survey(service); /* Y9 */
+            finish_age_query(service); /* Y9 */
         }
         return;
     }
     if (former->version != 0 || has_loaded || has_other_voters) {
-        enter_survey_state(service, TN_ETCD_SURVEY_IDLE);
+        enter_age_query_state(service, TN_ETCD_SURVEY_IDLE);
     }
     bool is_current = survey->has_finished && are_same_voters(&survey->voters, &standing->voters);
     if (survey->state == TN_ETCD_SURVEY_IDLE && !is_current && /* Y8 */
         tn__etcd_holds_renewals(service) && !standing->is_loading) {
-        enter_survey_state(service, TN_ETCD_SURVEY_CATCHES_UP);
+        enter_age_query_state(service, TN_ETCD_SURVEY_CATCHES_UP);
     }
 }
 
@@ -189,18 +192,18 @@ static void on_caught_up(struct tn__etcd_ask *ask, enum tn__etcd_error error)
         tn__etcd_look_at_standing(service);
         if (survey->state == TN_ETCD_SURVEY_CATCHES_UP) { /* Y8: log replay renews no more leases */
             tn__kv_begin_survey(service->kv, service->renewals.standing.committed);
-            enter_survey_state(service, TN_ETCD_SURVEY_ASKS_LEADER);
+            enter_age_query_state(service, TN_ETCD_SURVEY_ASKS_LEADER);
         }
         if (early.length > 0) {
             const struct tn__note note = tn__note_of(&early);
-            tn_maybe(answer_ask(service, survey->early_from, &note));
+            tn_maybe(answer_age_query(service, survey->early_from, &note));
         }
         tn__etcd_unlock(service);
     }
     tn__note_drop(&early, service->options.memory);
 }
 
-void tn__etcd_survey_init(struct tn__service *service)
+void tn__etcd_age_query_init(struct tn__service *service)
 {
     service->renewals.survey = (struct tn__etcd_survey){
         .ask = {.service = service, .done = on_caught_up},
@@ -241,7 +244,7 @@ static void end_page(struct tn__service *service)
     tn__note_drop(&survey->page, service->options.memory);
     survey->again_at = service->now + PAGE_PAUSE_NS;
     if (tn__kv_lease_after(service->kv, survey->last_lease) == 0) {
-        finish_survey(service);
+        finish_age_query(service);
     }
 }
 
@@ -249,14 +252,14 @@ static void end_page(struct tn__service *service)
  * End the page if a majority has reported its ages, or if none will (Y7). A voter that replied
  * UNSURE cannot learn the ages before this query ends. Returns true if the page has ended.
  */
-static bool end_page_if_told(struct tn__service *service)
+static bool end_page_if_answered(struct tn__service *service)
 {
     struct tn__etcd_survey *survey = &service->renewals.survey;
     uint32_t voters_count = service->renewals.standing.voters.count;
     uint32_t unsure_count = (uint32_t)__builtin_popcount(survey->unsure);
     tn_assert(survey->state == TN_ETCD_SURVEY_ASKS_VOTERS && unsure_count <= voters_count);
     if (!tn__etcd_is_majority(service, (uint32_t)__builtin_popcount(survey->told))) {
-        tn_time patience = PATIENCE_ELECTIONS * service->options.election_ns;
+        tn_time patience = PAGE_TIMEOUT_ELECTIONS * service->options.election_ns;
         survey->gives_up = survey->gives_up || service->now >= survey->asked_at + patience ||
                            !tn__etcd_is_majority(service, voters_count - unsure_count);
         if (!survey->gives_up) {
@@ -292,11 +295,11 @@ static bool begin_page(struct tn__service *service)
 }
 
 /* Send or resend the page. The first retries are quick: a new leader soon ends its own query. */
-static void ask_for_ages(struct tn__service *service)
+static void send_age_query(struct tn__service *service)
 {
     struct tn__etcd_survey *survey = &service->renewals.survey;
     if (survey->page.length == 0 && !begin_page(service)) {
-        finish_survey(service);
+        finish_age_query(service);
         return;
     }
     survey->again_at = tn__smaller(survey->again_at,
@@ -305,18 +308,18 @@ static void ask_for_ages(struct tn__service *service)
         tn_node_id leader = tn__etcd_likely_leader(service);
         tn__etcd_send_note(service, leader != service->renewals.standing.self ? leader : 0,
                            &survey->page);
-    } else if (!end_page_if_told(service)) {
+    } else if (!end_page_if_answered(service)) {
         tn__etcd_send_to_voters(service, survey->told | survey->unsure, &survey->page);
     }
 }
 
-void tn__etcd_survey_timer(struct tn__service *service)
+void tn__etcd_age_query_timer(struct tn__service *service)
 {
     struct tn__etcd_survey *survey = &service->renewals.survey;
     bool is_idle = survey->state == TN_ETCD_SURVEY_IDLE;
     survey->again_at = is_idle ? TN_TIME_NEVER : service->now + tn__etcd_again_ns(service);
     if (survey->state >= TN_ETCD_SURVEY_ASKS_LEADER) {
-        ask_for_ages(service);
+        send_age_query(service);
     }
     tn__etcd_unlock(service);
     bool reads = survey->state == TN_ETCD_SURVEY_CATCHES_UP || survey->early.length > 0;
@@ -342,7 +345,7 @@ void tn__etcd_take_ages(struct tn__service *service, tn_node_id from, const stru
     }
     if (survey->state == TN_ETCD_SURVEY_ASKS_VOTERS) {
         *(has_ages ? &survey->told : &survey->unsure) |= tn__etcd_voter_bit(service, from);
-        tn_maybe(end_page_if_told(service));
+        tn_maybe(end_page_if_answered(service));
     } else if (has_ages) {
         end_page(service);
     }

@@ -322,18 +322,18 @@ struct tn__etcd_renewals {
 };
 
 /* The tasks of one maintenance pass, in their order (etcd_keeper.c). */
-enum tn__etcd_chore {
-    TN_ETCD_CHORE_MEASURE = 0,
-    TN_ETCD_CHORE_ALARM, /* skipped unless host.measure has returned true */
-    TN_ETCD_CHORE_LEASES,
-    TN_ETCD_CHORE_SEATS,
-    TN_ETCD_CHORE_HISTORY,
+enum tn__etcd_task {
+    TN_ETCD_TASK_MEASURE = 0,
+    TN_ETCD_TASK_ALARM, /* skipped unless host.measure has returned true */
+    TN_ETCD_TASK_LEASES,
+    TN_ETCD_TASK_RESERVATIONS,
+    TN_ETCD_TASK_HISTORY,
 };
 
 struct tn__etcd_keeper {
     struct tn__etcd_ask ask;
-    enum tn__etcd_chore chore; /* the next task */
-    uint32_t expiries_count;   /* lease expiry commands in this pass */
+    enum tn__etcd_task next_task; /* the next task */
+    uint32_t expiries_count;      /* lease expiry commands in this pass */
     /*
      * When the next task runs. TN_TIME_NEVER: a proposal is in flight, or the store is closed or
      * halted.
@@ -354,7 +354,7 @@ enum tn__etcd_opening {
     TN_ETCD_OPENING_OVER,
 };
 
-enum tn__etcd_fitness {
+enum tn__etcd_member_health {
     TN_ETCD_FIT = 0,
     TN_ETCD_LEADERLESS,
     TN_ETCD_BEHIND,
@@ -368,10 +368,10 @@ struct tn__etcd_own_state {
     tn_time surveys_until;   /* current deadline of the phase SURVEYS */
 
     /* The health check's state. Valid while the store is open. */
-    enum tn__etcd_fitness fitness; /* result of the last check */
-    bool has_had_leader;           /* tn__service_led() was called since the store opened */
-    tn_time led_at;                /* the last check that found a leader */
-    tn_time kept_up_at;            /* the last check that found progress, or nothing to execute */
+    enum tn__etcd_member_health last_health; /* result of the last check */
+    bool has_had_leader;  /* tn__service_led() was called since the store opened */
+    tn_time led_at;       /* the last check that found a leader */
+    tn_time kept_up_at;   /* the last check that found progress, or nothing to execute */
     uint64_t lacked_slot; /* next slot to execute, if committed at the last check; else 0 */
     uint64_t committed;   /* the last committed slot at the last check */
     uint32_t steps;       /* tn__service_facts.steps at the last check */
@@ -379,7 +379,7 @@ struct tn__etcd_own_state {
 };
 
 /* The notification that the feed is delivering to its subscribers (etcd_feed.h). */
-enum tn__etcd_telling {
+enum tn__etcd_notification {
     TN_ETCD_TELLS_NOTHING = 0,
     TN_ETCD_TELLS_CHANGE, /* the change at the cursor, to subscribers of its key */
     TN_ETCD_TELLS_JUMP,   /* the cursor has skipped revisions, to all */
@@ -395,7 +395,7 @@ struct tn__etcd_feed {
     tn_time step_at;      /* when the timer runs the next step; TN_TIME_NEVER: none is needed */
 
     /* Valid while there are followers. */
-    enum tn__etcd_telling telling;
+    enum tn__etcd_notification telling;
     struct tn__etcd_entry *next; /* the next follower to notify; NULL: none is left */
     int64_t seen;                /* the cursor has passed all changes up to this revision */
     int64_t ticked;              /* `seen` at the last tick */

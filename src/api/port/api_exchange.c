@@ -12,10 +12,10 @@
 #define HEADERS_MAX 16U
 
 enum exchange_state {
-    EXCHANGE_ASKED = 0, /* the response has not started */
-    EXCHANGE_SENDING,   /* nghttp2 reads from `out` */
-    EXCHANGE_IDLE,      /* nghttp2 found `out` empty, and waits to be resumed */
-    EXCHANGE_OVER,      /* the stream is reset or closed: nothing more is sent */
+    EXCHANGE_REQUESTED = 0, /* the response has not started */
+    EXCHANGE_SENDING,       /* nghttp2 reads from `out` */
+    EXCHANGE_IDLE,          /* nghttp2 found `out` empty, and waits to be resumed */
+    EXCHANGE_OVER,          /* the stream is reset or closed: nothing more is sent */
 };
 
 struct tn__exchange {
@@ -102,7 +102,7 @@ static struct tn__http_request *request_in(const struct tn__exchange *exchange,
 {
     struct tn__connection *inner = exchange->inner;
     bool is_read = inner != NULL && inner->state == TN_API_READING &&
-                   exchange->state == EXCHANGE_ASKED && inner->request.state == state;
+                   exchange->state == EXCHANGE_REQUESTED && inner->request.state == state;
     return is_read ? &inner->request : NULL;
 }
 
@@ -224,7 +224,7 @@ static nghttp2_nv header_of(const char *name, size_t name_length, const char *va
 void tn__exchange_write_head(struct tn__exchange *exchange, const char *head, size_t length)
 {
     static const char closes[] = "Connection:"; /* HTTP/2 forbids it */
-    if (exchange->state != EXCHANGE_ASKED) {
+    if (exchange->state != EXCHANGE_REQUESTED) {
         return;
     }
     nghttp2_nv headers[HEADERS_MAX] = {

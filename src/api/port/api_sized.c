@@ -12,8 +12,8 @@
 struct node_options {
     struct tn_node_options own; /* it points to arrays in the library's layout */
     struct tn__sized whole, members, tables;
-    struct tn_node_member members_room[TN_MEMBERS_MAX];
-    struct tn_node_table tables_room[TN_TABLES_MAX];
+    struct tn_node_member members_buffer[TN_MEMBERS_MAX];
+    struct tn_node_table tables_buffer[TN_TABLES_MAX];
 };
 
 /* Clamp an array's length for the conversion. Validation rejects an excessive count later. */
@@ -31,9 +31,9 @@ static int take_node_options(struct node_options *taken, const struct tn_size *s
     taken->whole.own = own;
     taken->members =
         tn__sized_take(sizes, TN__STRUCT_tn_node_member, own->members,
-                       at_most(own->members_count, TN_MEMBERS_MAX), taken->members_room);
+                       at_most(own->members_count, TN_MEMBERS_MAX), taken->members_buffer);
     taken->tables = tn__sized_take(sizes, TN__STRUCT_tn_node_table, own->tables,
-                                   at_most(own->tables_count, TN_TABLES_MAX), taken->tables_room);
+                                   at_most(own->tables_count, TN_TABLES_MAX), taken->tables_buffer);
     own->members = taken->members.own;
     own->tables = taken->tables.own;
     enum tn__struct unknown = !taken->whole.is_whole     ? taken->whole.id

@@ -42,7 +42,7 @@ static void send_hint(struct tn__api *api, tn_node_id to, const struct tn__hint 
 
 bool tn__hints_mean(struct tn__span note)
 {
-    return note.count >= sizeof(uint64_t) && tn__get_u64(note.at) >= TN_HINT_ASK_LAG &&
+    return note.count >= sizeof(uint64_t) && tn__get_u64(note.at) >= TN_HINT_QUERY_LAG &&
            tn__get_u64(note.at) < TN_HINT_KINDS_END;
 }
 
@@ -64,7 +64,7 @@ static bool read_hint(struct tn__span note, struct tn__hint *hint)
             return false;
         }
     }
-    return hint->kind < TN_HINT_ASK_HOLDER || hint->lengths[TN_HINT_NAME] > 0;
+    return hint->kind < TN_HINT_QUERY_HOLDER || hint->lengths[TN_HINT_NAME] > 0;
 }
 
 static bool is_kept(const struct tn__hint *hint, tn_node_id from, tn_time now)
@@ -74,7 +74,7 @@ static bool is_kept(const struct tn__hint *hint, tn_node_id from, tn_time now)
 
 /* ---- Lag ------------------------------------------------------------------------------------- */
 
-static bool look_at_store(struct tn__api *api, struct tn_group_status *store)
+static bool get_store_status(struct tn__api *api, struct tn_group_status *store)
 {
     return tn__node_groups_look(api->node, TN_STORE_GROUP, store, 1) > 0 &&
            store->log.group == TN_STORE_GROUP;
@@ -88,7 +88,7 @@ static uint64_t lag_behind(const struct tn_group_status *store, uint64_t slot)
 static void answer_lag(struct tn__api *api, const struct tn__hint *question)
 {
     struct tn_group_status store;
-    if (look_at_store(api, &store)) {
+    if (get_store_status(api, &store)) {
         const struct tn__hint answer = {.kind = TN_HINT_LAG,
                                         .number = lag_behind(&store, question->number)};
         send_hint(api, question->from, &answer);
@@ -100,10 +100,10 @@ bool tn__hints_ask_lag(struct tn__api *api, tn_node_id member, tn_time now, uint
     const struct tn__node_config *config = &api->node->config;
     int32_t place = tn__roster_find(&config->roster, member);
     struct tn_group_status store;
-    if (place < 0 || !look_at_store(api, &store)) {
+    if (place < 0 || !get_store_status(api, &store)) {
         return false;
     }
-    const struct tn__hint question = {.kind = TN_HINT_ASK_LAG,
+    const struct tn__hint question = {.kind = TN_HINT_QUERY_LAG,
                                       .number = tn__larger(store.log.committed, store.log.ahead)};
     if ((uint32_t)place == config->self) {
         *slots = lag_behind(&store, question.number);
@@ -117,8 +117,8 @@ bool tn__hints_ask_lag(struct tn__api *api, tn_node_id member, tn_time now, uint
 /* ---- Holders --------------------------------------------------------------------------------- */
 
 /* The cache entry for the same lock, or else the oldest entry. */
-static struct tn__hint *place_of_holder(struct tn__api *api, const struct tn__hint *wanted,
-                                        bool *is_same)
+static struct tn__hint *find_holder_entry(struct tn__api *api, const struct tn__hint *wanted,
+                                          bool *is_same)
 {
     struct tn__hint *oldest = &api->hints.holders[0];
     for (uint32_t i = 0; i < TN_HINT_HOLDERS_MAX; i++) {
@@ -164,11 +164,11 @@ static void answer_holder(struct tn__api *api, const struct tn__hint *question)
 const struct tn__hint *tn__hints_ask_holder(struct tn__api *api, const struct tn_lease_view *view,
                                             tn_time now)
 {
-    struct tn__hint question = {.kind = TN_HINT_ASK_HOLDER, .table = (uint8_t)view->table};
+    struct tn__hint question = {.kind = TN_HINT_QUERY_HOLDER, .table = (uint8_t)view->table};
     set_text(&question, TN_HINT_NAME, view->name, view->name_bytes);
     send_hint(api, view->node, &question);
     bool is_same;
-    const struct tn__hint *hint = place_of_holder(api, &question, &is_same);
+    const struct tn__hint *hint = find_holder_entry(api, &question, &is_same);
     return is_same && is_kept(hint, view->node, now) && hint->number == view->token ? hint : NULL;
 }
 
@@ -182,12 +182,12 @@ bool tn__hints_take(struct tn__api *api, tn_node_id from, struct tn__span note, 
     }
     int32_t place = tn__roster_find(&api->node->config.roster, from);
     bool is_same;
-    if (hint.kind == TN_HINT_ASK_LAG) {
+    if (hint.kind == TN_HINT_QUERY_LAG) {
         answer_lag(api, &hint);
-    } else if (hint.kind == TN_HINT_ASK_HOLDER) {
+    } else if (hint.kind == TN_HINT_QUERY_HOLDER) {
         answer_holder(api, &hint);
     } else if (hint.kind == TN_HINT_HOLDER) {
-        *place_of_holder(api, &hint, &is_same) = hint;
+        *find_holder_entry(api, &hint, &is_same) = hint;
     } else if (place >= 0) {
         api->hints.lags[place] = hint;
     }

@@ -14,7 +14,7 @@
  *
  *   offset  bytes  field
  *        0      8  kind (enum tn__hint_kind)
- *        8      8  ASK_LAG: a committed slot. LAG: how many slots up to it are not executed.
+ *        8      8  QUERY_LAG: a committed slot. LAG: how many slots up to it are not executed.
  *                  HOLDER: the fencing token
  *       16      8  HOLDER: nanoseconds since the grant
  *       24      8  HOLDER: nanoseconds until the lock ends
@@ -37,9 +37,9 @@
 #define TN_HINT_HOLDERS_MAX 256U /* more than one page of locks */
 
 enum tn__hint_kind {
-    TN_HINT_ASK_LAG = 256,
+    TN_HINT_QUERY_LAG = 256,
     TN_HINT_LAG,
-    TN_HINT_ASK_HOLDER,
+    TN_HINT_QUERY_HOLDER,
     TN_HINT_HOLDER,
     TN_HINT_KINDS_END,
 };

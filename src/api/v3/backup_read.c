@@ -23,7 +23,7 @@
 /* The rest of the file header is zero. */
 #define HEAD_USED_BYTES 32U
 
-#define BEHIND_STATE_BYTES_MAX (TN_BACKUP_ALIGNMENT + TN_BACKUP_END_BYTES)
+#define TRAILER_BYTES_MAX (TN_BACKUP_ALIGNMENT + TN_BACKUP_END_BYTES)
 
 /* ---- Checking -------------------------------------------------------------------------------- */
 
@@ -379,13 +379,13 @@ int tn__backup_open_unchecked(struct tn__backup_reader *reader, const char *path
 static int read_state(void *context, void *bytes, size_t capacity, size_t *count)
 {
     struct tn__backup_reader *reader = context;
-    while (has_more(reader) && reader->count <= BEHIND_STATE_BYTES_MAX) {
+    while (has_more(reader) && reader->count <= TRAILER_BYTES_MAX) {
         read_more(reader);
     }
     if (reader->error != TN_OK) {
         return reader->error;
     }
-    uint64_t behind = BEHIND_STATE_BYTES_MAX;
+    uint64_t behind = TRAILER_BYTES_MAX;
     if (reader->is_at_end) {
         behind = reader->check.bytes - TN_BACKUP_HEAD_BYTES - tn__get_u64(reader->check.end);
     }

@@ -66,7 +66,7 @@ static void measure(struct tn__etcd_quota *quota, const struct tn__kv_status *st
     }
     tn__kv_quota_measured(rule, status, used[quota->measure]);
     bool is_short = rule->bound_bytes != TN_KV_NO_BOUND;
-    if (is_short && !quota->is_short_told) {
+    if (is_short && !quota->is_shortage_logged) {
         tn__node_log(quota->node, TN_LEVEL_WARNING,
                      "memory is short: this member uses %.0f of %.0f MiB (%s), so the key-value "
                      "store can't grow beyond %.1f MiB. Delete keys and compact the history, or "
@@ -74,22 +74,22 @@ static void measure(struct tn__etcd_quota *quota, const struct tn__kv_status *st
                      mebibytes(used[quota->measure]), mebibytes(rule->limit_bytes), quota->source,
                      mebibytes(rule->bound_bytes));
     }
-    quota->is_short_told = is_short;
+    quota->is_shortage_logged = is_short;
 }
 
 static void report_size(struct tn__etcd_quota *quota, const struct tn__kv_status *status)
 {
     uint64_t bytes = quota->rule.quota_bytes;
     double percent = 100 * (double)status->bytes / (double)bytes;
-    if (percent >= WARNING_PERCENT && !quota->is_nearly_full_told) {
+    if (percent >= WARNING_PERCENT && !quota->is_nearly_full_logged) {
         tn__node_log(quota->node, TN_LEVEL_WARNING,
                      "the key-value store has %u %% or more of its quota: %.1f of %.1f MiB. A full "
                      "store refuses writes. Delete keys and compact the history, or raise "
                      "--quota-backend-bytes and the memory",
                      WARNING_PERCENT, mebibytes(status->bytes), mebibytes(bytes));
     }
-    quota->is_nearly_full_told =
-        percent >= (quota->is_nearly_full_told ? CALM_PERCENT : WARNING_PERCENT);
+    quota->is_nearly_full_logged =
+        percent >= (quota->is_nearly_full_logged ? CALM_PERCENT : WARNING_PERCENT);
 }
 
 bool tn__etcd_quota_look(struct tn__etcd_quota *quota, const struct tn__kv_status *status)

@@ -17,8 +17,8 @@ struct tn__etcd_quota {
     enum tn__memory_measure measure; /* the kind of the tightest memory limit */
     const char *source;              /* what sets that limit, for messages */
     uint64_t additions; /* puts and lease grants at the last poll; UINT64_MAX: no poll yet */
-    bool is_nearly_full_told;
-    bool is_short_told;
+    bool is_nearly_full_logged;
+    bool is_shortage_logged;
 };
 
 void tn__etcd_quota_init(struct tn__etcd_quota *quota, struct tn_node *node);

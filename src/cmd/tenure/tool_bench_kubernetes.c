@@ -403,7 +403,7 @@ static void check_page(struct play *play, const struct tn__etcd_range_response *
     }
 }
 
-static void ask_for_page(struct play *play);
+static void request_list_page(struct play *play);
 
 static void take_page(struct play *play, struct request *list)
 {
@@ -411,7 +411,7 @@ static void take_page(struct play *play, struct request *list)
     if (take_response(play, list, &tn__etcd_range_response_type, &page)) {
         check_page(play, &page);
         if (page.more) {
-            ask_for_page(play);
+            request_list_page(play);
         } else {
             play->lists += 1;
             play->list_longest = tn__larger(play->list_longest, tn__clock_now() - list->due);
@@ -419,7 +419,7 @@ static void take_page(struct play *play, struct request *list)
     }
 }
 
-static void ask_for_page(struct play *play)
+static void request_list_page(struct play *play)
 {
     char first[OBJECT_KEY_BYTES];
     char end[OBJECT_KEY_BYTES];
@@ -454,7 +454,7 @@ static void begin_period(struct play *play, tn_time now)
         play->list.revision = 0;
         play->list.due = now;
         play->list_least = play->revision;
-        ask_for_page(play);
+        request_list_page(play);
     }
     if (revision > play->compaction.revision && play->compaction.take == NULL) {
         play->compaction.revision = revision;
@@ -612,7 +612,7 @@ static void report_load(const struct play *play)
 
 /* ---- Beginning and end ----------------------------------------------------------------------- */
 
-static struct play *make_play(struct tn__tool *tool, double factor, tn_time duration)
+static struct play *make_bench_run(struct tn__tool *tool, double factor, tn_time duration)
 {
     struct play *play = calloc(1, sizeof(*play));
     tn_assert(play != NULL);
@@ -642,7 +642,7 @@ static struct play *make_play(struct tn__tool *tool, double factor, tn_time dura
     return play;
 }
 
-static void free_play(struct play *play)
+static void free_bench_run(struct play *play)
 {
     for (uint32_t i = 0; i < play->connections_count; i++) {
         tn__tool_grpc_close(&play->connections[i]);
@@ -680,7 +680,7 @@ int tn__tool_bench_kubernetes(struct tn__tool *tool)
     if (status != TN_CMD_DONE) {
         return status;
     }
-    struct play *play = make_play(tool, factor, duration);
+    struct play *play = make_bench_run(tool, factor, duration);
     tn__thread_hurry(); /* so that the client's own scheduling delays do not count as latency */
     connect_all(play);
     prepare(play);
@@ -695,7 +695,7 @@ int tn__tool_bench_kubernetes(struct tn__tool *tool)
             tn__tool_fail(tool, TN_CMD_FAILED, "failed", "%llu requests failed. The first one: %s",
                           (unsigned long long)play->failed, play->why);
     }
-    free_play(play);
+    free_bench_run(play);
     int cleared = tn__tool_bench_clear(tool);
     return status != TN_CMD_DONE ? status : cleared;
 }

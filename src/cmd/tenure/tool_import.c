@@ -68,7 +68,7 @@ static int try(struct tn__tool *tool, const char *path, json_t **json)
 }
 
 /* etcd 3.4 has no auth status call, but it issues a token only if authentication is on. */
-static int look_at_side(struct tn__tool *tool, struct side *side)
+static int inspect_auth(struct tn__tool *tool, struct side *side)
 {
     json_t *state = NULL;
     json_t *users = NULL;
@@ -93,7 +93,7 @@ static json_t *marker_range(void)
 }
 
 /* `*may_change`: the target is empty, or has the marker of this source. */
-static int look_at_target(struct plan *plan, bool *may_change)
+static int inspect_target(struct plan *plan, bool *may_change)
 {
     struct tn__tool *to = plan->import->to;
     struct tn__tool_answer answer;
@@ -118,7 +118,7 @@ static int look_at_target(struct plan *plan, bool *may_change)
                   (value.at != NULL && strcmp(value.at, plan->import->cluster) == 0);
     free(value.at);
     json_decref(answer.json);
-    status = look_at_side(to, &plan->to);
+    status = inspect_auth(to, &plan->to);
     plan->keeps_users = plan->to.has_users && !has_our_users;
     if (plan->keeps_users) {
         snprintf(plan->marker, sizeof(plan->marker), "%s", plan->import->cluster);
@@ -208,7 +208,7 @@ static int load(struct plan *plan)
 }
 
 /* Query each lease's remaining time, as a snapshot has only its TTL. An expired one gets 1 s. */
-static int ask_times(struct plan *plan)
+static int query_lease_times(struct plan *plan)
 {
     int status = TN_CMD_DONE;
     for (int64_t id = tn__kv_lease_after(plan->kv, 0); id != 0 && status == TN_CMD_DONE;
@@ -348,7 +348,7 @@ static int copy_exactly(struct plan *plan)
     plan->kv = tn__restore_store();
     plan->times = json_object();
     int status = load(plan);
-    status = status == TN_CMD_DONE ? ask_times(plan) : status;
+    status = status == TN_CMD_DONE ? query_lease_times(plan) : status;
     tn__kv_status(plan->kv, &loaded);
     import->revision = loaded.revision;
     import->keys = loaded.keys_count;
@@ -372,11 +372,11 @@ int tn__import_run(struct tn__import *import)
     struct plan plan = {.import = import};
     json_t *accepted = NULL;
     bool may_change = false;
-    int status = look_at_target(&plan, &may_change);
+    int status = inspect_target(&plan, &may_change);
     if (status != TN_CMD_DONE || !may_change) {
         return status;
     }
-    status = look_at_side(import->from, &plan.from);
+    status = inspect_auth(import->from, &plan.from);
     status = status == TN_CMD_DONE ? try(import->to, IMPORT_PATH, &accepted) : status;
     const char *obstacle = !plan.from.is_root ? "the user at the source lacks the role root"
                            : !plan.to.is_root ? "the user at the target lacks the role root"
