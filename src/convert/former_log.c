@@ -23,7 +23,7 @@ enum {
     FORMER_ENTRY_KIND = 8,
     FORMER_ENTRY_FLAGS = 10,
     FORMER_BALLOT_BYTES = 32,
-    FORMER_FLAG = 2, /* of a record: doubtful; of an entry: its ballot follows */
+    FORMER_FLAG = 2, /* in a record: doubtful state; in an entry: a ballot follows */
     CONVERTED_FLAG = 1,
 
     FORMER_ENVELOPE_VERSION = 4,

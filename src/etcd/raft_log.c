@@ -48,7 +48,7 @@ struct raft_reader {
 
     uint32_t sum;
     uint64_t unbroken_from;           /* the entries from this index to the last one have no gap */
-    uint64_t v2_index;                /* of the highest entry that writes a v2 key */
+    uint64_t v2_index;                /* the last entry that writes a v2 key */
     const struct tn__raft_file *snap; /* NULL: no record refers to an existing .snap file */
     uint64_t snap_index;
     struct tn__buffer runs; /* struct tn__raft_run */

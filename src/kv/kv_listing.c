@@ -33,11 +33,11 @@ struct tn__kv_listing {
     struct tn__kv_listing *next; /* in store->listings */
     uint64_t renewals_count;     /* store->renewals_count at the start */
     int64_t next_lease;          /* LEASES: the first one of the next step */
-    struct tn__span next_key;    /* KEYS: the same. The pin keeps its bytes */
+    struct tn__span next_key;    /* KEYS: the next step's first key; the pin keeps it */
     uint64_t changes_first;      /* journal positions that CHANGES has still to scan */
     uint64_t changes_end;
     struct tn__arena arena;   /* has each struct tn__kv_listed_lease */
-    struct tn__kv_tree items; /* of those, or of struct tn__kv_key */
+    struct tn__kv_tree items; /* those leases, or struct tn__kv_key */
     struct tn__kv_walk walk;  /* GIVES: the next item */
     uint64_t given_count;
 };

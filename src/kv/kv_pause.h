@@ -69,7 +69,7 @@ struct tn__kv_lease_walk {
     struct tn__kv_walk attached;
     struct tn__kv_walk detached;
     const struct tn__kv_key *kept; /* the next key of `attached`; NULL: there is none */
-    const struct tn__kv_key *lost; /* the same of `detached` */
+    const struct tn__kv_key *lost; /* the next key of `detached` */
 };
 
 /* Begin with the first key that is not before `from`. */

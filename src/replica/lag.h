@@ -29,7 +29,7 @@
 
 /* Lag detection for one group. Starts zeroed. */
 struct tn__lag {
-    tn_time check_at;  /* of the next check; 0: IDLE */
+    tn_time check_at;  /* time of the next check; 0: IDLE */
     uint64_t due_slot; /* the last committed slot at the last check */
     uint64_t mark;     /* another member had executed this slot at `marked_at`; 0: none */
     tn_time marked_at;

@@ -45,7 +45,7 @@ void tn__skipped_slots_trim(struct tn__skipped_slots *skipped, uint64_t first);
 bool tn__skipped_slots_copy(struct tn__skipped_slots *copy, const struct tn__skipped_slots *skipped,
                             const struct tn__memory *memory, uint64_t last);
 
-/* Write the set as the present part of a checkpoint. Errors: as tn_checkpoint_write(). */
+/* Write the set as the current part of a checkpoint. Errors: as tn_checkpoint_write(). */
 int tn__skipped_slots_save(const struct tn__skipped_slots *skipped, struct tn_checkpoint *to);
 
 /* Read such a part into an empty set. Errors: as tn_checkpoint_read(); TN_ERROR_NO_MEMORY;

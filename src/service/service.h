@@ -99,7 +99,7 @@ struct tn__etcd_ask {
     /* Completion callback. From here on, the owner may reuse or free the operation. */
     void (*done)(struct tn__etcd_ask *ask, enum tn__etcd_error error);
     struct tn__buffer command;        /* allocated from options.memory; empty: a read */
-    struct tn__kv_long_result result; /* of a command */
+    struct tn__kv_long_result result; /* set for a proposal */
     uint64_t client;                  /* the once-only id, for deduplication; 0: none */
     uint64_t sequence;
     uint64_t leader_version; /* execute only under the leader of this term; 0: any */
@@ -416,7 +416,7 @@ struct tn__etcd_watch;
 /* An idle once-only id (a client session for deduplication), kept for reuse. */
 struct tn__etcd_once {
     uint64_t client;
-    uint64_t sequence; /* of its last request */
+    uint64_t sequence; /* sequence number of its last request */
 };
 
 #define TN_ETCD_ONCE_MAX 1024U

@@ -98,7 +98,7 @@ struct play {
     uint32_t writes_count; /* in flight */
     int64_t revision;      /* the highest of all writes */
     struct request watchers[WATCHING_COUNT][KINDS_END];
-    uint32_t watchers_count; /* that were created */
+    uint32_t watchers_count; /* confirmed by the server */
     struct request list;     /* `number`: the next pod */
     int64_t list_least;      /* the highest written revision when the list started */
     struct request compaction;
