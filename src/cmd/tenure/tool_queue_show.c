@@ -15,7 +15,7 @@
 
 #define PAGE_KEYS 5000
 
-/* Without --durable a scan ends after this many pages, so that a large store keeps `locks` quick. */
+/* Without --durable a scan ends after this many pages, to keep `locks` quick in a large store. */
 #define OPTIONAL_PAGES_MAX 20U
 
 /* Limit for a displayed label or key. The value of etcd's election keys can be long. */
