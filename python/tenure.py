@@ -457,8 +457,13 @@ class Holding:
         claim = self._current()
         if claim is None:
             raise LockLost("lost", f'the lock "{self.name}" is not held: acquire it first')
-        if not claim.held(seconds):
+        if claim.held(seconds):
+            return
+        left = claim.remaining()
+        if left == 0:
             raise claim.loss()
+        raise LockLost("lost", f'the lock "{self.name}" is held for only {left:.1f} s more, not '
+                               f"for {seconds:g} s: take shorter steps, or a longer lease time")
 
     def acquire(self):
         """Wait for the lock. Raises LockTaken if another client has it when the wait is over, and
@@ -622,6 +627,7 @@ class _Claim:
         self._tries_once = wait == 0
         self._wait_until = math.inf if wait is None else now() + wait
         self._is_granted = False
+        self._longest_step = 0.0  # the most seconds that held() was asked for
         self._trouble = self.TIME_OVER
         self._process = os.getpid()
 
@@ -630,6 +636,7 @@ class _Claim:
         _Thread(self._run).start()
 
     def held(self, seconds: float = 0.0) -> bool:
+        self._longest_step = max(self._longest_step, seconds)
         return self.remaining() > max(seconds, 0.0)
 
     def remaining(self) -> float:
@@ -699,7 +706,8 @@ class _Claim:
 
 
 class _ServerClaim(_Claim):
-    """A claim at the servers of a Client. It is renewed when half of its time is over."""
+    """A claim at the servers of a Client. It is renewed when half of its time is over, or
+    earlier if the program's steps need more time than would then be left."""
 
     def __init__(self, client: Client, name: str, wait: float | None,
                  on_lost: Callable[[Holding], Any] | None) -> None:
@@ -766,11 +774,21 @@ class _ServerClaim(_Claim):
             raise Error("cancelled", "the wait was given up")
 
     def _taken(self, message: str) -> LockTaken:
-        return LockTaken("held" if self._tries_once else "timeout", message)
+        return LockTaken("held" if self._tries_once else "timeout",
+                         message.replace("wait_ms", "`wait`"))
+
+    def _await_renewal(self, pause: float) -> bool:
+        """Sleep until the next renewal is due. Returns False if the lock was released."""
+        for _ in range(4):
+            if self.released.wait(pause / 4):
+                return False
+            if self.remaining() < self._longest_step + pause / 2:
+                break
+        return True
 
     def _keep(self) -> None:
         pause = self.remaining() / 2
-        while not self.released.wait(pause) and self.held():
+        while self._await_renewal(pause) and self.held():
             before = self._until
             try:
                 self._renew()

@@ -141,6 +141,16 @@ def on_lost_may_be_a_coroutine_function(name, _kind):
     assert isinstance(failure_of(asyncio.run, main()), tenure.LockLost)
 
 
+def a_long_step_makes_the_renewal_early(name, _kind):
+    """Else the renewal comes after 20 s, and check(39) fails until then."""
+    fake = Answers(lambda body: (200, granted(valid_ms=40000)))
+    with tenure.Client(fake.endpoint).lock(name) as lock:
+        lock.held(39)
+        assert wait_for(lambda: lock.remaining() > 40 or lock.remaining() < 21)
+        assert fake.count("/v1/renew") > 0
+        assert "held for only" in str(failure_of(lock.check, 600)) and lock.held()
+
+
 def main():
     signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # as many programs for the shell do
     server = cluster.Cluster(1, lease="8s", scratch=SCRATCH).start_all().wait_ready()
@@ -152,7 +162,8 @@ def main():
     python_uses.run(suite, [
         a_grant_on_its_way_is_given_back, only_held_is_reported_as_held,
         an_unknown_503_leads_to_the_next_server, a_wait_too_short_for_a_vote_gets_a_free_lock,
-        on_lost_may_be_a_coroutine_function], "fake server", Locks(server.endpoints))
+        on_lost_may_be_a_coroutine_function, a_long_step_makes_the_renewal_early],
+        "fake server", Locks(server.endpoints))
 
 
 cluster.play(main, suite, SCRATCH)
