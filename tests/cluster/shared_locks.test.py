@@ -129,7 +129,8 @@ def excludes_etcdctl(server):
 def unlocks(server):
     server.run("put", "billing/config", "limit=100")
     status, _, err = server.attempt("billing", READER)
-    server.check("a_key_in_the_way_is_named", status == 3 and "billing/config" in err, err)
+    server.check("a_key_in_the_way_is_named", status == 3 and "billing/config" in err
+                 and "another client" not in err, err)
     status, _, err = server.run("unlock", "--durable", "--force", "billing")
     server.check("force_leaves_that_key_alone", status == 1 and "billing/config" in err
                  and server.run("get", "billing/config")[1] == "limit=100", err)
@@ -227,8 +228,8 @@ def with_authentication(server):
     lock = server.run("lock", "--shared", "--detach", "--ttl", "10m", "--label", "me", "guarded",
                       *user)[1].strip()
     status, _, err = server.run("who", "guarded")
-    server.check("who_warns_if_it_may_not_read_the_store", status == 0 and "may be missing" in err,
-                 err)
+    server.check("who_warns_if_it_may_not_read_the_store", status == 0 and "may be missing" in err
+                 and "--user" in err, err)
     server.check("and_takes_a_user", "by me" in server.run("who", "guarded", *user)[1])
     server.check("as_does_unlock", server.run("unlock", lock, *user)[0] == 0)
 

@@ -248,9 +248,11 @@ static enum tn__keeper_outcome decide_turn(struct tn__keeper *keeper, struct tn_
         warn_of_key(keeper, pair);
     }
     blocker->revision = queue->revision;
-    return tn__keeper_decide(
-        keeper, TN_WAIT_LOCKED, TN_TOOL_LOCKED, "held",
-        "\"%s\" is locked by another client. To wait for it, leave out --wait 0", keeper->name);
+    bool is_key = decision.blocker != TN_DURABLE_ANY_KEY &&
+                  queue->modes[decision.blocker].kind == TN_DURABLE_FOREIGN;
+    return tn__keeper_decide(keeper, TN_WAIT_LOCKED, TN_TOOL_LOCKED, "held",
+                             "\"%s\" is %s. To wait for it, leave out --wait 0", keeper->name,
+                             is_key ? "blocked by a key below it" : "locked by another client");
 }
 
 /* Whose turn is it? GRANTED: that of this program. LOCKED: `blocker` is set. */

@@ -25,7 +25,8 @@
 #define WAIT_NS_MAX (86400 * TN_SECOND)
 #define ASK_AGAIN_NS (100 * TN_MILLISECOND)
 
-#define CONNECTION "endpoints timeout ca cert key user password-file"
+#define TRANSPORT "endpoints timeout ca cert key"
+#define CONNECTION TRANSPORT " user password-file"
 
 /* A legacy command. Option lists are names separated by spaces. */
 struct tn__former_command {
@@ -316,8 +317,8 @@ static const struct tn__former_command former_commands[] = {
                .arguments_min = 2,
                .arguments_max = 2},
      .successor = TN_TOOL_LOG,
-     .options = CONNECTION " json group from",
-     .marks = CONNECTION,
+     .options = TRANSPORT " json group from",
+     .marks = TRANSPORT,
      .run = tn__tool_log},
 };
 

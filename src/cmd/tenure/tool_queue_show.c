@@ -26,6 +26,16 @@ struct search {
     bool is_optional; /* serializable reads at one member; a failure is a warning */
 };
 
+static const char *advise(const char *refusal)
+{
+    if (strstr(refusal, "user name is empty") != NULL) {
+        return "Give --user NAME";
+    }
+    return strstr(refusal, "permission denied") != NULL
+               ? "Give a name or a --prefix that this user may read"
+               : "Try --durable";
+}
+
 /* Takes ownership of `request`. `*answer` is valid if the result is TN_CMD_DONE. */
 static int read_range(const struct search *search, json_t *request, json_t **answer)
 {
@@ -44,9 +54,10 @@ static int read_range(const struct search *search, json_t *request, json_t **ans
         *answer = got.json;
         return TN_CMD_DONE;
     }
-    tn__cmd_print(stderr, "tenure: durable locks may be missing here: %.300s. Try --durable\n",
-                  result == TN_OK ? tn__tool_text(got.json, "message", "the store refuses")
-                                  : node->why);
+    const char *why =
+        result == TN_OK ? tn__tool_text(got.json, "message", "the store refuses") : node->why;
+    tn__cmd_print(stderr, "tenure: durable locks may be missing here: %.300s. %s\n", why,
+                  advise(why));
     json_decref(got.json);
     return TN_CMD_FAILED;
 }
