@@ -91,14 +91,16 @@ def fill(port):
 def check_copy(name, source):
     fill(source)
     target = start_target()
+    left_before = left(source, TTL)
     status, result, said = migrate(source, target)
     suite.check(f"{name}: all_is_copied", status == 0 and result.get("equal") is True
                 and result["copied"] == KEYS + 3 and result["leases"] == 2, said)
     suite.check(f"{name}: values_and_leases_are_equal", pairs(source) == pairs(target))
     suite.check(f"{name}: revisions_and_history_are_equal", result.get("exact") is True
                 and exactly(source) == exactly(target), said)
-    suite.check(f"{name}: leases_keep_their_time", 0 < left(target, TTL) <= TTL
-                and left(target, TTL) <= left(source, TTL) + 1)
+    # The time stands still during the copy.
+    times = [left(target, TTL), min(left_before + 1, TTL)]
+    suite.check(f"{name}: leases_keep_their_time", 0 < times[0] <= times[1], times)
     status, result, said = migrate(source, target)
     suite.check(f"{name}: a_second_run_changes_nothing", status == 0 and result["copied"] == 0,
                 said)
