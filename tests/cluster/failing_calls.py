@@ -14,7 +14,6 @@ import errno
 import http.client
 import json
 import os
-import pathlib
 import re
 import shutil
 import signal

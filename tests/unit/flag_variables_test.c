@@ -31,7 +31,7 @@ static void set_variable(const char *prefix, const char *option, const char *val
     char name[128];
     snprintf(name, sizeof(name), "%s%s", prefix, option);
     for (char *at = name; *at != '\0'; at++) {
-        *at = *at == '-' ? '_' : (char)toupper(*at);
+        *at = (char)(*at == '-' ? '_' : toupper(*at));
     }
     assert_int_equal(value != NULL ? setenv(name, value, 1) : unsetenv(name), 0);
 }
