@@ -3,6 +3,8 @@
 #
 #   tools/unpack.sh etcd            bin/etcd, unless there is one in the PATH. The package would
 #                                   also start a service on the port that tenured uses
+#   tools/unpack.sh etcd-bookworm   etcd-bookworm/etcd: Debian 12's, also on another release
+#   tools/unpack.sh etcd-trixie     etcd-trixie/etcd: Debian 13's, likewise
 #   tools/unpack.sh etcd3-tests     the tests of python3-etcd3, which only its source has
 #   tools/unpack.sh arm64           the libraries that the pure folders' tests need on arm64
 #   tools/unpack.sh checkers        actionlint and docker-compose. Debian 12 has only an old
@@ -20,6 +22,33 @@ fetch_etcd() {
     dpkg -x etcd-server_*.deb .
     mkdir -p "$to/bin"
     mv usr/bin/etcd "$to/bin/"
+}
+
+# apt gets sources and lists of its own, so that the machine's stay as they are. It uses the
+# machine's mirror, and checks the archive's signature.
+etcd_of_suite() { # etcd_of_suite SUITE
+    folder=$to/etcd-$1
+    # shellcheck disable=SC2016 # apt expands the field
+    mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | head -n 1)
+    echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg]" \
+        "${mirror:-http://deb.debian.org/debian} $1 main" >sources.list
+    mkdir -p lists/partial cache parts root
+    set -- -qq -o APT::Sandbox::User="$(id -un)" -o Dir::Etc::SourceList="$PWD/sources.list" \
+        -o Dir::Etc::SourceParts="$PWD/parts" -o Dir::State::Lists="$PWD/lists" \
+        -o Dir::Cache="$PWD/cache" -o Dir::State::Status=/dev/null -o Acquire::Languages=none
+    apt-get "$@" update
+    apt-get "$@" download etcd-server
+    dpkg -x etcd-server_*.deb root
+    root/usr/bin/etcd --version >/dev/null # fails if this machine's C library is too old
+    mv root/usr/bin "$folder"
+}
+
+fetch_etcd_bookworm() {
+    etcd_of_suite bookworm
+}
+
+fetch_etcd_trixie() {
+    etcd_of_suite trixie
 }
 
 # The source lies beside the package, on the mirror that this machine uses.
@@ -70,10 +99,11 @@ checkers | kubernetes)
     command -v micromamba >/dev/null || { echo "$1: install micromamba to get them" >&2; exit 1; }
     ;;
 etcd) ! command -v etcd >/dev/null && [ ! -x "$to/bin/etcd" ] || exit 0 ;;
-etcd3-tests) [ ! -d "$to/etcd3-tests" ] || exit 0 ;;
+etcd-bookworm | etcd-trixie | etcd3-tests) [ ! -d "$to/$1" ] || exit 0 ;;
 arm64) [ ! -d "$to/arm64" ] || exit 0 ;;
 *)
-    echo "usage: tools/unpack.sh etcd|etcd3-tests|arm64|checkers|kubernetes" >&2
+    echo "usage: tools/unpack.sh" \
+        "etcd|etcd-bookworm|etcd-trixie|etcd3-tests|arm64|checkers|kubernetes" >&2
     exit 2
     ;;
 esac
