@@ -62,13 +62,20 @@ test: $(if $(ONLY),setup,build) ## the quick set of tests; ONLY=pattern: some of
 long: ## all that make test and .ci/run leave out; goes on where it was stopped. ONLY=steps
 	@python3 tools/long.py $(ONLY)
 
-bench: setup ## measure locks, logs and the store; the figures go to build/bench/
+bench: setup ## measure locks, logs and the store; ONLY=tables: write docs/performance.md
 	@$(FOR_RELEASE)
+	@tools/unpack.sh etcd-bookworm
+	@tools/unpack.sh etcd-trixie
+ifeq ($(ONLY),tables)
+	@python3 bench/etcd.py --write
+else
 	@cmake --build build -j $(JOBS) --target all log_bench log_core_bench
 	@tools/unpack.sh etcd
 	@python3 bench/run.py
+	@python3 bench/etcd.py
 	@python3 bench/scale.py
 	@python3 bench/swap.py
+endif
 
 simulator: setup ## build/bin/tenure-sim, optimised for long runs
 	@$(FOR_RELEASE)

@@ -4,15 +4,19 @@ A message is bytes. The numbers of the fields are those of src/etcd/messages.c. 
 decode headers, so a call has failed if it ends without a message. It stays at a server that asks it
 to go away.
 """
+import io
 import socket
+import ssl
 import struct
 from collections.abc import Iterable, Iterator
+from typing import cast
 
 DATA, HEADERS, RESET, SETTINGS, PING, WINDOW = 0, 1, 3, 4, 6, 8
 END = ACK = 1
 FRAME_BYTES = 16384
 WINDOW_BYTES = 1 << 30
 FIRST_WINDOW_BYTES = 65535
+TIMEOUT_SECONDS = 300
 
 
 def varint(number: int) -> bytes:
@@ -60,11 +64,14 @@ def integer(message: bytes, *path: int) -> int:
 class Connection:
     """One connection of HTTP/2."""
 
-    def __init__(self, endpoint: str) -> None:
+    def __init__(self, endpoint: str, tls: ssl.SSLContext | None = None) -> None:
         host, port = endpoint.split(":")
-        self.socket = socket.create_connection((host, int(port)), timeout=300)
+        self.socket = socket.create_connection((host, int(port)), TIMEOUT_SECONDS)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.reader = self.socket.makefile("rb", 1 << 16)
+        self.scheme = "https" if tls else "http"
+        if tls:
+            self.socket = tls.wrap_socket(self.socket, server_hostname=host)
+        self.reader = cast(io.BufferedReader, self.socket.makefile("rb", 1 << 16))
         self.unsent = bytearray(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
         self.last = -1  # the number of the last stream
         self.received: dict[int, bytearray] = {}  # by stream, until its caller is done
@@ -116,10 +123,24 @@ class Connection:
         if kind == RESET or (kind in (DATA, HEADERS) and flags & END):
             self.ended.add(stream)
 
+    def poll(self) -> None:
+        """Sends what is queued, and reads the frames that have arrived, without waiting."""
+        self.flush()
+        while True:
+            self.socket.setblocking(False)
+            try:
+                if not self.reader.peek(1):
+                    return
+            except ssl.SSLWantReadError:
+                return
+            finally:
+                self.socket.settimeout(TIMEOUT_SECONDS)
+            self.take_frame()
+
     def begin(self, method: str) -> int:
         """Begins a call such as "KV/Put", and returns its stream."""
         package = "v3lockpb" if method.startswith("Lock/") else "etcdserverpb"
-        texts = (":method", "POST", ":scheme", "http", ":path", f"/{package}.{method}",
+        texts = (":method", "POST", ":scheme", self.scheme, ":path", f"/{package}.{method}",
                  ":authority", "bench", "content-type", "application/grpc", "te", "trailers")
         block = "".join(f"\0{len(name):c}{name}{len(value):c}{value}"
                         for name, value in zip(texts[::2], texts[1::2]))

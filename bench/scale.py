@@ -19,12 +19,11 @@ import sys
 import tempfile
 import threading
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
 
-import etcd
 from calls import Connection, field, integer
-from servers import ALL, END, FIRST, ROOT, STRIDE, Servers, cluster, key, result_of
+from servers import ALL, END, FIRST, ROOT, STRIDE, Servers, beside, cluster, key, result_of
 
 BEFORE = "afc5a8d9"
 FACTORS = (0.25, 0.5, 1, 1.5, 2, 3, 4, 5, 7, 10)
@@ -86,22 +85,14 @@ class Table:
                  f"{second} {unit}", f"{most:.2g}", ratio <= most)
 
 
-@contextlib.contextmanager
-def beside(command: list[str]) -> Iterator[None]:
-    process = cluster.start(command, stdout=subprocess.DEVNULL)
-    try:
-        yield
-        if process.poll() is not None:
-            raise RuntimeError(f"this load has ended early: {' '.join(command)}")
-    finally:
-        process.kill()
-        process.wait()
-
-
 # ---- What a request does not touch ---------------------------------------------------------------
 
+def puts_at_leader(servers: Servers, seconds: float) -> dict[str, float]:
+    return servers.measure(["put", "--value-size", "256"], seconds, servers.hosts[servers.leader()])
+
+
 def put_cost(servers: Servers) -> float:
-    return float(etcd.measure(servers, "put", 1, 1)["cpu_us"])
+    return puts_at_leader(servers, 1)["cpu_us"]
 
 
 def watchers(table: Table) -> None:
@@ -141,25 +132,6 @@ def page(table: Table) -> None:
     large, small = table.filled(5_000_000), table.filled(100_000)
     table.add_ratio(f"page of 500 out of {large.keys:,} keys, against {small.keys:,}: "
                     "processor time", table.alternate(measure, large, small), "µs", 2)
-
-
-def paged_list(table: Table) -> None:
-    """etcd's whole list takes many minutes, so it reads some pages that are evenly spread."""
-    def measure(servers: Servers) -> float:
-        firsts = range(0, servers.keys, 500)
-        step = 1 if servers is ours else max(1, len(firsts) // 20)
-        with beside(servers.bench("put", "--clients", "8", "--rate", "200", "--duration", "1h")):
-            time.sleep(0.3)
-            revision = field(4, servers.put())
-            begun = time.monotonic()
-            pages = servers.client.calls(
-                "KV/Range", (servers.page(first) + revision for first in firsts[step // 2::step]))
-            return (time.monotonic() - begun) * len(firsts) / len(pages)
-
-    ours, theirs = table.filled(1_000_000), table.start("etcd")
-    theirs.fill(ours.keys)
-    table.add_ratio(f"paged list of {ours.keys:,} keys beside 200 puts a second, against etcd",
-                    table.alternate(measure, ours, theirs), "s", 1 / 20)
 
 
 def request_costs(servers: Servers, leases: list[int]) -> dict[str, float]:
@@ -290,9 +262,7 @@ def stalls(table: Table) -> None:
 
 def slow_follower(table: Table) -> None:
     servers = table.start(count=3)
-    if not cluster.wait_for(lambda: etcd.find_leader(servers) is not None):
-        raise RuntimeError("no member leads")
-    leader = etcd.find_leader(servers)
+    leader = servers.leader()
     follower = (leader + 1) % 3
     process = servers.processes[follower]
 
@@ -326,7 +296,7 @@ def slow_follower(table: Table) -> None:
 # ---- Memory, disk and start ----------------------------------------------------------------------
 
 def resident_mib(servers: Servers) -> float:
-    return float(max(etcd.resident_bytes(process) for process in servers.processes) / MIB)
+    return servers.memory_bytes() / MIB
 
 
 def idle(table: Table) -> None:
@@ -386,27 +356,10 @@ def start(table: Table) -> None:
 
 # ---- The ordinary path ---------------------------------------------------------------------------
 
-def processor(table: Table) -> None:
-    sides = (table.start(count=3), table.start("etcd", 3))
-    for what, operation, clients, further in (
-            ("put, 256 clients over 16 connections", "put", 256, "--connections 16"),
-            ("linearizable read, 64 clients", "range", 64, ""),
-            ("guarded put of 4 KiB, 64 clients", "txn", 64, "--value-size 4096")):
-        def measure(servers: Servers) -> float:
-            before = servers.seconds()
-            size = [] if "--value-size" in further else ["--value-size", "256"]
-            result = result_of(servers.bench(operation, "--clients", str(clients), "--duration",
-                                             "2s", *size, *further.split()))
-            return float(1e6 * (servers.seconds() - before) / result["requests"])
-
-        table.add_ratio(f"{what}, against etcd: processor time", table.alternate(measure, *sides),
-                        "µs", 0.1)
-
-
 def one_put(table: Table) -> None:
     sides = (table.start(count=3), table.start(table.before(), 3))
     table.add_ratio(f"median put of one client, against {BEFORE}", table.alternate(
-        lambda servers: float(etcd.measure(servers, "put", 1, 2)["median_us"]), *sides), "µs", 1)
+        lambda servers: puts_at_leader(servers, 2)["median_us"], *sides), "µs", 1)
 
 
 def log(table: Table) -> None:
@@ -456,8 +409,8 @@ def kubernetes(table: Table) -> None:
 
 
 ROWS = {row.__name__.replace("_", "-"): row for row in (
-    idle, watchers, waiters, slow_follower, processor, one_put, log, emptied, start, growth,
-    paged_list, page, stalls, kubernetes)}
+    idle, watchers, waiters, slow_follower, one_put, log, emptied, start, growth, page, stalls,
+    kubernetes)}
 
 
 def main() -> int:

@@ -13,49 +13,11 @@ import subprocess
 import tempfile
 import time
 
-from calls import field, integer
 from scale import Table
-from servers import ALL, Servers, cluster
+from servers import Servers, cluster
 
 STORE_BYTES = 1 << 30
 VALUE_BYTES = 820  # etcd puts four such records into a page
-
-
-def stop(servers: Servers) -> None:
-    servers.client.close()
-    servers.processes[0].terminate()
-    servers.processes[0].wait()
-
-
-def start_seconds(servers: Servers, program: str) -> float:
-    """Until the first linearizable read. The server then runs."""
-    servers.store.program = program
-    os.sync()
-    begun = time.monotonic()
-    servers.client = servers.start()
-    seconds = time.monotonic() - begun
-    if integer(servers.client.call("KV/Range", ALL + field(9, 1)), 4) != servers.keys:
-        raise RuntimeError(f"keys are missing after the start of {program}")
-    return seconds
-
-
-def undo_takeover(servers: Servers) -> None:
-    for path in (servers.folder / "s1").iterdir():
-        if path.name != "member":
-            path.unlink()
-
-
-def snapshot_command(servers: Servers) -> list[str]:
-    return ["etcdctl", "--endpoints", servers.hosts[0], "snapshot", "save",
-            str(servers.folder / "saved")]
-
-
-def snapshot_seconds(servers: Servers) -> float:
-    begun = time.monotonic()
-    subprocess.run(snapshot_command(servers), check=True, capture_output=True)
-    seconds = time.monotonic() - begun
-    (servers.folder / "saved").unlink()
-    return seconds
 
 
 def put_microseconds(servers: Servers, beside: list[str]) -> float:
@@ -77,19 +39,19 @@ def measure(table: Table) -> None:
     servers.fill(table.sized(STORE_BYTES // 1024), VALUE_BYTES)
     mib = (servers.folder / "s1/member/snap/db").stat().st_size >> 20
     starts, snapshots, puts = [], [], []
-    stop(servers)
+    servers.stop()
     for _ in range(table.options.rounds):
-        theirs = start_seconds(servers, "etcd"), snapshot_seconds(servers)
+        theirs = servers.start_seconds("etcd"), servers.snapshot_seconds()
         servers.put()  # etcd 3.4 notes its index only with a write
-        stop(servers)
-        start = start_seconds(servers, cluster.TENURED)
+        servers.stop()
+        start = servers.start_seconds(cluster.TENURED)
         servers.rest()
         starts.append((start, theirs[0]))
-        snapshots.append((snapshot_seconds(servers), theirs[1]))
+        snapshots.append((servers.snapshot_seconds(), theirs[1]))
         usual = put_microseconds(servers, ["sleep", "2"])
-        puts.append((put_microseconds(servers, snapshot_command(servers)), usual))
-        stop(servers)
-        undo_takeover(servers)
+        puts.append((put_microseconds(servers, servers.snapshot_command()), usual))
+        servers.stop()
+        servers.undo_takeover()
     table.add_ratio(f"takeover of {mib:,} MiB, against etcd's start", starts, "s", 2)
     table.add_ratio("snapshot, against etcd's", snapshots, "s", 1)
     table.add_ratio("median put beside a snapshot, against none", puts, "µs", 2)

@@ -21,19 +21,20 @@ def ask(url, body=None):
 class Store:
     """Three servers of one cluster, started by etcd's command line, whichever they are."""
 
-    def __init__(self, program, folder, options=(), ports=None):
+    def __init__(self, program, folder, options=(), ports=None, scheme="http"):
         self.program = program
         self.folder = folder
         self.options = options
+        self.scheme = scheme
         ports = ports or free_ports(6)
         self.names = ["s1", "s2", "s3"]
-        self.peers = [f"http://127.0.0.1:{port}" for port in ports[:3]]
+        self.peers = [f"{scheme}://127.0.0.1:{port}" for port in ports[:3]]
         self.hosts = [f"127.0.0.1:{port}" for port in ports[3:]]
         self.processes = [None] * 3
 
     def start(self, index):
         listed = ",".join(f"{name}={url}" for name, url in zip(self.names, self.peers))
-        client = f"http://{self.hosts[index]}"
+        client = f"{self.scheme}://{self.hosts[index]}"
         with open(self.folder / f"s{index + 1}.log", "a", encoding="utf-8") as log:
             self.processes[index] = start(
                 [self.program, "--name", self.names[index],

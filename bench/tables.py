@@ -1,0 +1,171 @@
+"""Writes measured figures into README.md and docs/performance.md.
+
+A page has the text NAME between the lines `<!-- bench NAME -->` and `<!-- end bench -->`. All texts
+are replaced together or not at all, so that all figures are of one commit and one machine.
+"""
+import dataclasses
+import math
+import pathlib
+import re
+import statistics
+import subprocess
+
+import rows
+
+PAGES = {"README.md": ("headlines",), "docs/performance.md": ("etcd", "sizing")}
+
+
+class Refused(Exception):
+    """The figures must not go into the pages."""
+
+
+@dataclasses.dataclass(frozen=True)
+class Origin:
+    """What was measured, and where."""
+    commit: str
+    machine: str
+    versions: dict[str, str]  # by side
+    plan: rows.Plan
+
+
+def git(root: pathlib.Path, *words: str) -> str:
+    done = subprocess.run(["git", *words], cwd=root, capture_output=True, text=True, check=False)
+    if done.returncode != 0:
+        raise Refused(f"the commit is unknown. Use a clone: {done.stderr.strip()}")
+    return done.stdout.rstrip()
+
+
+def clean_commit(root: pathlib.Path) -> str:
+    """The commit that the tree is at. Only pages may differ from it."""
+    changes = git(root, "status", "--porcelain", "--untracked-files=all", "--", ".", ":!*.md")
+    if changes:
+        raise Refused(f"commit or remove these changes first:\n{changes}")
+    return git(root, "rev-parse", "--short=8", "HEAD")
+
+
+def digits(value: float) -> str:
+    """Three significant digits, without an exponent."""
+    value = float(f"{value:.3g}")
+    return f"{value:,.{max(0, 2 - math.floor(math.log10(abs(value)))) if value else 0}f}"
+
+
+def unit_of(key: str, value: float) -> tuple[float, str]:
+    """The divisor and the unit for a value, by the end of its key."""
+    if key.endswith("_us"):
+        return (1, " µs") if value < 999.5 else (1e3, " ms") if value < 999_500 else (1e6, " s")
+    if key.endswith("_bytes"):
+        return 1 << 20, " MiB"
+    return 1, " %" if key.endswith("_percent") else "/s"
+
+
+def cell(figures: rows.Figures, key: str, side: str = "tenure", with_range: bool = True) -> str:
+    values = figures.get(key, {}).get(side)
+    if not values:
+        raise Refused(f"{key} was not measured for {side}")
+    median = statistics.median(values)
+    divisor, unit = unit_of(key, median)
+    text = digits(median / divisor) + unit
+    if with_range and len(values) > 1:
+        text += f" ({digits(min(values) / divisor)}–{digits(max(values) / divisor)})"
+    return text
+
+
+def table(head: list[str], lines: list[list[str]]) -> str:
+    first, *rest = (f"| {' | '.join(cells)} |" for cells in (head, *lines))
+    return "\n".join((first, "|---" * len(head) + "|", *rest))
+
+
+def names_of_sides(origin: Origin) -> list[str]:
+    return ["tenure", f"etcd {origin.versions['bookworm']} (Debian 12)",
+            f"etcd {origin.versions['trixie']} (Debian 13)"]
+
+
+def comparison(origin: Origin, figures: rows.Figures, what: str,
+               lines: tuple[rows.Line, ...]) -> str:
+    return table([what, *names_of_sides(origin), "ROW"], [
+        [line.label, *(cell(figures, line.key, side) if side in line.sides else "–"
+                       for side in rows.SIDES), f"`{line.key.partition('/')[0]}`"]
+        for line in lines])
+
+
+def source(origin: Origin) -> str:
+    return (f"Measured at commit {origin.commit} (version {origin.versions['tenure']}), on "
+            f"{origin.machine}.\nThe members and the load share this machine, and use mTLS on the "
+            "client port and the peer port.")
+
+
+def headlines(origin: Origin, figures: rows.Figures) -> str:
+    return source(origin) + "\n\n" + table(["three members", *names_of_sides(origin)], [
+        [line.label, *(cell(figures, line.key, side, with_range=False) for side in rows.SIDES)]
+        for line in rows.CLUSTER_LINES if line.key in rows.HEADLINES])
+
+
+def etcd(origin: Origin, figures: rows.Figures) -> str:
+    plan = origin.plan
+    return "\n\n".join((
+        f"{source(origin)}\nA figure with a range in brackets is the median of {plan.rounds} "
+        f"rounds. A round of a load lasts {plan.seconds:g} s, with a second load "
+        f"{plan.background_seconds:g} s.\nThe load of Kubernetes lasts "
+        f"{plan.kubernetes_seconds:g} s. Values have {rows.VALUE_BYTES} bytes unless a row gives "
+        "another size.",
+        comparison(origin, figures, "three members", rows.CLUSTER_LINES),
+        comparison(origin, figures, f"one member with {plan.sized(rows.LARGE_KEYS):,} values of "
+                   f"{rows.LARGE_VALUE_BYTES} bytes", rows.LARGE_LINES)))
+
+
+def sizing(origin: Origin, figures: rows.Figures) -> str:
+    stores = table(
+        [f"keys with values of {rows.SIZING_VALUE_BYTES:,} bytes", "counted against the quota",
+         "resident memory", "peak memory", "disk"],
+        [[f"{origin.plan.sized(keys):,}",
+          *(cell(figures, f"sizing-stores/{keys}/{name}_bytes") if keys or name != "quota" else "–"
+            for name in ("quota", "memory", "peak", "disk"))] for keys in rows.SIZING_KEYS])
+    rates = table(
+        [f"{rows.SIZING_CLIENTS} clients over {rows.SIZING_CONNECTIONS} connections", "rate",
+         "share of one core, at the busiest member", "history per minute"],
+        [["no requests", "–", cell(figures, "sizing-rates/idle/core_percent"), "–"],
+         *([rows.OPERATIONS[operation],
+            *(cell(figures, f"sizing-rates/{operation}-{rate}/{name}")
+              if operation == "put" or name != "history_bytes" else "–"
+              for name in ("per_second", "core_percent", "history_bytes"))]
+           for operation, rate in rows.SIZING_LOADS)])
+    return "\n\n".join((
+        f"Measured at commit {origin.commit}, on the same machine. A single member, after each key "
+        "was written once (`sizing-stores`):", stores,
+        f"Three members with mTLS, values of {rows.VALUE_BYTES} bytes, and "
+        f"{origin.plan.sizing_seconds:g} s at each rate (`sizing-rates`):", rates))
+
+
+def texts(origin: Origin, figures: rows.Figures) -> dict[str, str]:
+    """The text of each name. Refuses if a figure is missing."""
+    return {one.__name__: one(origin, figures) for one in (headlines, etcd, sizing)}
+
+
+def marked(page: str, name: str) -> tuple[int, int]:
+    """Where the text of a name begins and ends."""
+    pattern = rf"^<!-- bench {name} -->\n((?:(?!<!--).)*)^<!-- end bench -->$"
+    found = list(re.finditer(pattern, page, re.MULTILINE | re.DOTALL))
+    if len(found) != 1:
+        raise Refused(f"the pages need the lines <!-- bench {name} --> and <!-- end bench --> once")
+    return found[0].span(1)
+
+
+def check_markers(root: pathlib.Path) -> None:
+    for path, names in PAGES.items():
+        for name in names:
+            marked((root / path).read_text(encoding="utf-8"), name)
+
+
+def write(root: pathlib.Path, origin: Origin, figures: rows.Figures) -> None:
+    if origin.plan != rows.Plan():
+        raise Refused("the figures are those of a trial, or of other rounds than the default ones")
+    if (commit := clean_commit(root)) != origin.commit:
+        raise Refused(f"the figures are of commit {origin.commit}, but the tree is at {commit}")
+    check_markers(root)
+    new = texts(origin, figures)
+    for path, names in PAGES.items():
+        page = (root / path).read_text(encoding="utf-8")
+        for name in names:
+            begin, end = marked(page, name)
+            page = f"{page[:begin]}{new[name]}\n\n{page[end:]}"
+        (root / path).write_text(page, encoding="utf-8")

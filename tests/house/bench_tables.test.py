@@ -1,0 +1,137 @@
+#!/usr/bin/env python3
+"""bench/tables.py writes all figures or none, and the README agrees with docs/performance.md.
+
+The figures here are made up, and go into a scratch repository.
+"""
+import dataclasses
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+
+import tap
+
+SOURCE = pathlib.Path(os.environ.get("TN_SOURCE_DIR", pathlib.Path(__file__).resolve().parents[2]))
+sys.path.insert(0, str(SOURCE / "bench"))
+import rows  # noqa: E402
+import tables  # noqa: E402
+
+suite = tap.Suite()
+
+
+def made_up_figures():
+    figures = {line.key: {side: [(i + 1) * value for value in (1300, 1100, 1200)]
+                          for i, side in enumerate(line.sides)}
+               for line in rows.CLUSTER_LINES + rows.LARGE_LINES}
+    keys = [f"sizing-stores/{keys}/{name}_bytes" for keys in rows.SIZING_KEYS
+            for name in ("quota", "memory", "peak", "disk") if keys or name != "quota"]
+    keys += [f"sizing-rates/{operation}-{rate}/{name}" for operation, rate in rows.SIZING_LOADS
+             for name in ("per_second", "core_percent", "history_bytes")
+             if operation == "put" or name != "history_bytes"]
+    return figures | {key: {"tenure": [3 << 20 if key.endswith("_bytes") else 25]}
+                      for key in [*keys, "sizing-rates/idle/core_percent"]}
+
+
+def pages_of(root):
+    return [(root / path).read_text(encoding="utf-8") for path in tables.PAGES]
+
+
+def not_in_the_page(root):
+    """The lines of the README's marked text that the page lacks, ranges and ROW aside."""
+    readme, page = pages_of(root)
+    page = page[slice(*tables.marked(page, "etcd"))]
+    known = re.sub(r"(?m) \([\d.,]+–[\d.,]+\)| (`[\w-]+`|ROW) \|$", "", page).splitlines()
+    lines = readme[slice(*tables.marked(readme, "headlines"))].splitlines()
+    if sum(line.startswith("| ") for line in lines) != 1 + len(rows.HEADLINES):
+        return ["the README lacks a headline"]
+    return [line for line in lines if line not in known and not line.startswith("|---")]
+
+
+def commit(root):
+    subprocess.run(["git", "add", "."], cwd=root, check=True)
+    subprocess.run(["git", "-c", "user.name=t", "-c", "user.email=t@example.invalid", "-c",
+                    "commit.gpgsign=false", "commit", "-qm", "t"], cwd=root, check=True)
+    return tables.clean_commit(root)
+
+
+def is_refused(root, origin, figures, reason):
+    before = pages_of(root)
+    try:
+        tables.write(root, origin, figures)
+    except tables.Refused as why:
+        return reason in str(why) and pages_of(root) == before
+    return False
+
+
+def check_refusals(root, origin, figures):
+    passed = [(key, side) for key, sides in figures.items() for side in sides if not is_refused(
+        root, origin, figures | {key: sides | {side: []}}, f"{key} was not measured")]
+    suite.check("each_missing_figure_is_refused", not passed, passed)
+    suite.check("a_trial_is_refused",
+                is_refused(root, dataclasses.replace(origin, plan=rows.TRIAL), figures, "trial"))
+    suite.check("figures_of_another_commit_are_refused",
+                is_refused(root, dataclasses.replace(origin, commit="0" * 8), figures, "00000000"))
+    (root / "new.c").write_text("")
+    suite.check("an_untracked_source_is_refused", is_refused(root, origin, figures, "new.c"))
+    (root / "new.c").unlink()
+    (root / "old.c").write_text("changed")
+    suite.check("a_changed_source_is_refused", is_refused(root, origin, figures, "old.c"))
+    (root / "old.c").write_text("")
+    page = root / "docs/performance.md"
+    whole = page.read_text()
+    page.write_text(whole.replace("<!-- end bench -->", "", 1))
+    suite.check("a_lost_marker_is_refused", is_refused(root, origin, figures, "bench etcd"))
+    page.write_text(whole)
+
+
+def check_writing(root, origin, figures):
+    tables.write(root, origin, figures)
+    readme, page = written = pages_of(root)
+    suite.check("only_marked_text_is_replaced", all(
+        "stale" not in text and text.startswith("before\n") and text.endswith("after\n")
+        for text in written) and page.count("before\n") == 2, written)
+    suite.check("both_pages_name_commit_machine_and_versions", all(
+        word in text for text in written
+        for word in (origin.commit, "a machine", "etcd 1.2 (Debian 12) | etcd 1.3 (Debian 13)")))
+    suite.check("a_row_has_its_method_median_and_range", (
+        "| put, 256 clients over 16 connections: requests | 1,200/s (1,100–1,300) | "
+        "2,400/s (2,200–2,600) | 3,600/s (3,300–3,900) | `put-256-shared` |") in page, page)
+    suite.check("a_headline_has_the_medians",
+                "| put, 1 client: median latency | 1.20 ms | 2.40 ms | 3.60 ms |" in readme, readme)
+    suite.check("sizing_has_its_units", "| 10,000 |" + " 3.00 MiB |" * 4 in page and
+                "| put | 25.0/s | 25.0 % | 3.00 MiB |" in page, page)
+    tables.write(root, origin, figures)
+    suite.check("writing_again_changes_nothing", pages_of(root) == written)
+    suite.check("written_pages_agree", not not_in_the_page(root), not_in_the_page(root))
+    (root / "README.md").write_text(readme.replace("2.40 ms", "2.41 ms", 1), encoding="utf-8")
+    suite.check("an_edited_headline_is_noticed", len(not_in_the_page(root)) == 1)
+
+
+def main(root):
+    subprocess.run(["git", "init", "-q"], cwd=root, check=True)
+    (root / "docs").mkdir()
+    (root / "old.c").write_text("")
+    for path, names in tables.PAGES.items():
+        (root / path).write_text("".join(
+            f"before\n<!-- bench {name} -->\nstale\n<!-- end bench -->\nafter\n" for name in names))
+    origin = tables.Origin(commit(root), "a machine",
+                           {"tenure": "1.1", "bookworm": "1.2", "trixie": "1.3"}, rows.Plan())
+    check_refusals(root, origin, made_up_figures())
+    check_writing(root, origin, made_up_figures())
+
+
+cells = [tables.cell({"a_us": {"tenure": [value]}}, "a_us")
+         for value in (0, 85, 999.4, 999.6, 1_069_000, 612_345_678)]
+suite.check("times_have_three_digits_and_a_fitting_unit",
+            cells == ["0 µs", "85.0 µs", "999 µs", "1.00 ms", "1.07 s", "612 s"], cells)
+if shutil.which("git"):
+    with tempfile.TemporaryDirectory() as scratch:
+        main(pathlib.Path(scratch))
+else:
+    suite.skip("the_writer", "git is not installed")
+tables.check_markers(SOURCE)
+suite.check("the_readme_agrees_with_the_page", not not_in_the_page(SOURCE), not_in_the_page(SOURCE))
+sys.exit(suite.finish())
