@@ -1,5 +1,6 @@
 /* What the files of the peers share: peers.c, peers_watch.c, peers_strangers.c, peers_proof.c,
- * peers_greeting.c, peers_call_back.c, peers_outage.c and peers_bulk.c. No other file includes this. */
+ * peers_greeting.c, peers_call_back.c, peers_outage.c and peers_bulk.c. No other file includes
+ * this. */
 #ifndef TN_NET_PEERS_INTERNAL_H
 #define TN_NET_PEERS_INTERNAL_H
 

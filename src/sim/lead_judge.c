@@ -11,8 +11,7 @@ struct trial {
     struct tn__world *world;
     struct tn__log_judge *judge;
     uint32_t group;
-    tn_time lease_ns;
-    tn_time election_ns;
+    struct tn__lead_times times;
 };
 
 /* The process that leads and has executed all earlier slots; TN_WORLD_NONE: there is none. */
@@ -29,12 +28,14 @@ static uint32_t find_leader(const struct trial *trial)
     return TN_WORLD_NONE;
 }
 
-/* Whether the process has no slow job left from the time of fault injection. */
+/* Whether the process has no slow or failed job left from the time of fault injection. */
 static bool is_prompt(const struct trial *trial, const struct tn__world_process *process)
 {
-    bool is = process->writer.disk == TN_LOG_DISK_SOUND;
+    struct tn_lease_status lease;
+    tn_lease_status(process->lease, 0, &lease);
+    bool is = process->writer.disk == TN_LOG_DISK_SOUND && lease.ceiling_failed == 0;
     for (uint32_t job = TN_JOB_WRITE; job < TN_JOBS_END; job++) {
-        is = is && process->jobs[job].at <= trial->world->now + trial->election_ns;
+        is = is && process->jobs[job].at <= trial->world->now + trial->times.election_ns;
     }
     return is;
 }
@@ -73,19 +74,20 @@ static bool commit_at(const struct trial *trial, uint32_t process)
     uint64_t name = tn__log_judge_called(trial->judge, &operation);
     const struct tn__log_command command = tn__log_judge_operation(trial->judge, name)->command;
     tn__world_propose(trial->world, process, trial->group, &command, 1,
-                      &(struct tn__world_proposal){.timeout_ns = trial->election_ns});
-    tn__world_run(trial->world, trial->world->now + trial->election_ns);
+                      &(struct tn__world_proposal){.timeout_ns = trial->times.election_ns});
+    tn__world_run(trial->world, trial->world->now + trial->times.election_ns);
     return tn__log_judge_operation(trial->judge, name)->slot != 0;
 }
 
 static void poll_once(const struct trial *trial)
 {
-    tn__world_run(trial->world, trial->world->now + trial->lease_ns / POLLS_IN_A_LEASE);
+    tn__world_run(trial->world, trial->world->now + trial->times.lease_ns / POLLS_IN_A_LEASE);
 }
 
 static void try_one_stuck(const struct trial *trial, uint32_t leader, uint32_t stuck)
 {
     struct tn__world *world = trial->world;
+    const struct tn__lead_times *times = &trial->times;
     set_stuck(trial, tn__member_bit(stuck));
     if (!commit_at(trial, leader)) {
         return;
@@ -93,8 +95,12 @@ static void try_one_stuck(const struct trial *trial, uint32_t leader, uint32_t s
     if (stuck != leader) {
         tn__world_hand_over(world, leader, trial->group, world->processes[stuck].id);
     }
-    tn_time until = world->now + 3 * trial->lease_ns + trial->election_ns;
-    while (find_leader(trial) == TN_WORLD_NONE || find_leader(trial) == stuck) {
+    /* Until it detects its lag (lag.h), the stuck member can still get the lease. Then one attempt
+     * may fail in a collision, and its votes block the others for the acceptors' time (P5). */
+    tn_time detected = world->now + 3 * times->lease_ns / 2;
+    tn_time until = world->now + 2 * times->lease_ns + times->acceptor_ns + times->election_ns;
+    while (world->now < detected || find_leader(trial) == TN_WORLD_NONE ||
+           find_leader(trial) == stuck) {
         if (world->now > until) {
             tn__world_object(world, stuck, "S4", "group %u has no leader that can work",
                              trial->group);
@@ -102,7 +108,7 @@ static void try_one_stuck(const struct trial *trial, uint32_t leader, uint32_t s
         }
         poll_once(trial);
     }
-    for (until = world->now + 2 * trial->lease_ns; world->now < until; poll_once(trial)) {
+    for (until = world->now + 2 * trial->times.lease_ns; world->now < until; poll_once(trial)) {
         if (world->processes[stuck].groups[trial->group].token != 0) {
             tn__world_object(world, stuck, "S4", "it is stuck, and leads group %u again",
                              trial->group);
@@ -117,7 +123,7 @@ static void try_all_stuck(const struct trial *trial, uint32_t leader)
     uint64_t token = world->processes[leader].groups[trial->group].token;
     set_stuck(trial, UINT32_MAX);
     if (commit_at(trial, leader)) {
-        tn__world_run(world, world->now + 3 * trial->lease_ns);
+        tn__world_run(world, world->now + 3 * trial->times.lease_ns);
     }
     if (world->processes[leader].groups[trial->group].token != token) {
         tn__world_object(world, leader, "S4", "it gives up group %u, and no member is ahead of it",
@@ -125,15 +131,14 @@ static void try_all_stuck(const struct trial *trial, uint32_t leader)
     }
 }
 
-void tn__lead_judge_try(struct tn__world *world, struct tn__log_judge *judge, tn_time lease_ns,
-                        tn_time election_ns)
+void tn__lead_judge_try(struct tn__world *world, struct tn__log_judge *judge,
+                        const struct tn__lead_times *times)
 {
     const struct trial trial = {
         .world = world,
         .judge = judge,
         .group = (uint32_t)tn__random_below(&world->random, world->options.groups_count),
-        .lease_ns = lease_ns,
-        .election_ns = election_ns};
+        .times = *times};
     uint32_t leader = find_leader(&trial);
     tn_member_set voters = leader != TN_WORLD_NONE ? find_sound_voters(&trial, leader) : 0;
     if (tn__members_in(voters) < 2) {

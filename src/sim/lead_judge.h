@@ -9,11 +9,16 @@
 
 #include "sim/log_judge.h"
 
+/* Real durations, on the slowest clock. */
+struct tn__lead_times {
+    tn_time lease_ns;    /* of a lease at its owner */
+    tn_time acceptor_ns; /* of a lease at an acceptor */
+    tn_time election_ns; /* how long a new leader may need for its messages and writes */
+};
+
 /* Test one leased group, if it has a leader and a second voter that could lead. All members must
- * have executed the whole log. `lease_ns`: the real duration of a lease on the slowest clock.
- * `election_ns`: how long a new leader may need for its messages and writes. No machine is stuck
- * afterwards. */
-void tn__lead_judge_try(struct tn__world *world, struct tn__log_judge *judge, tn_time lease_ns,
-                        tn_time election_ns);
+ * have executed the whole log. No machine is stuck afterwards. */
+void tn__lead_judge_try(struct tn__world *world, struct tn__log_judge *judge,
+                        const struct tn__lead_times *times);
 
 #endif

@@ -494,9 +494,11 @@ static void try_leaders(struct tn__simulation *simulation)
     }
     const struct tn_lease_table_options *table = table_of(simulation);
     tn_time waits = 2 * table->back_off_ns + 4 * simulation->swarm.faults.granularity;
-    tn__lead_judge_try(simulation->world, simulation->logs,
-                       stretched(simulation, table->proposer_ns),
-                       command_ns(&simulation->swarm) + stretched(simulation, waits));
+    const struct tn__lead_times times = {.lease_ns = stretched(simulation, table->proposer_ns),
+                                         .acceptor_ns = stretched(simulation, table->acceptor_ns),
+                                         .election_ns = command_ns(&simulation->swarm) +
+                                                        stretched(simulation, waits)};
+    tn__lead_judge_try(simulation->world, simulation->logs, &times);
 }
 
 static void run_calm(struct tn__simulation *simulation)

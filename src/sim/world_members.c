@@ -121,7 +121,11 @@ int tn__world_obey(struct tn__world *world, uint32_t process, struct tn__members
         return TN_ERROR_VERSION;
     }
     int error = TN__GIVE(node, tn__replica_obey, order);
-    TN__TELL(node, .kind = TN_SIGHT_ORDERED, .order = order, .word = (uint64_t)-error);
+    /* A process that crashes during the call gives no answer, but its proposal may have left. */
+    struct tn__sight sight = {.kind = TN_SIGHT_ORDERED,
+                              .order = order,
+                              .word = (uint64_t) - (node->is_dying ? TN_ERROR_BUSY : error)};
+    tn__world_tell(world, &sight, process);
     tn__sim_turn_end(node);
     return error;
 }

@@ -232,6 +232,8 @@ static enum tn__keeper_outcome decide_turn(struct tn__keeper *keeper, struct tn_
             keeper->name, tn__queue_mode_text(modes[0], queue->modes[decision.blocker]),
             tn__queue_mode_text(modes[1], keeper->mode));
     }
+    bool is_key = decision.blocker != TN_DURABLE_ANY_KEY &&
+                  queue->modes[decision.blocker].kind == TN_DURABLE_FOREIGN;
     if (waits_for_outer(keeper, queue)) {
         return tn__keeper_decide(keeper, TN_WAIT_REFUSED, TN_TOOL_LOCKED, "held",
                                  "\"%s\" is locked already by the command that this one runs "
@@ -248,8 +250,6 @@ static enum tn__keeper_outcome decide_turn(struct tn__keeper *keeper, struct tn_
         warn_of_key(keeper, pair);
     }
     blocker->revision = queue->revision;
-    bool is_key = decision.blocker != TN_DURABLE_ANY_KEY &&
-                  queue->modes[decision.blocker].kind == TN_DURABLE_FOREIGN;
     return tn__keeper_decide(keeper, TN_WAIT_LOCKED, TN_TOOL_LOCKED, "held",
                              "\"%s\" is %s. To wait for it, leave out --wait 0", keeper->name,
                              is_key ? "blocked by a key below it" : "locked by another client");
