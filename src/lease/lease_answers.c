@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "lease/lease_machine.h"
+#include "lease/lease_refusals.h"
 #include "lease/lease_turns.h"
 #include "lease/quorum.h"
 
@@ -158,6 +159,37 @@ static void consider_yielding(struct tn__lease_turn *turn, const struct tn_messa
                       contender->proposer.lease_deadline);
 }
 
+/* H6: an acceptor without the lease has promised its owner or an heir. Expect their Accept. */
+static void expect_accept(struct tn__lease_turn *turn, const struct tn_message *prepare,
+                          const struct tn__lease_table *table, uint32_t slot)
+{
+    bool continues =
+        !tn_ballot_is_none(prepare->lease) ||
+        tn_ballot_same_owner(prepare->ballot, tn__lease_announced(turn, prepare->table, slot));
+    if (continues &&
+        !tn__lease_acceptor_is_live(&tn__lease_table_name(table, slot)->acceptor, turn->now)) {
+        turn->lease->known[turn->event->from].accept_due = turn->now + table->options.resend_ns;
+    }
+}
+
+/* H6: would a promise to the sender make this acceptor refuse such an Accept? */
+static bool awaits_accept(const struct tn__lease_turn *turn,
+                          const struct tn__lease_acceptor *acceptor)
+{
+    const struct tn_lease *lease = turn->lease;
+    if (tn__lease_acceptor_is_live(acceptor, turn->now)) {
+        return false;
+    }
+    for (uint32_t i = 0; i < lease->members_count; i++) {
+        if (i != turn->event->from && turn->now < lease->known[i].accept_due &&
+            lease->members[i] == tn_ballot_node(acceptor->promised) &&
+            lease->known[i].restart_word == acceptor->promised.restart_word) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void tn__lease_on_prepare(struct tn__lease_turn *turn, const struct tn_message *message)
 {
     tn_assert(message->kind == TN_MESSAGE_PREPARE);
@@ -170,12 +202,17 @@ void tn__lease_on_prepare(struct tn__lease_turn *turn, const struct tn_message *
         return;
     }
     struct tn__lease_acceptor *acceptor = &tn__lease_table_name(table, slot)->acceptor;
+    if (awaits_accept(turn, acceptor)) {
+        lease->counters.rejected++;
+        return; /* the sender repeats its Prepare (P3) */
+    }
     struct tn_message *sent = NULL;
     switch (tn__lease_acceptor_prepare(acceptor, message->ballot, turn->now, false,
                                        message->lease)) { /* A1 */
     case TN__LEASE_PROMISED:
         tn_assert(tn_ballot_equal(acceptor->promised, message->ballot));
         lease->counters.promises++;
+        expect_accept(turn, message, table, slot);
         tn__lease_table_touch(table, slot, turn->now);
         sent = answer_message(turn, message, slot, TN_MESSAGE_PROMISE);
         break;

@@ -38,6 +38,7 @@ struct tn__lease_member {
     uint32_t learn_slot;
     uint32_t learning; /* 1: it is being told */
     tn_time differs;   /* since when its requests name another version (J8); 0: they do not */
+    tn_time accept_due; /* H6: its Accept is expected until then */
 };
 
 struct tn_lease {

@@ -12,6 +12,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import threading
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "python"))
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "house"))
@@ -85,8 +86,11 @@ class Register:
         self.values = []
         self.loaded = None
         self.troubles = set(troubles)
+        self.may_execute = threading.Event()
+        self.may_execute.set()
 
     def execute(self, value):
+        self.may_execute.wait(cluster.PATIENCE)
         if value in self.troubles:
             self.troubles.remove(value)
             raise ValueError(value)
@@ -162,7 +166,9 @@ def machines(flags):
         suite.check("a_restart_loads_the_checkpoint_and_goes_on",
                     group.propose(b"c") == b"a b no bytes c" and again.loaded == b"a b no bytes",
                     f"{again.loaded} {again.values}")
+        again.may_execute.clear()  # or the result could come before the timer
         error = failure_of(lambda: group.propose(b"late", timeout=-1.0))
+        again.may_execute.set()
         suite.check("a_time_limit_may_have_passed", error is not None, repr(error))
 
 

@@ -194,28 +194,33 @@ void world_deliver_all(struct lease_world *world)
     }
 }
 
+bool world_fire(struct lease_world *world, tn_time until)
+{
+    tn_time due = TN_TIME_NEVER;
+    uint32_t which = 0;
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        if (world->nodes[i].lease == NULL) {
+            continue;
+        }
+        tn_time deadline = tn__replica_lease_deadline(world->nodes[i].replica);
+        if (deadline < due) {
+            due = deadline;
+            which = i;
+        }
+    }
+    if (due > until) {
+        return false;
+    }
+    world->now = due > world->now ? due : world->now;
+    step(world, which, (struct tn_event){.kind = TN_EVENT_TIMER});
+    return true;
+}
+
 void world_run(struct lease_world *world, tn_time until)
 {
-    for (;;) {
+    do {
         world_deliver_all(world);
-        tn_time due = TN_TIME_NEVER;
-        uint32_t which = 0;
-        for (uint32_t i = 0; i < world->nodes_count; i++) {
-            if (world->nodes[i].lease == NULL) {
-                continue;
-            }
-            tn_time deadline = tn__replica_lease_deadline(world->nodes[i].replica);
-            if (deadline < due) {
-                due = deadline;
-                which = i;
-            }
-        }
-        if (due > until) {
-            break;
-        }
-        world->now = due > world->now ? due : world->now;
-        step(world, which, (struct tn_event){.kind = TN_EVENT_TIMER});
-    }
+    } while (world_fire(world, until));
     world->now = until > world->now ? until : world->now;
 }
 

@@ -64,6 +64,9 @@ void world_write_fails(struct lease_world *world, uint32_t node);
 /* Let time pass up to `until`, firing timers when they are due and delivering all mail. */
 void world_run(struct lease_world *world, tn_time until);
 
+/* Fire the next timer, and deliver nothing. False: none is due up to `until`. */
+bool world_fire(struct lease_world *world, tn_time until);
+
 bool world_owns(struct lease_world *world, uint32_t node, const char *name);
 uint64_t world_token(struct lease_world *world, uint32_t node, const char *name);
 
