@@ -36,8 +36,8 @@ struct tn__lease_member {
     uint32_t doubled;     /* 1: two words were seen for one count of starts: it counts neither */
     uint32_t learn_table; /* a returning member is still to be told of our leases from here on */
     uint32_t learn_slot;
-    uint32_t learning; /* 1: it is being told */
-    tn_time differs;   /* since when its requests name another version (J8); 0: they do not */
+    uint32_t learning;  /* 1: it is being told */
+    tn_time differs;    /* since when its requests name another version (J8); 0: they do not */
     tn_time accept_due; /* H6: its Accept is expected until then */
 };
 
