@@ -43,6 +43,7 @@ import time
 import test_plan
 
 TIMEOUT_SECONDS = 300
+REPEATED_COMMENTS_MAX = 8
 SANITIZED_SLOWNESS = 4
 PROCESSORS = len(os.sched_getaffinity(0))
 LOAD_OF_PROCESSOR = 1.25  # above 1, so that no processor is idle while a program waits
@@ -136,6 +137,21 @@ def read_tap(text):
             verdict.failed += 1
         said = line.strip() if not plan and not result else ""
     return verdict
+
+
+def failures_in(text: str) -> list[str]:
+    """The lines of the failed tests, each with the first comments that follow it."""
+    lines: list[str] = []
+    room = 0
+    for line in text.splitlines():
+        if line.startswith("not ok") and not SKIP.search(line):
+            room = 1 + REPEATED_COMMENTS_MAX
+        elif not line.startswith("#"):
+            room = 0
+        if room > 0:
+            lines.append(line)
+            room -= 1
+    return lines
 
 
 def discover(source, build):
@@ -249,6 +265,7 @@ class Runner:
         self.prefix = own_network()
         self.slowness = SANITIZED_SLOWNESS if is_sanitized(self.build) else 1
         self.passed = self.failed = self.skipped = 0
+        self.failures = []  # lines that are repeated at the end of the run
 
     def run(self, program):
         scratch = tempfile.mkdtemp(prefix="tn-")
@@ -310,6 +327,8 @@ class Runner:
                 print(f"       skipped: {reason}")
             if verdict.failed:
                 self.show(program, verdict.problem, text)
+                self.failures += [f"{program.name}: {line}"
+                                  for line in failures_in(text) or [verdict.problem]]
             sys.stdout.flush()
 
     def show(self, program, problem, text):
@@ -465,6 +484,8 @@ def main():
         test_plan.write_costs(runner.source, {name: costs[name] for name in names if name in costs})
     if runner.passed + runner.failed == 0:
         print("no test ran")
+    for line in runner.failures:
+        print(line)
     print(f"{runner.passed} passed, {runner.failed} failed, {runner.skipped} skipped", flush=True)
     return 1 if runner.failed or runner.passed == 0 else 0
 

@@ -83,7 +83,7 @@ def fill(port):
             for i in range(first, min(first + 100, KEYS))]})
     put(port, bytes(range(1, 256)), bytes(range(256)) * 4)
     put(port, b"/long", b"x" * (1500 << 10))
-    for lease in (TTL, 77):
+    for lease in (TTL, 777):
         call(port, "lease/grant", {"TTL": lease, "ID": lease})
     put(port, b"/leased", b"ends", TTL)
 
@@ -119,14 +119,15 @@ def check_itself(source):
 
 
 def check_time(source):
-    """What is left of a lease, and not what was granted, counts at the target."""
-    call(source, "lease/grant", {"TTL": 500, "ID": 500, "remaining_TTL": 90})
+    """What is left of a lease, and not what was granted, counts at the target. The lease outlasts
+    the program: its end would change the source during a later copy."""
+    call(source, "lease/grant", {"TTL": 5000, "ID": 500, "remaining_TTL": 900})
     put(source, b"/short", b"1", 500)
     target = start_target()
     migrate(source, target)
-    suite.check("the_time_that_is_left_is_kept", 0 < left(target, 500) <= 90, left(target, 500))
+    suite.check("the_time_that_is_left_is_kept", 0 < left(target, 500) <= 900, left(target, 500))
     call(target, "lease/keepalive", {"ID": 500})
-    suite.check("a_renewal_gives_the_whole_time", left(target, 500) > 400, left(target, 500))
+    suite.check("a_renewal_gives_the_whole_time", left(target, 500) > 4000, left(target, 500))
 
 
 def check_resumed(name, source, target):

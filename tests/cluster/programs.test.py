@@ -336,7 +336,7 @@ def secure_clients():
              (("ca", "ca.pem"), ("cert", "node.pem"), ("key", "node.key"))]
     log = open(folder / "log", "w")
     member = cluster.start([TENURED, "--listen-client", f"[::1]:{port}", "--data-dir",
-                            str(folder / "data"), "--lease", "300ms", *files],
+                            str(folder / "data"), "--lease", "3s", *files],
                            stdout=log, stderr=log, cwd=folder)
     own = ["--ca", f"{folder}/ca.pem", "--cert", f"{folder}/client.pem", "--key",
            f"{folder}/client.key"]

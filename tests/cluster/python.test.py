@@ -155,7 +155,7 @@ def secure():
             ("ca.pem", "stranger.pem", "node.pem", "node.key", "client.pem", "client.key")}
     folder = SCRATCH / "one"
     folder.mkdir()
-    one = cluster.Cluster(1, lease="300ms", scratch=folder, flags=[
+    one = cluster.Cluster(1, lease="3s", scratch=folder, flags=[
         "--client-ca", file["ca.pem"], "--client-cert", file["node.pem"],
         "--client-key", file["node.key"]])
     one.start_all()

@@ -92,6 +92,10 @@ CASES = [
      {"a.test.sh": "echo the reason; exit 3",
       "b.test.sh": "# serial\ngrep 'the reason' {root}/build/failed/a.test.sh-*.log && " + GOOD},
      [], "2 passed, 1 failed, 0 skipped", 1, "kept in "),
+    ("repeats_each_failure_at_the_end",
+     {"a.test.sh": "echo 'not ok 1 - a'; echo '# why'; echo 'ok 2 - b'; echo '# no reason'"}, [],
+     "1 passed, 1 failed, 0 skipped", 1,
+     "unit/a.test.sh: not ok 1 - a\nunit/a.test.sh: # why\n1 passed"),
     ("gives_a_network_namespace_where_that_is_allowed",
      {"a.test.sh": f"test $(readlink /proc/self/ns/net) != '{os.readlink('/proc/self/ns/net')}' || "
                    "! { unshare --net ip link || unshare -r --net ip link; } && " + GOOD},

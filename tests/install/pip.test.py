@@ -58,7 +58,7 @@ def main():
     names, said = install(sources, SCRATCH / "second")
     suite.check("a_folder_gives_nothing_that_cmake_built", names == expected, f"{names}\n{said}")
 
-    server = cluster.Cluster(1, lease="300ms", scratch=SCRATCH).start_all().wait_ready()
+    server = cluster.Cluster(1, lease="3s", scratch=SCRATCH).start_all().wait_ready()
     done = python(LOCK, server.endpoints)
     suite.check("the_client_takes_a_lock", done.stdout.strip().isdigit(), done.stdout)
     done = python(NODE, libraries=str(cluster.BUILD / "lib"))
