@@ -76,6 +76,52 @@ static void G2_a_member_that_may_stop_can_be_lost(void **state)
     story_end(&story);
 }
 
+static void set_level(struct story *story, uint32_t level)
+{
+    for (uint32_t i = 0; i < STORY_PLACES; i++) {
+        story->world->processes[i].level = story->world->processes[i].level_known = level;
+    }
+}
+
+/* With empty directories, a and b could bootstrap a second cluster from their list. */
+static void G1_newcomers_get_no_majority_beside_an_old_list(void **state)
+{
+    (void)state;
+    struct story story;
+    const struct tn__newcomer e = {.name = "e", .address = "e", .disk_id = (uint8_t[16]){99}};
+    uint32_t place;
+    story_begin_unjudged(&story, 2, 0);
+    set_level(&story, TN_FEATURE_OLD_LISTS);
+    story.world->options.listed_count = 2;
+    story_start(&story, 2);
+    story_join(&story, "c");
+    story_join(&story, "d");
+    story_await_voters(&story, 4);
+    assert_int_equal(tn__world_admit(story.world, 0, &e, &place), TN_ERROR_CONFLICT);
+    story_end(&story);
+}
+
+/* The quorum is lost while the proposal is on its way. It commits when the others are back. */
+static void G6_an_order_that_can_still_commit_is_not_refused(void **state)
+{
+    (void)state;
+    struct story story;
+    story_begin_unjudged(&story, 3, 0);
+    set_level(&story, TN_FEATURE_LEVEL);
+    story_start(&story, 3);
+    story_await_voters(&story, 3);
+    struct tn__members_order order = {
+        .kind = TN_ORDER_MOVE, .member = story.world->processes[2].id, .address = "x:1"};
+    struct tn__members_order later = order;
+    assert_int_equal(tn__world_obey(story.world, 0, &order), TN_ERROR_BUSY);
+    tn__world_crash(story.world, 1, TN_SIM_DISK_LOSE_ALL, 0);
+    tn__world_crash(story.world, 2, TN_SIM_DISK_LOSE_ALL, 0);
+    story_pass(&story, 5 * TN_SECOND);
+    assert_int_equal(tn__world_obey(story.world, 0, &later), TN_ERROR_NO_QUORUM);
+    assert_int_equal(tn__world_obey(story.world, 0, &order), TN_ERROR_BUSY);
+    story_end(&story);
+}
+
 /* The member gets its vote by itself, while the operator's call waits. */
 static void G6_a_promotion_is_answered_when_the_groups_have_the_vote(void **state)
 {
@@ -83,9 +129,7 @@ static void G6_a_promotion_is_answered_when_the_groups_have_the_vote(void **stat
     struct story story;
     struct tn_log_status status;
     story_begin_unjudged(&story, 3, 0);
-    for (uint32_t i = 0; i < STORY_PLACES; i++) {
-        story.world->processes[i].level = story.world->processes[i].level_known = TN_FEATURE_LEVEL;
-    }
+    set_level(&story, TN_FEATURE_LEVEL);
     story.judge = tn__log_judge_new(story.world);
     story_start(&story, 3);
     story_await_voters(&story, 3);
@@ -93,8 +137,10 @@ static void G6_a_promotion_is_answered_when_the_groups_have_the_vote(void **stat
     uint32_t d = story_join(&story, "d");
     for (uint32_t i = 0; i < 600000 && (tn__world_roster(story.world, 0)->voters >> d & 1U) == 0;
          i++) {
-        story_pass(&story, MS / 10);
+        tn__world_run(story.world, story.world->now + MS / 10);
+        tn__world_keep_connections(story.world);
     }
+    assert_false(story.world->processes[0].replica->members.is_followed);
     struct tn__members_order order = {.kind = TN_ORDER_PROMOTE,
                                       .member = story.world->processes[d].id};
     int error = TN_ERROR_BUSY;
@@ -199,6 +245,27 @@ static void E2_a_member_that_slept_through_changes_hears_of_them(void **state)
     story_end(&story);
 }
 
+/* It knows none of the members that could send it the cluster's log. */
+static void E2_a_member_that_slept_while_all_others_were_replaced_hears_of_it(void **state)
+{
+    (void)state;
+    struct story story;
+    story_begin(&story, 3);
+    story_await_voters(&story, 3);
+    tn__world_crash(story.world, 2, TN_SIM_DISK_LOSE_ALL, 0);
+    story_join(&story, "d");
+    story_join(&story, "e");
+    story_pass(&story, 30 * TN_SECOND);
+    story_leave(&story, "a");
+    story_pass(&story, 30 * TN_SECOND);
+    story_leave(&story, "b");
+    story_pass(&story, 30 * TN_SECOND);
+    assert_false(tn__world_is_up(story.world, 0) || tn__world_is_up(story.world, 1));
+    assert_int_equal(tn__world_start(story.world, 2), TN_OK);
+    story_await_voters(&story, 3);
+    story_end(&story);
+}
+
 static void E3_a_restart_has_the_newest_members(void **state)
 {
     (void)state;
@@ -237,9 +304,7 @@ static void G2_a_configuration_that_is_committed_late_is_replaced(void **state)
     (void)state;
     struct story story;
     story_begin_unjudged(&story, 3, 0);
-    for (uint32_t i = 0; i < STORY_PLACES; i++) {
-        story.world->processes[i].level = story.world->processes[i].level_known = TN_FEATURE_LEVEL;
-    }
+    set_level(&story, TN_FEATURE_LEVEL);
     story_start(&story, 3);
     story_await_voters(&story, 3);
     story_write_at(&story, 0);
@@ -618,10 +683,13 @@ int main(void)
         cmocka_unit_test(every_machine_is_replaced_twice),
         cmocka_unit_test(W3_a_voter_stays_until_those_that_remain_can_decide),
         cmocka_unit_test(G2_a_member_that_may_stop_can_be_lost),
+        cmocka_unit_test(G1_newcomers_get_no_majority_beside_an_old_list),
+        cmocka_unit_test(G6_an_order_that_can_still_commit_is_not_refused),
         cmocka_unit_test(G6_a_promotion_is_answered_when_the_groups_have_the_vote),
         cmocka_unit_test(G5_a_group_begins_with_the_members_of_its_time),
         cmocka_unit_test(a_lease_outlives_every_change),
         cmocka_unit_test(E2_a_member_that_slept_through_changes_hears_of_them),
+        cmocka_unit_test(E2_a_member_that_slept_while_all_others_were_replaced_hears_of_it),
         cmocka_unit_test(E3_a_restart_has_the_newest_members),
         cmocka_unit_test(G2_a_configuration_that_is_committed_late_is_replaced),
         cmocka_unit_test(G2_a_log_follows_the_members_while_proposals_wait),
