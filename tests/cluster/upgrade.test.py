@@ -40,7 +40,7 @@ def restart(members, index):
 
 
 def main():
-    members = cluster.Cluster(3, lease="4s").start_all().wait_ready()
+    members = cluster.Cluster(3, lease="10s").start_all().wait_ready()
     held = members.folder / "held"
     command = cluster.start(
         [TENURE, "lock", "job", "--endpoints", members.endpoints, "--", "sh", "-c",
