@@ -25,6 +25,8 @@ UNCOUNTED = {
     "src/api/port/api_waiting.c":
         "a node that waits ends by _exit() (tests/cluster/founding.test.py)",
     "src/cmd/cmd_guard_process.c": "the guard ends by _exit() (tests/unit/cmd_guard_test.c)",
+    "src/cmd/tenured/daemon_allocator.c":
+        "a build with sanitizers has their allocator (tests/cluster/allocator.test.py)",
     "src/cmd/tenured/daemon_init.c":
         "process 1 ends by _exit() (tests/cluster/process_one.test.py)",
     "src/cmd/sim/simulate_explore.c": "make explore and make mutants run most of it",
