@@ -145,12 +145,13 @@ static void G6_a_promotion_is_answered_when_the_groups_have_the_vote(void **stat
                                       .member = story.world->processes[d].id};
     int error = TN_ERROR_BUSY;
     for (uint32_t i = 0; i < 60000 && error == TN_ERROR_BUSY; i++) {
+        story_pass(&story, i == 0 ? 0 : MS);
         error = tn__world_obey(story.world, 0, &order);
-        tn_log_status(story.world->processes[0].groups[0].log, tn__world_local(story.world, 0),
-                      &status);
-        story_pass(&story, MS);
     }
     assert_int_equal(error, TN_OK);
+    assert_true(story.world->processes[0].replica->members.is_followed);
+    tn_log_status(story.world->processes[0].groups[0].log, tn__world_local(story.world, 0),
+                  &status);
     assert_true((status.voters >> d & 1U) != 0);
     story_end(&story);
 }
