@@ -16,7 +16,7 @@ import subprocess
 import sys
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
-FOLDERS = "base wire store etcd lease log kv convert replica service locks".split()
+FOLDERS = "base wire store etcd lease log kv convert replica service locks start".split()
 INTERFACE = """tenure/error.h tenure/version.h tenure/lease.h tenure/log.h replica/replica.h
     locks/lease_clients.h replica/greeting.h kv/kv.h service/etcd_call.h""".split()
 INCLUDE = re.compile(r'^#include [<"](.+)[>"]\n', re.MULTILINE)

@@ -24,16 +24,18 @@ LEVELS = {
     "wire": 1, "store": 1, "http": 1, "etcd": 1,
     "lease": 2, "log": 2, "kv": 2, "convert": 2,
     "replica": 3, "service": 3, "locks": 3, "net": 3, "os": 3, "check": 3,
-    "flags": 4, "node": 4, "sim": 4,
-    "api": 5,
-    "cmd": 6,
+    "start": 4,
+    "flags": 5, "node": 5, "sim": 5,
+    "api": 6,
+    "cmd": 7,
 }
 # Folders below that a folder does without all the same.
 BARRED = {"replica": {"http", "etcd", "kv"}, "sim": {"net", "os", "http"},
           "locks": {"http", "etcd", "kv"},
+          "start": {"net", "os", "check", "http", "kv", "service", "locks"},
           "service": {"wire", "store", "http", "lease", "log", "convert"}}
 PURE = ("base", "wire", "store", "http", "etcd", "lease", "log", "kv", "convert", "replica",
-        "service", "locks")
+        "service", "locks", "start")
 
 # ---- which headers from outside a folder may use
 
@@ -61,6 +63,7 @@ OUTSIDE = {
     "kv": VALUE_HEADERS | {"xxhash.h"},
     "service": VALUE_HEADERS | {"xxhash.h"},
     "locks": VALUE_HEADERS | {"xxhash.h"},
+    "start": VALUE_HEADERS | {"xxhash.h"},
     "os": SYSTEM_HEADERS | {"liburing.h"},
     "net": SYSTEM_HEADERS | {"uv.h", "openssl/"},
     "check": VALUE_HEADERS | {"errno.h", "math.h", "pthread.h", "sched.h", "stdatomic.h",

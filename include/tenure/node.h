@@ -62,9 +62,11 @@ enum tn_level {
  * the data directory at its first start. Later starts with others fail with
  * TN_ERROR_WRONG_CONFIGURATION. Addresses may change. */
 struct tn_node_member {
-    const char *name;         /* 1 to TN_MEMBER_NAME_BYTES_MAX of letters, digits, '.', '_', '-' */
-    const char *peer_address; /* "HOST:PORT": a host name, an IPv4 address, or [an IPv6 address] */
-    tn_node_id id;            /* 0 at all members: ids 1, 2, 3 ... by sorted names */
+    const char *name; /* 1 to TN_MEMBER_NAME_BYTES_MAX of letters, digits, '.', '_', '-' */
+    /* "HOST:PORT": a host name, an IPv4 address, or [an IPv6 address]. Or several with commas, of
+     * TN_ADDRESS_BYTES_MAX together: other members try all, and use one that works. */
+    const char *peer_address;
+    tn_node_id id; /* 0 at all members: ids 1, 2, 3 ... by sorted names */
 };
 
 /* A lease table with its name. Names of locks in one table share their durations. */
@@ -110,8 +112,9 @@ struct tn_member {
     tn_node_id id; /* never given to another member */
     uint16_t role; /* enum tn_member_role */
     uint8_t connected;
-    uint8_t may_stop; /* 1: without it, the others that are connected are still a majority, in the
-                         groups that this node has, too */
+    /* 1: without it, the others that are connected are still a majority, in the groups that this
+     * node has, too. From feature level 3 on, only those count that can vote, store and execute. */
+    uint8_t may_stop;
     uint8_t leaving; /* 1: it is to leave the cluster, and serves until it is not needed any more */
     uint8_t reserved;
     char name[TN_MEMBER_NAME_BYTES_MAX + 1];
@@ -170,9 +173,9 @@ struct tn_node_options {
      * the node's own address, it also dials members that have no TLS. [this member's peer_address;
      * a single node accepts none] */
     const char *listen_peer;
-    /* "HOST:PORT" where the other members reach this node. Needed only if `members` does not name
-     * this one, and its `listen_peer` is not an address for them. [its peer_address in `members`;
-     * else made from listen_peer] */
+    /* Where the other members reach this node, as a peer_address. Needed only if `members` does not
+     * name this one, and its `listen_peer` is not an address for them. [its peer_address in
+     * `members`; else made from listen_peer] */
     const char *advertise_peer;
     struct tn_node_tls peer_tls;
     /* A file with a secret of 16 to 1,024 bytes, for members without TLS. It must be the same at

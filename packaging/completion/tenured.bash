@@ -8,7 +8,8 @@ _tenured() {
         --peer-cert --peer-key --peer-crl --cluster-key-file --client-ca --client-cert --client-key
         --client-crl --permissions --insecure --config-file --log-format --log-level --help
         --version
-        --listen-client-urls --listen-metrics-urls --advertise-client-urls --listen-peer-urls
+        --listen-client-urls --listen-client-http-urls --listen-metrics-urls
+        --advertise-client-urls --listen-peer-urls
         --initial-advertise-peer-urls --initial-cluster --initial-cluster-token
         --initial-cluster-state --election-timeout --auto-compaction-mode
         --auto-compaction-retention --heartbeat-interval --cert-file --key-file

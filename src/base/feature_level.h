@@ -61,7 +61,7 @@
 /* The Snapshot RPC sends etcd's file format, and the store can import such a file. */
 #define TN_FEATURE_SNAPSHOTS 2U
 
-/* Members that start on etcd's data directories compare them (convert/takeover.h). */
+/* Members that start on etcd's data directories compare them (start/takeover.h). */
 #define TN_FEATURE_TAKEOVER 2U
 
 /* Range results in a transaction that can write may have any size. */
@@ -75,5 +75,11 @@
 
 /* A checkpoint has the last slot of each machine, and the slots whose values were skipped. */
 #define TN_FEATURE_CHECKPOINT_SLOTS 3U
+
+/* A member may have several addresses in the roster. */
+#define TN_FEATURE_ADDRESS_LISTS 3U
+
+/* Members report their troubles to each other (replica/health.h). */
+#define TN_FEATURE_HEALTH 3U
 
 #endif

@@ -1,5 +1,5 @@
 /* What a data directory was restored from. The node file has this statement until the directory
- * serves for the first time, and the members of a list compare it (replica/census.h).
+ * serves for the first time, and the members of a list compare it (start/census.h).
  *
  *   offset  bytes  field (little-endian)
  *        0     16  backup
@@ -15,6 +15,9 @@
 #include "base/bytes.h"
 
 #define TN_RESTORED_BYTES 32U
+
+/* In a HELLO, this revision stands for a directory of `tenure init` that has never served. */
+#define TN_RESTORED_FOUNDED UINT64_MAX
 
 /* All zero: the directory is empty, or has served. */
 struct tn__restored {

@@ -43,11 +43,26 @@ int32_t tn__roster_find_name(const struct tn__roster *roster, const char *name)
     return leaving;
 }
 
+bool tn__addresses_overlap(const char *a, const char *b)
+{
+    for (size_t of_a; *a != '\0'; a += of_a + (a[of_a] == ',')) {
+        of_a = strcspn(a, ",");
+        size_t of_b;
+        for (const char *at = b; *at != '\0'; at += of_b + (at[of_b] == ',')) {
+            of_b = strcspn(at, ",");
+            if (of_a == of_b && memcmp(a, at, of_a) == 0) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 bool tn__roster_is_replaced(const struct tn__roster *roster, uint32_t place)
 {
     int32_t successor = tn__roster_find_name(roster, roster->names[place]);
     return (roster->leaving >> place & 1U) != 0 && successor >= 0 && (uint32_t)successor != place &&
-           strcmp(roster->addresses[place], roster->addresses[successor]) == 0;
+           tn__addresses_overlap(roster->addresses[place], roster->addresses[successor]);
 }
 
 tn_member_set tn__roster_members(const struct tn__roster *roster)
@@ -73,11 +88,19 @@ static size_t urls_bytes(const struct tn__roster *roster)
     return bytes;
 }
 
+static bool has_second_part(const struct tn__roster *roster)
+{
+    return (roster->held | roster->wanted | roster->pinned) != 0 || urls_bytes(roster) > 0;
+}
+
 uint32_t tn__roster_level(const struct tn__roster *roster)
 {
-    bool has_second =
-        (roster->held | roster->wanted | roster->pinned) != 0 || urls_bytes(roster) > 0;
-    return has_second ? TN_FEATURE_MEMBER_ORDERS : TN_FEATURE_LEVEL_FIRST;
+    for (uint32_t i = 0; i < roster->count; i++) {
+        if (strchr(roster->addresses[i], ',') != NULL) {
+            return TN_FEATURE_ADDRESS_LISTS;
+        }
+    }
+    return has_second_part(roster) ? TN_FEATURE_MEMBER_ORDERS : TN_FEATURE_LEVEL_FIRST;
 }
 
 void tn__roster_set_url(struct tn__roster *roster, uint32_t place, const char *url)
@@ -278,7 +301,7 @@ uint32_t tn__roster_write_second(uint8_t *bytes, const struct tn__roster *roster
 uint32_t tn__roster_write(uint8_t *bytes, const struct tn__roster *roster)
 {
     uint32_t length = tn__roster_write_first(bytes, roster);
-    if (tn__roster_level(roster) >= TN_FEATURE_MEMBER_ORDERS) {
+    if (has_second_part(roster)) {
         length += tn__roster_write_second(bytes + length, roster);
     }
     tn_assert(length <= TN_ROSTER_BYTES_MAX);
@@ -352,5 +375,5 @@ uint32_t tn__roster_read(const uint8_t *bytes, size_t count, struct tn__roster *
         return first;
     }
     uint32_t second = tn__roster_read_second(bytes + first, count - first, roster);
-    return second != 0 && tn__roster_level(roster) >= TN_FEATURE_MEMBER_ORDERS ? first + second : 0;
+    return second != 0 && has_second_part(roster) ? first + second : 0;
 }

@@ -37,7 +37,7 @@ struct tn__roster {
     uint8_t cluster_id[16];  /* random, drawn when the cluster was founded */
     uint32_t since[TN_MEMBERS_MAX];       /* the version that has brought the member */
     uint8_t disk_ids[TN_MEMBERS_MAX][16]; /* of the directory that was admitted; 0: a founder's */
-    char addresses[TN_MEMBERS_MAX][TN_ADDRESS_BYTES_MAX + 1]; /* "HOST:PORT" */
+    char addresses[TN_MEMBERS_MAX][TN_ADDRESS_BYTES_MAX + 1]; /* "HOST:PORT", with commas */
 
     /* The second part. All of it is zero below TN_FEATURE_MEMBER_ORDERS. */
     tn_member_set held;   /* ready learners that get no vote until they are promoted */
@@ -69,6 +69,9 @@ int32_t tn__roster_find(const struct tn__roster *roster, tn_node_id id);
 /* The place of a name; -1: no member has it. A member that leaves may have the same name as the one
  * that replaces it. This function returns the one that stays. */
 int32_t tn__roster_find_name(const struct tn__roster *roster, const char *name);
+
+/* Do two lists of addresses have one in common? */
+bool tn__addresses_overlap(const char *a, const char *b);
 
 /* Does a member that leaves have a successor of its name at its address? Then it will not be seen
  * again. */

@@ -19,9 +19,9 @@
 #include "os/entropy.h"
 #include "os/file_posix.h"
 #include "replica/checkpoints.h"
-#include "store/name_file.h"
+#include "start/founding.h"
 
-#define UNFINISHED "restored.new"
+#define UNFINISHED TN_NODE_FILE_PREPARED
 
 /* ---- The store ------------------------------------------------------------------------------- */
 
@@ -77,17 +77,9 @@ struct tn__recovery_ceiling tn__restore_raise(uint64_t known)
 /* G4: the member of this directory goes on alone, as a new cluster. */
 int tn__restore_alone(struct tn__node_file *file, const struct tn__restored *from)
 {
-    const struct tn__node_record *record = &file->record;
-    int32_t place = tn__roster_find(&record->members, (tn_node_id)record->node);
     uint8_t cluster_id[16];
-    struct tn__roster alone;
     int error = tn__entropy_draw(cluster_id, sizeof(cluster_id));
-    if (error == TN_OK) {
-        tn__members_recover(&record->members, (uint32_t)place, from->ceiling, cluster_id, &alone);
-        file->record.restored = *from;
-        error = tn__node_file_recover(file, &alone);
-    }
-    return error;
+    return error == TN_OK ? tn__founding_go_alone(file, from, cluster_id) : error;
 }
 
 int tn__restore_state(const struct tn__node_record *record, uint64_t slot,
@@ -191,14 +183,11 @@ struct names {
     bool is_used;
 };
 
-/* A directory counts as empty for a new member if it has these. */
+/* Files of other programs may stay. */
 static bool look_at(void *visitor, const char *name)
 {
     struct names *names = visitor;
-    names->is_used =
-        names->is_used || (strcmp(name, "lock") != 0 && strcmp(name, UNFINISHED) != 0 &&
-                           strcmp(name, "lost+found") != 0 && strcmp(name, "fixtures") != 0 &&
-                           strcmp(name, TN_NAME_FILE) != 0);
+    names->is_used = names->is_used || tn__node_file_is_data(name);
     return true;
 }
 

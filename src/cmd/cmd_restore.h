@@ -14,7 +14,7 @@
  * go on rising. The log begins behind the checkpoint, and members that join get the checkpoint.
  *
  * The node file names the backup. So members of a list that were each restored become one cluster
- * (replica/census.h). Each keeps its checkpoint, so equal backups must give equal states. */
+ * (start/census.h). Each keeps its checkpoint, so equal backups must give equal states. */
 #ifndef TN_CMD_CMD_RESTORE_H
 #define TN_CMD_CMD_RESTORE_H
 

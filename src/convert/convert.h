@@ -9,7 +9,6 @@
  * A converted directory still differs from a new one. replica/log_envelope.h reads its envelopes,
  * and recovery and the replica call former_groups.h for its groups. The formats of later releases
  * are not converted: the normal readers accept each feature level (base/feature_level.h).
- * takeover.h, also in this folder, is for the directories of etcd.
  *
  *   OLD --read and check all, reserve space--> OLD --mark the node file--> MARKED
  *   MARKED --replace each segment by a converted copy--> MARKED --write the node file--> NEW

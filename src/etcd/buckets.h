@@ -23,6 +23,7 @@
 #define TN_BUCKET_USERS "authUsers"
 #define TN_BUCKET_KEYS "key"
 #define TN_BUCKET_LEASES "lease"
+#define TN_BUCKET_MEMBERS "members"
 #define TN_BUCKET_META "meta"
 
 #define TN_BUCKET_AUTH_ENABLED "authEnabled"

@@ -54,7 +54,8 @@
     X(PERMISSION_NOT_GRANTED, 9, "permission is not granted to the role")                          \
     X(INVALID_API_VERSION, 3, "invalid client api version")                                        \
     X(NOT_EMPTY, 9, "the store is not empty")                                                      \
-    X(IMPORT_DAMAGED, 3, "the imported file is incomplete or damaged")
+    X(IMPORT_DAMAGED, 3, "the imported file is incomplete or damaged")                             \
+    X(LEARNER, 9, "rpc not supported for learner")
 
 enum tn__etcd_error {
 #define TN_ETCD_ERROR_ENUM(constant, code, message) TN_ETCD_ERROR_##constant,

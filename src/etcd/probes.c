@@ -41,6 +41,62 @@ static const struct fact_row fact_rows[TN_FACTS_END] = {
     [TN_FACT_NO_VOTER] = {TN_CHECK_NON_LEARNER, 0},
 };
 
+const char *tn__verdict_name(enum tn__verdict verdict)
+{
+    return verdict == TN_VERDICT_OK ? "ok" : verdict == TN_VERDICT_WARNING ? "warning" : "failing";
+}
+
+const char *tn__fact_name(enum tn__fact fact)
+{
+    static const char names[TN_FACTS_END][20] = {
+        [TN_FACT_JOINING] = "joining",
+        [TN_FACT_FAILED] = "failed",
+        [TN_FACT_HALTED] = "halted",
+        [TN_FACT_OUT_OF_DATE] = "out_of_date",
+        [TN_FACT_NO_MAJORITY] = "no_majority",
+        [TN_FACT_RESTART_WAIT] = "restart_wait",
+        [TN_FACT_IDLE_WAIT] = "restart_wait_unused",
+        [TN_FACT_LONE_IDLE_WAIT] = "restart_wait_alone",
+        [TN_FACT_NODE_FILE] = "node_file",
+        [TN_FACT_CORRUPT] = "alarm_corrupt",
+        [TN_FACT_NOSPACE] = "alarm_nospace",
+        [TN_FACT_DISK_FAULT] = "disk_fault",
+        [TN_FACT_DISK_FULL] = "disk_full",
+        [TN_FACT_CATCHING_UP] = "catching_up",
+        [TN_FACT_NO_LEADER] = "no_leader",
+        [TN_FACT_NO_LEADER_YET] = "store_unused",
+        [TN_FACT_NOTHING_COMMITS] = "nothing_commits",
+        [TN_FACT_UNSURE] = "lease_ages_unknown",
+        [TN_FACT_NO_READ] = "read_fails",
+        [TN_FACT_LACKS_VOTE] = "lacks_vote",
+        [TN_FACT_NO_VOTER] = "no_voter",
+        [TN_FACT_MEMBER_AWAY] = "member_away",
+        [TN_FACT_MEMBER_TROUBLE] = "member_trouble",
+        [TN_FACT_BACKUP] = "backup",
+        [TN_FACT_CERTIFICATE] = "certificate",
+    };
+    tn_assert(fact < TN_FACTS_END && names[fact][0] != '\0');
+    return names[fact];
+}
+
+enum tn__verdict tn__fact_verdict(enum tn__fact fact)
+{
+    return tn__fact_fails(fact, TN_PROBE_READYZ | TN_PROBE_HEALTH, 0)  ? TN_VERDICT_FAILING
+           : fact == TN_FACT_NO_LEADER_YET || fact == TN_FACT_NO_VOTER ? TN_VERDICT_OK
+                                                                       : TN_VERDICT_WARNING;
+}
+
+enum tn__verdict tn__health_verdict(const struct tn__facts *facts)
+{
+    enum tn__verdict worst = TN_VERDICT_OK;
+    for (enum tn__fact fact = 0; fact < TN_FACTS_END; fact++) {
+        if (facts->reasons[fact] != NULL && tn__fact_verdict(fact) > worst) {
+            worst = tn__fact_verdict(fact);
+        }
+    }
+    return worst;
+}
+
 const char *tn__probe_name(uint32_t probe)
 {
     static const char *const names[] = {
@@ -88,7 +144,7 @@ void tn__probe_list(const struct tn__facts *facts, uint32_t checks, uint32_t exc
         } else if (fault == joining && first != NULL) {
             tn__text_add(text, "[-]%s failed: see %s\n", tn__probe_name(check), first);
         } else {
-            tn__text_add(text, "[-]%s failed: %.700s\n", tn__probe_name(check), fault);
+            tn__text_add(text, "[-]%s failed: %.900s\n", tn__probe_name(check), fault);
             first = fault == joining ? tn__probe_name(check) : first;
         }
     }

@@ -5,7 +5,11 @@
  *
  *   1. A probe passes unless a current condition lists it in its row.
  *   2. /livez fails only for a condition that a restart resolves.
- *   3. Another member that is down fails no probe, as long as there is a quorum.
+ *   3. A probe fails only if this member can't serve. The troubles of other members, failing
+ *      backups and expiring certificates are warnings.
+ *
+ * The status page, `tenure status` and the metrics show tn__health_verdict() of the same
+ * conditions.
  */
 #ifndef TN_ETCD_PROBES_H
 #define TN_ETCD_PROBES_H
@@ -37,13 +41,31 @@ enum tn__fact {
     TN_FACT_NO_READ,         /* a linearizable read has just failed */
     TN_FACT_LACKS_VOTE,      /* the member should vote, but does not yet */
     TN_FACT_NO_VOTER,        /* it is a learner or a follower, intended or not */
+    TN_FACT_MEMBER_AWAY,     /* another member is not connected */
+    TN_FACT_MEMBER_TROUBLE,  /* another member has reported a trouble (replica/health.h) */
+    TN_FACT_BACKUP,          /* this member's last scheduled backup has failed */
+    TN_FACT_CERTIFICATE,     /* one of its certificates expires soon */
     TN_FACTS_END,
 };
 
 /* A human-readable reason for each condition; NULL: the condition is absent. */
 struct tn__facts {
     const char *reasons[TN_FACTS_END];
+    char away[256]; /* room for the reasons that name members */
+    char troubled[512];
 };
+
+enum tn__verdict { TN_VERDICT_OK = 0, TN_VERDICT_WARNING, TN_VERDICT_FAILING };
+
+/* The names that the API and the metrics use. */
+const char *tn__verdict_name(enum tn__verdict verdict);
+const char *tn__fact_name(enum tn__fact fact);
+
+/* FAILING: the condition fails /readyz or /health. OK: it is normal, and is not shown. */
+enum tn__verdict tn__fact_verdict(enum tn__fact fact);
+
+/* The worst verdict of the present conditions. */
+enum tn__verdict tn__health_verdict(const struct tn__facts *facts);
 
 /*
  * Probes and their checks, as bits of a set. The checks come first, in the order of their output.

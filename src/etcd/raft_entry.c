@@ -6,7 +6,16 @@
 
 enum raft_entry_type { RAFT_ENTRY_REQUEST = 0, RAFT_ENTRY_CHANGE = 1 };
 enum raft_change { RAFT_ADD = 0, RAFT_REMOVE = 1, RAFT_UPDATE = 2, RAFT_ADD_LEARNER = 3 };
-enum raft_request { RAFT_ID = 1, RAFT_V2 = 2, RAFT_HEAD = 100, RAFT_MEMBER_ATTRIBUTES = 1301 };
+enum raft_request {
+    RAFT_ID = 1,
+    RAFT_V2 = 2,
+    RAFT_PUT = 4,
+    RAFT_TXN = 6,
+    RAFT_LEASE_GRANT = 8,
+    RAFT_ALARM = 10,
+    RAFT_HEAD = 100,
+    RAFT_MEMBER_ATTRIBUTES = 1301,
+};
 
 bool tn__raft_fields_read(struct tn__span message, struct tn__raft_fields *fields)
 {
@@ -181,6 +190,34 @@ static enum tn__raft_effect effect_of_v2(struct tn__span request)
     return begins_with_text(path, "/1/") ? TN_RAFT_WRITES_V2_KEY : TN_RAFT_MAY_WRITE;
 }
 
+/* {1 action: get, activate, deactivate; 3 alarm: none, NOSPACE, CORRUPT} */
+static enum tn__raft_effect effect_of_alarm(struct tn__span request)
+{
+    struct tn__raft_fields fields;
+    if (!tn__raft_fields_read(request, &fields) || fields.at[1].value > 2) {
+        return TN_RAFT_CHANGES_CORRUPT;
+    }
+    return fields.at[1].value == 0   ? TN_RAFT_HARMLESS
+           : fields.at[3].value != 1 ? TN_RAFT_CHANGES_CORRUPT
+           : fields.at[1].value == 1 ? TN_RAFT_RAISES_NOSPACE
+                                     : TN_RAFT_CLEARS_NOSPACE;
+}
+
+/* A full etcd refuses a transaction with a put in one of its branches, whichever it would take.
+ * {2 success, 3 failure}, each of them {2 put}. */
+static enum tn__raft_effect effect_of_txn(struct tn__span request)
+{
+    struct tn__protobuf_field field;
+    while (tn__protobuf_take(&request, &field)) {
+        struct tn__raft_fields operation;
+        if ((field.number == 2 || field.number == 3) &&
+            tn__raft_fields_read(field.bytes, &operation) && operation.at[2].number != 0) {
+            return TN_RAFT_NEEDS_SPACE;
+        }
+    }
+    return TN_RAFT_MAY_WRITE;
+}
+
 enum tn__raft_effect tn__raft_entry_effect(const struct tn__raft_fields *entry)
 {
     if (entry->at[1].value != RAFT_ENTRY_REQUEST) {
@@ -196,6 +233,13 @@ enum tn__raft_effect tn__raft_entry_effect(const struct tn__raft_fields *entry)
         return effect_of_v2(kind.bytes);
     case RAFT_MEMBER_ATTRIBUTES:
         return TN_RAFT_NAMES_MEMBER;
+    case RAFT_PUT:
+    case RAFT_LEASE_GRANT:
+        return TN_RAFT_NEEDS_SPACE;
+    case RAFT_TXN:
+        return effect_of_txn(kind.bytes);
+    case RAFT_ALARM:
+        return effect_of_alarm(kind.bytes);
     case 3:    /* a range */
     case 11:   /* the remaining times of leases */
     case 1012: /* Authenticate */
@@ -353,4 +397,16 @@ bool tn__raft_members_load(struct tn__raft_log *log, struct tn__span state, stru
     }
     log->has_v2_keys = bytes_after_text(store, "\"Path\":\"/1/").at != NULL;
     return true;
+}
+
+bool tn__raft_members_add_stored(struct tn__raft_members *members, struct tn__span key,
+                                 struct tn__span json)
+{
+    struct tn__raft_member member = {
+        .id = take_hexadecimal(&key, 16),
+        .is_learner = bytes_after_text(json, "\"isLearner\":true").at != NULL,
+    };
+    read_member_name(&member, json);
+    read_member_urls(&member, json);
+    return find_raft_member(members, member.id) != NULL || insert_raft_member(members, &member);
 }

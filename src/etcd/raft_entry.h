@@ -23,9 +23,13 @@ bool tn__raft_fields_read(struct tn__span message, struct tn__raft_fields *field
 
 enum tn__raft_effect {
     TN_RAFT_HARMLESS,
-    TN_RAFT_NAMES_MEMBER,  /* sets a member's name; harmless, too */
-    TN_RAFT_WRITES_V2_KEY, /* from here on: not harmless, like any unknown entry */
+    TN_RAFT_NAMES_MEMBER,   /* sets a member's name; harmless, too */
+    TN_RAFT_RAISES_NOSPACE, /* harmless, too: the store raises that alarm by its own quota */
+    TN_RAFT_WRITES_V2_KEY,  /* from here on: not harmless, like any unknown entry */
     TN_RAFT_CHANGES_MEMBERS,
+    TN_RAFT_NEEDS_SPACE, /* etcd refuses it while the alarm NOSPACE is raised */
+    TN_RAFT_CLEARS_NOSPACE,
+    TN_RAFT_CHANGES_CORRUPT, /* the alarm. Clearing it also lets a full etcd write again */
     TN_RAFT_MAY_WRITE,
 };
 

@@ -47,8 +47,10 @@ struct raft_reader {
     uint64_t window_at;
 
     uint32_t sum;
-    uint64_t unbroken_from;           /* the entries from this index to the last one have no gap */
-    uint64_t v2_index;                /* the last entry that writes a v2 key */
+    uint64_t unbroken_from; /* the entries from this index to the last one have no gap */
+    uint64_t full_from;     /* the entry that has raised NOSPACE; 0: none, or it is cleared */
+    bool was_corrupt;       /* then the alarms do not show whether etcd refuses writes */
+    uint64_t v2_index;      /* the last entry that writes a v2 key */
     const struct tn__raft_file *snap; /* NULL: no record refers to an existing .snap file */
     uint64_t snap_index;
     struct tn__buffer runs; /* struct tn__raft_run */
@@ -170,6 +172,23 @@ static void add_to_runs(struct raft_reader *reader, struct tn__raft_run one)
     }
 }
 
+/* etcd 3.4 stores its index only with a write. So the alarm and the writes that a full store has
+ * refused are above the database's index, although they have changed nothing. */
+static bool is_harmless_entry(struct raft_reader *reader, enum tn__raft_effect effect,
+                              uint64_t index)
+{
+    if (reader->full_from >= index || effect == TN_RAFT_CLEARS_NOSPACE) {
+        reader->full_from = 0;
+    }
+    if (effect == TN_RAFT_RAISES_NOSPACE && reader->full_from == 0) {
+        reader->full_from = index;
+    }
+    reader->was_corrupt |= effect == TN_RAFT_CHANGES_CORRUPT;
+    return effect == TN_RAFT_HARMLESS || effect == TN_RAFT_NAMES_MEMBER ||
+           effect == TN_RAFT_RAISES_NOSPACE ||
+           (effect == TN_RAFT_NEEDS_SPACE && reader->full_from != 0 && !reader->was_corrupt);
+}
+
 static int take_raft_entry(struct raft_reader *reader, const struct tn__raft_fields *entry,
                            struct tn__span bytes)
 {
@@ -182,6 +201,7 @@ static int take_raft_entry(struct raft_reader *reader, const struct tn__raft_fie
     }
     if (index - 1 > log->last_index || index < reader->unbroken_from) {
         reader->unbroken_from = index;
+        reader->full_from = 0; /* the missing entries may have cleared it */
     }
     drop_raft_entries(reader, index);
     log->last_index = index;
@@ -194,8 +214,8 @@ static int take_raft_entry(struct raft_reader *reader, const struct tn__raft_fie
     } else if (effect == TN_RAFT_WRITES_V2_KEY) {
         reader->v2_index = tn__larger(reader->v2_index, index);
     }
+    bool is_harmless = is_harmless_entry(reader, effect, index);
     if (index > reader->above) {
-        bool is_harmless = effect == TN_RAFT_HARMLESS || effect == TN_RAFT_NAMES_MEMBER;
         add_to_runs(reader, (struct tn__raft_run){index, index, term, is_harmless});
     }
     return TN_OK;
@@ -369,6 +389,13 @@ static int read_raft_snap(struct raft_reader *reader)
 
 static int find_raft_members(struct raft_reader *reader)
 {
+    uint64_t missing =
+        reader->unbroken_from > 0 ? reader->unbroken_from - 1 : reader->log->snapshot;
+    if (missing > reader->snap_index && missing <= reader->above && reader->files->stored != NULL) {
+        reader->log->members = *reader->files->stored;
+        reader->snap = NULL;
+        reader->snap_index = reader->above;
+    }
     if (reader->unbroken_from > 0 && reader->unbroken_from - 1 > reader->snap_index) {
         tn__text_add(reader->why, "the log begins at entry %llu, and no .snap file reaches there",
                      (unsigned long long)reader->unbroken_from);

@@ -29,13 +29,6 @@ struct tn__raft_file {
     struct tn__bolt_source source;
 };
 
-struct tn__raft_files {
-    const struct tn__raft_file *segments; /* all that end in ".wal", in the order of their names */
-    size_t segments_count;
-    const struct tn__raft_file *snaps; /* all that end in ".snap"; one of them is read */
-    size_t snaps_count;
-};
-
 /* A string is empty if the files lack it, or if it is too long. */
 struct tn__raft_member {
     uint64_t id;
@@ -49,12 +42,26 @@ struct tn__raft_members {
     struct tn__raft_member at[TN_RAFT_MEMBERS_MAX]; /* by ascending id */
 };
 
+/* Add a pair of the database's bucket "members". False: there are too many members. */
+bool tn__raft_members_add_stored(struct tn__raft_members *members, struct tn__span key,
+                                 struct tn__span json);
+
+struct tn__raft_files {
+    const struct tn__raft_file *segments; /* all that end in ".wal", in the order of their names */
+    size_t segments_count;
+    const struct tn__raft_file *snaps; /* all that end in ".snap"; one of them is read */
+    size_t snaps_count;
+    /* Those of the database. They count if no .snap file reaches the log's first entry: releases
+     * after etcd 3.7 write none. NULL: it has none. */
+    const struct tn__raft_members *stored;
+};
+
 /* Consecutive entries with the same term and the same `is_harmless`. */
 struct tn__raft_run {
     uint64_t first; /* index */
     uint64_t last;
     uint64_t term;
-    bool is_harmless; /* they change no key, lease, user, alarm or voter */
+    bool is_harmless; /* they change no key, lease, user or voter, and no alarm but for NOSPACE */
 };
 
 struct tn__raft_log {
@@ -70,8 +77,9 @@ struct tn__raft_log {
     size_t runs_count;
 };
 
-/* Read the files. `log->runs` gets the entries whose index is higher than `above`. After an error
- * `log` needs no freeing. Errors: TN_ERROR_DAMAGED with the reason in `why`, those of a source. */
+/* Read the files. `above`: the last entry that the database has; `log->runs` gets the later ones.
+ * After an error `log` needs no freeing. Errors: TN_ERROR_DAMAGED with the reason in `why`, those
+ * of a source. */
 int tn__raft_log_read(const struct tn__raft_files *files, uint64_t above,
                       const struct tn__memory *memory, struct tn__raft_log *log,
                       struct tn__text *why);

@@ -23,7 +23,7 @@
 #include "net/address.h"
 #include "net/tls.h"
 #include "os/file_posix.h"
-#include "store/node_file.h"
+#include "start/directory.h"
 
 #define HOUR_NS (3600 * TN_SECOND)
 #define NOTIFY_NS_MIN (100 * TN_MILLISECOND)
@@ -38,27 +38,6 @@ static void forget_list(struct tn_node_options *options, const char *own_address
     options->listen_peer = options->listen_peer != NULL ? options->listen_peer : own_address;
     options->members = NULL;
     options->members_count = 0;
-}
-
-/* etcd lists a member once for each of its addresses. A node has only one. */
-static void keep_first_addresses(struct tn__node_flags *read, struct tn_node_options *options)
-{
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < options->members_count; i++) {
-        struct tn_node_member member = read->members[i];
-        uint32_t first = 0;
-        while (first < count && strcmp(read->members[first].name, member.name) != 0) {
-            first++;
-        }
-        if (first == count || member.name[0] == '\0') {
-            read->members[count++] = member;
-        } else {
-            tn__message(TN_LEVEL_WARNING,
-                        "--initial-cluster: only the first address of %s is used: %s, not %s",
-                        member.name, read->members[first].peer_address, member.peer_address);
-        }
-    }
-    options->members_count = count;
 }
 
 /* etcd always listens for members. So a lone server that is to use no port names a unix socket. */
@@ -80,7 +59,10 @@ static void forget_unix_socket(struct tn_node_options *options)
 static bool is_restored(const struct tn_node_options *options)
 {
     const struct tn__files files = tn__file_posix();
-    return options->data_dir != NULL && tn__node_file_is_restored(&files, options->data_dir);
+    struct tn__directory found;
+    return options->data_dir != NULL &&
+           tn__directory_inspect(&found, &files, options->data_dir) == TN_OK && found.is_readable &&
+           tn__is_restored(&found.record.restored);
 }
 
 static bool take_founding(struct tn__node_flags *read, struct tn_node_options *options)
@@ -316,9 +298,6 @@ bool tn__etcd_flags_take(struct tn__node_flags *read, struct tn_node_options *op
     options->client_certificate_user = take_certificate_user(flags);
     options->tls_version_min = take_version(flags, "tls-min-version");
     options->tls_version_max = take_version(flags, "tls-max-version");
-    if (tn__flag_given(flags, "initial-cluster")) {
-        keep_first_addresses(read, options);
-    }
     return take_founding(read, options) && take_election_timeout(read) &&
            take_store(read, options) && take_quota(flags, options) && take_metrics(read, options) &&
            take_cipher_suites(read, options) &&

@@ -25,7 +25,7 @@ struct tn__flag_address {
 /* "NAME=HOST:PORT", cut at the sign. */
 struct tn__flag_peer {
     char name[TN_MEMBER_NAME_BYTES_MAX + 1]; /* "" for a member that etcd has never seen running */
-    char address[TN_FLAG_HOST_BYTES + 8];    /* as written behind http:// or https://, checked */
+    char address[TN_ADDRESS_BYTES_MAX + 1];  /* as written behind http:// or https://, checked */
 };
 
 /* One table of leases: "NAME=D_P[,D_A[,D_Q]]". */

@@ -212,6 +212,17 @@ bool tn__flags_enter(struct tn__flags *options, size_t index, enum tn__flag_sour
     if (!none && (!check_text(option, text, why) || !check_offered(option, text, why))) {
         return tn__flags_refuse(options, "%s: %s", origin, why);
     }
+    if (copy && !none) {
+        char *kept = options->owned_count < TN_FLAGS_OWNED_MAX ? strdup(text) : NULL;
+        if (kept == NULL) {
+            return tn__flags_refuse(
+                options, "%s: %s", origin,
+                options->owned_count < TN_FLAGS_OWNED_MAX ? "out of memory" : "is given too often");
+        }
+        options->owned[options->owned_count++] = kept;
+        text = kept;
+        value->of_file = source == TN_FROM_FILE ? text : value->of_file;
+    }
     if (value->source > source) {
         return true;
     }
@@ -223,17 +234,8 @@ bool tn__flags_enter(struct tn__flags *options, size_t index, enum tn__flag_sour
     if (none) {
         return true;
     }
-    if (value->count >= TN_FLAG_REPEATS_MAX ||
-        (copy && options->owned_count >= TN_FLAGS_OWNED_MAX)) {
+    if (value->count >= TN_FLAG_REPEATS_MAX) {
         return tn__flags_refuse(options, "%s: is given too often", origin);
-    }
-    if (copy) {
-        char *kept = strdup(text);
-        if (kept == NULL) {
-            return tn__flags_refuse(options, "%s: out of memory", origin);
-        }
-        options->owned[options->owned_count++] = kept;
-        text = kept;
     }
     value->texts[value->count++] = text;
     return true;
@@ -560,6 +562,18 @@ bool tn__flag_given(const struct tn__flags *options, const char *name)
 {
     const struct tn__flag *option;
     return value_of(options, name, &option)->count > 0;
+}
+
+enum tn__flag_source tn__flag_source(const struct tn__flags *options, const char *name)
+{
+    const struct tn__flag *option;
+    return value_of(options, name, &option)->source;
+}
+
+const char *tn__flag_text_of_file(const struct tn__flags *options, const char *name)
+{
+    const struct tn__flag *option;
+    return value_of(options, name, &option)->of_file;
 }
 
 const char *tn__flag_text(const struct tn__flags *options, const char *name)

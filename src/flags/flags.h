@@ -101,6 +101,7 @@ struct tn__flag_value {
     const char *texts[TN_FLAG_REPEATS_MAX];
     uint32_t count;
     enum tn__flag_source source;
+    const char *of_file; /* the file's last text, also if a stronger source hides it; NULL: none */
 };
 
 struct tn__flags {
@@ -155,6 +156,12 @@ size_t tn__flags_find(const struct tn__flags *options, const char *name);
 
 /* Was it given by flag, environment or file? With another name of an option: by that name? */
 bool tn__flag_given(const struct tn__flags *options, const char *name);
+
+/* Where the value comes from. */
+enum tn__flag_source tn__flag_source(const struct tn__flags *options, const char *name);
+
+/* What the configuration file says, even if it is overridden. NULL: nothing. */
+const char *tn__flag_text_of_file(const struct tn__flags *options, const char *name);
 
 /* The value: checked when read, so these cannot fail. NULL or 0 without value and fallback. */
 const char *tn__flag_text(const struct tn__flags *options, const char *name);

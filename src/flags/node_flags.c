@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/roster.h"
 #include "base/sizes.h"
 #include "flags/etcd_flags.h"
 #include "flags/flags_help.h"
@@ -47,8 +48,8 @@ static void take_texts(const struct tn__flags *flags, struct tn_node_options *op
 /* What the addresses of an option say about TLS: http://, https://, or nothing. */
 struct schemes {
     const char *option;
-    bool listens;
-    bool has_list; /* the addresses of other members are counted, too */
+    const char *also; /* a second option of tenured with such addresses; NULL: none */
+    bool has_list;    /* the addresses of other members are counted, too */
     bool http;
     bool https;  /* or unixs:// */
     bool open;   /* http:// with an address that other machines can reach */
@@ -107,23 +108,57 @@ static bool take_scheme(struct tn__flags *flags, const struct schemes *schemes,
     return true;
 }
 
+/* An address of the option, or after its last one of the second option. `fallback` stands for the
+ * first option where only the second one is given. False: there are no more. */
+static bool get_address(const struct tn__flags *flags, const struct schemes *schemes,
+                        const char *fallback, uint32_t number, char item[512])
+{
+    uint32_t count = 0;
+    for (; tn__flag_item(flags, schemes->option, count, item, 512); count++) {
+        if (count == number) {
+            return true;
+        }
+    }
+    if (schemes->also == NULL || flags->program->shares || !tn__flag_given(flags, schemes->also)) {
+        return false;
+    }
+    if (count == 0 && fallback != NULL && number == count++) {
+        snprintf(item, 512, "%s", fallback);
+        return true;
+    }
+    return tn__flag_item(flags, schemes->also, number - count, item, 512);
+}
+
 /* Copy the addresses of an option, with commas. Only an http:// that counts is kept. */
-static void join_addresses(const struct tn__flags *flags, struct schemes *schemes, char *text,
-                           size_t text_size)
+static void join_addresses(const struct tn__flags *flags, struct schemes *schemes,
+                           const char *fallback, char *text, size_t text_size)
 {
     char item[512];
     size_t length = 0;
     text[0] = '\0';
-    for (uint32_t i = 0; tn__flag_item(flags, schemes->option, i, item, sizeof(item)); i++) {
+    for (uint32_t i = 0; get_address(flags, schemes, fallback, i, item); i++) {
         note_scheme(schemes, item);
     }
     /* With only http://, a certificate turns TLS on. */
-    schemes->follow = schemes->listens && schemes->http && schemes->https;
-    for (uint32_t i = 0; tn__flag_item(flags, schemes->option, i, item, sizeof(item)); i++) {
+    schemes->follow = schemes->http && schemes->https;
+    for (uint32_t i = 0; get_address(flags, schemes, fallback, i, item); i++) {
         bool is_plain = schemes->follow && tn__address_scheme(item) == TN_SCHEME_HTTP;
         length += (size_t)snprintf(text + length, text_size - length, "%s%s%s", i == 0 ? "" : ",",
                                    is_plain ? "http://" : "", tn__flag_cut_scheme(item));
         length = length < text_size ? length : text_size - 1;
+    }
+}
+
+/* One more address at which other members reach a member. */
+static void add_address(const char *option, char list[TN_ADDRESS_BYTES_MAX + 1],
+                        const char *address)
+{
+    if (!tn__addresses_overlap(list, tn__flag_cut_scheme(address)) &&
+        !tn__address_append(list, address)) {
+        tn__message(
+            TN_LEVEL_WARNING,
+            "--%s: %s is not used: the addresses of a member have at most %d bytes together",
+            option, address, TN_ADDRESS_BYTES_MAX);
     }
 }
 
@@ -141,17 +176,15 @@ static void keep_first(const char *option, char *text)
 static bool take_addresses(struct tn__node_flags *read, struct tn_node_options *options)
 {
     struct tn__flags *flags = &read->flags;
-    struct schemes clients = {.option = "listen-client", .listens = true};
-    struct schemes members = {.option = "listen-peer", .listens = true};
-    struct schemes others = {.option = "advertise-peer"};
+    struct schemes clients = {.option = "listen-client", .also = "listen-client-http-urls"};
+    struct schemes members = {.option = "listen-peer"};
     char item[512];
-    join_addresses(flags, &clients, read->listen_client, sizeof(read->listen_client));
-    join_addresses(flags, &members, read->listen_peer, sizeof(read->listen_peer));
-    join_addresses(flags, &others, read->advertise_peer, sizeof(read->advertise_peer));
-    if (!members.follow) {
-        keep_first(members.option, read->listen_peer);
+    join_addresses(flags, &clients, options->listen_client, read->listen_client,
+                   sizeof(read->listen_client));
+    join_addresses(flags, &members, NULL, read->listen_peer, sizeof(read->listen_peer));
+    for (uint32_t i = 0; tn__flag_item(flags, "advertise-peer", i, item, sizeof(item)); i++) {
+        add_address("advertise-peer", read->advertise_peer, item);
     }
-    keep_first(others.option, read->advertise_peer);
     if (options->client_url != NULL && strchr(options->client_url, ',') != NULL) {
         snprintf(read->client_url, sizeof(read->client_url), "%s", options->client_url);
         keep_first("advertise-client", read->client_url);
@@ -188,22 +221,33 @@ static bool take_addresses(struct tn__node_flags *read, struct tn_node_options *
                        &options->peer_plain);
 }
 
+/* A member is listed once for each of its addresses, as in etcd. */
 static bool take_members(struct tn__node_flags *read, struct tn_node_options *options)
 {
     struct tn__flags *flags = &read->flags;
     char item[512];
     char why[TN_FLAG_WHY_BYTES];
     uint32_t count = 0;
-    for (; tn__flag_item(flags, "peers", count, item, sizeof(item)); count++) {
+    for (uint32_t i = 0; tn__flag_item(flags, "peers", i, item, sizeof(item)); i++) {
+        struct tn__flag_peer peer;
+        bool valid = tn__flag_parse_peer(item, &peer, why);
+        tn_assert(valid);
+        uint32_t place = 0;
+        while (place < count && strcmp(read->peers[place].name, peer.name) != 0) {
+            place++;
+        }
+        if (place < count && peer.name[0] != '\0') {
+            add_address("peers", read->peers[place].address, peer.address);
+            continue;
+        }
         if (count == TN_MEMBERS_MAX) {
             return tn__flags_refuse(flags, "--peers: a cluster has at most %d members",
                                     TN_MEMBERS_MAX);
         }
-        struct tn__flag_peer *peer = &read->peers[count];
-        bool valid = tn__flag_parse_peer(item, peer, why);
-        tn_assert(valid);
-        read->members[count] =
-            (struct tn_node_member){.name = peer->name, .peer_address = peer->address};
+        read->peers[count] = peer;
+        read->members[count] = (struct tn_node_member){.name = read->peers[count].name,
+                                                       .peer_address = read->peers[count].address};
+        count++;
     }
     if (count > 0) {
         options->members = read->members;

@@ -19,8 +19,8 @@ struct tn__node_flags {
     char listen_client[2048];
     char listen_metrics[2048];
     char cipher_suites[2048];
-    char listen_peer[512];
-    char advertise_peer[512];
+    char listen_peer[2048];
+    char advertise_peer[TN_ADDRESS_BYTES_MAX + 1];
     char data_dir[4096];
     char client_url[TN_CLIENT_URL_BYTES_MAX + 1]; /* the first of several */
 };

@@ -156,7 +156,7 @@ struct tn__kv_enabling {
  * long as it belongs to the cluster, also with another address. No two free places have the same
  * address. */
 struct tn__kv_reservation {
-    struct tn__span address; /* "HOST:PORT", at most TN_ADDRESS_BYTES_MAX */
+    struct tn__span address; /* "HOST:PORT", with commas; at most TN_ADDRESS_BYTES_MAX */
     bool is_learner;
     uint64_t last_id; /* the highest member id at the reservation; a new member has a higher one */
     uint64_t member;  /* the id of the member that has taken the place; 0: the place is free */

@@ -3,6 +3,7 @@
 #include "net/address.h"
 
 #include <arpa/inet.h>
+#include <ctype.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <string.h>
@@ -88,6 +89,10 @@ int tn__address_parse(struct tn__address *address, const char *text, char *why, 
                       why_size);
     }
     memcpy(address->host, host, length);
+    char *zone = strstr(address->host, "%25"); /* how a URL writes the % before an interface */
+    if (zone != NULL && isalpha((unsigned char)zone[3])) {
+        memmove(zone + 1, zone + 3, strlen(zone + 3) + 1);
+    }
     address->port_number = (uint16_t)port;
     snprintf(address->port, sizeof(address->port), "%u", (unsigned)address->port_number);
     return 0;
@@ -124,6 +129,24 @@ bool tn__address_next(const char **list, struct tn__address *address, enum tn__s
     return tn__address_parse(address, one, NULL, 0) == 0;
 }
 
+bool tn__address_append(char list[TN_ADDRESS_BYTES_MAX + 1], const char *more)
+{
+    bool do_all_fit = true;
+    while (*more != '\0') {
+        const char *address = tn__address_cut_scheme(more);
+        size_t length = strcspn(address, ",");
+        size_t used = strlen(list);
+        if (used + (used > 0) + length <= TN_ADDRESS_BYTES_MAX) {
+            snprintf(list + used, TN_ADDRESS_BYTES_MAX + 1 - used, "%s%.*s", used > 0 ? "," : "",
+                     (int)length, address);
+        } else {
+            do_all_fit = false;
+        }
+        more = address + length + (address[length] == ',' ? 1 : 0);
+    }
+    return do_all_fit;
+}
+
 bool tn__address_is_unix(const char *text)
 {
     return strncmp(text, "unix://", 7) == 0 || strncmp(text, "unixs://", 8) == 0;
@@ -150,12 +173,29 @@ int tn__address_parse_unix(struct sockaddr_un *address, const char *text, char *
     return 0;
 }
 
+bool tn__address_is_wildcard(const char *host)
+{
+    struct in_addr four;
+    struct in6_addr six;
+    if (inet_pton(AF_INET, host, &four) == 1) {
+        return four.s_addr == htonl(INADDR_ANY);
+    }
+    return inet_pton(AF_INET6, host, &six) == 1 && IN6_IS_ADDR_UNSPECIFIED(&six);
+}
+
+bool tn__address_parse_ipv6(const char *host, struct in6_addr *address)
+{
+    char digits[INET6_ADDRSTRLEN + 1];
+    snprintf(digits, sizeof(digits), "%.*s", (int)strcspn(host, "%"), host);
+    return inet_pton(AF_INET6, digits, address) == 1;
+}
+
 bool tn__address_is_numeric(const struct tn__address *address)
 {
     struct in_addr four;
     struct in6_addr six;
     return inet_pton(AF_INET, address->host, &four) == 1 ||
-           inet_pton(AF_INET6, address->host, &six) == 1;
+           tn__address_parse_ipv6(address->host, &six);
 }
 
 bool tn__address_is_loopback(const struct tn__address *address)

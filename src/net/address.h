@@ -10,6 +10,7 @@
 
 #include <tenure/limits.h>
 
+struct in6_addr;
 struct sockaddr;
 struct sockaddr_un;
 
@@ -44,6 +45,10 @@ const char *tn__address_cut_scheme(const char *text);
  * "http://" or "https://". False: the list is empty, or begins with no "HOST:PORT". */
 bool tn__address_next(const char **list, struct tn__address *address, enum tn__scheme *scheme);
 
+/* Append the addresses of `more`, without their schemes, to the addresses of one member. False:
+ * some did not fit. */
+bool tn__address_append(char list[TN_ADDRESS_BYTES_MAX + 1], const char *more);
+
 /* Is it the address of a unix socket: "unix://PATH", or "unixs://PATH" with TLS? */
 bool tn__address_is_unix(const char *text);
 
@@ -55,6 +60,12 @@ int tn__address_parse_unix(struct sockaddr_un *address, const char *text, char *
 
 /* Is the host this very machine for certain: "localhost", 127.x.x.x or ::1? */
 bool tn__address_is_loopback(const struct tn__address *address);
+
+/* Does the host stand for all addresses of this machine: 0.0.0.0 or ::? */
+bool tn__address_is_wildcard(const char *host);
+
+/* False: the host is no IPv6 address. A zone, as in "fe80::1%eth0", is ignored. */
+bool tn__address_parse_ipv6(const char *host, struct in6_addr *address);
 
 /* Is the host an address in digits, so that no name service is needed? */
 bool tn__address_is_numeric(const struct tn__address *address);

@@ -15,17 +15,6 @@
 
 /* ---- The client port ------------------------------------------------------------------------- */
 
-/* Does the host mean "all addresses of this machine"? */
-static bool is_everywhere(const char *host)
-{
-    struct in_addr four;
-    struct in6_addr six;
-    if (inet_pton(AF_INET, host, &four) == 1) {
-        return four.s_addr == htonl(INADDR_ANY);
-    }
-    return inet_pton(AF_INET6, host, &six) == 1 && IN6_IS_ADDR_UNSPECIFIED(&six);
-}
-
 static bool is_loopback(const char *host)
 {
     struct tn__address address = {.port = "0"};
@@ -47,9 +36,9 @@ bool tn__client_port_url(const struct tn__client_port *port, const char *local, 
                      tn__address_parse(&there, remote, NULL, 0) == 0;
     bool same_machine =
         !connected || tn__address_is_loopback(&there) || strcmp(here.host, there.host) == 0;
-    bool everywhere = is_everywhere(port->listen_host);
+    bool everywhere = tn__address_is_wildcard(port->listen_host);
     const char *host = everywhere ? port->member_host : port->listen_host;
-    if (host[0] == '\0' || is_everywhere(host) || (is_loopback(host) && !same_machine)) {
+    if (host[0] == '\0' || tn__address_is_wildcard(host) || (is_loopback(host) && !same_machine)) {
         if (!everywhere || !connected) {
             return false;
         }
@@ -155,7 +144,7 @@ bool tn__own_address_is_elsewhere(const struct tn__address *own, const struct tn
     size_t length = strlen(own->host);
     static const char local[] = ".localhost"; /* reserved for this machine, as localhost is */
     bool is_local = length >= sizeof(local) && strcmp(own->host + length - 10, local) == 0;
-    if (is_local || is_everywhere(own->host) || tn__address_is_loopback(own)) {
+    if (is_local || tn__address_is_wildcard(own->host) || tn__address_is_loopback(own)) {
         return false;
     }
     struct addrinfo *list = look_up(own);

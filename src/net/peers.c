@@ -25,6 +25,28 @@ void tn__peers_log(struct tn__peers *peers, enum tn_level level, const char *for
     peers->events->on_log(peers->owner, level, text);
 }
 
+int tn__peers_member_set(struct tn__peers_member *member, const char *addresses, char *why,
+                         size_t why_size)
+{
+    if (strlen(addresses) > TN_ADDRESS_BYTES_MAX) {
+        return tn__address_parse(&member->address, addresses, why, why_size);
+    }
+    char rest[TN_ADDRESS_BYTES_MAX + 1];
+    snprintf(rest, sizeof(rest), "%s", addresses);
+    for (char *comma; (comma = strrchr(rest, ',')) != NULL; *comma = '\0') {
+        struct tn__address later;
+        if (tn__address_parse(&later, comma + 1, why, why_size) != TN_OK) {
+            return TN_ERROR_INVALID;
+        }
+    }
+    int error = tn__address_parse(&member->address, rest, why, why_size);
+    if (error == TN_OK) {
+        memcpy(member->address_text, rest, sizeof(rest));
+        snprintf(member->addresses, sizeof(member->addresses), "%s", addresses);
+    }
+    return error;
+}
+
 /* ---- Links ----------------------------------------------------------------------------------- */
 
 static size_t on_bytes(void *owner, const uint8_t *bytes, size_t length);
@@ -82,7 +104,10 @@ struct link *tn__link_dial(struct peer *peer, enum tn__channel connection)
     bool is_plain = connection == TN_CHANNEL_BULK ? tn__stream_tls(peer->link->stream) == NULL
                                                   : tn__peers_is_plain(peers) && !peer->needs_tls;
     options.tls = is_plain ? NULL : options.tls;
-    link->stream = tn__stream_dial(peers->net, &options, &peer->is.address, peer->dials_count);
+    link->stream =
+        connection == TN_CHANNEL_BULK
+            ? tn__stream_dial_same(peer->link->stream, &options)
+            : tn__stream_dial(peers->net, &options, peer->is.addresses, peer->failed_dials);
     if (link->stream == NULL) {
         free(link);
         return NULL;
@@ -126,7 +151,6 @@ void tn__peer_dial(struct peer *peer)
         dial_later(peer);
         return;
     }
-    peer->dials_count += 1;
     peer->link = link;
     if (peer->state == 0) {
         peer->state = TN_MEMBER_CONNECTING;
@@ -177,6 +201,8 @@ void tn__link_forget(struct link *link, enum tn_member_state state, int error, c
         return;
     }
     peer->link = NULL;
+    peer->offered_name[0] = '\0';
+    peer->was_reached = tn__stream_is_dialled(link->stream);
     peer->needs_tls = error == TN_ERROR_TLS || (peer->needs_tls && state == TN_MEMBER_REFUSED);
     tn__peer_trouble(peer, state, error, why);
     tn__bulk_end(peer);
@@ -187,6 +213,8 @@ void tn__link_forget(struct link *link, enum tn_member_state state, int error, c
             peer->quick_dials = TN_PEERS_QUICK_DIALS;
         }
         peers->events->on_disconnected(peers->owner, link->member);
+    } else {
+        peer->failed_dials += 1;
     }
     if (is_dialled(peer)) {
         dial_later(peer);
@@ -422,9 +450,15 @@ struct link *tn__link_accept(struct tn__peers *peers, uv_stream_t *listening)
 
 bool tn__peers_connected(const struct tn__peers *peers, uint32_t member)
 {
-    tn_assert(member < peers->members_count);
+    tn_assert(member < TN_MEMBERS_MAX);
     const struct link *link = peers->peers[member].link;
     return link != NULL && link->phase == LINK_CONNECTED;
+}
+
+bool tn__peers_was_reached(const struct tn__peers *peers, uint32_t member)
+{
+    tn_assert(member < TN_MEMBERS_MAX);
+    return peers->peers[member].was_reached;
 }
 
 void tn__peers_header(const struct tn__peers *peers, uint32_t member,
@@ -489,14 +523,14 @@ void tn__peers_flush(struct tn__peers *peers, uint32_t bulk_most)
 
 const struct tn__peers_traffic *tn__peers_traffic(const struct tn__peers *peers, uint32_t member)
 {
-    tn_assert(member < peers->members_count);
+    tn_assert(member < TN_MEMBERS_MAX);
     return &peers->peers[member].traffic;
 }
 
 void tn__peers_status(const struct tn__peers *peers, uint32_t member,
                       struct tn_node_member_status *status)
 {
-    tn_assert(member < peers->members_count);
+    tn_assert(member < TN_MEMBERS_MAX);
     const struct peer *peer = &peers->peers[member];
     memset(status, 0, sizeof(*status));
     status->id = peer->id;

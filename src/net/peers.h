@@ -14,6 +14,10 @@
  * refuses too, or agrees with its first frame of items. So neither side counts the other as
  * connected before both have agreed. The owner decides which HELLO is accepted (on_hello).
  *
+ * Addresses. A member may have several, and each host name may have several. All are tried, soon
+ * after one another (dial.c). If a connection fails before it is greeted, the next dial starts at
+ * another address.
+ *
  * Silence. Each side sends a frame every TN_PEERS_TICK_MS, an empty one if there is nothing to
  * send. It closes a connection that has received nothing for TN_PEERS_SILENT_TICKS of its own
  * ticks. It counts ticks instead of time, so a process that was stopped first reads what has
@@ -46,9 +50,9 @@
  * or the first one with a start of that member, TN_PEERS_QUICK_DIALS waits are short.
  *
  * Bulk. After tn__peers_want_bulk(), the dialling member makes a second connection to each
- * connected member, with the same greeting, for frames of log entries. It ends with the first
- * connection. The bytes that wait on it are limited. If a member reads too slowly, frames to it are
- * dropped and counted, and nothing else waits for it.
+ * connected member, with the same greeting, for frames of log entries. It goes to the socket
+ * address of the first connection, and ends with that. The bytes that wait on it are limited. If a
+ * member reads too slowly, frames to it are dropped and counted, and nothing else waits for it.
  *
  * A reason is logged when it changes, not each time it occurs. Loop thread only. */
 #ifndef TN_NET_PEERS_H
@@ -119,6 +123,7 @@ struct tn__peers_events {
      * and the successor. An answer follows. NULL: never mind. */
     void (*on_report)(void *owner, uint32_t member, uint64_t restart_word,
                       const struct tn__report *report);
+    void (*on_tick)(void *owner);     /* every TN_PEERS_TICK_MS; may be NULL */
     uint64_t (*counter)(void *owner); /* the highest ballot counter seen, for headers */
     void (*on_log)(void *owner, enum tn_level level, const char *text);
     /* A connection from this address (tn__address_client()) is no member's, and ends for this
@@ -143,9 +148,14 @@ struct tn__peers_traffic {
 
 struct tn__peers_member {
     char name[TN_MEMBER_NAME_BYTES_MAX + 1];
-    char address_text[TN_ADDRESS_BYTES_MAX + 1];
-    struct tn__address address;
+    char addresses[TN_ADDRESS_BYTES_MAX + 1];    /* all of them, with commas; "": none */
+    char address_text[TN_ADDRESS_BYTES_MAX + 1]; /* the first one, which messages show */
+    struct tn__address address;                  /* the first one, parsed */
 };
+
+/* Set the three fields of the addresses. Errors, with `why`: TN_ERROR_INVALID. */
+int tn__peers_member_set(struct tn__peers_member *member, const char *addresses, char *why,
+                         size_t why_size);
 
 struct tn__peers_options {
     const struct tn__peers_events *events;
@@ -164,10 +174,13 @@ struct tn__peers_options {
 int tn__peers_open(struct tn__peers **peers, struct tn__net *net,
                    const struct tn__peers_options *options);
 
-/* Listen for members with higher ids, at one address or several (tn__address_next()). If `address`
- * is this member's own in the list, and others reach the member elsewhere (own_address.h), it
- * listens on all addresses. Errors: as tn__listener_open(). */
-int tn__peers_listen(struct tn__peers *peers, const char *address, char *why, size_t why_size);
+/* Listen for members with higher ids, at one address or several (tn__address_next()). If one of
+ * them is among `advertised`, and others reach the member elsewhere (own_address.h), it listens on
+ * all addresses of that port. `others`: the addresses of other members, as far as they are known.
+ * Errors: as tn__listener_open(). */
+int tn__peers_listen(struct tn__peers *peers, const char *addresses, const char *advertised,
+                     const struct tn__address *others, uint32_t others_count, char *why,
+                     size_t why_size);
 
 /* Can members reach this one at its own address without TLS? */
 bool tn__peers_is_plain(const struct tn__peers *peers);
@@ -183,6 +196,9 @@ void tn__peers_start(struct tn__peers *peers);
 void tn__peers_learn(struct tn__peers *peers, const struct tn__roster *roster,
                      const struct tn__peers_member members[TN_MEMBERS_MAX]);
 
+/* What further HELLOs state. */
+void tn__peers_state_last_write(struct tn__peers *peers, struct tn__last_write last_write);
+
 /* What the last call to this address has found, within 10 s. Begins another call, at most one a
  * tick. Valid until the loop goes on. Precondition: the newcomer's `arrival` is not proved, and
  * `address` comes from an operator, not from a stranger. */
@@ -190,6 +206,9 @@ const struct tn__hello_found *tn__peers_call_back(struct tn__peers *peers, const
                                                   const struct tn__hello_arrival *arrival);
 
 bool tn__peers_connected(const struct tn__peers *peers, uint32_t member);
+
+/* Has the last dial that has ended made a TCP connection? */
+bool tn__peers_was_reached(const struct tn__peers *peers, uint32_t member);
 
 /* The fields that a frame builder wants for a frame to `member`. */
 void tn__peers_header(const struct tn__peers *peers, uint32_t member,
@@ -234,7 +253,8 @@ void tn__peers_offer_name(struct tn__peers *peers, const char *name);
 /* The cluster name in the last refusal by this member; "": none. */
 const char *tn__peers_offered_name(const struct tn__peers *peers, uint32_t member);
 
-/* Fill in what the connection knows of a member: all fields. */
+/* Fill in what the connection knows of a member: all fields. Each place can be asked about, also
+ * before tn__peers_learn() has brought its member. */
 void tn__peers_status(const struct tn__peers *peers, uint32_t member,
                       struct tn_node_member_status *status);
 

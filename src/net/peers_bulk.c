@@ -112,7 +112,7 @@ void tn__peers_want_bulk(struct tn__peers *peers)
 
 bool tn__peers_bulk_connected(const struct tn__peers *peers, uint32_t member)
 {
-    tn_assert(member < peers->members_count);
+    tn_assert(member < TN_MEMBERS_MAX);
     const struct link *bulk = peers->peers[member].bulk;
     return bulk != NULL && bulk->phase == LINK_CONNECTED;
 }

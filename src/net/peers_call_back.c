@@ -105,14 +105,8 @@ static void dial(struct call_back *call, bool has_tls)
                                                .tls = has_tls ? call->peers->tls : NULL,
                                                .input_bytes_max = TN_FRAME_GREETING_BYTES_MAX,
                                                .output_bytes_max = TN_FRAME_GREETING_BYTES_MAX};
-    struct tn__address address;
-    char why[TN_WHY_BYTES_MAX + 1];
     call->dialled_ticks = 0;
-    if (tn__address_parse(&address, call->address, why, sizeof(why)) != 0) {
-        note_failure(call, why);
-        return;
-    }
-    call->stream = tn__stream_dial(call->peers->net, &options, &address, call->dials_count++);
+    call->stream = tn__stream_dial(call->peers->net, &options, call->address, call->dials_count++);
     if (call->stream == NULL) {
         note_failure(call, tn_strerror(TN_ERROR_NO_MEMORY));
     }
@@ -152,8 +146,10 @@ static void watch_call(struct call_back *call)
         call->dialled_ticks += 1;
     }
     if (call->stream != NULL && call->dialled_ticks > TN_PEERS_GREETING_TICKS) {
+        char why[TN_WHY_BYTES_MAX + 1];
+        tn__stream_explain_wait(call->stream, "no answer within 3 s", why, sizeof(why));
         hang_up(call);
-        note_failure(call, "no answer within 3 s");
+        note_failure(call, why);
     }
     if (call->found_ticks > KEPT_TICKS) {
         call->found = (struct tn__hello_found){.state = TN_FOUND_NOT_YET};

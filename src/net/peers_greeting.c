@@ -117,7 +117,7 @@ void tn__peers_offer_name(struct tn__peers *peers, const char *name)
 
 const char *tn__peers_offered_name(const struct tn__peers *peers, uint32_t member)
 {
-    tn_assert(member < peers->members_count);
+    tn_assert(member < TN_MEMBERS_MAX);
     return peers->peers[member].offered_name;
 }
 
@@ -200,11 +200,11 @@ void tn__link_refused(struct link *link, const uint8_t *bytes,
         tn__peers_stranger_log(peers, link, why);
     }
     uint32_t member = tn__link_is_unproved(link) ? TN_HELLO_NO_MEMBER : link->member;
+    struct tn__stream *stream = link->stream;
+    tn__link_forget(link, TN_MEMBER_REFUSED, refusal.error, why);
     if (member != TN_HELLO_NO_MEMBER) {
         memcpy(peers->peers[member].offered_name, name, sizeof(name));
     }
-    struct tn__stream *stream = link->stream;
-    tn__link_forget(link, TN_MEMBER_REFUSED, refusal.error, why);
     tn__stream_close(stream);
     peers->events->on_refused(peers->owner, member, header, refusal.error);
 }
@@ -212,12 +212,23 @@ void tn__link_refused(struct link *link, const uint8_t *bytes,
 /* Under TLS: may the process that shows this certificate speak for the member? Else any certificate
  * of the authority would do, a client's or another member's. That of a dialled member was checked
  * for its host when it was shown. True: it may not, and `why` states the reason. */
-static bool has_objection(const struct link *link, const char *host, const char *name, char *why,
-                          size_t why_size)
+static bool has_objection(const struct link *link, const char *addresses, const char *name,
+                          char *why, size_t why_size)
 {
     const struct tn__tls *tls = tn__stream_tls(link->stream);
-    if (!tn__link_is_certified(link) || tn__tls_made_out_to(tls, host, name)) {
+    if (!tn__link_is_certified(link) || tn__tls_made_out_to(tls, "", name)) {
         return false;
+    }
+    struct tn__address address;
+    enum tn__scheme scheme;
+    char host[64] = "";
+    while (tn__address_next(&addresses, &address, &scheme)) {
+        if (tn__tls_made_out_to(tls, address.host, name)) {
+            return false;
+        }
+        if (host[0] == '\0') {
+            snprintf(host, sizeof(host), "%.63s", address.host);
+        }
     }
     char names[90];
     struct tn__text text;
@@ -235,18 +246,12 @@ static const struct peer *claimed(const struct tn__peers *peers, const struct tn
     return index < 0 || (uint32_t)index == peers->self ? NULL : &peers->peers[index];
 }
 
-/* The host where the sender answers, by this node's members or else by its own. */
-static void fill_host(const struct peer *peer, const struct tn__hello *theirs,
-                      struct tn__address *address)
+/* Where the sender answers, by this node's members or else by its own. */
+static const char *find_addresses(const struct peer *peer, const struct tn__hello *theirs)
 {
     int32_t place = tn__roster_find(&theirs->members, theirs->node);
     tn_assert(place >= 0); /* tn__hello_valid() */
-    *address = (struct tn__address){.host = ""};
-    if (peer != NULL) {
-        *address = peer->is.address;
-    } else {
-        (void)tn__address_parse(address, theirs->members.addresses[place], NULL, 0);
-    }
+    return peer != NULL ? peer->is.addresses : theirs->members.addresses[place];
 }
 
 /* Without a cluster key and checked certificates, only programs on this machine are believed. */
@@ -301,9 +306,8 @@ static bool ask_owner(struct link *link, const struct tn__hello *theirs)
                                         .is_proved = is_known_stranger(link),
                                         .has_tls = tn__stream_tls(link->stream) != NULL};
     if (link->member == TN_HELLO_NO_MEMBER) {
-        struct tn__address address;
-        fill_host(peer, theirs, &address);
-        if (has_objection(link, address.host, theirs->name, objection, sizeof(objection))) {
+        if (has_objection(link, find_addresses(peer, theirs), theirs->name, objection,
+                          sizeof(objection))) {
             arrival.objection = objection;
         }
         if (peer != NULL && peer->link != NULL && peer->link->phase == LINK_CONNECTED) {

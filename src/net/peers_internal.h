@@ -55,12 +55,13 @@ struct peer {
     struct link *bulk; /* the same; only while `link` is connected */
     uv_timer_t redial;
     uv_timer_t redial_bulk;
-    uint32_t dials_count;
+    uint32_t failed_dials; /* so far; they rotate the addresses */
     uint32_t back_off_step;
     uint32_t quick_dials; /* so many more waits are at most TN_PEERS_QUICK_MS_MAX */
     uint32_t back_off_step_bulk;
     uint32_t outage_ticks;      /* since `link` was last settled (peers_outage.c) */
     uint32_t bulk_outage_ticks; /* the same for `bulk`, while this node dials it */
+    bool was_reached;           /* the last connection that has ended was made, by a dial */
     bool needs_tls;             /* it has refused a connection without TLS, and not ended since */
     bool bulk_told;             /* that the bulk connection cannot be made was logged */
     uint64_t restart_word;      /* as last greeted */

@@ -31,7 +31,7 @@ void tn__link_send_contact(struct link *link)
 static void find_address(const struct link *link, struct sockaddr_storage *address)
 {
     const struct peer *peer = &link->peers->peers[link->member];
-    if (!tn__stream_remote_address(link->stream, address)) {
+    if (!tn__stream_remote_address(link->stream, address) || tn__stream_is_dialled(link->stream)) {
         return;
     }
     if (address->ss_family == AF_INET6) {
@@ -82,9 +82,14 @@ bool tn__link_take_report(struct link *link, const uint8_t *bytes,
     struct tn__peers *peers = link->peers;
     struct tn__report report;
     int32_t member = tn__roster_find(&peers->hello.members, header->sender);
-    if (!tn__report_read(bytes, &report) || !is_true(peers, &report, header) || member < 0 ||
-        (uint32_t)member == peers->self) {
+    if (!tn__report_read(bytes, &report)) {
         tn__link_fault(link, TN_FRAME_FAULT_ITEM);
+        return false;
+    }
+    /* A report may be meant for a former process of this member, or come from one that has left. */
+    if (!is_true(peers, &report, header) || member < 0 || (uint32_t)member == peers->self) {
+        peers->counters->garbage += 1;
+        tn__link_cut(link, TN_ERROR_CLOSED, "");
         return false;
     }
     struct link *own = peers->peers[member].link; /* what it still holds is worth nothing */

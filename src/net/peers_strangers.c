@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/text.h"
 
 /* ---- Messages -------------------------------------------------------------------------------- */
 
@@ -127,50 +128,76 @@ static void on_accept(void *owner, struct tn__net *net, uv_stream_t *listening)
 
 /* ---- Listening ------------------------------------------------------------------------------- */
 
-/* The port of this member's own address, on all addresses. Without IPv6 on those of IPv4. */
-static int listen_everywhere(struct tn__peers *peers, const char *reason, char *why,
-                             size_t why_size)
+static bool has_port(const char *list, uint16_t port)
 {
-    const char *port = peers->peers[peers->self].is.address.port;
-    static const char *const hosts[] = {"[::]", "0.0.0.0"};
-    int error = 0;
-    for (uint32_t i = 0; i < 2; i++) {
-        char address[sizeof("0.0.0.0:65535")];
-        snprintf(address, sizeof(address), "%s:%s", hosts[i], port);
-        error = tn__listener_open(&peers->listener, peers->net, address, on_accept, peers, why,
-                                  why_size);
-        if (error == 0) {
-            tn__peers_log(peers, TN_LEVEL_INFO,
-                          "listening for members on port %s of all addresses, because %s", port,
-                          reason);
-        }
-        if (error == 0 || error == TN_ERROR_ADDRESS_IN_USE) {
-            break;
+    struct tn__address address;
+    enum tn__scheme scheme;
+    while (tn__address_next(&list, &address, &scheme)) {
+        if (address.port_number == port && port != 0) {
+            return true;
         }
     }
-    return error;
+    return false;
 }
 
-int tn__peers_listen(struct tn__peers *peers, const char *address, char *why, size_t why_size)
+static void add_address(struct tn__text *list, enum tn__scheme scheme, const char *host,
+                        const char *port)
 {
-    tn_assert(peers->listener == NULL && strlen(address) < sizeof(peers->listens));
-    snprintf(peers->listens, sizeof(peers->listens), "%s", address);
-    const struct tn__peers_member *self = &peers->peers[peers->self].is;
-    if (strcmp(address, self->address_text) == 0) {
-        struct tn__address others[TN_MEMBERS_MAX];
-        uint32_t count = 0;
-        for (uint32_t i = 0; i < peers->members_count; i++) {
-            if (i != peers->self) {
-                others[count++] = peers->peers[i].is.address;
-            }
-        }
-        char reason[TN_WHY_BYTES_MAX + 1];
-        if (tn__own_address_is_elsewhere(&self->address, others, count, reason, sizeof(reason))) {
-            return listen_everywhere(peers, reason, why, why_size);
+    bool is_ipv6 = strchr(host, ':') != NULL;
+    tn__text_add(list, "%s%s%s%s%s:%s", list->length > 0 ? "," : "",
+                 scheme == TN_SCHEME_HTTP ? "http://" : "", is_ipv6 ? "[" : "", host,
+                 is_ipv6 ? "]" : "", port);
+}
+
+static bool is_advertised(const struct tn__address *address, const char *advertised)
+{
+    struct tn__address own;
+    enum tn__scheme scheme;
+    while (tn__address_next(&advertised, &own, &scheme)) {
+        if (own.port_number == address->port_number && strcmp(own.host, address->host) == 0) {
+            return true;
         }
     }
-    return tn__listener_open(&peers->listener, peers->net, address, on_accept, peers, why,
-                             why_size);
+    return false;
+}
+
+int tn__peers_listen(struct tn__peers *peers, const char *addresses, const char *advertised,
+                     const struct tn__address *others, uint32_t others_count, char *why,
+                     size_t why_size)
+{
+    tn_assert(peers->listener == NULL && strlen(addresses) < sizeof(peers->listens));
+    snprintf(peers->listens, sizeof(peers->listens), "%s", addresses);
+    char wildcards[TN_ADDRESS_LIST_BYTES];
+    char chosen[2 * TN_ADDRESS_LIST_BYTES];
+    char reason[TN_WHY_BYTES_MAX + 1];
+    struct tn__text text;
+    struct tn__address one;
+    enum tn__scheme scheme;
+    tn__text_init(&text, wildcards, sizeof(wildcards));
+    for (const char *list = addresses; tn__address_next(&list, &one, &scheme);) {
+        if (has_port(wildcards, one.port_number)) {
+            continue;
+        }
+        if (tn__address_is_wildcard(one.host)) {
+            add_address(&text, scheme, one.host, one.port);
+        } else if (is_advertised(&one, advertised) &&
+                   tn__own_address_is_elsewhere(&one, others, others_count, reason,
+                                                sizeof(reason))) {
+            add_address(&text, scheme, "::", one.port);
+            tn__peers_log(peers, TN_LEVEL_INFO,
+                          "listening for members on port %s of all addresses, because %s", one.port,
+                          reason);
+        }
+    }
+    /* A wildcard covers the other addresses with its port, which could not be bound beside it. */
+    tn__text_init(&text, chosen, sizeof(chosen));
+    tn__text_add(&text, "%s", wildcards);
+    for (const char *list = addresses; tn__address_next(&list, &one, &scheme);) {
+        if (!tn__address_is_wildcard(one.host) && !has_port(wildcards, one.port_number)) {
+            add_address(&text, scheme, one.host, one.port);
+        }
+    }
+    return tn__listener_open(&peers->listener, peers->net, chosen, on_accept, peers, why, why_size);
 }
 
 bool tn__peers_is_plain(const struct tn__peers *peers)

@@ -16,7 +16,9 @@ static void watch_link(struct link *link)
     if (link->phase != LINK_CONNECTED) {
         if (link->age_ticks > TN_PEERS_GREETING_TICKS) {
             peers->counters->strangers += link->member == TN_HELLO_NO_MEMBER ? 1 : 0;
-            tn__link_cut(link, TN_ERROR_TIMEOUT, "no answer within 3 s");
+            char why[TN_WHY_BYTES_MAX + 1];
+            tn__stream_explain_wait(link->stream, "no answer within 3 s", why, sizeof(why));
+            tn__link_cut(link, TN_ERROR_TIMEOUT, why);
         }
         return;
     }
@@ -87,9 +89,17 @@ static void watch_loneliness(struct tn__peers *peers)
     }
 }
 
+void tn__peers_state_last_write(struct tn__peers *peers, struct tn__last_write last_write)
+{
+    peers->hello.last_write = last_write;
+}
+
 void tn__peers_on_tick(uv_timer_t *timer)
 {
     struct tn__peers *peers = timer->data;
+    if (peers->events->on_tick != NULL) {
+        peers->events->on_tick(peers->owner);
+    }
     tn__peers_allow_messages(peers);
     watch_loneliness(peers);
     tn__calls_back_watch(peers);

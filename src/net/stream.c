@@ -123,20 +123,11 @@ void tn__stream_cut(struct tn__stream *stream, int error, const char *why)
     stream->state = STREAM_CLOSING;
     stream->error = error;
     snprintf(stream->why, sizeof(stream->why), "%s", why);
-    if (stream->resolving) {
-        uv_cancel((uv_req_t *)&stream->resolve); /* if it has begun, it ends by itself */
-    }
+    tn__dial_end(stream);
     if (stream->lingering) {
         uv_close((uv_handle_t *)&stream->linger, on_linger_closed);
     }
-    if (!stream->redialling) { /* else the handle is closing already: dial.c goes on from there */
-        uv_close((uv_handle_t *)&stream->tcp, on_handle_closed);
-    }
-}
-
-void tn__stream_redial_abandoned(struct tn__stream *stream)
-{
-    on_handle_closed((uv_handle_t *)&stream->tcp);
+    uv_close((uv_handle_t *)&stream->tcp, on_handle_closed);
 }
 
 void tn__stream_close(struct tn__stream *stream)
@@ -288,11 +279,6 @@ bool tn__stream_is_open(const struct tn__stream *stream)
     return stream->state == STREAM_OPEN;
 }
 
-bool tn__stream_is_resolving(const struct tn__stream *stream)
-{
-    return stream->resolving;
-}
-
 size_t tn__stream_unsent(const struct tn__stream *stream)
 {
     return stream->kept_plain.length + stream->pending.length + stream->sending.length;
@@ -314,7 +300,8 @@ void tn__stream_write(struct tn__stream *stream, const void *bytes, size_t lengt
         tn__stream_cut(stream, TN_ERROR_BUSY, "the other side does not read its data");
         return;
     }
-    struct tn__buffer *buffer = stream->tls != NULL ? &stream->kept_plain : &stream->pending;
+    struct tn__buffer *buffer =
+        stream->tls_context != NULL ? &stream->kept_plain : &stream->pending;
     if (!tn__buffer_add(buffer, bytes, length)) {
         tn__stream_cut(stream, TN_ERROR_NO_MEMORY, "no memory for what is to be sent");
     }
@@ -322,7 +309,7 @@ void tn__stream_write(struct tn__stream *stream, const void *bytes, size_t lengt
 
 void tn__stream_give(struct tn__stream *stream, struct tn__buffer *buffer)
 {
-    struct tn__buffer *waits = stream->tls != NULL ? &stream->kept_plain : &stream->pending;
+    struct tn__buffer *waits = stream->tls_context != NULL ? &stream->kept_plain : &stream->pending;
     bool fits = tn__stream_unsent(stream) + buffer->length <= stream->output_bytes_max;
     if (waits->length == 0 && fits && stream->state != STREAM_CLOSING) {
         struct tn__buffer swap = *waits;
@@ -461,6 +448,7 @@ static void on_read(uv_stream_t *handle, ssize_t length, const uv_buf_t *buffer)
     if (stream->may_be_plain && buffer->base[0] != TLS_HANDSHAKE) {
         tn__tls_close(stream->tls);
         stream->tls = NULL;
+        stream->tls_context = NULL;
         open_now(stream);
     }
     stream->may_be_plain = false;
@@ -509,7 +497,7 @@ bool tn__stream_has_ended(const struct tn__stream *stream)
 /* ---- Beginnings ------------------------------------------------------------------------------ */
 
 struct tn__stream *tn__stream_make(struct tn__net *net, const struct tn__stream_options *options,
-                                   const char *host)
+                                   bool dials)
 {
     tn_assert(options->events != NULL && options->events->on_bytes != NULL);
     struct tn__stream *stream = calloc(1, sizeof(*stream));
@@ -526,8 +514,9 @@ struct tn__stream *tn__stream_make(struct tn__net *net, const struct tn__stream_
         options->read_bytes_max != 0 ? options->read_bytes_max : TN_NET_INPUT_BYTES;
     tn_assert(stream->read_bytes_max <= TN_NET_INPUT_BYTES);
     stream->kept_bytes_max = TN_NET_KEPT_BYTES;
-    if (options->tls != NULL) {
-        stream->tls = tn__tls_open(options->tls, host);
+    stream->tls_context = options->tls;
+    if (options->tls != NULL && !dials) {
+        stream->tls = tn__tls_open(options->tls, NULL);
         if (stream->tls == NULL) {
             free(stream);
             return NULL;
@@ -581,13 +570,18 @@ void tn__stream_connected(struct tn__stream *stream, bool dialled)
         tn__stream_cut(stream, tn__net_error(error), uv_strerror(error));
         return;
     }
-    if (stream->tls == NULL) {
+    if (stream->tls_context == NULL) {
         open_now(stream);
         return;
     }
     stream->state = STREAM_GREETING;
     if (dialled) {
         char why[TN_WHY_BYTES_MAX + 1] = "";
+        stream->tls = tn__tls_open(stream->tls_context, stream->host);
+        if (stream->tls == NULL) {
+            tn__stream_cut(stream, TN_ERROR_NO_MEMORY, "no memory for a TLS session");
+            return;
+        }
         if (tn__tls_greet(stream->tls, why, sizeof(why)) != 0) {
             tn__stream_cut(stream, TN_ERROR_TLS, why);
             return;
@@ -608,7 +602,7 @@ static void on_accept_deferred(uv_timer_t *timer)
 struct tn__stream *tn__stream_accept(struct tn__net *net, const struct tn__stream_options *options,
                                      uv_stream_t *listening)
 {
-    struct tn__stream *stream = tn__stream_make(net, options, NULL);
+    struct tn__stream *stream = tn__stream_make(net, options, false);
     if (stream == NULL) {
         return NULL;
     }
@@ -628,6 +622,11 @@ struct tn__stream *tn__stream_accept(struct tn__net *net, const struct tn__strea
 const char *tn__stream_remote(const struct tn__stream *stream)
 {
     return stream->remote;
+}
+
+bool tn__stream_is_dialled(const struct tn__stream *stream)
+{
+    return stream->host[0] != '\0';
 }
 
 void tn__stream_local(const struct tn__stream *stream, char *text, size_t text_size)

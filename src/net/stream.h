@@ -101,10 +101,22 @@ struct tn__stream_options {
     bool may_be_plain;
 };
 
-/* Dial. `attempt` counts the dials so far, so that each begins at another of the host's addresses.
- * There is no time limit: the owner closes what takes too long. NULL: no memory. */
+/* Connect to any of `addresses`, "HOST:PORT" with commas between. Each value of `rotation` starts
+ * at another one. There is no time limit: the owner closes what takes too long. NULL: no memory. */
 struct tn__stream *tn__stream_dial(struct tn__net *net, const struct tn__stream_options *options,
-                                   const struct tn__address *address, uint32_t attempt);
+                                   const char *addresses, uint32_t rotation);
+
+/* Connect to the socket address and host that a dialled, open stream has reached. */
+struct tn__stream *tn__stream_dial_same(const struct tn__stream *open,
+                                        const struct tn__stream_options *options);
+
+/* Has this side made the connection? */
+bool tn__stream_is_dialled(const struct tn__stream *stream);
+
+/* The text for a stream that the owner gives up for `reason`. While several addresses are being
+ * tried, it names each of them, with its own reason if it has failed. */
+void tn__stream_explain_wait(const struct tn__stream *stream, const char *reason, char *why,
+                             size_t why_size);
 
 /* Take a connection from a listening handle, inside its callback. NULL: no memory, or the
  * connection is gone already. */

@@ -11,16 +11,17 @@
 
 #include <tenure/limits.h>
 
+#include "net/address.h"
 #include "net/tls_internal.h"
 
 /* ---- Hosts ----------------------------------------------------------------------------------- */
 
-/* Parse an IP address into the 16 bytes of IPv6. False: `host` is a name. */
+/* Parse an IP address, without its zone, into the 16 bytes of IPv6. False: `host` is a name. */
 static bool parse_address(const char *host, struct in6_addr *address)
 {
     *address = (struct in6_addr){.s6_addr = {[10] = 0xff, [11] = 0xff}};
     return inet_pton(AF_INET, host, address->s6_addr + 12) == 1 ||
-           inet_pton(AF_INET6, host, address) == 1;
+           tn__address_parse_ipv6(host, address);
 }
 
 static bool has_address(X509 *certificate, const struct in6_addr *address)
@@ -73,7 +74,9 @@ bool tn__tls_expect_host(SSL *session, const char *host)
 {
     struct in6_addr address;
     if (parse_address(host, &address)) {
-        return X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(session), host) == 1;
+        size_t skipped = strchr(host, ':') == NULL ? 12 : 0;
+        return X509_VERIFY_PARAM_set1_ip(SSL_get0_param(session), address.s6_addr + skipped,
+                                         sizeof(address.s6_addr) - skipped) == 1;
     }
     char server[TN_ADDRESS_BYTES_MAX + 1];
     snprintf(server, sizeof(server), "%.*s", (int)length_without_dot(host), host);

@@ -1,18 +1,16 @@
 /* A node's life: open, the loop's thread, stop, close.
  *
  * tn_node_open() builds everything on the caller's thread, in the order in which a mistake is best
- * told: options, certificates, the data directory, memory, ports. Then the thread starts and the
- * loop belongs to it. The thread ends when a stop was wanted and every handle of the loop is
- * closed; what is left (memory, the thread itself) tn_node_close() takes down.
+ * told: options, certificates and data directory (node_start.h), memory, ports. Then the thread
+ * starts and the loop belongs to it. The thread ends when a stop was wanted and every handle of the
+ * loop is closed; what is left (memory, the thread itself) tn_node_close() takes down.
  *
  * A stop on the loop, in order: no more calls are taken; clients are told; every name that this
  * node holds or wants is released (P6), except names that a client was told are owned until a later
  * time: those leases run out by themselves; the messages about it are sent; connections end when
  * their output has left, or after TN_STOP_FLUSH_NS. */
 #define _GNU_SOURCE
-#include "node/node_found.h"
 #include "node/node_internal.h"
-#include "node/node_lobby.h"
 #include "node/node_loop.h"
 
 #include <stdarg.h>
@@ -250,6 +248,27 @@ static void remark_on_strangers(const struct tn_node *node)
     }
 }
 
+int tn__node_listen(const struct tn_node *node, struct tn__peers *peers, const char *addresses,
+                    char *why, size_t why_size)
+{
+    const struct tn__node_config *config = &node->config;
+    const char *own = config->members[config->self].addresses;
+    struct tn__address others[2 * TN_MEMBERS_MAX];
+    uint32_t count = 0;
+    own = own[0] != '\0' ? own : config->peer_address;
+    for (uint32_t i = 0; i < config->members_count; i++) {
+        if (i != config->self) {
+            others[count++] = config->members[i].address;
+        }
+    }
+    for (uint32_t i = 0; i < config->join_count; i++) {
+        if (!tn__addresses_overlap(config->join[i].addresses, own)) {
+            others[count++] = config->join[i].address;
+        }
+    }
+    return tn__peers_listen(peers, addresses, own, others, count, why, why_size);
+}
+
 static int open_peers(struct tn_node *node, char *why, size_t why_size)
 {
     struct tn__cluster_key key = {.length = 0};
@@ -281,7 +300,7 @@ static int open_peers(struct tn_node *node, char *why, size_t why_size)
         tn__node_greeting_silence(node);
     }
     if (error == 0 && node->config.listen_peer[0] != '\0') {
-        error = tn__peers_listen(node->peers, node->config.listen_peer, why, why_size);
+        error = tn__node_listen(node, node->peers, node->config.listen_peer, why, why_size);
     }
     if (error == 0) {
         remark_on_strangers(node);
@@ -373,18 +392,11 @@ static int open_client_port(struct tn_node *node, char *why, size_t why_size)
     return 0;
 }
 
-/* All that follows tn__node_begin(). */
+/* All that follows tn__node_start(). */
 static int open_rest(struct tn_node *node, char *why, size_t why_size)
 {
-    int error = tn__node_file_writer_open(node, why, why_size);
-    if (error == TN_ERROR_NOT_EMPTY && tn__node_found_rename(&node->config)) {
-        tn__node_why(why, why_size, "");
-        error = tn__node_file_writer_open(node, why, why_size);
-    }
-    if (error == 0) {
-        tn__node_members_begin(node);
-        error = open_machine(node, why, why_size);
-    }
+    tn__node_members_begin(node);
+    int error = open_machine(node, why, why_size);
     if (error == 0) { /* before the peers, which are told its URL */
         error = open_client_port(node, why, why_size);
     }
@@ -408,7 +420,7 @@ static int open_rest(struct tn_node *node, char *why, size_t why_size)
 }
 
 /* Free everything; the thread is not running, or has ended. */
-void tn__node_discard(struct tn_node *node)
+static void discard(struct tn_node *node)
 {
     tn__node_calls_close(node); /* the keeper may wait for a loop that never ran */
     tn__worker_stop(&node->members.keeper);
@@ -446,16 +458,12 @@ void tn__node_discard(struct tn_node *node)
     free(node);
 }
 
-int tn__node_begin(struct tn_node **node, const struct tn_node_options *options,
-                   tn__node_front_open *open_front, struct tn__ports *ports, char *why,
-                   size_t why_size)
+/* NULL: no memory. */
+static struct tn_node *make_node(tn__node_front_open *open_front)
 {
-    *node = NULL;
-    tn__node_why(why, why_size, "");
-    tn__standard_streams_open();
     struct tn_node *made = calloc(1, sizeof(*made));
     if (made == NULL) {
-        return TN_ERROR_NO_MEMORY;
+        return NULL;
     }
     made->timer_file = -1;
     made->open_front = open_front;
@@ -463,45 +471,46 @@ int tn__node_begin(struct tn_node **node, const struct tn_node_options *options,
     pthread_mutex_init(&made->events.mutex, NULL);
     if (tn__node_calls_init(made) != 0) {
         free(made);
-        return TN_ERROR_NO_MEMORY;
+        return NULL;
     }
     if (tn__node_leases_init(made) != 0) {
         tn__node_calls_free(made);
         free(made);
-        return TN_ERROR_NO_MEMORY;
+        return NULL;
     }
-    int error = tn__node_config_take(&made->config, options, why, why_size);
-    if (error == 0) {
-        error = tn__node_certificates_open(made, why, why_size);
-    }
-    if (error == 0) {
-        error = open_loop(made, ports, why, why_size);
-    }
-    if (error != 0) {
-        tn__node_discard(made);
+    return made;
+}
+
+int tn__node_configure(struct tn_node *node, const struct tn_node_options *options,
+                       struct tn__ports *ports, char *why, size_t why_size)
+{
+    int error = tn__node_config_take(&node->config, options, why, why_size);
+    if (error != 0 || node->loop_open) {
         return error;
     }
-    *node = made;
-    return 0;
+    error = tn__node_certificates_open(node, why, why_size);
+    return error == 0 ? open_loop(node, ports, why, why_size) : error;
 }
 
 static int open_node(struct tn_node **node, const struct tn_node_options *options,
-                     tn__node_front_open *open_front, struct tn__ports *ports, char *why,
+                     tn__node_front_open *open_front, struct tn__node_opening *opening, char *why,
                      size_t why_size)
 {
-    struct tn_node *made;
     *node = NULL;
-    int error = tn__node_begin(&made, options, open_front, ports, why, why_size);
-    if (error != 0) {
-        return error;
+    tn__node_why(why, why_size, "");
+    tn__standard_streams_open();
+    struct tn_node *made = make_node(open_front);
+    if (made == NULL) {
+        return TN_ERROR_NO_MEMORY;
     }
-    error = open_rest(made, why, why_size);
+    int error = tn__node_start(made, options, opening, why, why_size);
+    error = error == 0 ? open_rest(made, why, why_size) : error;
     if (error == 0) {
         made->net->ports = NULL; /* they are the calling thread's */
         error = start_thread(made);
     }
     if (error != 0) {
-        tn__node_discard(made);
+        discard(made);
         return error;
     }
     *node = made;
@@ -509,12 +518,12 @@ static int open_node(struct tn_node **node, const struct tn_node_options *option
 }
 
 int tn__node_open(struct tn_node **node, const struct tn_node_options *options,
-                  tn__node_front_open *open_front, struct tn__ports *ports, char *why,
+                  tn__node_front_open *open_front, struct tn__node_opening *opening, char *why,
                   size_t why_size)
 {
     struct tn__signals signals;
     tn__thread_hold_signals(&signals);
-    int error = open_node(node, options, open_front, ports, why, why_size);
+    int error = open_node(node, options, open_front, opening, why, why_size);
     tn__thread_release_signals(&signals);
     if (error != 0 && why != NULL && why_size > 0 && why[0] == '\0') {
         tn__node_why(why, why_size, tn_strerror(error));
@@ -533,6 +542,6 @@ int tn_node_close(struct tn_node *node)
     tn_node_stop(node);
     tn__node_members_stop(node);
     pthread_join(node->thread, NULL);
-    tn__node_discard(node);
+    discard(node);
     return 0;
 }

@@ -77,6 +77,16 @@ static bool name_valid(const char *name, size_t bytes_max)
     return true;
 }
 
+bool tn__node_config_digest(const char *cluster, uint8_t cluster_id[16])
+{
+    uint8_t digest[EVP_MAX_MD_SIZE];
+    if (EVP_Digest(cluster, strlen(cluster), digest, NULL, EVP_sha256(), NULL) != 1) {
+        return false;
+    }
+    memcpy(cluster_id, digest, 16);
+    return true;
+}
+
 static int take_names(struct context *context)
 {
     struct tn__node_config *config = context->config;
@@ -93,14 +103,9 @@ static int take_names(struct context *context)
     }
     snprintf(config->name, sizeof(config->name), "%s", name);
     snprintf(config->cluster, sizeof(config->cluster), "%s", cluster);
-    uint8_t digest[EVP_MAX_MD_SIZE];
-    unsigned digest_bytes = 0;
-    if (EVP_Digest(cluster, strlen(cluster), digest, &digest_bytes, EVP_sha256(), NULL) != 1) {
-        return refuse(context, "cluster \"%.80s\": SHA-256 is not available", cluster);
-    }
-    tn_assert(digest_bytes >= sizeof(config->cluster_id));
-    memcpy(config->cluster_id, digest, sizeof(config->cluster_id));
-    return 0;
+    return tn__node_config_digest(cluster, config->cluster_id)
+               ? 0
+               : refuse(context, "cluster \"%.80s\": SHA-256 is not available", cluster);
 }
 
 static int take_member(struct context *context, uint32_t index)
@@ -124,14 +129,13 @@ static int take_member(struct context *context, uint32_t index)
         return refuse(context, "member \"%s\" has no peer address: write HOST:PORT", given->name);
     }
     char why[TN_WHY_BYTES_MAX];
-    if (tn__address_parse(&member->address, given->peer_address, why, sizeof(why)) != 0) {
+    if (tn__peers_member_set(member, given->peer_address, why, sizeof(why)) != 0) {
         return refuse(context, "member \"%s\": %s", given->name, why);
     }
-    snprintf(member->address_text, sizeof(member->address_text), "%s", given->peer_address);
     for (uint32_t i = 0; i < index && member->address.port_number != 0; i++) {
-        if (strcmp(context->config->members[i].address_text, member->address_text) == 0) {
+        if (tn__addresses_overlap(context->config->members[i].addresses, member->addresses)) {
             return refuse(context, "the address %s is listed twice: give each member its own",
-                          member->address_text);
+                          member->addresses);
         }
     }
     return 0;
@@ -262,13 +266,11 @@ static int take_join(const struct context *context)
                                    : "--join: leave out the list of members (--peers)");
     }
     for (uint32_t i = 0; i < options->join_count; i++) {
-        struct tn__address address;
         char why[TN_WHY_BYTES_MAX];
         if (options->join[i] == NULL ||
-            tn__address_parse(&address, options->join[i], why, sizeof(why)) != 0) {
+            tn__peers_member_set(&config->join[i], options->join[i], why, sizeof(why)) != 0) {
             return refuse(context, "--join: %s", options->join[i] == NULL ? "NULL" : why);
         }
-        snprintf(config->join[i], sizeof(config->join[i]), "%s", options->join[i]);
     }
     config->join_count = options->join_count;
     config->follows = options->follower != 0;
@@ -280,12 +282,27 @@ static int take_own_address(const struct context *context, const char *text)
     struct tn__node_config *config = context->config;
     struct tn__peers_member *self = &config->members[config->self];
     char why[TN_WHY_BYTES_MAX];
-    if (tn__address_parse(&self->address, text, why, sizeof(why)) != 0) {
+    if (tn__peers_member_set(self, text, why, sizeof(why)) != 0) {
         return refuse(context, "advertise_peer (--advertise-peer): %s", why);
     }
-    snprintf(self->address_text, sizeof(self->address_text), "%s", text);
     snprintf(config->peer_address, sizeof(config->peer_address), "%s", text);
     return 0;
+}
+
+/* The first address of a list that is not a loopback address, or else its first one. */
+static void choose_own_address(const char *list, char chosen[TN_ADDRESS_BYTES_MAX + 1])
+{
+    struct tn__address one;
+    enum tn__scheme scheme;
+    const char *found = list;
+    for (const char *at = list; tn__address_next(&list, &one, &scheme); at = list) {
+        if (!tn__address_is_loopback(&one)) {
+            found = at;
+            break;
+        }
+    }
+    found = tn__address_cut_scheme(found);
+    snprintf(chosen, TN_ADDRESS_BYTES_MAX + 1, "%.*s", (int)strcspn(found, ","), found);
 }
 
 /* Other members reach this one at its address in the list, or where it listens. If it listens on
@@ -296,7 +313,7 @@ static int take_peer_address(const struct context *context)
     struct tn__address listens;
     if (config->listed_count > 0) {
         snprintf(config->peer_address, sizeof(config->peer_address), "%s",
-                 config->members[config->self].address_text);
+                 config->members[config->self].addresses);
         return 0;
     }
     if (context->options->advertise_peer != NULL) {
@@ -310,11 +327,10 @@ static int take_peer_address(const struct context *context)
                             "members reach this node");
     }
     char first[TN_ADDRESS_BYTES_MAX + 1];
-    const char *list = tn__address_cut_scheme(config->listen_peer);
-    snprintf(first, sizeof(first), "%.*s", (int)strcspn(list, ","), list);
+    choose_own_address(config->listen_peer, first);
     int error = tn__address_parse(&listens, first, NULL, 0);
     tn_assert(error == 0); /* it was taken */
-    bool everywhere = strcmp(listens.host, "0.0.0.0") == 0 || strcmp(listens.host, "::") == 0;
+    bool everywhere = tn__address_is_wildcard(listens.host);
     char host[HOST_NAME_MAX + 1] = "";
     if (!everywhere || gethostname(host, sizeof(host)) != 0 || host[0] == '\0') {
         return take_own_address(context, first);
@@ -476,8 +492,9 @@ static int take_addresses(struct context *context)
     bool client_free = options->client_plain != 0 || config->client_tls.used;
     if (config->members_count > 1) {
         for (uint32_t i = 0; i < config->members_count; i++) {
-            int error = check_address(context, config->members[i].address_text, peer_free,
-                                      "member address", PEER_CHOICE);
+            char checked[TN_ADDRESS_LIST_BYTES];
+            int error = take_list(context, checked, config->members[i].addresses, peer_free, false,
+                                  "member address");
             if (error != 0) {
                 return error;
             }
@@ -485,7 +502,7 @@ static int take_addresses(struct context *context)
     }
     const char *listen = options->listen_peer;
     if (listen == NULL && config->members_count > 1) {
-        listen = config->members[config->self].address_text;
+        listen = config->members[config->self].addresses;
     }
     int error = take_list(context, config->listen_peer, listen, peer_free, false,
                           "listen_peer (--listen-peer)");

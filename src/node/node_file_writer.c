@@ -8,18 +8,14 @@
  *
  * What this node knows of the members is written in between. No message waits for it. */
 #define _GNU_SOURCE
-#include "node/node_lobby.h"
+#include "node/node_internal.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "base/assert.h"
-#include "convert/convert.h"
 #include "node/node_alone.h"
 #include "node/node_level.h"
-#include "os/entropy.h"
-#include "os/file_posix.h"
-#include "os/memory.h"
 
 /* A list proves nothing (G1), so the directory counts. But nodes that the list names may run as
  * another cluster, and this node would never dial them. */
@@ -73,150 +69,10 @@ static void say_what_was_found(const struct tn_node *node)
     }
 }
 
-/* Open the directory for this start. `members`, `id` and `level` are those of a new directory. */
-static int open_file(struct tn_node *node, const struct tn__roster *members, tn_node_id id,
-                     uint32_t level, bool may_begin, uint32_t random,
-                     const uint8_t disk_id[TN_DISK_ID_BYTES], char *why, size_t why_size)
+void tn__node_file_writer_begin(struct tn_node *node)
 {
-    const struct tn__node_config *config = &node->config;
-    struct tn__node_file_options options = {
-        .files = tn__file_posix(),
-        .path = config->data_dir,
-        .node = id,
-        .members = members,
-        .names_itself = config->listed_count == 0,
-        .table_names = (const char(*)[TN_NAME_BYTES_MAX + 1]) config->table_names,
-        .tables_count = config->lease.tables_count,
-        .configuration = (members->voters >> tn__roster_find(members, id) & 1U) != 0 ? 1 : 0,
-        .level = level,
-        .bootstrap = may_begin,
-        .random = random,
-    };
-    for (uint32_t i = 0; i < options.tables_count; i++) {
-        options.lease_ns[i] = config->lease.tables[i].proposer_ns;
-    }
-    memcpy(options.cluster_id, config->cluster_id, sizeof(options.cluster_id));
-    memcpy(options.disk_id, disk_id, sizeof(options.disk_id));
-    bool is_converted = false;
-    int error = tn__convert_open(&node->file_writer.node_file, &options, &tn__memory_heap,
-                                 &is_converted, why, why_size);
-    if (is_converted) {
-        char names[TN_WHY_BYTES_MAX + 1];
-        struct tn__text text;
-        tn__text_init(&text, names, sizeof(names));
-        tn__roster_add(&text, members, sizeof(names) / 2);
-        tn__node_log(node, TN_LEVEL_INFO,
-                     "data directory %s of release c710730 is converted. Its members are %s",
-                     config->data_dir, names);
-    }
-    return error;
-}
-
-/* Until there is a node file, the file for the lock has the id of the directory. So the members
- * know this node again if it is started once more before it has joined. Errors: those of the files.
- */
-static int keep_disk_id(const struct tn__files *files, tn__file directory,
-                        uint8_t disk_id[TN_DISK_ID_BYTES])
-{
-    tn__file file;
-    uint64_t bytes = 0;
-    int error = files->operations->open(files->context, directory, "lock",
-                                        TN_FILE_READ | TN_FILE_WRITE | TN_FILE_CREATE, &file);
-    if (error != 0) {
-        return error;
-    }
-    error = files->operations->size(files->context, file, &bytes);
-    if (error == 0 && bytes == TN_DISK_ID_BYTES) {
-        error = tn__file_read_all(files, file, 0, disk_id, TN_DISK_ID_BYTES);
-    } else if (error == 0) {
-        error = tn__file_write_all(files, file, 0, disk_id, TN_DISK_ID_BYTES);
-        error = error == 0 ? files->operations->sync(files->context, file) : error;
-        error = error == 0 ? files->operations->sync_directory(files->context, directory) : error;
-    }
-    files->operations->close(files->context, file);
-    return error;
-}
-
-/* Become a member, and open the directory as that one. `restored`: NULL: it is empty. */
-static int enter(struct tn_node *node, uint32_t random, const uint8_t disk_id[TN_DISK_ID_BYTES],
-                 const struct tn__node_record *restored, char *why, size_t why_size)
-{
-    struct tn__roster admitted;
-    tn_node_id id;
-    uint32_t level;
-    int error = tn__node_join(node, disk_id, restored, &admitted, &id, &level, why, why_size);
-    if (error == 0) {
-        error =
-            open_file(node, &admitted, id, level, restored == NULL, random, disk_id, why, why_size);
-    }
-    if (error == 0) {
-        tn__node_log(node, TN_LEVEL_INFO, "joined as member %u", (unsigned)id);
-    }
-    return error;
-}
-
-int tn__node_keep_disk_id(const struct tn_node *node, uint8_t disk_id[TN_DISK_ID_BYTES], char *why,
-                          size_t why_size)
-{
-    const struct tn__node_config *config = &node->config;
-    const struct tn__files files = tn__file_posix();
-    tn__file directory;
-    int error = files.operations->open_directory(files.context, config->data_dir, true, &directory);
-    if (error != 0) {
-        return error; /* `why` has the reason */
-    }
-    error = keep_disk_id(&files, directory, disk_id);
-    files.operations->close(files.context, directory);
-    if (error != 0) {
-        tn__node_why(why, why_size, tn_strerror(error));
-    }
-    return error;
-}
-
-/* The directory is empty, and the start does not found a cluster: join one. */
-static int join(struct tn_node *node, uint32_t random, uint8_t disk_id[TN_DISK_ID_BYTES], char *why,
-                size_t why_size)
-{
-    int error = tn__node_keep_disk_id(node, disk_id, why, why_size);
-    return error == 0 ? enter(node, random, disk_id, NULL, why, why_size) : error;
-}
-
-int tn__node_file_writer_open(struct tn_node *node, char *why, size_t why_size)
-{
-    const struct tn__node_config *config = &node->config;
     struct tn_lease_options *lease = &node->config.lease;
-    uint64_t random = 0;
-    uint8_t disk_id[TN_DISK_ID_BYTES];
-    int error = tn__entropy_draw(&random, sizeof(random));
-    if (error == 0) {
-        error = tn__entropy_draw(disk_id, sizeof(disk_id));
-    }
-    if (error != 0) {
-        tn__node_why(why, why_size, "the operating system gives no randomness");
-        return error;
-    }
-    atomic_store(&node->level, TN_FEATURE_LEVEL_FIRST);
-    if (config->diskless) {
-        lease->restart_word = tn__node_file_diskless_restart_word(random);
-        return 0;
-    }
-    /* A node that does not listen for members is a cluster of one for ever. */
-    bool founds = config->bootstrap || (config->members_count == 1 && config->join_count == 0 &&
-                                        config->listen_peer[0] == '\0');
-    struct tn__node_file *writer = &node->file_writer.node_file;
-    /* Founders that have not met know nothing of each other's programs. */
-    uint32_t level = config->members_count == 1 ? TN_FEATURE_LEVEL : TN_FEATURE_LEVEL_FIRST;
-    error = open_file(node, &config->roster, config->ids[config->self], level, founds,
-                      (uint32_t)random, disk_id, why, why_size);
-    if (error == TN_ERROR_NOT_FOUND && !founds) {
-        error = join(node, (uint32_t)random, disk_id, why, why_size);
-    } else if (error == TN_ERROR_NOT_MEMBER) {
-        const struct tn__node_record restored = writer->record;
-        error = enter(node, (uint32_t)random, restored.disk_id, &restored, why, why_size);
-    }
-    if (error != 0) {
-        return error;
-    }
+    const struct tn__node_file *writer = &node->file_writer.node_file;
     const struct tn__node_record *record = &writer->record;
     node->file_writer.open = true;
     atomic_store(&node->level, record->level);
@@ -226,7 +82,6 @@ int tn__node_file_writer_open(struct tn_node *node, char *why, size_t why_size)
     lease->vanished_restart_wait_ns = record->vanished_ns;
     memcpy(lease->former_restart_wait_ns, record->restart_wait_ns, sizeof(record->restart_wait_ns));
     say_what_was_found(node);
-    return 0;
 }
 
 /* The next record; under the mutex, which is let go meanwhile. */

@@ -2,7 +2,6 @@
 #ifndef TN_NODE_NODE_FOUND_H
 #define TN_NODE_NODE_FOUND_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Make the member `name` the first one of a new cluster. `cluster` NULL: the default name. `why`
@@ -10,12 +9,5 @@
  * directories. */
 int tn__node_found(const char *name, const char *cluster, const char *data_dir, char *why,
                    size_t why_size);
-
-struct tn__node_config;
-
-/* `tenure restore` without --name calls the member "default". If no node has run in such a
- * directory, give the member the name in `config`. False: the directory is another, or the write
- * has failed. */
-bool tn__node_found_rename(const struct tn__node_config *config);
 
 #endif

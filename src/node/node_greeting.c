@@ -131,13 +131,13 @@ static const char *expected_address(const struct tn_node *node, const char *name
     for (uint32_t i = 0; i < config->listed_count; i++) {
         if (strcmp(config->listed[i].name, name) == 0 &&
             config->listed[i].address_text[0] != '\0') {
-            return config->listed[i].address_text;
+            return config->listed[i].addresses;
         }
     }
     int32_t place = tn__roster_find_name(&config->roster, name);
     bool is_known = place >= 0 && (config->roster.leaving >> place & 1U) == 0 &&
                     config->members[place].address_text[0] != '\0';
-    return is_known ? config->members[place].address_text : NULL;
+    return is_known ? config->members[place].addresses : NULL;
 }
 
 static bool answers_at_its_address(struct tn_node *node, const struct tn__hello_arrival *arrival,
@@ -190,9 +190,13 @@ static void learn(struct tn_node *node, const struct tn__hello_arrival *arrival)
     tn__replica_learn_members(node->replica, &theirs->members, tn__node_enter(node),
                               tn__random_next(&node->random));
     tn__node_leave(node);
+    /*
+     * The answer needs the new roster now. Whatever could close the connection of this HELLO waits
+     * for the end of the turn: a new member in the dialled seat, or this node's own removal.
+     */
     if (dialled == TN_HELLO_NO_MEMBER || theirs->members.ids[dialled] == theirs->node) {
-        tn__node_members_turn_end(node);
-    } /* else that would end the connection of this HELLO */
+        tn__peers_learn(node->peers, &node->config.roster, node->config.members);
+    }
 }
 
 void tn__node_greeting_on_hello(void *owner, const struct tn__hello_arrival *arrival,

@@ -8,7 +8,7 @@
  *   node_certificates.c   TLS files of both ports, read at the start and anew
  *   node_file_writer.c   the node file, written by a thread beside the loop
  *   node_calls.c    calls of other threads, carried out on the loop
- *   node_members.c  the members: names, addresses, changes; node_join.c  how a node becomes one
+ *   node_members.c  the members: names, addresses, changes; node_start.c  how a node becomes one
  *   node_lease.c    handles of names, and the words that any thread may read
  *   node_status.c   who, status; node_events.c  what has happened
  *
@@ -35,6 +35,8 @@
 #include "net/peers.h"
 #include "node/node_events.h"
 #include "node/node_failure.h"
+#include "node/node_health.h"
+#include "node/node_start.h"
 #include "os/thread.h"
 #include "replica/greeting.h"
 #include "replica/replica.h"
@@ -67,7 +69,7 @@ struct tn__node_config {
     uint32_t self;
     struct tn__peers_member listed[TN_MEMBERS_MAX]; /* those that this start names */
     uint32_t listed_count;                          /* 0: it names none */
-    char join[TN_MEMBERS_MAX][TN_ADDRESS_BYTES_MAX + 1];
+    struct tn__peers_member join[TN_MEMBERS_MAX];   /* without names */
     uint32_t join_count;
     bool follows;
     char peer_address[TN_ADDRESS_BYTES_MAX +
@@ -120,6 +122,9 @@ int tn__node_config_take(struct tn__node_config *config, const struct tn_node_op
 int tn__node_config_take_tls(struct tn__node_config *config, const struct tn_node_options *options,
                              char *why, size_t why_size);
 
+/* The first bytes of the SHA-256 of a cluster's name. False: it can't be computed. */
+bool tn__node_config_digest(const char *cluster, uint8_t cluster_id[16]);
+
 /* The index of a table or member by name; -1: there is none. */
 int32_t tn__node_config_table(const struct tn__node_config *config, const char *name);
 int32_t tn__node_config_member(const struct tn__node_config *config, const char *name);
@@ -131,7 +136,7 @@ int tn__node_config_name(const struct tn__node_config *config, const char *table
 /* ---- The client API as the node sees it ------------------------------------------------- */
 
 /* A guest on the loop. All functions are set, or `context` is NULL and there is none. While the
- * node waits for its admission (node_join.c), only on_timer(), on_turn_end(), on_stop() and free()
+ * node waits for its admission (node_start.h), only on_timer(), on_turn_end(), on_stop() and free()
  * are called. */
 struct tn__node_front {
     void *context;
@@ -161,6 +166,8 @@ struct tn__node_front {
     bool (*on_note)(void *context, tn_node_id from, struct tn__span bytes);
     /* Has an operator reserved a place for a new member with this "HOST:PORT", and is it free? */
     bool (*is_reserved)(void *context, const char *address);
+    /* The revision of the key-value store; 0: it is not open. */
+    uint64_t (*revision)(void *context);
     /* The port that clients connect to. */
     uint16_t (*port)(void *context);
     /* Read the files of the API anew, on a thread of the program; `why` gives the reason. */
@@ -180,7 +187,7 @@ typedef int tn__node_front_open(struct tn_node *node, char *why, size_t why_size
 
 /* tn__api_open() with the function that makes the client API (api/port/api_open.c). */
 int tn__node_open(struct tn_node **node, const struct tn_node_options *options,
-                  tn__node_front_open *open_front, struct tn__ports *ports, char *why,
+                  tn__node_front_open *open_front, struct tn__node_opening *opening, char *why,
                   size_t why_size);
 
 /* C9: the member where clients of this node may go on when it stops, and the URL of its client API.
@@ -189,6 +196,10 @@ tn_node_id tn__node_successor(const struct tn_node *node, char url[TN_CLIENT_URL
 
 /* C9: send a lock to a member. It is lost if that is not connected. */
 void tn__node_send_lock(struct tn_node *node, tn_node_id to, const struct tn__moved_lock *lock);
+
+/* Have `peers` listen where the options say. Errors: as tn__peers_listen(). */
+int tn__node_listen(const struct tn_node *node, struct tn__peers *peers, const char *addresses,
+                    char *why, size_t why_size);
 
 /* The port of the client API; 0: there is none. */
 uint16_t tn__node_client_port(const struct tn_node *node);
@@ -286,7 +297,8 @@ struct tn__node_file_writer {
     uv_async_t wake;
 };
 
-int tn__node_file_writer_open(struct tn_node *node, char *why, size_t why_size);
+/* The start has opened `node_file`: take what it holds into the configuration. */
+void tn__node_file_writer_begin(struct tn_node *node);
 int tn__node_file_writer_start(struct tn_node *node);
 /* Remember that the log has this segment [not loop; waits for the disk]. Errors: as
  * tn__node_file_write_log(). */
@@ -335,13 +347,6 @@ void tn__node_member_name(struct tn_node *node, tn_node_id id,
 void tn__node_members_copy(struct tn_node *node, struct tn__roster *roster); /* [any] */
 /* Is this node the only member? [any] */
 bool tn__node_is_alone(struct tn_node *node);
-
-/* node_join.c: ask the members that the options name to admit this node, whose directory has this
- * disk id [blocks for some seconds]. `restored`: its node file; NULL: it is empty. Errors:
- * TN_ERROR_NOT_MEMBER; those of tn__cluster_key_read(). */
-int tn__node_join(struct tn_node *node, const uint8_t disk_id[TN_DISK_ID_BYTES],
-                  const struct tn__node_record *restored, struct tn__roster *admitted,
-                  tn_node_id *id, uint32_t *level, char *why, size_t why_size);
 
 /* ---- The reporter (reporter.h) ------------------------------------------------------------ */
 
@@ -552,6 +557,7 @@ struct tn_node {
     struct tn__node_members members;
     struct tn__node_reporter reporter;
     struct tn__node_failure failure;
+    struct tn__node_health health;
     struct tn__node_calls calls;
     struct tn__node_leases leases;
     tn__node_front_open *open_front;

@@ -115,15 +115,22 @@ static void on_timeout_check(uv_timer_t *timer)
 }
 
 /* Rebuild the status text in each iteration, so that clients see a member's reply at once. */
-static void on_turn(uv_prepare_t *turn)
+static bool end_turn(struct tn__lobby *lobby)
 {
-    struct tn__lobby *lobby = turn->data;
     const struct tn__node_front *front = &lobby->node->front;
     struct tn__text why;
     tn__text_init(&why, lobby->waits_for, sizeof(lobby->waits_for));
-    lobby->wait->on_turn(lobby, &why);
+    bool is_over = lobby->wait->on_turn(lobby, &why);
     if (front->context != NULL) {
         front->on_turn_end(front->context);
+    }
+    return is_over;
+}
+
+static void on_turn(uv_prepare_t *turn)
+{
+    if (end_turn(turn->data)) {
+        uv_stop(turn->loop);
     }
 }
 
@@ -200,7 +207,7 @@ int tn__lobby_wait(struct tn__lobby *lobby, const struct tn__lobby_wait *wait, s
     lobby->timer.data = lobby;
     error = open_clients(lobby, trouble, sizeof(trouble));
     if (error == 0 && wait->listens != NULL) {
-        error = tn__peers_listen(lobby->peers, wait->listens, trouble, sizeof(trouble));
+        error = tn__node_listen(lobby->node, lobby->peers, wait->listens, trouble, sizeof(trouble));
     }
     if (error != 0) {
         tn__text_add(why, "%s", trouble);
@@ -208,7 +215,7 @@ int tn__lobby_wait(struct tn__lobby *lobby, const struct tn__lobby_wait *wait, s
         uv_timer_start(&lobby->timer, on_timeout_check, 0, LOOK_MS);
         tn__peers_start(lobby->peers);
         tn__loop_run(&lobby->loop);
-        on_turn(&lobby->turn);
+        (void)end_turn(lobby);
     }
     uv_close((uv_handle_t *)&lobby->timer, NULL);
     stop_clients(lobby);

@@ -1,6 +1,6 @@
 /*
  * The startup listener (*lobby*): lets a node talk to other nodes before it opens, to join a
- * cluster (node_join.c) or to take over from etcd.
+ * cluster (node_start.h) or to take over from etcd.
  *
  * The node has its options and certificates, but no id and no data. A separate event loop runs
  * while the caller waits (node_loop.h). Peer connections (net/peers.h) use the node's TLS or
@@ -29,7 +29,7 @@ struct tn__lobby {
     uint64_t waited_ms;                       /* total of all waits */
     uint32_t refusals[TN_LOBBY_REFUSALS_MAX]; /* already logged: CRC-32C of address and reason */
     uint32_t refusals_count;
-    char waits_for[700];
+    char waits_for[900];
 };
 
 struct tn__lobby_wait {
@@ -39,8 +39,9 @@ struct tn__lobby_wait {
     const struct tn__peers_member *members;
     uint32_t self;
     const char *listens; /* peer address to listen on; NULL: do not listen */
-    /* Called after each loop iteration, and at the end. It writes what the node waits for. */
-    void (*on_turn)(void *owner, struct tn__text *waits_for);
+    /* Called after each loop iteration, and at the end. It writes what the node waits for.
+     * True: the wait is over. */
+    bool (*on_turn)(void *owner, struct tn__text *waits_for);
     uint64_t ms_max;    /* timeout for the total of all waits */
     uint64_t linger_ms; /* time to flush unsent frames at the end */
 };
@@ -55,29 +56,5 @@ int tn__lobby_wait(struct tn__lobby *lobby, const struct tn__lobby_wait *wait,
 
 /* Precondition: the owner has called uv_close() for its own handles. */
 void tn__lobby_close(struct tn__lobby *lobby);
-
-/*
- * Create a node that is usable only for the startup listener, and has not opened its data
- * directory. `ports` and the errors are as in tn__node_open(). In node.c.
- */
-int tn__node_begin(struct tn_node **node, const struct tn_node_options *options,
-                   tn__node_front_open *open_front, struct tn__ports *ports, char *why,
-                   size_t why_size);
-
-/* Ask for admission with such a node, as its opening would. The directory is empty and stays so.
- * After TN_OK the members know its disk id, so they admit the opening at once. Errors, with `why`:
- * those of tn__node_join(). With TN_ERROR_NOT_MEMBER, `offered` is the name that members have given
- * as that of their cluster, or "". `offered` NULL: no such name ends the wait. In node_join.c. */
-int tn__node_apply(struct tn_node *node, char offered[TN_NAME_BYTES_MAX + 1], char *why,
-                   size_t why_size);
-
-/* Make the directory if it is missing, and keep `disk_id` in it. If it has an id, `disk_id` becomes
- * that one. Errors: those of the files; `why` stays if the directory can't be made. In
- * node_file_writer.c. */
-int tn__node_keep_disk_id(const struct tn_node *node, uint8_t disk_id[TN_DISK_ID_BYTES], char *why,
-                          size_t why_size);
-
-/* Free such a node. */
-void tn__node_discard(struct tn_node *node);
 
 #endif

@@ -42,12 +42,11 @@ static void take_roster(struct tn__node_config *config, const struct tn__roster 
         const char *address = roster->addresses[i];
         for (uint32_t j = 0; j < config->listed_count && (roster->pinned >> i & 1U) == 0; j++) {
             bool same = strcmp(config->listed[j].name, roster->names[i]) == 0;
-            address = same ? config->listed[j].address_text : address;
+            address = same ? config->listed[j].addresses : address;
         }
         memcpy(member->name, roster->names[i], sizeof(member->name));
-        if (address[0] != '\0' && !tn__roster_is_replaced(roster, i) &&
-            tn__address_parse(&member->address, address, NULL, 0) == 0) {
-            snprintf(member->address_text, sizeof(member->address_text), "%s", address);
+        if (!tn__roster_is_replaced(roster, i)) {
+            (void)tn__peers_member_set(member, address, NULL, 0); /* else it has no address */
         }
     }
     memcpy(config->members, members, sizeof(members));
@@ -76,7 +75,7 @@ void tn__node_members_begin(struct tn_node *node)
     take_roster(config, roster);
     if (config->listen_peer[0] == '\0' && config->members_count > 1) {
         snprintf(config->listen_peer, sizeof(config->listen_peer), "%s",
-                 config->members[config->self].address_text);
+                 config->members[config->self].addresses);
     }
     const char *given = roster->addresses[self];
     if ((roster->pinned >> self & 1U) != 0 && config->peer_address[0] != '\0' &&
@@ -186,14 +185,12 @@ void tn__node_members_turn_end(struct tn_node *node)
         return;
     }
     node->members.has_news = false;
+    const struct tn__roster *roster = &node->config.roster;
+    tn__peers_learn(node->peers, roster, node->config.members);
     if (node->greeting.removed || node->greeting.out_of_date) {
         tn__node_greeting_silence(node);
-    } else {
-        const struct tn__roster *roster = &node->config.roster;
-        tn__peers_learn(node->peers, roster, node->config.members);
-        if (node->front.context != NULL && (roster->voters >> node->config.self & 1U) == 0) {
-            node->front.on_vote_lost(node->front.context);
-        }
+    } else if (node->front.context != NULL && (roster->voters >> node->config.self & 1U) == 0) {
+        node->front.on_vote_lost(node->front.context);
     }
     if (node->config.on_members != NULL) {
         struct tn_members shown;

@@ -333,6 +333,7 @@ static void on_connected(void *owner, uint32_t member, uint64_t restart_word, ui
                           &node->greeting.programs[member], tn__node_enter(node),
                           tn__random_next(&node->random));
     tn__node_leave(node);
+    tn__node_health_report(node);
     tn__node_event(node, TN_NODE_EVENT_CONNECTION, "member %s is connected",
                    node->config.members[member].name);
     if (node->front.context != NULL) {
@@ -393,6 +394,7 @@ const struct tn__peers_events tn__node_peers_events = {
     .on_hello = tn__node_greeting_on_hello,
     .on_agreed = tn__node_greeting_on_agreed,
     .on_refused = tn__node_greeting_on_refused,
+    .on_tick = tn__node_health_tick,
     .counter = on_counter,
     .on_log = on_log,
 };

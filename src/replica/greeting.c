@@ -13,6 +13,7 @@
 
 /* So much of each list of members, for the same reason. */
 #define PEER_MEMBERS_BYTES_SHOWN 50
+#define CLUSTER_MEMBERS_BYTES_SHOWN 32
 
 /* "name (node 3)": name and id as the peer has sent them. */
 static void add_peer(struct tn__text *why, const struct tn__hello *theirs)
@@ -59,16 +60,47 @@ static bool are_changeable(const struct tn__hello *ours, const struct tn__hello 
     return ours->members.version != 0 && theirs->members.version != 0;
 }
 
+/* "a, b, c (revision 812)" */
+static void add_cluster(struct tn__text *why, const struct tn__hello *hello)
+{
+    const struct tn__last_write *last = &hello->last_write;
+    tn__roster_add(why, &hello->members, CLUSTER_MEMBERS_BYTES_SHOWN);
+    if (last->revision != 0) {
+        tn__text_add(why, " (revision %llu)", (unsigned long long)last->revision);
+    } else if (last->slot != 0) {
+        tn__text_add(why, " (last slot %llu)", (unsigned long long)last->slot);
+    } else {
+        tn__text_add(why, " (no write known)");
+    }
+}
+
+/* Are the rosters of one cluster? A majority on old copies of its directories keeps the cluster id,
+ * but gives ids again. */
+static bool have_one_history(const struct tn__roster *a, const struct tn__roster *b)
+{
+    for (uint32_t i = 0; i < a->count; i++) {
+        int32_t place = a->ids[i] != 0 ? tn__roster_find(b, a->ids[i]) : -1;
+        if (place >= 0 && ((uint32_t)place != i || strcmp(a->names[i], b->names[place]) != 0)) {
+            return false;
+        }
+    }
+    return memcmp(a->cluster_id, b->cluster_id, sizeof(a->cluster_id)) == 0;
+}
+
 static int compare_members(const struct tn__hello *ours, const struct tn__hello *theirs,
                            struct tn__text *why)
 {
-    if (are_changeable(ours, theirs) && memcmp(ours->members.cluster_id, theirs->members.cluster_id,
-                                               sizeof(ours->members.cluster_id)) != 0) {
-        add_peer(why, theirs);
-        tn__text_add(why,
-                     " belongs to another cluster of the same name: each was founded by itself. "
-                     "To have it join this one, move its data directory aside and keep it. Then "
-                     "start it with --join");
+    bool is_founding =
+        ours->members.version == 1 && theirs->members.version == 1 &&
+        memcmp(ours->members.cluster_id, theirs->members.cluster_id,
+               sizeof(ours->members.cluster_id)) == 0; /* by lists, which may differ */
+    if (are_changeable(ours, theirs) && !is_founding &&
+        !have_one_history(&ours->members, &theirs->members)) {
+        tn__text_add(why, "two clusters of the same name: ");
+        add_cluster(why, theirs);
+        tn__text_add(why, " and ");
+        add_cluster(why, ours);
+        tn__text_add(why, ". Keep the one with your data. Move the other's directories aside");
         return TN_ERROR_WRONG_CLUSTER;
     }
     if (tn__roster_equal(&ours->members, &theirs->members) ||
@@ -391,13 +423,20 @@ void tn__greeting_answer(const struct tn__greeting *greeting,
     tn_assert((answer->error == TN_OK) == (answer->why[0] == '\0'));
 }
 
-/* A restored directory is a member only of the cluster that was founded with it (census.h). Any
- * other cluster has another store. */
+/* A restored directory is a member only of the cluster that was founded with it (start/census.h).
+ * Any other cluster has another store. */
 static int compare_origins(const struct tn__hello *ours, const struct tn__hello *theirs,
                            struct tn__text *why)
 {
     if (!tn__is_restored(&theirs->restored) || was_admitted(&ours->members, theirs)) {
         return TN_OK;
+    }
+    if (theirs->restored.revision == TN_RESTORED_FOUNDED) {
+        tn__text_add(why,
+                     "%s was set up with tenure init, but %s already runs in a cluster of this "
+                     "name. Keep the data directories of that cluster",
+                     theirs->name, ours->name);
+        return TN_ERROR_WRONG_CLUSTER;
     }
     tn__text_add(
         why,
@@ -555,8 +594,7 @@ bool tn__greeting_has_news(const struct tn__greeting *greeting, const struct tn_
     return are_changeable(ours, theirs) && theirs->members.version > ours->members.version &&
            tn__roster_level(&theirs->members) <= tn__hello_program(ours).known &&
            memcmp(ours->cluster_id, theirs->cluster_id, sizeof(ours->cluster_id)) == 0 &&
-           memcmp(ours->members.cluster_id, theirs->members.cluster_id,
-                  sizeof(ours->members.cluster_id)) == 0;
+           have_one_history(&ours->members, &theirs->members);
 }
 
 void tn__greeting_learn(struct tn__greeting *greeting, const struct tn__roster *members)

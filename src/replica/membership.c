@@ -75,7 +75,7 @@ static bool may_replace(const struct tn__roster *roster, uint32_t place,
 {
     return (view->connected & tn__member_bit(place)) == 0 &&
            ((view->lost & tn__member_bit(place)) != 0 ||
-            strcmp(roster->addresses[place], newcomer->address) == 0);
+            tn__addresses_overlap(roster->addresses[place], newcomer->address));
 }
 
 /* G1: do the lists allow these voters? */
@@ -298,6 +298,21 @@ int32_t tn__members_successor(const struct tn__roster *roster, uint32_t self, tn
     tn_member_set stay = voters & ~roster->leaving;
     voters = stay != 0 ? stay : voters;
     return voters != 0 ? __builtin_ctz(voters) : -1;
+}
+
+bool tn__members_awaits_vote(const struct tn__roster *roster, uint32_t place,
+                             enum tn__calling calling, const struct tn_log_status *group)
+{
+    tn_member_set own = tn__member_bit(place);
+    bool votes =
+        (group->voters & own) != 0 && tn__members_means(roster, place, group->configuration);
+    bool lacks_third = tn__members_in(tn__roster_members(roster) & ~roster->followers) <= 2 ||
+                       (tn__members_in(roster->voters) == 1 && roster->ready == own);
+    bool is_second = lacks_third && calling != TN_CALLING_VOTER &&
+                     ((roster->wanted | roster->voters) & own) == 0;
+    return !votes && roster->since[place] > roster->founded && !is_second &&
+           calling != TN_CALLING_LEARNER &&
+           ((roster->followers | roster->held | roster->leaving) & own) == 0;
 }
 
 bool tn__members_may_stop(const struct tn__roster *roster, uint32_t place,

@@ -147,6 +147,12 @@ void tn__members_dismiss(const struct tn__roster *from, uint32_t place, struct t
  * that are connected, and that clients can reach. -1: there is none. */
 int32_t tn__members_successor(const struct tn__roster *roster, uint32_t self, tn_member_set open);
 
+/* Was the member in this place added in order to vote, and does not vote yet in a group with these
+ * voters? Not a founder, a follower or a learner that is to stay one. Nor a second member that
+ * nobody has asked to vote: it waits for a third one. */
+bool tn__members_awaits_vote(const struct tn__roster *roster, uint32_t place,
+                             enum tn__calling calling, const struct tn_log_status *group);
+
 /* Without this member, are the others that are connected still a majority? */
 bool tn__members_may_stop(const struct tn__roster *roster, uint32_t place,
                           const struct tn__members_view *view);

@@ -71,6 +71,7 @@
 #include "base/span.h"
 #include "replica/crash.h"
 #include "replica/frames.h"
+#include "replica/health.h"
 #include "replica/lag.h"
 #include "replica/latest.h"
 #include "replica/levels.h"
@@ -275,6 +276,7 @@ struct tn__replica {
     struct tn__outbox outbox;
     struct tn__replica_members members;
     struct tn__levels levels;
+    struct tn__health health;
     const struct tn__recovery *recovery; /* NULL: no group was added yet */
 
     struct tn_lease *lease;
@@ -363,6 +365,18 @@ void tn__replica_begin_members(struct tn__replica *replica, const struct tn__ros
 /* A member has shown this roster in its greeting. */
 void tn__replica_learn_members(struct tn__replica *replica, const struct tn__roster *roster,
                                tn_time now, uint64_t random);
+
+/* Send this member's troubles to the others (health.h). `of_world`: those that the replica can't
+ * see. Call this when a member has connected, and about twice a second. */
+void tn__replica_report_health(struct tn__replica *replica, uint32_t of_world, tn_time now,
+                               uint64_t random);
+
+/* The troubles of this member, or those that another one has reported. Of a member that is not
+ * connected, or below TN_FEATURE_HEALTH, none are known. */
+uint32_t tn__replica_troubles(const struct tn__replica *replica, uint32_t member);
+
+/* The highest committed slot of all groups but the cluster log. */
+uint64_t tn__replica_last_slot(const struct tn__replica *replica);
 
 /* May this member stop, and the others still decide everything? */
 bool tn__replica_may_stop(const struct tn__replica *replica, uint32_t member);

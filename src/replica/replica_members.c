@@ -70,14 +70,6 @@ struct tn__members_view tn__replica_view(const struct tn__replica *replica)
     return view;
 }
 
-bool tn__replica_may_stop(const struct tn__replica *replica, uint32_t member)
-{
-    const struct tn__roster *roster = &replica->members.roster;
-    const struct tn__members_view view = tn__replica_view(replica);
-    bool votes = (tn__roster_voters(roster) >> member & 1U) != 0;
-    return tn__members_may_stop(roster, member, &view) && (!votes || replica->members.is_followed);
-}
-
 bool tn__replica_is_alone(const struct tn__replica *replica)
 {
     const struct tn__frames_options *options = &replica->frames.options;
@@ -93,21 +85,6 @@ bool tn__replica_has_quorum(const struct tn__replica *replica)
     const struct tn__members_view view = tn__replica_view(replica);
     tn_member_set voters = tn__roster_voters(&replica->members.roster);
     return tn__quorum_reached(view.connected & voters, voters);
-}
-
-bool tn__replica_is_mute(const struct tn__replica *replica)
-{
-    for (uint32_t i = 0; i < replica->groups_count; i++) {
-        const struct tn__replica_group *group = &replica->groups[replica->order[i]];
-        struct tn_log_status status = {0};
-        if (group->presence == TN__GROUP_HERE) {
-            tn_log_status(group->log, replica->now, &status);
-        }
-        if (status.state == TN_LOG_STATE_DAMAGED || status.state == TN_LOG_STATE_STOPPED) {
-            return true;
-        }
-    }
-    return false;
 }
 
 bool tn__replica_takes_part(const struct tn__replica *replica, uint32_t group)
@@ -365,13 +342,18 @@ static bool is_coordinator(const struct tn__replica *replica, const struct tn__m
            replica->now >= members->learned_at + (uint32_t)__builtin_popcount(before) * TURN_NS;
 }
 
-/* Does this node answer at another address than the roster has, and may it state that? */
-static bool has_moved(const struct tn__replica *replica)
+/* This node's addresses, as far as the feature level has room for them. Returns whether they differ
+ * from the roster's, and may replace those. */
+static bool has_moved(const struct tn__replica *replica, char own[TN_ADDRESS_BYTES_MAX + 1])
 {
     const struct tn__replica_members *members = &replica->members;
     uint32_t self = self_of(replica);
-    return members->address[0] != '\0' && (members->roster.pinned & tn__member_bit(self)) == 0 &&
-           strcmp(members->address, members->roster.addresses[self]) != 0;
+    memcpy(own, members->address, sizeof(members->address));
+    if (tn__replica_level(replica) < TN_FEATURE_ADDRESS_LISTS) {
+        own[strcspn(own, ",")] = '\0';
+    }
+    return own[0] != '\0' && (members->roster.pinned & tn__member_bit(self)) == 0 &&
+           strcmp(own, members->roster.addresses[self]) != 0;
 }
 
 /* Has the cluster reached what its members want? */
@@ -379,7 +361,8 @@ static bool is_settled(const struct tn__replica *replica)
 {
     const struct tn__roster *roster = &replica->members.roster;
     tn_member_set learners = tn__roster_members(roster) & ~roster->voters & ~roster->followers;
-    return (roster->leaving | roster->wanted | learners) == 0 && !has_moved(replica);
+    char own[TN_ADDRESS_BYTES_MAX + 1];
+    return (roster->leaving | roster->wanted | learners) == 0 && !has_moved(replica, own);
 }
 
 /* Does a change of the members wait for a leader? Only a leader knows who votes, and tells a member
@@ -478,9 +461,15 @@ static bool has_caught_up(const struct tn__replica *replica)
             return false;
         }
     }
+    return true;
+}
+
+/* J9: the new majority may need this node's vote on leases. */
+static bool is_past_restart_wait(const struct tn__replica *replica)
+{
     struct tn_lease_status lease;
     tn_lease_status(replica->lease, replica->now, &lease);
-    return lease.restart_wait_end <= replica->now; /* J9 */
+    return lease.restart_wait_end <= replica->now;
 }
 
 /* J10: the group's newest configuration gives this member no vote. Can no later one give it one? */
@@ -566,7 +555,7 @@ static bool next_of_learner(struct tn__replica *replica, struct tn__roster *next
     const struct tn__roster *roster = &members->roster;
     uint32_t self = self_of(replica);
     tn_member_set own = tn__member_bit(self);
-    if ((roster->held & own) != 0 && !has_caught_up(replica)) {
+    if ((roster->held & own) != 0 && !(has_caught_up(replica) && is_past_restart_wait(replica))) {
         tn__members_fall_behind(roster, self, next);
         return true;
     }
@@ -576,7 +565,8 @@ static bool next_of_learner(struct tn__replica *replica, struct tn__roster *next
     members->kept_up_since = !has_kept_up                  ? 0
                              : members->kept_up_since == 0 ? replica->now
                                                            : members->kept_up_since;
-    bool is_due = has_kept_up && replica->now >= members->kept_up_since + KEEPS_UP_NS;
+    bool is_due = has_kept_up && replica->now >= members->kept_up_since + KEEPS_UP_NS &&
+                  is_past_restart_wait(replica);
     enum tn__calling calling = is_due ? calling_of(replica) : TN_CALLING_UNKNOWN;
     if (calling != TN_CALLING_UNKNOWN) {
         tn__members_be_ready(roster, self, calling, next);
@@ -622,8 +612,9 @@ static bool next_roster(struct tn__replica *replica, const struct tn__members_vi
         tn__members_dismiss(roster, self, next);
         return true;
     }
-    if (has_moved(replica)) {
-        tn__members_move(roster, self, replica->members.address, next);
+    char own[TN_ADDRESS_BYTES_MAX + 1];
+    if (has_moved(replica, own)) {
+        tn__members_move(roster, self, own, next);
         return true;
     }
     if (next_with_url(replica, next)) {

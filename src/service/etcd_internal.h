@@ -82,6 +82,9 @@ void tn__etcd_member_surveyed(struct tn__service *service);
 /* Check this member's health. Called once a second while the store is open. */
 void tn__etcd_find_fitness(struct tn__service *service);
 
+/* Is this a new member that must not answer writes and linearizable reads yet? */
+bool tn__etcd_awaits_vote(struct tn__service *service);
+
 /* The error for a call that this member cannot accept or continue; NONE: it can. */
 enum tn__etcd_error tn__etcd_obstacle(const struct tn__etcd_call *call, bool is_new);
 

@@ -12,6 +12,9 @@
  * In a rolling restart, operators often stop the next member as soon as this one responds. So calls
  * wait a moment longer, until the member has learned the ages of its leases (Y8).
  *
+ * Operators take a member that answers a linearizable read for a voter, and stop the next one. So
+ * a member that was added in order to vote refuses such reads, and writes, until its vote counts.
+ *
  * Health. Once a second the service checks whether the member is
  *
  *   LEADERLESS  it has known no leader for three election timeouts;
@@ -254,6 +257,13 @@ enum tn__etcd_error tn__etcd_obstacle(const struct tn__etcd_call *call, bool is_
         return has_no_effect ? TN_ETCD_ERROR_STOPPED : TN_ETCD_ERROR_TIMEOUT;
     }
     return TN_ETCD_ERROR_NONE;
+}
+
+bool tn__etcd_awaits_vote(struct tn__service *service)
+{
+    struct tn__etcd_own_state *member = &service->member;
+    member->serves_latest = member->serves_latest || !log_status_of(service).awaits_vote;
+    return !member->serves_latest;
 }
 
 bool tn__service_sends_away(const struct tn__service *service, tn_time connected_at, tn_time now)

@@ -331,10 +331,21 @@ void tn__etcd_await_latest(struct tn__etcd_call *call, enum tn__etcd_state state
     }
 }
 
+/* Calls about the cluster are served all the same. Go's client retries at its next endpoint. */
+static bool is_too_early(const struct tn__etcd_call *call)
+{
+    return call->route->hosted == TN_ETCD_HOSTED_NONE &&
+           (call->route->traits & TN_ETCD_PROBE) == 0 && tn__etcd_awaits_vote(call->service);
+}
+
 void tn__etcd_latest(struct tn__etcd_call *call)
 {
     tn_assert(call->family->take_latest != NULL);
-    tn__etcd_await_latest(call, TN_ETCD_READS);
+    if (is_too_early(call)) {
+        tn__etcd_fail(call, TN_ETCD_ERROR_LEARNER);
+    } else {
+        tn__etcd_await_latest(call, TN_ETCD_READS);
+    }
 }
 
 void tn__etcd_execute(struct tn__etcd_call *call, enum tn__kv_command command,
@@ -342,7 +353,8 @@ void tn__etcd_execute(struct tn__etcd_call *call, enum tn__kv_command command,
 {
     tn_assert(command != 0 && response != NULL);
     enum tn__etcd_error error =
-        tn__kv_check(call->service->options.kv_host, command, call->request);
+        is_too_early(call) ? TN_ETCD_ERROR_LEARNER
+                           : tn__kv_check(call->service->options.kv_host, command, call->request);
     bool has_pairs = command == TN_KV_PUT || command == TN_KV_DELETE_RANGE || command == TN_KV_TXN;
     if (has_pairs && call->family->take_response == NULL) {
         tn_assert(call->detail == NULL); /* the answer may need a family of its own */

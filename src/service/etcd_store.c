@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/numbers.h"
+#include "base/roster.h"
 
 /* Calls that one step of a tick looks at. */
 #define TICKED_CALLS_MAX 1000U
@@ -93,14 +94,19 @@ uint64_t tn__etcd_seat_number(const struct tn__service *service,
                                 number_in_cluster(&roster, (tn_node_id)seat->last_id));
 }
 
+bool tn__etcd_seat_is_at(const struct tn__kv_reservation *seat, const char *addresses)
+{
+    char reserved[TN_ADDRESS_BYTES_MAX + 1] = "";
+    memcpy(reserved, seat->address.at, tn__smaller(seat->address.count, TN_ADDRESS_BYTES_MAX));
+    return tn__addresses_overlap(reserved, addresses);
+}
+
 tn_node_id tn__etcd_seat_holder(const struct tn__kv_reservation *seat,
                                 struct tn__service_roster roster)
 {
     for (uint32_t i = 0; i < roster.count; i++) {
-        const char *address = roster.addresses[i];
         bool takes_it = seat->member == 0 && roster.ids[i] > seat->last_id &&
-                        strlen(address) == seat->address.count &&
-                        memcmp(address, seat->address.at, seat->address.count) == 0;
+                        tn__etcd_seat_is_at(seat, roster.addresses[i]);
         if (takes_it || (seat->member != 0 && roster.ids[i] == seat->member)) {
             return roster.ids[i];
         }

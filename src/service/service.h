@@ -130,6 +130,7 @@ struct tn__service_facts {
     uint32_t level;        /* the feature level whose commands this member may propose */
     uint32_t steps;        /* calls of tn__kv_host.stepped; the count wraps */
     bool has_joined;       /* this member is in the configuration of slot `committed` + 1 */
+    bool awaits_vote;      /* tn__members_awaits_vote() */
     bool needs_checkpoint; /* the other members have compacted the next slots */
     bool has_failed;       /* the log has stopped after an error: TN_LOG_STATE_STOPPED */
     bool was_recovered;    /* `tenure recover` has run, and the store was not opened since */
@@ -369,6 +370,7 @@ struct tn__etcd_own_state {
 
     /* The health check's state. Valid while the store is open. */
     enum tn__etcd_member_health last_health; /* result of the last check */
+    bool serves_latest;   /* `awaits_vote` was false once, and is not checked any more */
     bool has_had_leader;  /* tn__service_led() was called since the store opened */
     tn_time led_at;       /* the last check that found a leader */
     tn_time kept_up_at;   /* the last check that found progress, or nothing to execute */
@@ -581,6 +583,8 @@ uint64_t tn__etcd_member_number(const struct tn__service *service, tn_node_id id
 /* The same id for a reservation made by MemberAdd. The member that joins with it keeps the id. */
 uint64_t tn__etcd_seat_number(const struct tn__service *service,
                               const struct tn__kv_reservation *seat);
+/* Was one of these addresses reserved? */
+bool tn__etcd_seat_is_at(const struct tn__kv_reservation *seat, const char *addresses);
 /* The member that has joined with this reservation, or is about to; 0: none. */
 tn_node_id tn__etcd_seat_holder(const struct tn__kv_reservation *seat,
                                 struct tn__service_roster roster);

@@ -7,7 +7,7 @@
 
 #include <tenure/types.h>
 
-#include "convert/takeover_rule.h"
+#include "start/takeover_rule.h"
 
 #define TN_HISTORY_VOTERS_MAX 5U
 #define TN_HISTORY_ENTRIES_MAX 128U

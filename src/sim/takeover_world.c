@@ -7,7 +7,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/random.h"
-#include "convert/takeover.h"
+#include "start/takeover.h"
 #include "sim/etcd_history.h"
 
 #define VOTERS TN_HISTORY_VOTERS_MAX

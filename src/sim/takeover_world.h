@@ -1,4 +1,4 @@
-/* A world of its own for takeovers (convert/takeover.h): one to five voters, each with invented
+/* A world of its own for takeovers (start/takeover.h): one to five voters, each with invented
  * files of etcd (etcd_history.h), a disk, and a process.
  *
  * Processes crash between any two writes. Connections break and lose what they hold, and messages

@@ -8,7 +8,6 @@
 #include "base/crc32c.h"
 #include "base/numbers.h"
 #include "base/text.h"
-#include "store/name_file.h"
 
 static const char *const slot_names[2] = {"words.0", "words.1"};
 static const char *const fresh_names[2] = {"words.0.new", "words.1.new"};
@@ -289,7 +288,7 @@ int tn__node_file_write_members(struct tn__node_file *node_file, const struct tn
 
 /* ---- Opening ------------------------------------------------------------------------------- */
 
-static const char *advice(int error)
+const char *tn__node_file_advice(int error)
 {
     switch (error) {
     case TN_ERROR_NOT_FOUND:
@@ -320,30 +319,33 @@ static const char advice_when_lost[] =
 /* What the names in a directory without a node file show. */
 struct names_seen {
     bool has_fence;
-    bool has_own;   /* a segment of the log, or a checkpoint */
-    bool has_other; /* than those that may be in a directory that counts as empty */
+    bool has_etcd;
+    bool has_prepared;
+    bool has_own; /* a segment of the log, or a checkpoint */
 };
 
 static bool is_own_name(const char *name)
 {
-    size_t digits = 0;
-    while ((name[digits] >= '0' && name[digits] <= '9') ||
-           (name[digits] >= 'a' && name[digits] <= 'f')) {
-        digits++;
-    }
+    size_t digits = strspn(name, "0123456789abcdef");
     const char *ending = name + digits;
-    return digits >= 8 && (strcmp(ending, ".wal") == 0 || strcmp(ending, ".checkpoint") == 0);
+    return digits >= 8 && (strcmp(ending, ".wal") == 0 || strcmp(ending, ".new") == 0 ||
+                           strncmp(ending, ".checkpoint", strlen(".checkpoint")) == 0);
+}
+
+bool tn__node_file_is_data(const char *name)
+{
+    return is_own_name(name) || strcmp(name, slot_names[0]) == 0 ||
+           strcmp(name, slot_names[1]) == 0 || strcmp(name, "member") == 0 ||
+           strcmp(name, TN_NODE_FILE_FENCE) == 0;
 }
 
 static bool visit_used_name(void *visitor, const char *name)
 {
     struct names_seen *seen = visitor;
     seen->has_fence |= strcmp(name, TN_NODE_FILE_FENCE) == 0;
+    seen->has_etcd |= strcmp(name, "member") == 0;
+    seen->has_prepared |= strcmp(name, TN_NODE_FILE_PREPARED) == 0;
     seen->has_own |= is_own_name(name);
-    seen->has_other |= strcmp(name, lock_name) != 0 && strcmp(name, "lost+found") != 0 &&
-                       strcmp(name, "fixtures") != 0 && /* self-signed certificates come first */
-                       strcmp(name, TN_NAME_FILE) != 0 && strcmp(name, fresh_names[0]) != 0 &&
-                       strcmp(name, fresh_names[1]) != 0;
     return true;
 }
 
@@ -355,15 +357,28 @@ static int begin_new(struct tn__node_file *node_file, const struct tn__node_file
     int error = node_file->files.operations->list(node_file->files.context, node_file->directory,
                                                   visit_used_name, &seen);
     if (error != TN_OK) {
-        tn__text_add(why, "data directory %s: %s", options->path, advice(error));
+        tn__text_add(why, "data directory %s: %s", options->path, tn__node_file_advice(error));
         return error;
     }
-    if (seen.has_fence ? seen.has_own : seen.has_other) {
+    if (seen.has_prepared && !seen.has_fence && !seen.has_etcd) {
+        tn__text_add(why, "data directory %s has an unfinished restore: run tenure restore again",
+                     options->path);
+        return TN_ERROR_DAMAGED;
+    }
+    if (seen.has_own) {
         tn__text_add(why,
                      "data directory %s: the node file (words.0 and words.1) is missing, but other "
-                     "files are there. %s",
+                     "files of a member are there. %s",
                      options->path, advice_when_lost);
         return TN_ERROR_DAMAGED;
+    }
+    if (seen.has_etcd && !seen.has_fence) {
+        tn__text_add(
+            why,
+            "data directory %s has etcd's folder \"member\". Only tenured takes over etcd's "
+            "data, from member/snap. To start empty, name another directory",
+            options->path);
+        return TN_ERROR_NOT_EMPTY;
     }
     if (!options->bootstrap) {
         tn__text_add(why, "data directory %s is empty. If this member has ever run, %s",
@@ -475,7 +490,7 @@ static int check_owner(const struct tn__node_file_options *options,
 }
 
 /* A restored directory is about to serve. Beside others it does so only as the member that they
- * have made of it (replica/census.h). */
+ * have made of it (start/census.h). */
 static int end_restore(const struct tn__node_file_options *options, struct tn__node_record *record,
                        struct tn__text *why)
 {
@@ -535,7 +550,7 @@ static int begin_incarnation(struct tn__node_file *node_file,
     node_file->fresh[1] = true;
     int error = slots_write(node_file, record, node_file->worse);
     if (error != TN_OK) {
-        tn__text_add(why, "data directory %s: %s", options->path, advice(error));
+        tn__text_add(why, "data directory %s: %s", options->path, tn__node_file_advice(error));
         return error;
     }
     node_file->restart_word = (uint64_t)record->restarts << 32 | options->random;
@@ -559,7 +574,7 @@ static int read_directory(struct tn__node_file *node_file,
         error = TN_ERROR_IO;
     }
     if (error != TN_OK) {
-        tn__text_add(why, "data directory %s: %s", options->path, advice(error));
+        tn__text_add(why, "data directory %s: %s", options->path, tn__node_file_advice(error));
         return error;
     }
     return choose_record(node_file, options, slots, record, &node_file->worse, why);
@@ -573,6 +588,11 @@ static int open_locked(struct tn__node_file *node_file, const struct tn__node_fi
     int error = read_directory(node_file, options, &record, why);
     if (error == TN_OK) {
         error = check_owner(options, &record, why);
+    }
+    if (error == TN_OK && options->asks_first && !node_file->bootstrapped &&
+        (tn__is_restored(&record.restored) || tn__node_record_is_founded(&record))) {
+        node_file->record = record;
+        return TN_ERROR_NOT_MEMBER;
     }
     if (error == TN_OK && tn__is_restored(&record.restored)) {
         node_file->record = record;
@@ -607,20 +627,20 @@ enum tn__node_file_reading tn__node_file_glance(const struct tn__files *files, t
     return reading;
 }
 
-bool tn__node_file_is_restored(const struct tn__files *files, const char *path)
+bool tn__node_file_peek(const struct tn__files *files, tn__file directory,
+                        struct tn__node_record *record)
 {
-    struct tn__node_file node_file = {.files = *files};
-    bool is_restored = false;
-    if (files->operations->open_directory(files->context, path, false, &node_file.directory) != 0) {
-        return false;
-    }
-    for (uint32_t i = 0; i < 2 && !is_restored; i++) {
+    struct tn__node_file node_file = {.files = *files, .directory = directory};
+    bool is_found = false;
+    for (uint32_t i = 0; i < 2; i++) {
         struct slot slot;
-        is_restored = slot_read(&node_file, i, &slot) == TN_OK &&
-                      slot.reading == TN_NODE_FILE_WHOLE && tn__is_restored(&slot.record.restored);
+        if (slot_read(&node_file, i, &slot) == TN_OK && slot.reading == TN_NODE_FILE_WHOLE &&
+            (!is_found || slot.record.sequence > record->sequence)) {
+            *record = slot.record;
+            is_found = true;
+        }
     }
-    files->operations->close(files->context, node_file.directory);
-    return is_restored;
+    return is_found;
 }
 
 int tn__node_file_look(struct tn__node_file *node_file, const struct tn__files *files,

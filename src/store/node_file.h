@@ -49,9 +49,12 @@
 #include "store/file.h"
 #include "store/node_record.h"
 
-/* The fence of a takeover (convert/takeover.h). Beside it, a directory may have the files of etcd
- * and its operators, and still count as empty. */
+/* The fence of a takeover (start/takeover.h). Beside it, a directory may have the files of etcd,
+ * and still count as empty. Files of other programs never count. */
 #define TN_NODE_FILE_FENCE "proxy"
+
+/* The folder in which a restore or a takeover prepares the files of the directory. */
+#define TN_NODE_FILE_PREPARED "restored.new"
 
 #define TN_DISK_ID_BYTES 16
 
@@ -70,6 +73,7 @@ struct tn__node_file_options {
     uint32_t configuration;          /* of a new directory; an existing one has its own */
     uint32_t level;                  /* likewise: its feature level [the first] */
     bool bootstrap;                  /* V4: an empty or missing directory may be made this node's */
+    bool asks_first;                 /* a directory that has never served is not opened */
     uint32_t random;                 /* drawn afresh: the low half of the restart word */
     /* Drawn afresh: the disk id of a directory that has none yet. */
     uint8_t disk_id[TN_DISK_ID_BYTES];
@@ -105,7 +109,8 @@ struct tn__node_file {
  * (of a cluster with other members), TN_ERROR_REMOVED (its member has left), TN_ERROR_VERSION,
  * TN_ERROR_INVALID (2^32 - 2 starts are used up), TN_ERROR_IO, TN_ERROR_DISK_FULL,
  * TN_ERROR_READ_ONLY, TN_ERROR_NO_MEMORY. TN_ERROR_NOT_MEMBER: the directory is restored, and the
- * start has several members but not its disk id. Nothing is written then, and `record` is valid. */
+ * start has several members but not its disk id; or `asks_first` applies. Nothing is written then,
+ * and `record` is valid. */
 int tn__node_file_open(struct tn__node_file *node_file, const struct tn__node_file_options *options,
                        char *why, size_t why_size);
 
@@ -136,9 +141,15 @@ int tn__node_file_write_times(struct tn__node_file *node_file,
  * counts as damaged. */
 enum tn__node_file_reading tn__node_file_glance(const struct tn__files *files, tn__file directory);
 
-/* Has `tenure restore` made the directory at this path, and has it never served? Likewise without
- * the lock. False, too, if it can't be read: the opening then reports why. */
-bool tn__node_file_is_restored(const struct tn__files *files, const char *path);
+/* The later of the whole copies, likewise without the lock. False: there is none. */
+bool tn__node_file_peek(const struct tn__files *files, tn__file directory,
+                        struct tn__node_record *record);
+
+/* Is it the name of a file that only a member has, or of etcd's data? */
+bool tn__node_file_is_data(const char *name);
+
+/* What an operator can do about this error of a data directory. A static text. */
+const char *tn__node_file_advice(int error);
 
 /* Open a directory that no node uses, and read its record, without a new incarnation. Close it with
  * tn__node_file_close(). Errors: those of tn__node_file_open() about directories and files. */

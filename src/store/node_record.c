@@ -268,3 +268,11 @@ void tn__node_record_follow_tables(struct tn__node_record *record,
         *last = tn__larger(*last, former.restart_wait_ns[former.tables_count - 1]);
     }
 }
+
+/* A node that founds a cluster by itself takes the digest of its name as the cluster's id. */
+bool tn__node_record_is_founded(const struct tn__node_record *record)
+{
+    const struct tn__roster *members = &record->members;
+    return record->restarts == 1 && members->version == 1 && members->count == 1 &&
+           memcmp(members->cluster_id, record->cluster_id, sizeof(record->cluster_id)) != 0;
+}

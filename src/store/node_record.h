@@ -91,6 +91,9 @@ void tn__node_record_write(uint8_t bytes[TN_NODE_RECORD_BYTES],
 enum tn__node_file_reading tn__node_record_read(const uint8_t *bytes, uint64_t size, uint32_t slot,
                                                 struct tn__node_record *record);
 
+/* Has `tenure init` written the record, and has no node started on it? */
+bool tn__node_record_is_founded(const struct tn__node_record *record);
+
 /* Can `late` be the same record as `early`, or a later one of its directory? Both are whole. */
 bool tn__node_record_follows(const struct tn__node_record *early,
                              const struct tn__node_record *late);

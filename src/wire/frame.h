@@ -81,7 +81,7 @@ enum tn__frame_kind {
     TN_FRAME_REPORT,    /* a member's process has ended (report.h) */
     TN_FRAME_LEVEL,     /* from version 5 on: the feature level rises (level_codec.h) */
     TN_FRAME_NOTE,      /* from version 5 on: bytes for the store's service (service/etcd_note.h) */
-    TN_FRAME_TAKEOVER,  /* from version 5 on, before a node opens (convert/takeover.h) */
+    TN_FRAME_TAKEOVER,  /* from version 5 on, before a node opens (start/takeover.h) */
     TN_FRAME_KINDS_END,
 };
 
@@ -89,7 +89,7 @@ enum tn__frame_kind {
 #define TN_FRAME_FAULT_TABLE(X)                                                                    \
     X(MAGIC, MALFORMED, "the bytes do not begin like a frame")                                     \
     X(PROTOCOL, VERSION, "the frame is of a protocol version that is not spoken here")             \
-    X(KIND, MALFORMED, "the frame is of an unknown kind: is it of a later version?")               \
+    X(KIND, MALFORMED, "the frame is of an unexpected kind")                                       \
     X(LONG, TOO_LARGE, "the frame claims to be longer than its kind may be")                       \
     X(SHORT, MALFORMED, "the frame claims to be shorter than its kind must be")                    \
     X(RESERVED, MALFORMED, "a reserved field of the frame is not zero")                            \
@@ -99,8 +99,8 @@ enum tn__frame_kind {
     X(RECEIVER, WRONG_MEMBER, "the frame is addressed to another node")                            \
     X(SENDER, WRONG_MEMBER, "the frame is from another node than this connection's")               \
     X(INCARNATION, WRONG_MEMBER, "the frame is from another run of its sender")                    \
-    X(ITEM, MALFORMED, "an item is not valid, or of a later version: upgrade this member")         \
-    X(TRAILING, MALFORMED, "a later version may have added to the frame: upgrade this member")
+    X(ITEM, MALFORMED, "the frame has an item that is not valid")                                  \
+    X(TRAILING, MALFORMED, "the frame has bytes after its last item")
 
 enum tn__frame_fault {
     TN_FRAME_FAULT_NONE = 0,

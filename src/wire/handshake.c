@@ -22,6 +22,7 @@ enum {
     HELLO_FIXED_BYTES = 48,
     HELLO_TABLE_BYTES = 24,
     STARTS_BYTES = 4 * TN_STARTS_KEPT,
+    LAST_WRITE_BYTES = 16,
     REFUSAL_FIXED_BYTES = 4,
 };
 
@@ -153,6 +154,12 @@ static bool has_restored(const struct tn__hello *hello)
     return hello->node == TN_HELLO_NEWCOMER && hello->version_max >= TN_PROTOCOL_VERSION_LEVELS;
 }
 
+bool tn__hello_has_last_write(const struct tn__hello *hello)
+{
+    return hello->node != TN_HELLO_NEWCOMER &&
+           hello->version_max >= tn__protocol_of_level(TN_FEATURE_HEALTH);
+}
+
 uint32_t tn__hello_write(uint8_t *bytes, const struct tn__hello *hello, tn_node_id receiver,
                          uint64_t counter)
 {
@@ -197,6 +204,10 @@ uint32_t tn__hello_write(uint8_t *bytes, const struct tn__hello *hello, tn_node_
     if (has_restored(hello)) {
         tn__restored_write(at, &hello->restored);
         at += TN_RESTORED_BYTES;
+    } else if (tn__hello_has_last_write(hello)) {
+        tn__put_u64(at, hello->last_write.slot);
+        tn__put_u64(at + 8, hello->last_write.revision);
+        at += LAST_WRITE_BYTES;
     }
     struct tn__frame_header header = {
         .cluster_tag = tn__frame_cluster_tag(hello->cluster_id),
@@ -256,15 +267,21 @@ static const uint8_t *hello_lists_read(const uint8_t *body, const uint8_t *end,
     return roster_bytes != 0 ? at + roster_bytes : NULL;
 }
 
-/* Returns the end; NULL: the bytes are too few. */
-static const uint8_t *hello_restored_read(const uint8_t *at, const uint8_t *end,
-                                          struct tn__hello *hello)
+/* The last field. Returns the end; NULL: the bytes are too few. */
+static const uint8_t *hello_end_read(const uint8_t *at, const uint8_t *end, struct tn__hello *hello)
 {
-    if ((size_t)(end - at) < TN_RESTORED_BYTES) {
+    size_t bytes = has_restored(hello)               ? TN_RESTORED_BYTES
+                   : tn__hello_has_last_write(hello) ? LAST_WRITE_BYTES
+                                                     : 0;
+    if ((size_t)(end - at) < bytes) {
         return NULL;
     }
-    hello->restored = tn__restored_read(at);
-    return at + TN_RESTORED_BYTES;
+    if (has_restored(hello)) {
+        hello->restored = tn__restored_read(at);
+    } else if (bytes > 0) {
+        hello->last_write = (struct tn__last_write){tn__get_u64(at), tn__get_u64(at + 8)};
+    }
+    return at + bytes;
 }
 
 int tn__hello_read(const uint8_t *bytes, const struct tn__frame_header *header,
@@ -294,7 +311,7 @@ int tn__hello_read(const uint8_t *bytes, const struct tn__frame_header *header,
     memcpy(hello->cluster_id, body + HELLO_CLUSTER, sizeof(hello->cluster_id));
     memcpy(hello->disk_id, body + HELLO_DISK, sizeof(hello->disk_id));
     const uint8_t *read = hello_lists_read(body, end, hello);
-    read = read != NULL && has_restored(hello) ? hello_restored_read(read, end, hello) : read;
+    read = read != NULL ? hello_end_read(read, end, hello) : NULL;
     bool may_append = hello->version_max > TN_PROTOCOL_VERSION_MAX;
     bool whole = read != NULL && (read == end || may_append) &&
                  header->version == hello->version_max &&

@@ -26,6 +26,7 @@
  *                  members 1, and the CRC-32C of each 4; if the highest version is 5 or more: the
  *                  version of the program, behind a byte with its length; the roster's second part
  * From version 5 on, a newcomer ends with what its directory was restored from (base/restored.h).
+ * From version 6 on, a member ends with its last write: slot 8, revision 8.
  * A sender whose highest version is above ours may append; what it appends is not looked at. So
  * members of different versions can read enough of each other to refuse in a sentence.
  *
@@ -67,6 +68,12 @@ struct tn__listed {
     uint32_t names[TN_MEMBERS_MAX]; /* CRC-32C of each */
 };
 
+/* How far a member's data reaches. It is only shown, when two clusters meet. */
+struct tn__last_write {
+    uint64_t slot;     /* the highest committed one of its groups */
+    uint64_t revision; /* of its key-value store; 0: that is not open */
+};
+
 struct tn__hello {
     uint64_t restart_word;
     uint8_t cluster_id[16];
@@ -88,6 +95,7 @@ struct tn__hello {
     struct tn__listed listed;
     char release[TN_RELEASE_BYTES_MAX + 1]; /* terminated; printable; "" before version 5 */
     struct tn__restored restored;           /* of a newcomer, from version 5 on */
+    struct tn__last_write last_write;       /* of a member, from version 6 on */
 };
 
 /* What a HELLO shows of the program that has sent it. */
@@ -107,7 +115,7 @@ struct tn__refusal {
 /* The node id in the HELLO of a node that asks to become a member. No member has it. The receiver
  * answers with its own HELLO when the node is a member: among the members is then one with the
  * newcomer's disk id. If the receiver is a newcomer, too, its HELLO says that its directory is
- * empty (replica/census.h). A HELLO with this id as its receiver, on a connection that its sender
+ * empty (start/census.h). A HELLO with this id as its receiver, on a connection that its sender
  * has dialled, asks which newcomer answers at that address (net/peers.h, "Calls back"). */
 #define TN_HELLO_NEWCOMER TN_NODE_ID_MAX
 
@@ -165,6 +173,9 @@ struct tn__hello_answer {
  * members, durations in range, tables distinct. tn__hello_read() guarantees all of it of a peer's.
  */
 bool tn__hello_valid(const struct tn__hello *hello);
+
+/* Does this HELLO state its `last_write`? */
+bool tn__hello_has_last_write(const struct tn__hello *hello);
 
 struct tn__program tn__hello_program(const struct tn__hello *hello);
 

@@ -6,6 +6,7 @@ happens to its terminal, its log or its certificates may end a member that runs.
 """
 # needs: bin/tenure-sim
 # timeout: 200
+import ctypes
 import os
 import pathlib
 import re
@@ -158,6 +159,41 @@ def systemd():
         suite.check("the_first_of_several_members_does_not_hold_up_systemctl",
                     ready.startswith(b"READY=1\n") and b"no member has admitted" in ready, ready)
         first.leave()
+
+
+def watchdog():
+    path = str(SCRATCH / "watchdog")
+    trace = ctypes.CDLL(None).ptrace
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+        def is_pinged(seconds):
+            manager.settimeout(seconds)
+            try:
+                return any(manager.recv(1000) == b"WATCHDOG=1" for _ in range(20))
+            except TimeoutError:
+                return False
+
+        manager.bind(path)
+        variables = cluster.environment(NOTIFY_SOCKET=path, WATCHDOG_USEC="400000")
+        own, other = cluster.free_ports(2)
+        waiting = Member("--peers", f"m{Member.count + 1}=127.0.0.1:{own},b=127.0.0.1:{other}",
+                         env=variables)
+        suite.check("a_start_that_waits_keeps_the_watchdog_content",
+                    all(is_pinged(cluster.PATIENCE) for _ in range(5)))
+        waiting.leave()
+        member = Member(env=variables)
+        wait_for(member.answers)
+        tasks = pathlib.Path(f"/proc/{member.process.pid}/task")
+        loop = wait_for(lambda: next((int(task.name) for task in tasks.iterdir()
+                                      if "poll" in (task / "wchan").read_text()), 0), 2)
+        seize, interrupt, detach = 0x4206, 0x4207, 17
+        if loop and trace(seize, loop, None, None) == 0 and trace(interrupt, loop, None, None) == 0:
+            suite.check("a_loop_that_hangs_ends_the_pings", wait_for(lambda: not is_pinged(2)))
+            trace(detach, loop, None, None)
+            suite.check("a_loop_that_runs_is_reported",
+                        all(is_pinged(cluster.PATIENCE) for _ in range(3)))
+        else:
+            suite.skip("a_loop_that_hangs_ends_the_pings", "threads can't be stopped here")
+        member.leave()
 
 
 def odd_files():
@@ -370,6 +406,7 @@ try:
     logs()
     limits()
     systemd()
+    watchdog()
     odd_files()
     passing_problems()
     certificates()

@@ -130,7 +130,7 @@ def recovers(world):
                 10**9 < revision < 2 * 10**9 and wait_for(lambda: not mark.exists()), revision)
     world.start("b")
     suite.check("an_old_member_is_refused",
-                wait_for(lambda: "another cluster" in world.log("b")), world.log("b"))
+                wait_for(lambda: "two clusters" in world.log("b")), world.log("b"))
     world.kill("b")
     for name in "ab":
         shutil.rmtree(SCRATCH / name)

@@ -247,7 +247,7 @@ def key_at_one(scenario, a, b, *_):
                    scenario.has_logged(a, "m1", "it has no cluster key and this member has one") and
                    scenario.has_logged(b, "m2", "it has a cluster key and this member has none"))
     scenario.check("the_founder_names_the_reason_beside_the_missing_member", scenario.has_logged(
-        a, "m1", f"Missing: m2: {b.address}:{scenario.port}: it has no cluster key"))
+        a, "m1", f"Missing: m2. {b.address}:{scenario.port}: it has no cluster key"))
 
 
 def different_lists(scenario, a, b, c, _):

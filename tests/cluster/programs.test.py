@@ -83,7 +83,6 @@ def wrong_usage():
         ([TENURED, "--lease", "1"], "--lease: \"1\" is not a duration"),
         ([TENURED, "--lease", "2d"], "1ms to 1d is allowed"),
         ([TENURED, "--name", "a b"], "--name: \"a b\" is not a name"),
-        ([TENURED, "--peers", "a=x:1,a=x:2", "--name", "a"], '"a" is listed twice'),
         ([TENURED, "--peers", "a=x:1,b=x:1", "--name", "a"], "x:1 is listed twice"),
         ([TENURED, "--peers", "a=x:1,b=x:2", "--name", "c"],
          '"c" is not among the members (--peers)'),

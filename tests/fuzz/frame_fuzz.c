@@ -10,7 +10,7 @@
 #include "base/bytes.h"
 #include "base/crc32c.h"
 #include "wire/frame.h"
-#include "convert/takeover.h"
+#include "start/takeover.h"
 #include "service/etcd_note.h"
 #include "wire/codec.h"
 #include "wire/handshake.h"

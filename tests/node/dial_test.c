@@ -89,11 +89,9 @@ static void dial(const char *host, uint16_t port, uint32_t attempt)
 {
     char text[64];
     snprintf(text, sizeof(text), "%s:%u", host, (unsigned)port);
-    struct tn__address address;
-    assert_int_equal(tn__address_parse(&address, text, NULL, 0), 0);
     struct tn__stream_options options = {
         .events = &events, .owner = &loop, .input_bytes_max = 10, .output_bytes_max = 10};
-    stream = tn__stream_dial(net, &options, &address, attempt);
+    stream = tn__stream_dial(net, &options, text, attempt);
     assert_non_null(stream);
     assert_int_equal(closed, 0); /* told later, never inside the call */
 }
@@ -289,6 +287,21 @@ static void the_file_of_a_unix_socket_is_replaced_if_nothing_listens_there(void 
     assert_int_equal(rmdir(folder), 0);
 }
 
+static void of_a_list_the_address_that_answers_is_taken(void **state)
+{
+    (void)state;
+    for (uint32_t attempt = 0; attempt < 3; attempt++) {
+        char why[128];
+        assert_int_equal(
+            tn__listener_open(&listener, net, "127.0.0.2:0", on_accept, &loop, why, sizeof(why)),
+            0);
+        dial("127.0.0.3:1,[::1]:1,127.0.0.2", tn__listener_port(listener), attempt);
+        uv_run(&loop, UV_RUN_DEFAULT);
+        assert_int_equal(opened, attempt + 1);
+        assert_int_equal(closed, 0);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -303,6 +316,7 @@ int main(void)
                                         end),
         cmocka_unit_test_setup_teardown(
             the_file_of_a_unix_socket_is_replaced_if_nothing_listens_there, begin, end),
+        cmocka_unit_test_setup_teardown(of_a_list_the_address_that_answers_is_taken, begin, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

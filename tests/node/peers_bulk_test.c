@@ -138,13 +138,10 @@ static void open_side(uint32_t self, uint16_t port_of_first)
     struct tn__hello hello = hello_of((tn_node_id)(self + 1), 2);
     struct tn__peers_member members[2] = {{.name = "a"}, {.name = "b"}};
     char why[TN_WHY_BYTES_MAX];
-    snprintf(members[0].address_text, sizeof(members[0].address_text), "127.0.0.1:%u",
-             port_of_first);
-    snprintf(members[1].address_text, sizeof(members[1].address_text), "127.0.0.1:1");
-    for (uint32_t i = 0; i < 2; i++) {
-        assert_int_equal(
-            tn__address_parse(&members[i].address, members[i].address_text, why, sizeof(why)), 0);
-    }
+    char first[32];
+    snprintf(first, sizeof(first), "127.0.0.1:%u", port_of_first);
+    assert_int_equal(tn__peers_member_set(&members[0], first, why, sizeof(why)), 0);
+    assert_int_equal(tn__peers_member_set(&members[1], "127.0.0.1:1", why, sizeof(why)), 0);
     struct tn__peers_options options = {
         .events = &events,
         .owner = &sides[self],
@@ -167,7 +164,8 @@ static int setup(void **state)
     assert_int_equal(uv_loop_init(&loop), 0);
     net.loop = &loop;
     open_side(0, 1);
-    assert_int_equal(tn__peers_listen(sides[0].peers, "127.0.0.1:0", why, sizeof(why)), 0);
+    assert_int_equal(tn__peers_listen(sides[0].peers, "127.0.0.1:0", "", NULL, 0, why, sizeof(why)),
+                     0);
     open_side(1, tn__peers_port(sides[0].peers));
     tn__peers_start(sides[0].peers);
     tn__peers_start(sides[1].peers);

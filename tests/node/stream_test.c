@@ -149,11 +149,9 @@ static int end(void **state)
 
 static void dial(const char *text)
 {
-    struct tn__address address;
-    assert_int_equal(tn__address_parse(&address, text, NULL, 0), 0);
     struct tn__stream_options options = world.options;
     options.owner = &world.dialled;
-    world.dialled.stream = tn__stream_dial(world.net, &options, &address, 0);
+    world.dialled.stream = tn__stream_dial(world.net, &options, text, 0);
     assert_non_null(world.dialled.stream);
 }
 

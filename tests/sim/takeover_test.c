@@ -7,7 +7,7 @@
 #include <cmocka.h>
 #include <string.h>
 
-#include "convert/takeover.h"
+#include "start/takeover.h"
 #include "sim/takeover_world.h"
 
 #define SEEDS 1000U

@@ -67,6 +67,7 @@ struct folder {
 struct raft_files {
     struct folder wal;
     struct folder snap;
+    const struct tn__raft_members *stored; /* the members in etcd's database, or NULL */
     uint32_t sum;
     char reason[200]; /* error message of the last read_log() */
 };
@@ -144,7 +145,8 @@ static inline int read_log(struct raft_files *files, uint64_t above, struct tn__
     }
     struct tn__text why;
     tn__text_init(&why, files->reason, sizeof(files->reason));
-    const struct tn__raft_files all = {opened[0], files->wal.count, opened[1], files->snap.count};
+    const struct tn__raft_files all = {opened[0], files->wal.count, opened[1], files->snap.count,
+                                       files->stored};
     int error = tn__raft_log_read(&all, above, &memory, log, &why);
     tn_assert((error == TN_OK) == (why.length == 0) && !why.cut);
     return error;

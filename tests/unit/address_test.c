@@ -27,7 +27,7 @@ static const struct taken good[] = {
     {"127.0.0.1:0", "127.0.0.1", 0, true, true},
     {"127.8.9.10:1", "127.8.9.10", 1, true, true},
     {"[::1]:65535", "::1", 65535, true, true},
-    {"[fe80::1%eth0]:80", "fe80::1%eth0", 80, false, false},
+    {"[fe80::1%eth0]:80", "fe80::1%eth0", 80, false, true},
     {"0.0.0.0:2380", "0.0.0.0", 2380, false, true},
     {"[::]:2380", "::", 2380, false, true},
     {"a-host.example:443", "a-host.example", 443, false, false},

@@ -1,4 +1,4 @@
-/* Founding by a list: the rules of replica/census.h, and what they are for. A model of four members
+/* Founding by a list: the rules of start/census.h, and what they are for. A model of four members
  * loses disks and processes at any moment, and keeps records of a cluster on their way for any
  * time. There never are two clusters. With one of the rules left out there soon are. In
  * a second model an operator also restores backups, and tokens never fall. */
@@ -15,7 +15,7 @@
 #include "base/assert.h"
 #include "base/feature_level.h"
 #include "base/random.h"
-#include "replica/census.h"
+#include "start/census.h"
 #include "replica/membership.h"
 
 #define MEMBERS 4U /* of the model: with three, the ids of the directories are not needed */

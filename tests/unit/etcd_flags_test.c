@@ -62,7 +62,7 @@ static void a_new_list_founds_a_cluster_with_the_others(void **state)
     assert_string_equal(options.data_dir, "d");
     assert_string_equal(options.listen_client, "127.0.0.1:21");
     assert_string_equal(options.client_url, "http://127.0.0.1:21");
-    assert_string_equal(options.listen_peer, "127.0.0.1:11");
+    assert_string_equal(options.listen_peer, "127.0.0.1:11,127.0.0.2:11");
     assert_int_equal(options.members_count, 3);
     assert_string_equal(options.members[2].peer_address, "127.0.0.1:13");
     assert_int_equal(options.bootstrap + options.join_count, 0);
@@ -121,15 +121,15 @@ static void members_that_have_not_started_are_asked_too(void **state)
     assert_string_equal(options.listen_peer, "a:4");
 }
 
-static void a_member_with_several_addresses_has_the_first(void **state)
+static void a_member_has_all_its_addresses(void **state)
 {
     (void)state;
     assert_int_equal(take("--name n1 --initial-cluster "
                           "n1=http://a:1,n1=http://b:1,n2=http://a:2,n2=http://b:2"),
                      TN_FLAGS_GO_ON);
     assert_int_equal(options.members_count, 2);
-    assert_string_equal(options.members[0].peer_address, "a:1");
-    assert_string_equal(options.members[1].peer_address, "a:2");
+    assert_string_equal(options.members[0].peer_address, "a:1,b:1");
+    assert_string_equal(options.members[1].peer_address, "a:2,b:2");
     assert_int_equal(take("--name n1 --initial-cluster n1=http://a:1,n1=http://b:1"),
                      TN_FLAGS_GO_ON);
     assert_int_equal(options.bootstrap, 1);
@@ -208,7 +208,7 @@ static void a_url_without_tls_permits_plain_connections(void **state)
     assert_int_equal(options.client_plain, 0);
 }
 
-static void of_several_urls_all_serve_clients_and_the_first_serves_members(void **state)
+static void of_several_urls_all_are_listened_on(void **state)
 {
     (void)state;
     assert_int_equal(take("--listen-client-urls http://127.0.0.1:21,http://127.0.0.2:21 "
@@ -664,7 +664,7 @@ int main(void)
         cmocka_unit_test(one_dash_and_the_environment_do_as_well),
         cmocka_unit_test(an_existing_cluster_is_joined),
         cmocka_unit_test(members_that_have_not_started_are_asked_too),
-        cmocka_unit_test(a_member_with_several_addresses_has_the_first),
+        cmocka_unit_test(a_member_has_all_its_addresses),
         cmocka_unit_test(a_member_without_others_founds_a_cluster_of_its_own),
         cmocka_unit_test(the_election_timeout_is_the_lease_time_of_leaders),
         cmocka_unit_test(certificates_have_their_places),
@@ -673,7 +673,7 @@ int main(void)
         cmocka_unit_test(beside_https_an_address_with_http_has_no_tls),
         cmocka_unit_test(certificates_are_self_signed_where_an_address_needs_one),
         cmocka_unit_test(the_versions_of_tls),
-        cmocka_unit_test(of_several_urls_all_serve_clients_and_the_first_serves_members),
+        cmocka_unit_test(of_several_urls_all_are_listened_on),
         cmocka_unit_test(the_retention_is_hours_a_duration_or_revisions),
         cmocka_unit_test(the_quota_of_the_store),
         cmocka_unit_test(metrics_have_addresses_of_their_own_without_tls),

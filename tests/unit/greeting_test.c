@@ -417,6 +417,31 @@ static void J10_only_a_member_with_a_later_roster_calls_another_one_removed(void
     assert_int_equal(answer_to(&later), TN_ERROR_BUSY);
 }
 
+/* A majority on old copies of its directories keeps the cluster id, and gives an id again. */
+static void two_clusters_are_shown_with_their_members_and_last_writes(void **state)
+{
+    (void)state;
+    struct tn__roster *own = &greeting.hello.members;
+    own->version = own->voter_version = own->founded = 1;
+    own->voters = own->founders = 7;
+    own->last_id = 3;
+    own->since[0] = own->since[1] = own->since[2] = 1;
+    greeting.hello.last_write = (struct tn__last_write){.slot = 5, .revision = 812};
+    struct tn__hello theirs = hello_with_tables(2);
+    theirs.members = *own;
+    theirs.members.version = 2;
+    assert_true(tn__greeting_has_news(&greeting, &theirs));
+    theirs.members.names[0][0] = 'x';
+    theirs.last_write.slot = 7;
+    assert_false(tn__greeting_has_news(&greeting, &theirs));
+    assert_refused(&theirs, TN_ERROR_WRONG_CLUSTER, "a, b, c (revision 812)",
+                   "x, b, c (last slot 7)");
+    theirs.members = *own;
+    theirs.members.cluster_id[0] = 1;
+    theirs.last_write.slot = 0;
+    assert_refused(&theirs, TN_ERROR_WRONG_CLUSTER, "(revision 812)", "(no write known)");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -439,6 +464,7 @@ int main(void)
         cmocka_unit_test_setup(V4_only_a_member_can_end_the_part_of_a_node, setup),
         cmocka_unit_test(J10_only_a_member_with_a_later_roster_calls_another_one_removed),
         cmocka_unit_test_setup(G1_a_list_speaks_against_names_that_it_lacks, setup),
+        cmocka_unit_test_setup(two_clusters_are_shown_with_their_members_and_last_writes, setup),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -520,6 +520,34 @@ static void G5_a_newcomer_after_a_recovery_names_the_same_founders(void **state)
     assert_int_equal(blocks, 0);
 }
 
+static void only_a_member_that_was_added_to_vote_awaits_its_vote(void **state)
+{
+    (void)state;
+    const struct tn__members_view view = {.connected = 15, .places = TN_MEMBERS_MAX};
+    const struct tn__newcomer d = {.name = "d", .address = "d", .disk_id = (uint8_t[16]){9}};
+    const struct tn__roster one = founded_by(1);
+    const struct tn__roster three = founded_by(3);
+    struct tn_log_status log = {.voters = 7, .configuration = 2};
+    struct tn__roster roster;
+    assert_int_equal(tn__members_admit(&three, &d, &view, &roster), TN_OK);
+    assert_false(tn__members_awaits_vote(&roster, 0, TN_CALLING_OWN, &(struct tn_log_status){0}));
+    assert_true(tn__members_awaits_vote(&roster, 3, TN_CALLING_OWN, &log));
+    assert_false(tn__members_awaits_vote(&roster, 3, TN_CALLING_LEARNER, &log));
+    roster.voters = 15;
+    assert_true(tn__members_awaits_vote(&roster, 3, TN_CALLING_VOTER, &log));
+    log = (struct tn_log_status){.voters = 15, .configuration = 1}; /* the vote of a predecessor */
+    assert_true(tn__members_awaits_vote(&roster, 3, TN_CALLING_VOTER, &log));
+    log.configuration = 2;
+    assert_false(tn__members_awaits_vote(&roster, 3, TN_CALLING_VOTER, &log));
+
+    log.voters = 1;
+    assert_int_equal(tn__members_admit(&one, &d, &view, &roster), TN_OK);
+    assert_false(tn__members_awaits_vote(&roster, 1, TN_CALLING_OWN, &log));
+    assert_true(tn__members_awaits_vote(&roster, 1, TN_CALLING_VOTER, &log));
+    roster.followers = 2;
+    assert_false(tn__members_awaits_vote(&roster, 1, TN_CALLING_VOTER, &log));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -540,6 +568,7 @@ int main(void)
         cmocka_unit_test(U3_a_level_counts_for_the_newest_roster_only),
         cmocka_unit_test(G5_the_cluster_log_names_who_founds_a_group),
         cmocka_unit_test(G5_a_newcomer_after_a_recovery_names_the_same_founders),
+        cmocka_unit_test(only_a_member_that_was_added_to_vote_awaits_its_vote),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -17,6 +17,7 @@
 #include "base/crc32c.h"
 #include "base/random.h"
 #include "sim/sim_disk.h"
+#include "start/directory.h"
 #include "store/node_file.h"
 #include "node_file_life.h"
 
@@ -301,7 +302,9 @@ static int open_restored(struct tn__sim_disk *disk, const struct tn__roster *wit
 static bool is_restored(struct tn__sim_disk *disk)
 {
     const struct tn__files files = tn__sim_disk_files(disk);
-    return tn__node_file_is_restored(&files, "data");
+    struct tn__directory found;
+    assert_int_equal(tn__directory_inspect(&found, &files, "data"), TN_OK);
+    return found.is_readable && tn__is_restored(&found.record.restored);
 }
 
 static void G1_a_directory_that_has_served_alone_is_restored_no_more(void **state)
@@ -575,7 +578,7 @@ static void D18_missing_words_in_a_used_directory_end_the_identity(void **state)
     struct judge judge = {0};
     struct tn__sim_disk *disk = lived_disk(&judge);
     struct tn__node_file node_file;
-    tn__sim_disk_put(disk, "wal", "x", 1);
+    tn__sim_disk_put(disk, "00000001.wal", "x", 1);
     assert_true(tn__sim_disk_remove(disk, names[0]));
     assert_true(tn__sim_disk_remove(disk, names[1]));
     assert_int_equal(open_words(disk, &node_file, &judge), TN_ERROR_DAMAGED);

@@ -15,6 +15,8 @@ static const uint32_t columns[] = {
     TN_PROBE_GRPC,  TN_PROBE_ERRORS, TN_PROBE_NOT_READY,
 };
 
+#define OTHERS "warning: another member is away, or has a trouble"
+#define SOON "warning: the last backup failed, or a certificate expires within 30 days"
 #define READS "serializable_read linearizable_read"
 
 /* `cells` has a character for each of `columns`; 'x' means that the probe fails. `checks` names the
@@ -50,6 +52,10 @@ static const struct {
     [TN_FACT_NO_READ] = {"a linearizable read fails", ".xx....", "linearizable_read"},
     [TN_FACT_LACKS_VOTE] = {"learner that is to vote", ".xx.x..", "vote non_learner"},
     [TN_FACT_NO_VOTER] = {"follower, or learner that is to stay one", ".......", "non_learner"},
+    [TN_FACT_MEMBER_AWAY] = {OTHERS, ".......", ""},
+    [TN_FACT_MEMBER_TROUBLE] = {OTHERS, ".......", ""},
+    [TN_FACT_BACKUP] = {SOON, ".......", ""},
+    [TN_FACT_CERTIFICATE] = {SOON, ".......", ""},
 };
 
 static void each_fact_fails_the_probes_of_its_row(void **state)
@@ -75,6 +81,20 @@ static void each_fact_fails_the_probes_of_its_row(void **state)
         assert_string_equal(cells, rows[fact].cells);
         assert_string_equal(bytes, rows[fact].checks);
     }
+}
+
+static void the_verdict_is_that_of_the_worst_condition(void **state)
+{
+    (void)state;
+    struct tn__facts facts = {.reasons = {[TN_FACT_NO_LEADER_YET] = "", [TN_FACT_NO_VOTER] = ""}};
+    assert_int_equal(tn__health_verdict(&facts), TN_VERDICT_OK);
+    for (enum tn__fact fact = TN_FACT_MEMBER_AWAY; fact < TN_FACTS_END; fact++) {
+        facts.reasons[fact] = "";
+        assert_int_equal(tn__fact_verdict(fact), TN_VERDICT_WARNING);
+    }
+    assert_int_equal(tn__health_verdict(&facts), TN_VERDICT_WARNING);
+    facts.reasons[TN_FACT_NOSPACE] = "";
+    assert_int_equal(tn__health_verdict(&facts), TN_VERDICT_FAILING);
 }
 
 static void the_manual_has_the_same_table(void **state)
@@ -178,6 +198,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_fact_fails_the_probes_of_its_row),
+        cmocka_unit_test(the_verdict_is_that_of_the_worst_condition),
         cmocka_unit_test(the_manual_has_the_same_table),
         cmocka_unit_test(a_check_excludes_only_the_facts_that_it_is_about),
         cmocka_unit_test(the_list_has_the_first_reason_of_each_check),

@@ -8,7 +8,7 @@
 
 #include "support/raft_files.h"
 
-enum { EMPTY = 0, PUT = 4, LOGIN = 1012 };
+enum { EMPTY = 0, PUT = 4, DELETE = 5, ALARM = 10, LOGIN = 1012 };
 enum { ADD = 0, REMOVE = 1, UPDATE = 2, ADD_LEARNER = 3 };
 
 static struct raft_files files;
@@ -277,6 +277,37 @@ static void test_no_changed_bit_hides_a_write(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
 
+static void test_what_a_full_store_has_refused_is_harmless(void **state)
+{
+    (void)state;
+    add_change(ADD, 10, "{}");
+    add_request(PUT, "");
+    add_request(ALARM, "\x08\x01\x18\x01"); /* activate NOSPACE */
+    add_request(PUT, "");
+    add_request(DELETE, "");
+    add_request(PUT, "");
+    add_request(ALARM, "\x08\x02\x18\x01");
+    add_request(PUT, "");
+    expect(1, "2-2/1! 3-4/1 5-5/1! 6-6/1 7-8/1! 10:= ");
+}
+
+static void test_without_a_snap_the_database_gives_the_members(void **state)
+{
+    (void)state;
+    static struct tn__raft_members stored;
+    assert_true(tn__raft_members_add_stored(
+        &stored, tn__span_of("a"), tn__span_of("{\"id\":10,\"peerURLs\":[\"u\"],\"name\":\"a\"}")));
+    assert_true(tn__raft_members_add_stored(&stored, tn__span_of("b"),
+                                            tn__span_of("{\"id\":11,\"isLearner\":true}")));
+    next = 8;
+    add_request(PUT, "");
+    add_change(ADD, 12, "{}");
+    files.stored = &stored;
+    expect(8, "9-9/1! 10:a=u 11?:= 12:= ");
+    expect_damage("no .snap file reaches there"); /* for a database that is older than the log */
+    files.stored = NULL;
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -287,6 +318,9 @@ int main(void)
         TEST(test_segments_must_follow_each_other),
         TEST(test_a_write_that_ends_at_any_place_is_left_out),
         TEST(test_no_changed_bit_hides_a_write),
+        cmocka_unit_test_setup_teardown(test_what_a_full_store_has_refused_is_harmless, begin, end),
+        cmocka_unit_test_setup_teardown(test_without_a_snap_the_database_gives_the_members, begin,
+                                        end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

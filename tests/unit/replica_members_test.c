@@ -23,6 +23,13 @@ static void ignore_notice(void *context, const struct tn_notice *notice)
     tn_maybe(context == NULL || notice == NULL);
 }
 
+static bool drop_frame(void *context, uint32_t member, enum tn__channel channel,
+                       struct tn__buffer *frame)
+{
+    tn_maybe(context == NULL || member == channel || frame == NULL);
+    return false;
+}
+
 static uint32_t told; /* versions of the members */
 
 static void tell_members(void *context, const struct tn__roster *roster)
@@ -59,7 +66,8 @@ static void *aligned(size_t bytes)
 
 static void *lease_memory;
 
-static struct tn__replica *make(const struct tn__roster *roster, uint32_t self)
+static struct tn__replica *make_at_level(const struct tn__roster *roster, uint32_t self,
+                                         uint32_t level)
 {
     static struct tn_node_counters counters;
     struct tn_lease_options lease = {.tables_count = 1,
@@ -74,16 +82,22 @@ static struct tn__replica *make(const struct tn__roster *roster, uint32_t self)
                    .self = self,
                    .counters = &counters,
                    .memory = &heap},
-        .world = {.send = test_send_none,
+        .world = {.send = drop_frame,
                   .write_node_file = write_nothing,
                   .notify_lease = ignore_notice,
                   .members = tell_members},
         .lease = tn_lease_init(lease_memory, &lease, 1),
+        .level = level,
     };
     memcpy(options.frames.members, roster->ids, sizeof(roster->ids));
     struct tn__replica *replica = tn__replica_init(aligned(tn__replica_size(0)), &options);
     tn__replica_begin_members(replica, roster, "", 1, 1);
     return replica;
+}
+
+static struct tn__replica *make(const struct tn__roster *roster, uint32_t self)
+{
+    return make_at_level(roster, self, TN_FEATURE_LEVEL_FIRST);
 }
 
 static void end(struct tn__replica *replica)
@@ -144,12 +158,49 @@ static void U4_a_roster_of_a_later_level_shows_that_level(void **state)
     end(replica);
 }
 
+static enum tn__frame_fault report(struct tn__replica *replica, uint32_t member, uint32_t troubles)
+{
+    uint8_t bytes[TN_FRAME_HEADER_BYTES + TN_HEALTH_NOTE_BYTES];
+    const struct tn__frame_header header = {
+        .kind = TN_FRAME_NOTE, .length = sizeof(bytes), .sender = (tn_node_id)(member + 1)};
+    tn__health_note_write(bytes + TN_FRAME_HEADER_BYTES, troubles);
+    return tn__replica_frame(replica, member, bytes, &header, replica->now, 1);
+}
+
+static void a_member_with_a_trouble_counts_as_absent(void **state)
+{
+    (void)state;
+    const struct tn__roster roster = found(3);
+    const struct tn__program program = {.known = 3, .level = 3, .has_disk = true};
+    struct tn__replica *replica = make_at_level(&roster, 0, TN_FEATURE_HEALTH);
+    tn__replica_connected(replica, 1, 1, 1, &program, 2, 1);
+    tn__replica_connected(replica, 2, 1, 1, &program, 2, 1);
+    replica->members.is_followed = true;
+    assert_int_equal(tn__replica_troubles(replica, 0), TN_TROUBLE_RESTART_WAIT);
+    tn__replica_report_health(replica, TN_TROUBLE_BACKUP, 60 * TN_SECOND, 1);
+    assert_int_equal(tn__replica_troubles(replica, 0), TN_TROUBLE_BACKUP);
+    assert_false(tn__replica_may_stop(replica, 1)); /* c has not reported yet */
+    assert_int_equal(report(replica, 1, 0), TN_FRAME_FAULT_NONE);
+    for (uint32_t trouble = 1; trouble < TN_TROUBLES_END; trouble <<= 1) {
+        if (trouble != TN_TROUBLE_UNKNOWN) {
+            assert_int_equal(report(replica, 2, trouble), TN_FRAME_FAULT_NONE);
+            assert_int_equal(tn__replica_may_stop(replica, 1), trouble >= TN_TROUBLE_BACKUP);
+            assert_true(tn__replica_may_stop(replica, 2));
+        }
+    }
+    tn__replica_disconnected(replica, 2);
+    tn__replica_connected(replica, 2, 2, 1, &program, replica->now, 1);
+    assert_int_equal(tn__replica_troubles(replica, 2), TN_TROUBLE_UNKNOWN);
+    end(replica);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(J10_a_member_that_has_left_learns_no_later_members),
         cmocka_unit_test(U4_a_roster_of_a_later_level_shows_that_level),
         cmocka_unit_test(only_voters_make_a_majority),
+        cmocka_unit_test(a_member_with_a_trouble_counts_as_absent),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

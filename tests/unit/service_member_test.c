@@ -351,6 +351,29 @@ static void steps_of_short_commands_prolong_no_wait(void **state)
     expect_refusal(&client, TN_ETCD_ERROR_TIMEOUT);
 }
 
+static void a_new_member_serves_only_its_own_state_until_it_votes(void **state)
+{
+    (void)state;
+    const struct tn__etcd_range_request latest = {.key = own_k.key};
+    const struct tn__etcd_put_request put = {.key = own_k.key};
+    struct client client;
+    world.facts.awaits_vote = true;
+    call(&client, "kv/range", &latest);
+    expect_refusal(&client, TN_ETCD_ERROR_LEARNER);
+    call(&client, "kv/put", &put);
+    expect_refusal(&client, TN_ETCD_ERROR_LEARNER);
+    call(&client, "kv/range", &own_k);
+    assert_int_equal(client.answers_count, 1);
+    leave(&client);
+    for (uint32_t i = 0; i < 2; i++) { /* a member that has served once goes on */
+        world.facts.awaits_vote = i == 1;
+        call(&client, "kv/range", &latest);
+        end_attempt(TN_OK);
+        assert_int_equal(client.answers_count, 1);
+        leave(&client);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -370,6 +393,8 @@ int main(void)
         OPEN(a_write_ends_when_the_steps_or_the_leader_do),
         OPEN(a_renewal_in_the_log_waits_and_is_repeated),
         OPEN(steps_of_short_commands_prolong_no_wait),
+        cmocka_unit_test_setup_teardown(a_new_member_serves_only_its_own_state_until_it_votes,
+                                        begin_open, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -127,6 +127,52 @@ static void gather_vote(const struct tn__api *api, struct tn__facts *facts)
          "this node does not vote on the store's log: see 'tenure status --groups'");
 }
 
+static void gather_warnings(const struct tn_node *node, struct tn__facts *facts)
+{
+    const struct tn__node_config *config = &node->config;
+    tn_member_set connected = tn__replica_view(node->replica).connected;
+    struct tn__text away;
+    struct tn__text troubled;
+    tn__text_init(&away, facts->away, sizeof(facts->away));
+    tn__text_init(&troubled, facts->troubled, sizeof(facts->troubled));
+    for (uint32_t i = 0; i < config->members_count; i++) {
+        if (i == config->self || config->ids[i] == 0) {
+            continue;
+        }
+        uint32_t troubles = tn__replica_troubles(node->replica, i);
+        if ((connected >> i & 1U) == 0) {
+            tn__text_add(&away, "%s%s", away.length == 0 ? "not connected to " : ", ",
+                         config->members[i].name);
+        } else if (troubles != 0) {
+            tn__text_add(&troubled, "%s%s %s", troubled.length == 0 ? "" : "; ",
+                         config->members[i].name, tn__trouble_text(troubles));
+        }
+    }
+    uint32_t own = node->replica->health.of_world;
+    note(facts, TN_FACT_MEMBER_AWAY, away.length > 0, facts->away);
+    note(facts, TN_FACT_MEMBER_TROUBLE, troubled.length > 0, facts->troubled);
+    note(facts, TN_FACT_BACKUP, (own & TN_TROUBLE_BACKUP) != 0,
+         "the last scheduled backup has failed: see the messages of this member");
+    note(facts, TN_FACT_CERTIFICATE, (own & TN_TROUBLE_CERTIFICATE) != 0,
+         "a certificate of this member has expired, or does so within 30 days: replace it");
+}
+
+json_t *tn__api_json_health(const struct tn__facts *facts)
+{
+    json_t *conditions = json_array();
+    for (enum tn__fact fact = 0; fact < TN_FACTS_END; fact++) {
+        const char *reason = facts->reasons[fact];
+        if (reason != NULL && tn__fact_verdict(fact) != TN_VERDICT_OK) {
+            json_array_append_new(conditions,
+                                  json_pack("{s:s, s:s, s:o}", "name", tn__fact_name(fact),
+                                            "verdict", tn__verdict_name(tn__fact_verdict(fact)),
+                                            "reason", tn__api_json_bytes(reason, strlen(reason))));
+        }
+    }
+    return json_pack("{s:s, s:o}", "verdict", tn__verdict_name(tn__health_verdict(facts)),
+                     "conditions", conditions);
+}
+
 void tn__api_facts(struct tn__api *api, struct tn__facts *facts)
 {
     *facts = (struct tn__facts){0};
@@ -137,6 +183,7 @@ void tn__api_facts(struct tn__api *api, struct tn__facts *facts)
     tn_time now = tn__clock_now();
     gather_node(api, now, facts);
     gather_vote(api, facts);
+    gather_warnings(api->node, facts);
     if (api->store != NULL) {
         gather_store(api, now, facts);
     }

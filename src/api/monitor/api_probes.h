@@ -21,6 +21,9 @@ struct tn__api_probes {
 /* Collect the current health conditions. Never sets TN_FACT_NO_READ, which needs a read. */
 void tn__api_facts(struct tn__api *api, struct tn__facts *facts);
 
+/* The field `health` of /v1/status. */
+struct json_t *tn__api_json_health(const struct tn__facts *facts);
+
 /* Is the path that of a probe, or of one of its checks? */
 bool tn__api_is_probe(const struct tn__http_target *target);
 /* Serve a request for such a path. */

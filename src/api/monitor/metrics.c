@@ -96,6 +96,20 @@ static void write_certificates(struct tn__text *text, const struct tn__metrics *
     }
 }
 
+/* A read is only tried by a probe. */
+static void write_health(struct tn__text *text, const struct tn__facts *facts)
+{
+    value(text, "tenure_health", "0: ok, 1: a warning, 2: this member can't serve",
+          tn__health_verdict(facts));
+    head(text, "tenure_health_condition", "1: this condition holds");
+    for (enum tn__fact fact = 0; fact < TN_FACTS_END; fact++) {
+        if (fact != TN_FACT_NO_READ && tn__fact_verdict(fact) != TN_VERDICT_OK) {
+            tn__text_add(text, "tenure_health_condition{name=\"%s\"} %d\n", tn__fact_name(fact),
+                         facts->reasons[fact] != NULL);
+        }
+    }
+}
+
 static void write_counters(struct tn__text *text, const struct tn__metrics *metrics)
 {
     const struct tn_lease_counters *lease = &metrics->status->lease_counters;
@@ -251,6 +265,7 @@ size_t tn__metrics_write(const struct tn__metrics *metrics, char *bytes, size_t 
     tn__text_init(&text, bytes, size);
     write_build(&text, metrics);
     write_node(&text, metrics->status);
+    write_health(&text, metrics->facts);
     write_certificates(&text, metrics);
     write_counters(&text, metrics);
     write_latencies(&text, metrics->latencies);

@@ -39,6 +39,7 @@ void tn__metrics_groups_gather(struct tn__metrics_groups *groups, const struct t
 
 struct tn__metrics {
     const struct tn_node_status *status;
+    const struct tn__facts *facts;
     const struct tn__latencies *latencies;
     const struct tn__metrics_groups *groups;
     const struct tn__lease_clients_status *clients;

@@ -39,8 +39,13 @@ static bool is_own_name(const struct tn__api *api, const char *host)
         return true;
     }
     for (uint32_t i = 0; i < config->members_count; i++) {
-        if (tn__http_host_is(host, config->members[i].address.host)) {
-            return true;
+        struct tn__address address;
+        enum tn__scheme scheme;
+        for (const char *list = config->members[i].addresses;
+             tn__address_next(&list, &address, &scheme);) {
+            if (tn__http_host_is(host, address.host)) {
+                return true;
+            }
         }
     }
     return false;

@@ -224,17 +224,28 @@ static bool front_is_reserved(void *context, const char *address)
     if (store == NULL || !store->service.is_open) {
         return false;
     }
-    const struct tn__span wanted = {.at = (const uint8_t *)address, .count = strlen(address)};
     struct tn__kv_reservation seats[TN_MEMBERS_MAX];
     bool is_reserved = false;
     tn__etcd_lock(&store->service);
     uint32_t count = tn__kv_reserved(store->kv, seats);
     for (uint32_t i = 0; i < count && !is_reserved; i++) {
-        is_reserved = tn__span_compare(seats[i].address, wanted) == 0 && seats[i].member == 0 &&
+        is_reserved = tn__etcd_seat_is_at(&seats[i], address) && seats[i].member == 0 &&
                       tn__etcd_seat_holder(&seats[i], tn__etcd_roster(store->node)) == 0;
     }
     tn__etcd_unlock(&store->service);
     return is_reserved;
+}
+
+static uint64_t front_revision(void *context)
+{
+    struct tn__etcd_store *store = ((const struct tn__api *)context)->store;
+    struct tn__kv_status status = {0};
+    if (store != NULL && store->service.is_open) {
+        tn__etcd_lock(&store->service);
+        tn__kv_status(store->kv, &status);
+        tn__etcd_unlock(&store->service);
+    }
+    return (uint64_t)status.revision;
 }
 
 static enum tn__calling front_calling(void *context)
@@ -384,6 +395,7 @@ static int open_api(struct tn_node *node, char *why, size_t why_size)
         .on_note = front_note,
         .is_reserved = front_is_reserved,
         .calling = front_calling,
+        .revision = front_revision,
         .port = front_port,
         .reload = tn__api_permissions_reload,
         .may_stop = front_may_stop,
@@ -393,16 +405,10 @@ static int open_api(struct tn_node *node, char *why, size_t why_size)
     return 0;
 }
 
-int tn__api_begin(struct tn_node **node, const struct tn_node_options *options,
-                  struct tn__ports *ports, char *why, size_t why_size)
-{
-    return tn__node_begin(node, options, open_api, ports, why, why_size);
-}
-
 int tn__api_open(struct tn_node **node, const struct tn_node_options *options,
-                 struct tn__ports *ports, char *why, size_t why_size)
+                 struct tn__node_opening *opening, char *why, size_t why_size)
 {
-    int error = tn__node_open(node, options, open_api, ports, why, why_size);
+    int error = tn__node_open(node, options, open_api, opening, why, why_size);
     const struct tn__api *api = error == 0 ? (*node)->front.context : NULL;
     if (api != NULL && api->store != NULL) {
         error = tn__etcd_store_start(api->store); /* the loop runs: the opener may call it */
@@ -421,8 +427,8 @@ int tn__api_open(struct tn_node **node, const struct tn_node_options *options,
 int tn__own_node_open(struct tn_node **node, const struct tn_node_options *options, char *why,
                       size_t why_size)
 {
-    struct tn__ports ports = {0};
-    int error = tn__api_open(node, options, &ports, why, why_size);
-    tn__ports_close(&ports);
+    struct tn__node_opening opening = {0};
+    int error = tn__api_open(node, options, &opening, why, why_size);
+    tn__ports_close(&opening.ports);
     return error;
 }

@@ -1,6 +1,6 @@
-/* The client port of a node that is no member yet (node/node_join.c). It has no leases and no data.
- * So it tells that it runs and what it waits for, and refuses all else. Clients that know another
- * node go on there. */
+/* The client port of a node that is no member yet (node/node_start.h). It has no leases and no
+ * data. So it tells that it runs and what it waits for, and refuses all else. Clients that know
+ * another node go on there. */
 #define _GNU_SOURCE
 #include <string.h>
 

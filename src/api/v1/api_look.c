@@ -314,14 +314,6 @@ static tn_time restart_wait_of(const struct tn_node_status *status)
     return end > status->now ? end - status->now : 0;
 }
 
-/* Why this node can't grant locks now, or what is wrong with its disk; NULL: nothing is. */
-static const char *find_fault(struct tn__api *api)
-{
-    struct tn__facts facts;
-    tn__api_facts(api, &facts);
-    return tn__probe_fault(&facts, TN_PROBE_NOT_READY, 0);
-}
-
 static json_t *size_of(struct tn__etcd_store *store)
 {
     struct tn__kv_status status;
@@ -379,10 +371,13 @@ static void fill_status(struct tn__api *api, const struct tn_node_status *status
                         tn__api_json_bytes(status->cluster, strlen(status->cluster)));
     json_object_set_new(body, "fenced", json_boolean(!status->diskless));
     json_object_set_new(body, "out_of_date", json_boolean(status->out_of_date));
-    const char *fault = find_fault(api);
+    struct tn__facts facts;
+    tn__api_facts(api, &facts);
+    const char *fault = tn__probe_fault(&facts, TN_PROBE_NOT_READY, 0);
     if (fault != NULL) {
         json_object_set_new(body, "not_ready", json_string(fault));
     }
+    json_object_set_new(body, "health", tn__api_json_health(&facts));
     json_object_set_new(body, "configuration", json_integer(status->lease.configuration));
     json_object_set_new(body, "restart_word", json_string(word));
     json_object_set_new(body, "ceiling",
@@ -482,7 +477,9 @@ void tn__api_page(struct tn__api_call *call)
     char bytes[1024];
     char cluster[3 * TN_NAME_BYTES_MAX + 1];
     struct tn__text text;
-    const char *fault = find_fault(call->api);
+    struct tn__facts facts;
+    tn__api_facts(call->api, &facts);
+    const char *fault = tn__probe_fault(&facts, TN_PROBE_NOT_READY, 0);
     (void)tn__plain_escape(status->cluster, strlen(status->cluster), cluster, sizeof(cluster));
     tn__text_init(&text, bytes, sizeof(bytes));
     tn__text_add(&text,
@@ -521,7 +518,10 @@ void tn__api_metrics(struct tn__api_call *call)
     if (call->api->store != NULL) {
         tn__etcd_metrics_gather(&etcd, call->api->store);
     }
+    struct tn__facts facts;
+    tn__api_facts(call->api, &facts);
     struct tn__metrics metrics = {
+        .facts = &facts,
         .status = status,
         .latencies = &call->api->node->replica->latencies,
         .groups = &groups,

@@ -15,11 +15,21 @@ static json_t *member_of(const struct tn_node *node, const struct tn_member *mem
         [TN_ROLE_FOLLOWER] = "follower", [TN_ROLE_LEARNER] = "learner", [TN_ROLE_VOTER] = "voter"};
     int32_t place = tn__roster_find(&node->config.roster, member->id);
     const char *release = node->greeting.programs[place].release; /* "": it has not greeted */
-    return json_pack("{s:i, s:s, s:s, s:s, s:b, s:b, s:b, s:b, s:s?}", "node", (int)member->id,
-                     "name", member->name, "address", member->address, "role", roles[member->role],
-                     "connected", member->connected, "may_stop", member->may_stop, "leaving",
-                     member->leaving, "self", member->id == node->config.ids[node->config.self],
-                     "version", release[0] != '\0' ? release : NULL);
+    json_t *shown =
+        json_pack("{s:i, s:s, s:s, s:s, s:b, s:b, s:b, s:b, s:s?}", "node", (int)member->id, "name",
+                  member->name, "address", member->address, "role", roles[member->role],
+                  "connected", member->connected, "may_stop", member->may_stop, "leaving",
+                  member->leaving, "self", member->id == node->config.ids[node->config.self],
+                  "version", release[0] != '\0' ? release : NULL);
+    if (member->connected && tn_node_feature_level(node) >= TN_FEATURE_HEALTH) {
+        uint32_t troubles = tn__replica_troubles(node->replica, (uint32_t)place);
+        json_t *names = json_array();
+        for (uint32_t left = troubles; left != 0; left &= left - 1) {
+            json_array_append_new(names, json_string(tn__trouble_name(left)));
+        }
+        json_object_set_new(shown, "troubles", names);
+    }
+    return shown;
 }
 
 void tn__api_members(struct tn__api_call *call)

@@ -247,6 +247,8 @@ static tn_time tend(struct tn__backup_schedule *schedule)
     /* The write reports a directory that can't be used. */
     (void)visit(&(struct listing){.config = config}, remove_unfinished);
     int error = write_backup(schedule);
+    atomic_store(&schedule->node->health.backup_fails,
+                 error != TN_OK && error != TN_ERROR_CANCELLED);
     if (error == TN_OK) {
         tn__node_event(schedule->node, TN_NODE_EVENT_BACKUP, "a scheduled backup is written");
         remove_old(schedule->node);
@@ -308,6 +310,7 @@ void tn__backup_schedule_start(struct tn__backup_schedule *schedule, struct tn_n
     schedule->kv = kv;
     if (node->config.backup_dir[0] != '\0' &&
         tn__worker_start(&schedule->worker, run, schedule) != TN_OK) {
+        atomic_store(&node->health.backup_fails, true);
         tn__node_log(node, TN_LEVEL_ERROR, "no backups are made: out of memory");
     }
 }

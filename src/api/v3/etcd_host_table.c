@@ -43,6 +43,9 @@ static void look(void *context, struct tn__service_facts *facts)
         .steps = atomic_load_explicit(&store->steps, memory_order_relaxed),
         .has_joined = ((log->voters | log->learners) >> config->self & 1U) != 0 &&
                       tn__members_means(&config->roster, config->self, log->configuration),
+        .awaits_vote =
+            !store->service.member.serves_latest && store->service.is_open &&
+            tn__members_awaits_vote(&config->roster, config->self, tn__etcd_calling(context), log),
         .needs_checkpoint = log->needs_checkpoint != 0,
         .has_failed = log->state == TN_LOG_STATE_STOPPED,
         .was_recovered = store->was_recovered,

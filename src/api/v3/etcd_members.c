@@ -62,11 +62,30 @@ static bool is_learner(const struct tn__roster *roster, uint32_t place)
     return roster->version != 0 && (voters >> place & 1U) == 0;
 }
 
-/* The roster has no schemes, so each address gets that of this member. */
-static struct tn__span peer_url(struct tn__etcd_call *call, const char *address)
+/* One URL for each address of a list. The roster has no schemes, so each gets that of this
+ * member. */
+static void fill_peer_urls(struct tn__etcd_call *call, const char *addresses,
+                           struct tn__etcd_member *member)
 {
     bool is_plain = tn__peers_is_plain(tn__etcd_node_of(call)->peers);
-    return tn__etcd_join(call, is_plain ? "http://" : "https://", address);
+    size_t count = 1;
+    for (const char *at = addresses; *at != '\0'; at++) {
+        count += *at == ',' ? 1 : 0;
+    }
+    struct tn__span *urls = tn__arena_take(&call->arena, count * sizeof(*urls));
+    member->peer_urls.at = urls;
+    for (size_t i = 0; i < count && urls != NULL; i++) {
+        char address[TN_ADDRESS_BYTES_MAX + 1];
+        size_t length = strcspn(addresses, ",");
+        snprintf(address, sizeof(address), "%.*s", (int)length, addresses);
+        addresses += length + (addresses[length] == ',' ? 1 : 0);
+        urls[i] = length == 0 ? tn__span_of(NO_PEER_URL)
+                              : tn__etcd_join(call, is_plain ? "http://" : "https://", address);
+        if (urls[i].at == NULL) {
+            return;
+        }
+        member->peer_urls.count++;
+    }
 }
 
 /* With the lock. */
@@ -75,43 +94,33 @@ static void fill_member(struct tn__etcd_call *call, uint32_t place, struct tn__e
     const struct tn_node *node = tn__etcd_node_of(call);
     const struct tn__node_config *config = &node->config;
     char url[TN_CLIENT_URL_BYTES_MAX + 1];
-    struct tn__span *urls = tn__arena_take(&call->arena, 2 * sizeof(*urls));
+    struct tn__span *client_url = tn__arena_take(&call->arena, sizeof(*client_url));
     find_client_url(node, place, url);
     member->id = tn__etcd_member_number(call->service, config->ids[place]);
     member->name = tn__etcd_join(call, "", config->members[place].name);
     member->is_learner = is_learner(&config->roster, place);
-    if (urls != NULL) {
-        const char *address = config->members[place].address_text;
-        urls[0] = address[0] == '\0' ? tn__span_of(NO_PEER_URL) : peer_url(call, address);
-        member->peer_urls.at = &urls[0];
-        member->peer_urls.count = 1;
-    }
-    if (urls != NULL && url[0] != '\0') {
-        urls[1] = tn__etcd_join(call, "", url);
-        member->client_urls.at = &urls[1];
+    fill_peer_urls(call, config->members[place].addresses, member);
+    if (client_url != NULL && url[0] != '\0') {
+        *client_url = tn__etcd_join(call, "", url);
+        member->client_urls.at = client_url;
         member->client_urls.count = 1;
     }
 }
 
 /* With the lock. */
 static void fill_seat(struct tn__etcd_call *call, const struct tn__kv_reservation *seat,
-                      struct tn__etcd_member *member)
+                      const char *addresses, struct tn__etcd_member *member)
 {
-    char address[TN_ADDRESS_BYTES_MAX + 1] = "";
-    memcpy(address, seat->address.at, seat->address.count);
     member->id = tn__etcd_seat_number(call->service, seat);
     member->is_learner = seat->is_learner;
-    member->peer_urls.at = tn__arena_take(&call->arena, sizeof(*member->peer_urls.at));
-    if (member->peer_urls.at != NULL) {
-        member->peer_urls.at[0] = peer_url(call, address);
-        member->peer_urls.count = member->peer_urls.at[0].at != NULL ? 1 : 0;
-    }
+    fill_peer_urls(call, addresses, member);
 }
 
 struct members {
     struct tn__etcd_header header;
     struct tn__etcd_member list[2 * TN_MEMBERS_MAX];
     int32_t places[2 * TN_MEMBERS_MAX]; /* in the roster; -1: a reserved one without a member */
+    char addresses[2 * TN_MEMBERS_MAX][TN_ADDRESS_BYTES_MAX + 1]; /* with commas */
     uint32_t count;
 };
 
@@ -127,6 +136,8 @@ static void list_members(struct tn__etcd_call *call, struct members *members)
     for (uint32_t i = 0; i < config->members_count; i++) {
         if (is_listed(tn__etcd_node_of(call), i)) {
             members->places[members->count] = (int32_t)i;
+            memcpy(members->addresses[members->count], config->members[i].addresses,
+                   sizeof(members->addresses[0]));
             fill_member(call, i, &members->list[members->count++]);
         }
     }
@@ -135,7 +146,9 @@ static void list_members(struct tn__etcd_call *call, struct members *members)
         if (seats[i].member == 0 &&
             tn__etcd_seat_holder(&seats[i], tn__etcd_roster(tn__etcd_node_of(call))) == 0) {
             members->places[members->count] = -1;
-            fill_seat(call, &seats[i], &members->list[members->count++]);
+            char *addresses = members->addresses[members->count];
+            memcpy(addresses, seats[i].address.at, seats[i].address.count);
+            fill_seat(call, &seats[i], addresses, &members->list[members->count++]);
         }
     }
     tn__etcd_unlock(call->service);
@@ -188,44 +201,66 @@ static const char *read_url(struct tn__span url, char text[TN_ADDRESS_BYTES_MAX 
     return address != text && tn__address_parse(&parsed, address, NULL, 0) == 0 ? address : NULL;
 }
 
-/* Take the first address from a list of URLs. False: one of them is wrong, which is answered. */
-static bool take_url(struct tn__etcd_call *call, const struct tn__span *urls, size_t count,
-                     struct tn__kv_reservation *seat)
+/* The addresses in a list of URLs, with commas. False: one is wrong, or they don't fit. */
+static bool join_urls(const struct tn__span *urls, size_t count,
+                      char addresses[TN_ADDRESS_BYTES_MAX + 1])
 {
-    char text[TN_ADDRESS_BYTES_MAX + 1];
-    bool are_valid = count > 0;
+    addresses[0] = '\0';
     for (size_t i = 0; i < count; i++) {
-        are_valid = are_valid && read_url(urls[i], text) != NULL;
+        char text[TN_ADDRESS_BYTES_MAX + 1];
+        const char *address = read_url(urls[i], text);
+        if (address == NULL || (!tn__addresses_overlap(addresses, address) &&
+                                !tn__address_append(addresses, address))) {
+            return false;
+        }
     }
-    if (!are_valid) {
+    return count > 0;
+}
+
+/* Take the addresses of a request. False: they are invalid, which is answered. */
+static bool take_urls(struct tn__etcd_call *call, const struct tn__span *urls, size_t count,
+                      struct tn__kv_reservation *seat)
+{
+    struct tn_node *node = tn__etcd_node_of(call);
+    char addresses[TN_ADDRESS_BYTES_MAX + 1];
+    if (!join_urls(urls, count, addresses)) {
         tn__etcd_fail(call, TN_ETCD_ERROR_INVALID_URLS);
         return false;
     }
-    seat->address = tn__etcd_join(call, "", read_url(urls[0], text));
-    if (count > 1) {
-        tn__node_log(tn__etcd_node_of(call), TN_LEVEL_WARNING,
-                     "the new member has %zu addresses: only the first one is used: %s", count,
-                     text);
+    char *comma = strchr(addresses, ',');
+    if (comma != NULL && tn_node_feature_level(node) < TN_FEATURE_ADDRESS_LISTS) {
+        *comma = '\0';
+        tn__node_log(node, TN_LEVEL_WARNING,
+                     "below feature level %u a member has one address: %s is used, not %s",
+                     TN_FEATURE_ADDRESS_LISTS, addresses, comma + 1);
     }
-    return true;
+    seat->address = tn__etcd_join(call, "", addresses);
+    if (seat->address.at == NULL) {
+        tn__etcd_fail(call, TN_ETCD_ERROR_TOO_LARGE);
+    }
+    return seat->address.at != NULL;
 }
 
-/* The address in a URL of a listed member, which is terminated. */
-static struct tn__span address_of(struct tn__span url)
+/* Has a listed member one of these addresses? They are terminated. */
+static bool has_any_of(const struct tn__etcd_member *member, struct tn__span addresses)
 {
-    return tn__span_of(tn__flag_cut_scheme((const char *)url.at));
+    for (size_t i = 0; i < member->peer_urls.count; i++) {
+        const char *own = tn__flag_cut_scheme((const char *)member->peer_urls.at[i].at);
+        if (tn__addresses_overlap(own, (const char *)addresses.at)) {
+            return true;
+        }
+    }
+    return false;
 }
 
-/* Has a member or a reserved place this address, but for the one with this id? */
-static bool is_taken(struct tn__etcd_call *call, uint64_t id, struct tn__span address)
+/* Has a member or a reserved place one of these addresses, but for the one with this id? */
+static bool is_taken(struct tn__etcd_call *call, uint64_t id, struct tn__span addresses)
 {
     struct members members;
     bool taken = false;
     list_members(call, &members);
     for (uint32_t i = 0; i < members.count; i++) {
-        const struct tn__etcd_member *member = &members.list[i];
-        taken = taken || (member->id != id && member->peer_urls.count > 0 &&
-                          tn__span_compare(address_of(member->peer_urls.at[0]), address) == 0);
+        taken = taken || (members.list[i].id != id && has_any_of(&members.list[i], addresses));
     }
     return taken;
 }
@@ -238,10 +273,7 @@ static void answer_added(struct tn__etcd_call *call, void *response)
     struct tn__etcd_member *added = NULL;
     list_members(call, &members);
     for (uint32_t i = 0; i < members.count; i++) {
-        struct tn__etcd_member *member = &members.list[i];
-        bool is_it = member->peer_urls.count > 0 &&
-                     tn__span_compare(address_of(member->peer_urls.at[0]), seat->address) == 0;
-        added = is_it ? member : added;
+        added = has_any_of(&members.list[i], seat->address) ? &members.list[i] : added;
     }
     tn__etcd_answer(
         call, &tn__etcd_member_add_response_type,
@@ -258,7 +290,7 @@ void tn__etcd_member_add(struct tn__etcd_call *call)
     if (seat == NULL) {
         tn__etcd_fail(call, TN_ETCD_ERROR_TOO_LARGE);
     } else if (may_change(call) &&
-               take_url(call, request->peer_urls.at, request->peer_urls.count, seat)) {
+               take_urls(call, request->peer_urls.at, request->peer_urls.count, seat)) {
         seat->is_learner = request->is_learner;
         seat->last_id = tn__etcd_node_of(call)->config.roster.last_id;
         if (is_taken(call, 0, seat->address)) {
@@ -359,7 +391,7 @@ static struct order *find_id(struct tn__etcd_call *call, uint64_t id, enum tn__e
             order->place = members.places[i];
             order->change.member =
                 order->place >= 0 ? tn__etcd_node_of(call)->config.ids[order->place] : 0;
-            order->seat.address = address_of(member->peer_urls.at[0]);
+            order->seat.address = tn__etcd_join(call, "", members.addresses[i]);
             order->seat.is_learner = member->is_learner;
             call->detail = order;
             return order;
@@ -452,12 +484,10 @@ void tn__etcd_member_update(struct tn__etcd_call *call)
     const struct tn__etcd_member_update_request *request = call->request;
     struct order *order = find_member(call, request->id);
     struct tn__kv_reservation seat;
-    if (order == NULL || !take_url(call, request->peer_urls.at, request->peer_urls.count, &seat)) {
+    if (order == NULL || !take_urls(call, request->peer_urls.at, request->peer_urls.count, &seat)) {
         return;
     }
-    if (seat.address.at == NULL) {
-        tn__etcd_fail(call, TN_ETCD_ERROR_TOO_LARGE);
-    } else if (is_taken(call, request->id, seat.address)) {
+    if (is_taken(call, request->id, seat.address)) {
         tn__etcd_fail(call, TN_ETCD_ERROR_URLS_EXIST);
     } else if (!takes_orders(tn__etcd_node_of(call)) ||
                tn__span_compare(seat.address, order->seat.address) == 0) {

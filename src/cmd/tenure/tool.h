@@ -119,6 +119,9 @@ void tn__tool_print(json_t *object);
 int tn__tool_call_node(struct tn__http *node, const char *method, const char *path, json_t *body,
                        tn_time deadline, struct tn__tool_answer *answer);
 
+/* Is it the refusal of a new member that does not vote yet? Another one can serve the request. */
+bool tn__tool_is_from_learner(const struct tn__tool_answer *answer);
+
 /* Call the endpoints in turn, beginning with the current, until one serves: it answers neither 503
  * nor 429, nor the error `elsewhere` (may be NULL). If none serves, the last answer counts. TN_OK
  * or, after a complaint, an error; `*status` is then the command's status. */

@@ -153,10 +153,15 @@ int tn__tool_call_node(struct tn__http *node, const char *method, const char *pa
     return TN_OK;
 }
 
+bool tn__tool_is_from_learner(const struct tn__tool_answer *answer)
+{
+    return strstr(tn__tool_text(answer->json, "message", ""), "not supported for learner") != NULL;
+}
+
 /* Did the server do what was asked, or refuse for a reason that holds at every server? */
 static bool serves(const struct tn__tool_answer *answer, const char *elsewhere)
 {
-    return answer->status != 503 && answer->status != 429 &&
+    return answer->status != 503 && answer->status != 429 && !tn__tool_is_from_learner(answer) &&
            (elsewhere == NULL || strcmp(tn__tool_text(answer->json, "error", ""), elsewhere) != 0);
 }
 

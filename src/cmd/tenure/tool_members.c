@@ -28,7 +28,9 @@
 
 static const char *state_of(const json_t *member)
 {
+    const char *trouble = json_string_value(json_array_get(json_object_get(member, "troubles"), 0));
     return tn__tool_flag(member, "leaving")     ? "leaving"
+           : trouble != NULL                    ? trouble
            : tn__tool_flag(member, "damaged")   ? "damaged"
            : tn__tool_flag(member, "connected") ? "connected"
                                                 : "not connected";
@@ -180,8 +182,8 @@ static enum log_health health_of(const struct tn__tool *tool, const json_t *stat
     return health;
 }
 
-/* A member does not know whether the log of another one is damaged, so each one is asked. A member
- * that answers gets the field `damaged`. */
+/* Below TN_FEATURE_HEALTH a member does not know whether the log of another one is damaged, so each
+ * one is asked. A member that answers gets the field `damaged`. */
 static void ask_for_damage(struct tn__tool *tool, json_t *members)
 {
     struct tn__http *current = &tool->nodes[tool->current];
@@ -204,6 +206,22 @@ static void ask_for_damage(struct tn__tool *tool, json_t *members)
         }
     }
     json_decref(status.json);
+}
+
+/* The same field, from the members' own reports. */
+static void mark_reported_damage(json_t *members)
+{
+    json_t *member;
+    size_t i;
+    json_array_foreach(members, i, member)
+    {
+        if (json_object_get(member, "troubles") != NULL) {
+            const json_t *worst = json_array_get(json_object_get(member, "troubles"), 0);
+            bool is_damaged =
+                json_is_string(worst) && strcmp(json_string_value(worst), "damaged") == 0;
+            json_object_set_new(member, "damaged", json_boolean(is_damaged));
+        }
+    }
 }
 
 static bool is_voter(const json_t *member)
@@ -284,8 +302,12 @@ static int show(struct tn__tool *tool)
     if (json_object_get(answer.json, "level") == NULL) {
         fill_in_first_level(answer.json);
     }
-    ask_for_damage(tool, members);
-    count_damaged_as_absent(members);
+    if (tn__tool_number(answer.json, "level", 0) >= TN_FEATURE_HEALTH) {
+        mark_reported_damage(members);
+    } else {
+        ask_for_damage(tool, members);
+        count_damaged_as_absent(members);
+    }
     if (tool->json) {
         tn__tool_print(answer.json);
         return TN_CMD_DONE;

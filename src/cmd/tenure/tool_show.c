@@ -76,6 +76,13 @@ static void show_node(const json_t *node)
     if (fault != NULL) {
         tn__cmd_print(stdout, "  not ready: %s\n", fault);
     }
+    json_array_foreach(json_object_get(json_object_get(node, "health"), "conditions"), i, item)
+    {
+        const char *reason = tn__tool_text(item, "reason", "");
+        if (fault == NULL || strcmp(reason, fault) != 0) {
+            tn__cmd_print(stdout, "  %s: %s\n", tn__tool_text(item, "verdict", "?"), reason);
+        }
+    }
     if (silent > 0) {
         char left[24];
         tn__flag_print_duration(left, sizeof(left),

@@ -42,6 +42,9 @@ int tn__tool_store_refused(const struct tn__tool *tool, json_t *error)
          "A key with its value has at most 1.5 MiB, unless the server has a higher "
          "--max-request-bytes",
          TN_CMD_FAILED},
+        {"not supported for learner",
+         "This member is new, and does not vote yet. Ask another one, or wait for its /readyz",
+         TN_CMD_FAILED},
         {"too many operations",
          "Split the transaction, or start all members with a higher --max-txn-ops", TN_CMD_FAILED},
     };
@@ -89,7 +92,7 @@ int tn__tool_ask(struct tn__tool *tool, const char *path, json_t *body,
 /* Was the change certainly not done, so that another endpoint may be asked? */
 static bool is_undone(const struct tn__tool_answer *answer)
 {
-    return answer->status == 429 ||
+    return answer->status == 429 || tn__tool_is_from_learner(answer) ||
            strstr(tn__tool_text(answer->json, "message", ""), "no leader") != NULL;
 }
 

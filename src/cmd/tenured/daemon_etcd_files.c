@@ -149,6 +149,15 @@ static int take_index(void *context, struct tn__span key, struct tn__span value)
     return TN_OK;
 }
 
+static int take_member(void *context, struct tn__span key, struct tn__span value)
+{
+    struct tn__etcd_files *files = context;
+    if (!tn__raft_members_add_stored(&files->members, key, value)) {
+        files->has_too_many = true; /* etcd 3.4 may keep removed ones; it has .snap files */
+    }
+    return TN_OK;
+}
+
 /* The readers state only what is wrong. */
 static int explain(int error, const char *what, const char *reason, struct tn__text *why)
 {
@@ -169,6 +178,8 @@ static int read_index(struct tn__etcd_files *files, struct tn__text *why)
     const struct tn__bolt_visitor visitor = {files, take_index, true};
     int error = tn__bolt_open(&reader, &source, &tn__restore_memory, &text);
     error = error == TN_OK ? tn__bolt_walk(&reader, TN_BUCKET_META, &visitor) : error;
+    const struct tn__bolt_visitor members = {files, take_member, false};
+    error = error == TN_OK ? tn__bolt_walk(&reader, TN_BUCKET_MEMBERS, &members) : error;
     return explain(error, "file member/snap/db", reason, why);
 }
 
@@ -194,8 +205,9 @@ static int read_log(struct tn__etcd_files *files, const char *snap_dir, const ch
     }
     error = error == TN_OK ? open_folder(&snaps, snap_dir, ".snap", &text) : error;
     if (error == TN_OK) {
+        bool has_members = files->members.count > 0 && !files->has_too_many;
         const struct tn__raft_files all = {segments.sources, segments.count, snaps.sources,
-                                           snaps.count};
+                                           snaps.count, has_members ? &files->members : NULL};
         error = tn__raft_log_read(&all, files->index, &tn__restore_memory, &files->log, &text);
     }
     close_folder(&segments);

@@ -1,4 +1,4 @@
-/* The files of a stopped etcd, read for a takeover (convert/takeover.h). Nothing is written.
+/* The files of a stopped etcd, read for a takeover (start/takeover.h). Nothing is written.
  *
  *   open: lock them, read the log --> load: read the database --> close
  *
@@ -9,7 +9,7 @@
 
 #include <stdatomic.h>
 
-#include "convert/takeover_rule.h"
+#include "start/takeover_rule.h"
 #include "kv/kv.h"
 
 struct tn__etcd_file {
@@ -22,8 +22,10 @@ struct tn__etcd_file {
 
 struct tn__etcd_files {
     struct tn__etcd_file database;
-    int segment;    /* the locked one; below 0: none */
-    uint64_t index; /* of the last entry that the database has */
+    int segment;                     /* the locked one; below 0: none */
+    uint64_t index;                  /* of the last entry that the database has */
+    struct tn__raft_members members; /* of the database */
+    bool has_too_many;               /* of them */
     struct tn__raft_log log;
 };
 

@@ -1,7 +1,7 @@
 /* tenured: a member of a cluster, as a program.
  *
- * It reads its options, takes over etcd's files if there are any (daemon_takeover.h), and opens a
- * node (node.h), which does everything on a thread of its own. Then this thread only takes signals:
+ * It reads its options and opens a node (node/node_start.h), which does everything on a thread of
+ * its own. Then this thread only takes signals:
  *
  *   SIGTERM, SIGINT   until the node is open: end at once, as nothing is held yet.
  *                     Then: release what is held, and leave. A second one ends the program at once.
@@ -19,8 +19,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
-#include <sys/socket.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #include <tenure/tenure.h>
@@ -30,9 +28,10 @@
 #include "api/v3/backup_schedule.h"
 #include "base/lasting.h"
 #include "cmd/tenured/daemon_allocator.h"
+#include "cmd/tenured/daemon_directory.h"
 #include "cmd/tenured/daemon_init.h"
-#include "cmd/tenured/daemon_name.h"
 #include "cmd/tenured/daemon_shortage.h"
+#include "cmd/tenured/daemon_systemd.h"
 #include "cmd/tenured/daemon_takeover.h"
 #include "flags/messages.h"
 #include "flags/node_flags.h"
@@ -61,8 +60,7 @@
 struct daemon {
     struct tn__node_flags read;
     struct tn_node_options options;
-    struct tn__daemon_takeover takeover;
-    struct tn__daemon_name found;
+    struct tn__node_opening opening;
     struct tn_node *node;
 };
 
@@ -138,7 +136,8 @@ static bool want_names(struct daemon *daemon)
 static void announce(struct daemon *daemon)
 {
     const struct tn_node_options *options = &daemon->options;
-    const char *cluster = daemon->found.name[0] != '\0' ? daemon->found.name : options->cluster;
+    const char *found = daemon->opening.cluster;
+    const char *cluster = found[0] != '\0' ? found : options->cluster;
     const char *clients = options->listen_client;
     const char *where = "listening for clients at"; /* no address that leads here is known */
     struct tn_node_status *status = calloc(1, sizeof(*status));
@@ -250,30 +249,6 @@ static void raise_descriptor_limit(void)
     }
 }
 
-/* Report to systemd that the start is over (Type=notify): one datagram, see sd_notify(3).
- * `waits_for` is what `systemctl status` shows; "": nothing is missing. */
-static void notify_started(const char *waits_for)
-{
-    const char *path = getenv("NOTIFY_SOCKET");
-    struct sockaddr_un address = {.sun_family = AF_UNIX};
-    if (path == NULL || path[0] == '\0' || strlen(path) >= sizeof(address.sun_path)) {
-        return;
-    }
-    memcpy(address.sun_path, path, strlen(path));
-    if (path[0] == '@') {
-        address.sun_path[0] = '\0'; /* an abstract name */
-    }
-    socklen_t length = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + strlen(path));
-    int file = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    if (file >= 0) {
-        char text[1100];
-        int bytes = snprintf(text, sizeof(text), "READY=1\nSTATUS=%s", waits_for);
-        (void)sendto(file, text, (size_t)bytes, MSG_NOSIGNAL, (const struct sockaddr *)&address,
-                     length);
-        close(file);
-    }
-}
-
 /* While a machine boots, its network and name service may come up after this program. A full disk
  * gets room again. The members that can admit this node may start later. After any other error, an
  * operator must change something first. */
@@ -283,22 +258,20 @@ static bool may_pass(int error, uint32_t tries)
            error == TN_ERROR_NOT_MEMBER || (error == TN_ERROR_TLS && tries < TLS_TRIES_MAX);
 }
 
-static int try_to_open(struct daemon *daemon, struct tn__ports *ports, char *why, size_t why_size)
+static void prepare_opening(struct daemon *daemon)
 {
-    struct tn_node_options options = daemon->options;
     const struct tn__flags *flags = &daemon->read.flags;
-    daemon->takeover.wal_dir = tn__flag_text(flags, "wal-dir");
-    daemon->takeover.on_wait = notify_started;
-    int error = tn__daemon_take_over(&daemon->takeover, &options, ports, why, why_size);
-    if (error == TN_OK && !tn__flag_given(flags, "cluster")) {
-        daemon->found.is_existing =
-            strcmp(tn__flag_text(flags, "initial-cluster-state"), "existing") == 0;
-        error = tn__daemon_find_name(&daemon->found, &options, ports, why, why_size);
-    }
-    return error == TN_OK ? tn__api_open(&daemon->node, &options, ports, why, why_size) : error;
+    struct tn__node_opening *opening = &daemon->opening;
+    opening->wal_dir = tn__flag_text(flags, "wal-dir");
+    opening->take_over = tn__daemon_take_over;
+    opening->on_wait = tn__systemd_notify_started;
+    /* `etcdctl member add` prints no name of the cluster. */
+    opening->recalls_name = !tn__flag_given(flags, "cluster");
+    opening->learns_name = opening->recalls_name &&
+                           strcmp(tn__flag_text(flags, "initial-cluster-state"), "existing") == 0;
 }
 
-static int open_node(struct daemon *daemon, struct tn__ports *ports)
+static int open_node(struct daemon *daemon)
 {
     /* libuv looks up names on half of its threads: enough for a lookup of each member at once, so
      * that names which a dead name service does not answer delay no other. */
@@ -309,7 +282,8 @@ static int open_node(struct daemon *daemon, struct tn__ports *ports)
     tn_time warn_at = tn__clock_now() + TN_LASTING_S * TN_SECOND;
     bool has_warned = false;
     for (uint32_t tries = 1;; tries++) {
-        int error = try_to_open(daemon, ports, why, sizeof(why));
+        int error =
+            tn__api_open(&daemon->node, &daemon->options, &daemon->opening, why, sizeof(why));
         if (error == TN_OK) {
             return TN_OK;
         }
@@ -328,13 +302,14 @@ static int open_node(struct daemon *daemon, struct tn__ports *ports)
             memcpy(logged, why, sizeof(logged));
             if (error == TN_ERROR_NOT_MEMBER) {
                 /* The operator starts the other members next, so `systemctl start` must end. */
-                notify_started(why);
+                tn__systemd_notify_started(why);
             }
         }
         if (error == TN_ERROR_NOT_MEMBER) { /* it has waited while it was opened */
             continue;
         }
-        tn__ports_close(ports); /* no answer would come, so clients must go elsewhere */
+        tn__ports_close(
+            &daemon->opening.ports); /* no answer would come, so clients must go elsewhere */
         sleep(wait_s);
         wait_s = 2 * wait_s < TRY_AGAIN_S_MAX ? 2 * wait_s : TRY_AGAIN_S_MAX;
     }
@@ -354,9 +329,16 @@ static int run(struct daemon *daemon)
         tn__message(TN_LEVEL_ERROR, "--backup-to: %s", why);
         return TN_CMD_FAILED; /* systemd tries again: a disk may be mounted later */
     }
-    struct tn__ports ports = {0};
-    int status = open_node(daemon, &ports);
-    tn__ports_close(&ports);
+    if (daemon->options.data_dir != NULL &&
+        !tn__daemon_check_directory(&daemon->read.flags, daemon->options.data_dir)) {
+        return TN_CMD_USAGE;
+    }
+    if (!tn__systemd_start_watchdog()) {
+        return TN_CMD_FAILED;
+    }
+    prepare_opening(daemon);
+    int status = open_node(daemon);
+    tn__ports_close(&daemon->opening.ports);
     if (status != TN_OK) {
         return status == TN_ERROR_INVALID   ? TN_CMD_USAGE
                : status == TN_ERROR_REMOVED ? STATUS_REMOVED
@@ -369,8 +351,10 @@ static int run(struct daemon *daemon)
         if (is_started_as_etcd(&daemon->read.flags)) {
             (void)tn__api_announce(daemon->node);
         }
-        notify_started("");
+        tn__systemd_notify_started("");
+        tn__systemd_watch(daemon->node);
         take_signals(daemon);
+        tn__systemd_watch(NULL);
         status = atomic_load(&end_status);
     }
     end_at_once_by_signals();

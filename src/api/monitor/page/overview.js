@@ -13,37 +13,50 @@ const cluster = {
 /** @param {Json} group */
 const nameOfGroup = group => group.group === STORE ? "key-value store" : `log ${group.group}`;
 
+/**
+ * The page's own words for a condition of the member's health, as [CSS class, sentence].
+ * @param {Json} condition
+ */
+function explain({name, verdict, reason}) {
+    const voters = cluster.members.filter(member => member.role === "voter");
+    const up = voters.filter(member => member.connected || member.self);
+    const gone = cluster.members.filter(member => !member.connected && !member.self);
+    switch (name) {
+    case "no_majority":
+        return ["bad", `No majority: this member reaches ${up.length} of ${voters.length} ` +
+            "voters, itself included. Locks can't be granted, and the store can't be written."];
+    case "alarm_corrupt":
+        return ["bad", "Alarm CORRUPT: the key-value store refuses all requests."];
+    case "alarm_nospace":
+        return ["bad", "Alarm NOSPACE: the key-value store is full and takes no new values."];
+    case "restart_wait": case "restart_wait_unused": case "restart_wait_alone":
+        return ["warn", "This member started a moment ago, and does not vote yet."];
+    case "no_leader":
+        return ["bad", "No member leads the key-value store."];
+    case "member_away":
+        return ["warn", `Working, without ${gone.map(member => member.name).join(", ")}.`];
+    default:
+        return verdict === "failing" ? ["bad", `Not ready: ${reason}.`]
+            : ["warn", `Working, but ${reason}.`];
+    }
+}
+
 /** The health summary as [CSS class, sentence]: the worst known problem, or that all is well. */
 function judge() {
     const {status, members, groups} = cluster;
     if (!status.members) return ["warn", `Not a member yet: ${status.not_ready}.`];
-    const voters = members.filter(member => member.role === "voter");
-    const up = voters.filter(member => member.connected || member.self);
-    const gone = members.filter(member => !member.connected && !member.self);
+    const {verdict, conditions} = status.health;
+    const worst = conditions.find((/** @type {Json} */ one) => one.verdict === verdict);
+    if (verdict === "failing") return explain(worst);
+    // The member judges only the store's log. These are logs of the program that embeds it.
     const led = groups.filter(group => group.mode === "leased" && !group.leader);
-    const alarms = status.alarms ?? [];
-    if (2 * up.length <= voters.length) {
-        return ["bad", `No majority: this member reaches ${up.length} of ${voters.length} ` +
-            "voters, itself included. Locks can't be granted, and the store can't be written."];
-    }
-    if (alarms.includes("CORRUPT")) {
-        return ["bad", "Alarm CORRUPT: the key-value store refuses all requests."];
-    }
-    if (alarms.includes("NOSPACE")) {
-        return ["bad", "Alarm NOSPACE: the key-value store is full and takes no new values."];
-    }
-    if (status.restart_wait_ms > 0) {
-        return ["warn", "This member started a moment ago, and does not vote yet."];
-    }
-    if (status.not_ready) return ["bad", `Not ready: ${status.not_ready}.`];
     if (led.length > 0) {
         return ["bad",
             `No member leads ${led.length > 1 ? `${led.length} logs` : nameOfGroup(led[0])}.`];
     }
-    if (gone.length > 0) {
-        return ["warn", `Working, without ${gone.map(member => member.name).join(", ")}.`];
-    }
-    return ["good", voters.length > 1 ? `All is well. ${members.length} members are connected.`
+    if (worst) return explain(worst);
+    return ["good", members.filter(member => member.role === "voter").length > 1
+        ? `All is well. ${members.length} members are connected.`
         : "All is well. This is the only member that votes."];
 }
 
@@ -67,7 +80,9 @@ const MEMBER_COLUMNS = [["Name", "name"], ["State"], ["Role"], ["Version", "wide
 function memberRow(member) {
     const detail = cluster.status.members.find(
         (/** @type {Json} */ other) => other.node === member.node) ?? {};
+    const trouble = member.troubles?.[0]?.replaceAll("_", " ");
     const [state, mood] = member.leaving ? ["leaving", "warn"] : member.self ? ["this member", ""]
+        : trouble ? [trouble, "warn"]
         : member.connected ? ["connected", "good"] : ["not connected", "bad"];
     const leads = cluster.store?.leader?.node === member.node;
     const version = shownName(member.version ?? NONE), isUp = member.connected || member.self;

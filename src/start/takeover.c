@@ -1,5 +1,5 @@
 /* See takeover.h. */
-#include "convert/takeover.h"
+#include "start/takeover.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /* See takeover_rule.h. */
-#include "convert/takeover_rule.h"
+#include "start/takeover_rule.h"
 
 #include <string.h>
 

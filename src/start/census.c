@@ -1,5 +1,5 @@
 /* See census.h. */
-#include "replica/census.h"
+#include "start/census.h"
 
 #include <string.h>
 

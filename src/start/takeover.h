@@ -17,16 +17,16 @@
  *   X6  The source fences when all voters have stored the plan. That decides the takeover.
  *   X7  Another voter fences when a restored member greets it with the plan that it has stored.
  *
- * After DONE the node opens, and the census (replica/census.h) founds the cluster. The census waits
+ * After DONE the node opens, and the census (start/census.h) founds the cluster. The census waits
  * for all voters, and a voter refuses it until DONE. So no member serves before all are fenced, and
  * a member that is done needs this object no more.
  *
  * It relies on: etcd can't run on the files from READING on; the messages of one voter come in
  * their order, and none comes after a later start of that voter has connected. Pure. */
-#ifndef TN_CONVERT_TAKEOVER_H
-#define TN_CONVERT_TAKEOVER_H
+#ifndef TN_START_TAKEOVER_H
+#define TN_START_TAKEOVER_H
 
-#include "convert/takeover_rule.h"
+#include "start/takeover_rule.h"
 #include "wire/handshake.h"
 
 #define TN_TAKEOVER_PLAN_BYTES 16U

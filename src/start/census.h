@@ -28,8 +28,8 @@
  *      others found the cluster again with the same ceiling.
  *
  * Pure. */
-#ifndef TN_REPLICA_CENSUS_H
-#define TN_REPLICA_CENSUS_H
+#ifndef TN_START_CENSUS_H
+#define TN_START_CENSUS_H
 
 #include "base/restored.h"
 #include "base/roster.h"

@@ -11,8 +11,8 @@
  *       term. Each acknowledged entry is. One that only a minority has was never acknowledged.
  *
  * The bytes of a statement are in docs/wire_format.md. Pure. */
-#ifndef TN_CONVERT_TAKEOVER_RULE_H
-#define TN_CONVERT_TAKEOVER_RULE_H
+#ifndef TN_START_TAKEOVER_RULE_H
+#define TN_START_TAKEOVER_RULE_H
 
 #include "etcd/raft_log.h"
 
@@ -22,7 +22,8 @@
 /* What helps whenever the files of a voter are behind or in doubt. */
 #define TN_TAKEOVER_ADVICE                                                                         \
     "Stop the clients, start etcd at all members, write one key (etcdctl put k v), and stop etcd " \
-    "with SIGTERM. Then start tenured again"
+    "with SIGTERM. Then start tenured again. A full etcd first needs a higher quota, and "         \
+    "etcdctl alarm disarm"
 
 struct tn__takeover_statement {
     uint64_t index;      /* of the last entry that the database has */

@@ -1,0 +1,92 @@
+/* See daemon_directory.h. */
+#define _GNU_SOURCE
+#include "cmd/tenured/daemon_directory.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#include "flags/messages.h"
+#include "os/file_posix.h"
+#include "start/directory.h"
+
+static const char *get_variable(const char *name)
+{
+    const char *value = getenv(name);
+    return value != NULL && value[0] != '\0' ? value : NULL;
+}
+
+/* The option that has given tenured its directory. */
+static const char *name_own_option(const struct tn__flags *flags)
+{
+    switch (tn__flag_source(flags, "data-dir")) {
+    case TN_FROM_FLAG:
+        return "--data-dir";
+    case TN_FROM_ENVIRONMENT:
+        return get_variable("TENURED_DATA_DIR") != NULL ? "TENURED_DATA_DIR" : "ETCD_DATA_DIR";
+    case TN_FROM_FILE:
+        return "data-dir of the configuration file";
+    default:
+        return "the default";
+    }
+}
+
+/* The directory that etcd would use, and the option that gives it. NULL: it is tenured's. */
+static const char *find_directory_of_etcd(const struct tn__flags *flags, char path[TN_PATH_BYTES])
+{
+    if (tn__flag_given(flags, "config-file")) {
+        const char *given = tn__flag_text_of_file(flags, "data-dir");
+        const char *name = tn__flag_text_of_file(flags, "name");
+        snprintf(path, TN_PATH_BYTES, "%s%s",
+                 given != NULL  ? given
+                 : name != NULL ? name
+                                : "default",
+                 given != NULL ? "" : ".etcd");
+        return given != NULL ? "data-dir of the configuration file"
+                             : "etcd's default for a configuration file without data-dir";
+    }
+    const char *variable = get_variable("ETCD_DATA_DIR");
+    if (variable == NULL || tn__flag_source(flags, "data-dir") == TN_FROM_FLAG) {
+        return NULL;
+    }
+    snprintf(path, TN_PATH_BYTES, "%s", variable);
+    return "ETCD_DATA_DIR";
+}
+
+static bool are_same(const char *a, const char *b)
+{
+    struct stat of_a;
+    struct stat of_b;
+    return stat(a, &of_a) == 0 && stat(b, &of_b) == 0 && of_a.st_dev == of_b.st_dev &&
+           of_a.st_ino == of_b.st_ino;
+}
+
+bool tn__daemon_check_directory(const struct tn__flags *flags, const char *chosen)
+{
+    static struct tn__directory own;
+    static struct tn__directory other;
+    const struct tn__files files = tn__file_posix();
+    char path[TN_PATH_BYTES];
+    const char *option = find_directory_of_etcd(flags, path);
+    if (option == NULL || are_same(path, chosen) ||
+        tn__directory_inspect(&own, &files, chosen) != TN_OK) {
+        return true; /* the start reports what is wrong with its own directory */
+    }
+    /* A directory that can't be read may have data. */
+    other.has_etcd = tn__directory_inspect(&other, &files, path) != TN_OK || other.has_etcd;
+    enum tn__directory_choice choice = tn__directory_compare(&own, &other);
+    const char *own_option = name_own_option(flags);
+    if (choice == TN_CHOICE_IN_USE) {
+        tn__message(TN_LEVEL_WARNING,
+                    "this member goes on with data directory %s (%s). %s (%s) has data too, which "
+                    "is not used. Make both options name the same directory",
+                    chosen, own_option, path, option);
+    } else if (choice != TN_CHOICE_CLEAR) {
+        tn__message(TN_LEVEL_ERROR,
+                    "the options name two data directories: %s (%s) %s, and %s (%s), which etcd "
+                    "uses, has data. Make both options name the one that has the cluster's data",
+                    chosen, own_option,
+                    choice == TN_CHOICE_EMPTIER ? "is empty" : "has etcd's files", path, option);
+    }
+    return choice == TN_CHOICE_CLEAR || choice == TN_CHOICE_IN_USE;
+}

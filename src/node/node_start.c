@@ -1,0 +1,282 @@
+/* See node_start.h. */
+#define _GNU_SOURCE
+#include "node/node_start.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "node/node_lobby.h"
+#include "os/entropy.h"
+#include "os/file_posix.h"
+#include "os/memory.h"
+#include "start/start.h"
+
+struct host {
+    struct tn__lobby lobby;
+    struct tn_node *node;
+    const struct tn_node_options *options;
+    struct tn__node_opening *opening;
+    struct tn__start start;
+    struct tn__start_settings settings;
+    struct tn__peers_member members[TN_MEMBERS_MAX]; /* the targets, and then this node */
+};
+
+static void log_text(void *context, const char *text)
+{
+    const struct host *host = context;
+    tn__node_log(host->node, TN_LEVEL_INFO, "%s", text);
+}
+
+/* ---- CONFIGURE ------------------------------------------------------------------------------- */
+
+static int apply_options(const struct host *host, const struct tn_node_options *options,
+                         struct tn__text *why)
+{
+    char reason[1024] = "";
+    int error =
+        tn__node_configure(host->node, options, &host->opening->ports, reason, sizeof(reason));
+    tn__text_add(why, "%s", error != TN_OK ? reason : "");
+    return error;
+}
+
+static void drop_members(struct tn_node_options *options)
+{
+    options->bootstrap = 0;
+    options->members_count = 0;
+    options->join_count = 0;
+}
+
+static void add_target(struct tn__start_settings *settings, const struct tn__peers_member *member)
+{
+    if (settings->targets_count + 1 < TN_MEMBERS_MAX) { /* the last place is this node's */
+        struct tn__start_target *target = &settings->targets[settings->targets_count++];
+        memcpy(target->name, member->name, sizeof(target->name));
+        memcpy(target->addresses, member->addresses, sizeof(target->addresses));
+    }
+}
+
+static void fill_settings(const struct tn_node *node, struct tn__start_settings *settings)
+{
+    const struct tn__node_config *config = &node->config;
+    memset(settings, 0, sizeof(*settings));
+    tn__node_greeting_hello(node, &settings->hello);
+    memcpy(settings->addresses, config->peer_address, sizeof(settings->addresses));
+    /* A node that does not listen for members is a cluster of one for ever. */
+    settings->founds =
+        config->bootstrap ||
+        (config->members_count == 1 && config->join_count == 0 && config->listen_peer[0] == '\0');
+    settings->follows = config->follows;
+    for (uint32_t i = 0; i < config->join_count; i++) {
+        add_target(settings, &config->join[i]);
+    }
+    for (uint32_t i = 0; i < config->listed_count; i++) {
+        if (i != config->self) {
+            add_target(settings, &config->listed[i]);
+        }
+    }
+}
+
+static int configure(struct host *host, struct tn__text *why)
+{
+    const struct tn__start *start = &host->start;
+    const struct tn__fence *fence = &start->fence;
+    struct tn_node_options options = *host->options;
+    struct tn_node_member members[TN_MEMBERS_MAX];
+    const char *join[TN_MEMBERS_MAX];
+    if (start->follows_fence) {
+        drop_members(&options);
+        options.members = members;
+        options.join = join;
+    }
+    for (uint32_t i = 0; i < fence->count; i++) {
+        const char *addresses = fence->addresses[i];
+        bool is_self = strcmp(fence->names[i], start->options.name) == 0;
+        if (start->lists_fence) {
+            members[options.members_count++] =
+                (struct tn_node_member){.name = fence->names[i], .peer_address = addresses};
+        } else if (!is_self) {
+            join[options.join_count++] = addresses;
+        }
+        if (is_self) {
+            options.advertise_peer = addresses;
+            options.listen_peer = options.listen_peer != NULL ? options.listen_peer : addresses;
+        }
+    }
+    if (start->cluster[0] != '\0') {
+        memcpy(host->opening->cluster, start->cluster, sizeof(start->cluster));
+        options.cluster = start->cluster;
+    }
+    int error = apply_options(host, &options, why);
+    if (error == TN_OK) {
+        host->lobby.waited_ms = 0; /* a new name of the cluster gets the whole time */
+        fill_settings(host->node, &host->settings);
+        tn__start_configured(&host->start, &host->settings);
+    }
+    return error;
+}
+
+/* ---- TAKE_OVER ------------------------------------------------------------------------------- */
+
+static int take_over(struct host *host, struct tn__text *why)
+{
+    struct tn_node_options options = *host->options;
+    drop_members(&options);
+    int error = apply_options(host, &options, why);
+    if (error == TN_OK) {
+        error = host->opening->take_over(host->opening, host->node, &options, why);
+    }
+    if (error == TN_OK) {
+        tn__start_taken_over(&host->start);
+    }
+    return error;
+}
+
+/* ---- ASK and OFFER --------------------------------------------------------------------------- */
+
+static void on_hello(void *owner, const struct tn__hello_arrival *arrival,
+                     struct tn__hello_answer *answer)
+{
+    struct host *host = owner;
+    tn__start_hello(&host->start, arrival, answer);
+}
+
+static void read_reply(const struct tn__peers *peers, uint32_t target, struct tn__start *start)
+{
+    struct tn_node_member_status status;
+    tn__peers_status(peers, target, &status);
+    if (status.why[0] == '\0') {
+        return; /* this node has ended the connection, or has not dialled yet */
+    }
+    struct tn__start_reply reply = {.error = status.error};
+    reply.kind = status.state == TN_MEMBER_REFUSED      ? TN_REPLY_REFUSED
+                 : tn__peers_was_reached(peers, target) ? TN_REPLY_BROKEN
+                                                        : TN_REPLY_UNREACHABLE;
+    snprintf(reply.why, sizeof(reply.why), "%s", status.why);
+    snprintf(reply.cluster, sizeof(reply.cluster), "%s", tn__peers_offered_name(peers, target));
+    tn__start_reply(start, target, &reply);
+}
+
+static bool on_turn(void *owner, struct tn__text *waits_for)
+{
+    struct host *host = owner;
+    struct tn__start *start = &host->start;
+    for (uint32_t i = 0; i < start->settings.targets_count; i++) {
+        read_reply(host->lobby.peers, i, start);
+    }
+    tn__start_explain(start, waits_for);
+    return tn__start_poll(start);
+}
+
+static int ask(struct host *host, struct tn__text *why)
+{
+    const struct tn__node_config *config = &host->node->config;
+    struct tn__start *start = &host->start;
+    uint32_t self = start->settings.targets_count;
+    for (uint32_t i = 0; i < self; i++) {
+        int error =
+            tn__peers_member_set(&host->members[i], start->settings.targets[i].addresses, NULL, 0);
+        tn_assert(error == TN_OK); /* it was checked with the options */
+        memcpy(host->members[i].name, start->hello.members.names[i], sizeof(host->members[i].name));
+    }
+    host->members[self] = config->members[config->self];
+    const char *listens =
+        config->listen_peer[0] != '\0' ? config->listen_peer : host->members[self].addresses;
+    const struct tn__lobby_wait wait = {
+        .events = {.on_hello = on_hello},
+        .hello = &start->hello,
+        .members = host->members,
+        .self = self,
+        .listens = self > 0 ? listens : NULL, /* without a target no node will dial this one */
+        .on_turn = on_turn,
+        .ms_max = self > 0 ? TN_START_ASK_MS : TN_START_ALONE_MS,
+    };
+    tn__start_begin_round(start);
+    int error = tn__lobby_open(&host->lobby, host->node);
+    if (error == TN_OK) {
+        error = tn__lobby_wait(&host->lobby, &wait, why);
+        tn__lobby_close(&host->lobby);
+    }
+    return error == TN_OK ? tn__start_end_round(start, why) : error;
+}
+
+/* ---- The whole start ------------------------------------------------------------------------- */
+
+static int carry_out(struct host *host, struct tn__text *why)
+{
+    switch (host->start.state) {
+    case TN_START_INSPECT:
+        return tn__start_inspect(&host->start, why);
+    case TN_START_TAKE_OVER:
+        return take_over(host, why);
+    case TN_START_CONFIGURE:
+        return configure(host, why);
+    case TN_START_OPEN:
+        return tn__start_open(&host->start, &host->node->file_writer.node_file, why);
+    default:
+        return ask(host, why);
+    }
+}
+
+static int start_with_directory(struct host *host, struct tn__text *why)
+{
+    struct tn__start_options options = {
+        .files = tn__file_posix(),
+        .memory = &tn__memory_heap,
+        .path = host->options->data_dir,
+        .name = host->options->name != NULL ? host->options->name : "default",
+        .wal_dir = host->opening->wal_dir,
+        .takes_over = host->opening->take_over != NULL,
+        .recalls_name = host->opening->recalls_name,
+        .learns_name = host->opening->learns_name,
+        .learned_name = host->opening->cluster,
+        .context = host,
+        .log = log_text,
+        .digest = tn__node_config_digest,
+    };
+    int error = tn__entropy_draw(&options.entropy, sizeof(options.entropy));
+    if (error != TN_OK) {
+        tn__text_add(why, "the operating system gives no randomness");
+    }
+    tn__start_init(&host->start, &options);
+    while (error == TN_OK && host->start.state != TN_START_DONE) {
+        error = carry_out(host, why);
+    }
+    if (error == TN_OK) {
+        tn__node_file_writer_begin(host->node);
+    }
+    return error;
+}
+
+static int start_diskless(const struct host *host, struct tn__text *why)
+{
+    uint64_t random = 0;
+    int error = apply_options(host, host->options, why);
+    if (error == TN_OK && (error = tn__entropy_draw(&random, sizeof(random))) != TN_OK) {
+        tn__text_add(why, "the operating system gives no randomness");
+    }
+    host->node->config.lease.restart_word = tn__node_file_diskless_restart_word(random);
+    return error;
+}
+
+int tn__node_start(struct tn_node *node, const struct tn_node_options *options,
+                   struct tn__node_opening *opening, char *why, size_t why_size)
+{
+    char reason[1024];
+    struct tn__text text;
+    struct host *host = calloc(1, sizeof(*host));
+    if (host == NULL) {
+        return TN_ERROR_NO_MEMORY;
+    }
+    host->node = node;
+    host->options = options;
+    host->opening = opening;
+    tn__text_init(&text, reason, sizeof(reason));
+    atomic_store(&node->level, TN_FEATURE_LEVEL_FIRST);
+    int error =
+        options->data_dir != NULL ? start_with_directory(host, &text) : start_diskless(host, &text);
+    tn__node_why(why, why_size, reason);
+    free(host);
+    return error;
+}

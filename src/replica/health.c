@@ -1,0 +1,61 @@
+/* See health.h. */
+#include "replica/health.h"
+
+#include "base/assert.h"
+#include "base/bytes.h"
+
+struct trouble_words {
+    char name[16];
+    char text[56];
+};
+
+/* By the number of the bit. */
+static const struct trouble_words trouble_words[] = {
+    {"damaged", "has a damaged log"},
+    {"halted", "has halted at data of a later version"},
+    {"disk_full", "has a full disk"},
+    {"disk_fault", "has a disk that fails or hangs"},
+    {"behind", "is catching up"},
+    {"restart_wait", "started a moment ago, and does not vote yet"},
+    {"unknown", "has not reported its health yet"},
+    {"backup", "fails to write its backups"},
+    {"certificate", "has a certificate that expires soon"},
+};
+
+_Static_assert(1U << (sizeof(trouble_words) / sizeof(trouble_words[0])) == TN_TROUBLES_END,
+               "each trouble has its words");
+
+const char *tn__trouble_name(uint32_t troubles)
+{
+    tn_assert(troubles < TN_TROUBLES_END);
+    return troubles != 0 ? trouble_words[__builtin_ctz(troubles)].name : NULL;
+}
+
+const char *tn__trouble_text(uint32_t troubles)
+{
+    tn_assert(troubles < TN_TROUBLES_END);
+    return troubles != 0 ? trouble_words[__builtin_ctz(troubles)].text : NULL;
+}
+
+void tn__health_note_write(uint8_t bytes[TN_HEALTH_NOTE_BYTES], uint32_t troubles)
+{
+    tn_assert(troubles < TN_TROUBLES_END && (troubles & TN_TROUBLE_UNKNOWN) == 0);
+    tn__put_u64(bytes, TN_HEALTH_NOTE_KIND);
+    tn__put_u64(bytes + 8, troubles);
+}
+
+bool tn__health_is_note(struct tn__span note)
+{
+    return note.count >= sizeof(uint64_t) && tn__get_u64(note.at) == TN_HEALTH_NOTE_KIND;
+}
+
+bool tn__health_take_note(struct tn__health *health, uint32_t place, struct tn__span note)
+{
+    tn_assert(place < TN_MEMBERS_MAX && tn__health_is_note(note));
+    if (note.count != TN_HEALTH_NOTE_BYTES) {
+        return false;
+    }
+    health->reported[place] = (uint32_t)(tn__get_u64(note.at + 8) & (TN_TROUBLES_END - 1));
+    health->have_reported |= (tn_member_set)(1U << place);
+    return true;
+}

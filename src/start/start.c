@@ -1,0 +1,382 @@
+/* The states of a start that read and write the data directory. See start.h. */
+#include "start/start.h"
+
+#include <string.h>
+
+#include "base/assert.h"
+#include "convert/convert.h"
+#include "store/name_file.h"
+
+void tn__start_init(struct tn__start *start, const struct tn__start_options *options)
+{
+    memset(start, 0, sizeof(*start));
+    start->options = *options;
+    memcpy(start->cluster, options->learned_name, strlen(options->learned_name));
+}
+
+/* Errors: those of the files. */
+static int open_data_directory(const struct tn__start *start, bool creates, tn__file *directory)
+{
+    const struct tn__files *files = &start->options.files;
+    return files->operations->open_directory(files->context, start->options.path, creates,
+                                             directory);
+}
+
+static void close_start_file(const struct tn__start *start, tn__file file)
+{
+    start->options.files.operations->close(start->options.files.context, file);
+}
+
+static int explain_file_error(const struct tn__start *start, int error, struct tn__text *why)
+{
+    if (error != TN_OK) {
+        tn__text_add(why, "data directory %s: %s", start->options.path,
+                     tn__node_file_advice(error));
+    }
+    return error;
+}
+
+/* ---- INSPECT --------------------------------------------------------------------------------- */
+
+static int refuse_takeover(const struct tn__start *start, const char *reason, struct tn__text *why)
+{
+    tn__text_add(why, "data directory %.200s can't be taken over from etcd: %s",
+                 start->options.path, reason);
+    return TN_ERROR_CONFLICT;
+}
+
+/* etcd ignores --initial-cluster on a used directory, so only the fence has the right members. */
+static int follow_fence(struct tn__start *start, bool is_restored, struct tn__text *why)
+{
+    tn__file directory;
+    int error = open_data_directory(start, false, &directory);
+    if (error == TN_OK) {
+        error = tn__fence_read(&start->options.files, directory, true, &start->fence);
+        close_start_file(start, directory);
+    }
+    if (error != TN_OK) {
+        (void)refuse_takeover(start,
+                              "its file \"proxy\" can't be read, or is not from tenured. If no "
+                              "member has served with tenured yet, delete all in the directory "
+                              "but \"member\"",
+                              why);
+        return error;
+    }
+    bool is_listed = start->fence.count == 0;
+    for (uint32_t i = 0; i < start->fence.count; i++) {
+        is_listed |= strcmp(start->fence.names[i], start->options.name) == 0;
+    }
+    if (!is_listed) {
+        error = refuse_takeover(start, "its takeover has no member ", why);
+        tn__text_add(why, "%s: use the same --name as before", start->options.name);
+    } else if (start->fence.count == 0 && !is_restored) {
+        error = refuse_takeover(start,
+                                "the files that tenured has made of etcd's are missing. To begin "
+                                "again with etcd's old data, delete all in the directory but "
+                                "\"member\"",
+                                why);
+    }
+    start->follows_fence = true;
+    start->lists_fence = is_restored;
+    return error;
+}
+
+/* Read the name file into `start->cluster`, or write that to it. */
+static int use_name_file(struct tn__start *start, bool writes, struct tn__text *why)
+{
+    const struct tn__files *files = &start->options.files;
+    tn__file directory;
+    int error = open_data_directory(start, false, &directory);
+    if (error == TN_OK) {
+        error = writes ? tn__name_file_write(files, directory, start->cluster)
+                       : tn__name_file_read(files, directory, start->cluster);
+        close_start_file(start, directory);
+    }
+    if (error != TN_OK) {
+        tn__text_add(why, "data directory %s: its file \"" TN_NAME_FILE "\" can't be %s: %s",
+                     start->options.path, writes ? "written" : "read", tn__node_file_advice(error));
+    }
+    return error;
+}
+
+/* The stored name counts only if the node file has its digest. */
+static int recall_name(struct tn__start *start, struct tn__text *why)
+{
+    uint8_t digest[16];
+    int error = use_name_file(start, false, why);
+    if (error != TN_OK || !start->options.digest(start->cluster, digest) ||
+        memcmp(digest, start->directory.record.cluster_id, sizeof(digest)) != 0) {
+        start->cluster[0] = '\0';
+    }
+    return error;
+}
+
+static bool has_etcd_log(const struct tn__start_options *options)
+{
+    return options->wal_dir != NULL
+               ? tn__directory_exists(&options->files, options->wal_dir, NULL)
+               : tn__directory_exists(&options->files, options->path, "member/wal");
+}
+
+/* inv.B2, and the lasting refusal of inv.B1. */
+static int check_contents(const struct tn__start *start, struct tn__text *why)
+{
+    const struct tn__directory *found = &start->directory;
+    const char *path = start->options.path;
+    if (found->has_etcd && !found->has_fence && found->has_node_file &&
+        has_etcd_log(&start->options)) {
+        return refuse_takeover(start,
+                               "it has the files of both etcd and tenured, and etcd may have run "
+                               "last. To go on with etcd's data, move all but \"member\" out of "
+                               "it. To go on with tenured's data, move \"member\" out",
+                               why);
+    }
+    if (found->nested[0] != '\0') {
+        tn__text_add(
+            why,
+            "data directory %s has no member's data, but its folder %s has. Name that "
+            "folder with --data-dir. To start with an empty directory, move the folder out",
+            path, found->nested);
+        return TN_ERROR_NOT_EMPTY;
+    }
+    if (found->is_duplicate && found->is_readable && tn__node_record_is_founded(&found->record)) {
+        tn__text_add(why,
+                     "data directory %s would be a second cluster: an earlier start has found "
+                     "a running one of this name. ",
+                     path);
+        tn__start_add_duplicate_advice(why);
+        return TN_ERROR_CONFLICT;
+    }
+    return TN_OK;
+}
+
+int tn__start_inspect(struct tn__start *start, struct tn__text *why)
+{
+    const struct tn__start_options *options = &start->options;
+    const struct tn__directory *found = &start->directory;
+    tn_assert(start->state == TN_START_INSPECT);
+    int error = tn__directory_inspect(&start->directory, &options->files, options->path);
+    error = error == TN_OK ? check_contents(start, why) : explain_file_error(start, error, why);
+    if (error != TN_OK) {
+        return error;
+    }
+    bool is_restored = found->is_readable && tn__is_restored(&found->record.restored);
+    bool has_served = found->has_node_file && !is_restored;
+    /* With the fence, a crash may have left prepared files. */
+    if (options->takes_over && !start->has_taken_over && !has_served &&
+        (found->has_fence ? found->has_prepared : found->has_etcd && !found->has_node_file)) {
+        start->state = TN_START_TAKE_OVER;
+        return TN_OK;
+    }
+    start->state = TN_START_CONFIGURE;
+    if (found->has_fence && !has_served) {
+        return follow_fence(start, is_restored, why);
+    }
+    return options->recalls_name && found->is_readable ? recall_name(start, why) : TN_OK;
+}
+
+void tn__start_taken_over(struct tn__start *start)
+{
+    tn_assert(start->state == TN_START_TAKE_OVER);
+    start->has_taken_over = true;
+    start->state = TN_START_INSPECT;
+}
+
+void tn__start_configured(struct tn__start *start, const struct tn__start_settings *settings)
+{
+    tn_assert(start->state == TN_START_CONFIGURE && tn__hello_valid(&settings->hello) &&
+              settings->targets_count < TN_MEMBERS_MAX);
+    start->settings = *settings;
+    start->state = TN_START_OPEN;
+}
+
+/* ---- A duplicate ----------------------------------------------------------------------------- */
+
+void tn__start_add_duplicate_advice(struct tn__text *why)
+{
+    tn__text_add(why, "This directory is from tenure init, and has no data. To join that cluster, "
+                      "empty this directory and start again, without tenure init. To found a new "
+                      "cluster, stop that one, empty this directory, and run tenure init again");
+}
+
+int tn__start_mark_duplicate(const struct tn__start *start)
+{
+    const struct tn__files *files = &start->options.files;
+    tn__file directory;
+    tn__file file;
+    int error = open_data_directory(start, false, &directory);
+    if (error != TN_OK) {
+        return error;
+    }
+    error = files->operations->open(files->context, directory, TN_DIRECTORY_DUPLICATE_FILE,
+                                    TN_FILE_WRITE | TN_FILE_CREATE, &file);
+    if (error == TN_OK) {
+        close_start_file(start, file);
+        error = files->operations->sync_directory(files->context, directory);
+    }
+    close_start_file(start, directory);
+    return error;
+}
+
+/* ---- OPEN ------------------------------------------------------------------------------------ */
+
+/* Until there is a node file, the lock file has the disk id. So the members recognize this node if
+ * it restarts before it has joined. Errors: those of the files. */
+static int keep_disk_id(const struct tn__files *files, tn__file directory,
+                        uint8_t disk_id[TN_DISK_ID_BYTES])
+{
+    static const uint8_t none[TN_DISK_ID_BYTES];
+    uint8_t kept[TN_DISK_ID_BYTES] = {0};
+    tn__file file;
+    uint64_t bytes = 0;
+    int error = files->operations->open(files->context, directory, "lock",
+                                        TN_FILE_READ | TN_FILE_WRITE | TN_FILE_CREATE, &file);
+    if (error != TN_OK) {
+        return error;
+    }
+    error = files->operations->size(files->context, file, &bytes);
+    if (error == TN_OK && bytes == TN_DISK_ID_BYTES) {
+        error = tn__file_read_all(files, file, 0, kept, TN_DISK_ID_BYTES);
+    }
+    /* A crash may leave the size without the bytes. In a roster, zeros are a founder's id. */
+    if (error == TN_OK && memcmp(kept, none, sizeof(none)) != 0) {
+        memcpy(disk_id, kept, sizeof(kept));
+    } else if (error == TN_OK) {
+        error = tn__file_write_all(files, file, 0, disk_id, TN_DISK_ID_BYTES);
+    }
+    /* The process that has written the id may have ended before its sync. */
+    error = error == TN_OK ? files->operations->sync(files->context, file) : error;
+    error = error == TN_OK ? files->operations->sync_directory(files->context, directory) : error;
+    files->operations->close(files->context, file);
+    return error;
+}
+
+static int ask_as_empty(struct tn__start *start, struct tn__text *why)
+{
+    uint8_t *disk_id = start->options.entropy.disk_id;
+    tn__file directory;
+    int error = open_data_directory(start, true, &directory);
+    if (error == TN_OK) {
+        error = keep_disk_id(&start->options.files, directory, disk_id);
+        close_start_file(start, directory);
+    }
+    if (error == TN_OK) {
+        start->directory.is_readable = false;
+        tn__start_begin_asking(start, disk_id);
+    }
+    return explain_file_error(start, error, why);
+}
+
+/* A restore without --name makes the member "default". Its first start gives it the real name. */
+static bool is_unnamed(const struct tn__node_record *record)
+{
+    return record->restarts == 1 && record->log_segment == 0 && record->members.founded > 1 &&
+           record->members.count == 1 && strcmp(record->members.names[0], "default") == 0;
+}
+
+/* Cluster and directory get new ids, so that copies of one directory never pass for each other. */
+static bool rename_member(const struct tn__start *start, struct tn__node_file *file)
+{
+    const struct tn__start_options *options = &start->options;
+    char why[TN_WHY_BYTES_MAX + 1];
+    if (tn__node_file_look(file, &options->files, options->path, why, sizeof(why)) != TN_OK) {
+        return false;
+    }
+    struct tn__roster members = file->record.members;
+    memcpy(members.cluster_id, options->entropy.cluster_id, sizeof(members.cluster_id));
+    members.cluster_id[0] ^= 1; /* an offer may use these random bytes, too */
+    memset(members.names[0], 0, sizeof(members.names[0]));
+    memcpy(members.names[0], start->settings.hello.name, sizeof(members.names[0]));
+    memcpy(file->record.disk_id, options->entropy.disk_id, sizeof(file->record.disk_id));
+    bool is_renamed = is_unnamed(&file->record) &&
+                      memcmp(file->record.cluster_id, start->settings.hello.cluster_id,
+                             sizeof(file->record.cluster_id)) == 0 &&
+                      tn__node_file_recover(file, &members) == TN_OK;
+    tn__node_file_close(file);
+    return is_renamed;
+}
+
+static struct tn__node_file_options make_file_options(const struct tn__start *start)
+{
+    const struct tn__start_settings *settings = &start->settings;
+    const struct tn__hello *hello = &settings->hello;
+    bool is_admitted = start->admitted.count > 0;
+    const struct tn__roster *members = is_admitted ? &start->admitted : &hello->members;
+    /* Founders that have not met know nothing of each other's programs. */
+    uint32_t own_level = members->count == 1 ? TN_FEATURE_LEVEL : TN_FEATURE_LEVEL_FIRST;
+    struct tn__node_file_options options = {
+        .files = start->options.files,
+        .path = start->options.path,
+        .node = is_admitted ? start->node : hello->node,
+        .members = members,
+        .names_itself = hello->listed.count == 0,
+        .table_names = hello->table_names,
+        .tables_count = hello->tables_count,
+        .level = is_admitted ? start->level : own_level,
+        .bootstrap = is_admitted ? !start->directory.is_readable : settings->founds,
+        .asks_first = settings->targets_count > 0 && start->question != TN_QUESTION_SETTLED,
+        .random = start->options.entropy.restart_word,
+    };
+    options.configuration = members->voters >> tn__roster_find(members, options.node) & 1U;
+    for (uint32_t i = 0; i < options.tables_count; i++) {
+        options.lease_ns[i] = hello->tables[i].proposer_ns;
+    }
+    memcpy(options.cluster_id, hello->cluster_id, sizeof(options.cluster_id));
+    memcpy(options.disk_id, start->options.entropy.disk_id, sizeof(options.disk_id));
+    return options;
+}
+
+static void log_opening(const struct tn__start *start, bool is_converted)
+{
+    char line[2 * TN_WHY_BYTES_MAX];
+    struct tn__text text;
+    tn__text_init(&text, line, sizeof(line));
+    if (is_converted) {
+        tn__text_add(&text,
+                     "data directory %.200s of release c710730 is converted. Its members are ",
+                     start->options.path);
+        tn__roster_add(&text, &start->settings.hello.members, TN_WHY_BYTES_MAX / 2);
+    } else if (start->admitted.count > 0) {
+        tn__text_add(&text, "joined as member %u", (unsigned)start->node);
+    }
+    if (text.length > 0) {
+        start->options.log(start->options.context, line);
+    }
+}
+
+int tn__start_open(struct tn__start *start, struct tn__node_file *node_file, struct tn__text *why)
+{
+    tn_assert(start->state == TN_START_OPEN);
+    const struct tn__node_file_options options = make_file_options(start);
+    const struct tn__memory *memory = start->options.memory;
+    bool is_admitted = start->admitted.count > 0;
+    bool is_converted = false;
+    char reason[1024] = "";
+    /* A name is stored only when its cluster has admitted this node. */
+    bool stores_name = is_admitted && !start->directory.is_readable && start->cluster[0] != '\0';
+    int error = stores_name ? use_name_file(start, true, why) : TN_OK;
+    if (error != TN_OK) {
+        return error;
+    }
+    error = tn__convert_open(node_file, &options, memory, &is_converted, reason, sizeof(reason));
+    if (error == TN_ERROR_NOT_EMPTY && rename_member(start, node_file)) {
+        error =
+            tn__convert_open(node_file, &options, memory, &is_converted, reason, sizeof(reason));
+    }
+    if (error == TN_OK) {
+        log_opening(start, is_converted);
+        start->state = TN_START_DONE;
+        return TN_OK;
+    }
+    if (error == TN_ERROR_NOT_FOUND && !options.bootstrap && !is_admitted) {
+        return ask_as_empty(start, why);
+    }
+    if (error == TN_ERROR_NOT_MEMBER && start->question != TN_QUESTION_SETTLED) {
+        start->directory.record = node_file->record;
+        start->directory.is_readable = true;
+        tn__start_begin_asking(start, node_file->record.disk_id);
+        return TN_OK;
+    }
+    tn__text_add(why, "%s", reason);
+    return error;
+}

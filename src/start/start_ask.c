@@ -1,0 +1,549 @@
+/*
+ * The states ASK and OFFER of a start: HELLOs with other nodes, before the node file is open.
+ *
+ * An empty directory asks for admission:
+ *
+ *   this node                                      a member
+ *   HELLO: newcomer, name, address, disk id  -->   the cluster decides, by its log
+ *                                            <--   REFUSAL: not yet, or never: the reason
+ *   HELLO once more ...                      -->
+ *                                            <--   HELLO: the members, one with this disk id
+ *
+ * With a list, a node that has no cluster either answers with a newcomer's HELLO (census.h).
+ *
+ * A directory that has never served asks whether another cluster exists (inv.B1). Its HELLO has a
+ * statement (base/restored.h). Members never admit a newcomer with a statement, and directories
+ * that have never served refuse it too. An empty directory answers with a HELLO. So any refusal
+ * keeps this directory from serving, unless it comes from a cluster of another name. Each node
+ * listens before it dials, so of two that start together at least one finds the other.
+ *
+ * Any program can connect to this node. Without a key or a certificate, it believes only the
+ * answers on connections that it has dialled.
+ */
+#include <string.h>
+
+#include "base/assert.h"
+#include "start/start.h"
+
+static bool has_list(const struct tn__start *start)
+{
+    return start->settings.hello.listed.count > 1;
+}
+
+static bool is_from_init(const struct tn__start *start)
+{
+    return start->hello.restored.revision == TN_RESTORED_FOUNDED;
+}
+
+/* ---- The beginning --------------------------------------------------------------------------- */
+
+/* The targets and this node, as a roster. No member can have the name of an unknown target. */
+static void list_targets(struct tn__start *start)
+{
+    const struct tn__start_settings *settings = &start->settings;
+    struct tn__roster *roster = &start->hello.members;
+    uint32_t self = settings->targets_count;
+    *roster = (struct tn__roster){.count = (uint16_t)(self + 1),
+                                  .followers = settings->follows ? 1U << self : 0};
+    for (uint32_t i = 0; i < self; i++) {
+        struct tn__text name;
+        tn__text_init(&name, roster->names[i], sizeof(roster->names[i]));
+        if (settings->targets[i].name[0] != '\0') {
+            tn__text_add(&name, "%s", settings->targets[i].name);
+        } else {
+            tn__text_add(&name, "?%u", i + 1);
+        }
+        roster->ids[i] = (tn_node_id)(i + 1);
+    }
+    roster->ids[self] = TN_HELLO_NEWCOMER;
+    memcpy(roster->names[self], start->hello.name, sizeof(start->hello.name));
+    /* A member of an earlier release can read only one address. */
+    memcpy(roster->addresses[self], settings->addresses, strcspn(settings->addresses, ","));
+    tn__roster_set_url(roster, self, start->hello.client_address);
+}
+
+void tn__start_begin_asking(struct tn__start *start, const uint8_t disk_id[TN_DISK_ID_BYTES])
+{
+    const struct tn__hello *own = &start->settings.hello;
+    const struct tn__node_record *record = &start->directory.record;
+    uint32_t self = (uint32_t)tn__roster_find(&own->members, own->node);
+    struct tn__hello *hello = &start->hello;
+    *hello = *own;
+    hello->node = TN_HELLO_NEWCOMER;
+    memcpy(hello->disk_id, disk_id, sizeof(hello->disk_id));
+    list_targets(start);
+    tn__census_init(&start->census, &own->members, self, disk_id);
+    tn__roster_set_url(&start->census.roster, self, own->client_address);
+    start->question = TN_QUESTION_ADMISSION;
+    start->state = TN_START_ASK;
+    if (start->directory.is_readable) {
+        hello->restored = record->restored;
+        if (tn__node_record_is_founded(record)) {
+            hello->restored.revision = TN_RESTORED_FOUNDED;
+            memcpy(hello->restored.backup, record->members.cluster_id,
+                   sizeof(hello->restored.backup));
+        }
+        tn__census_restore(&start->census, &hello->restored);
+        start->question = has_list(start) ? TN_QUESTION_ADMISSION : TN_QUESTION_OTHER_CLUSTER;
+        /* Release afc5a8d9 can't read a statement, so it must refuse for the version. */
+        hello->version_min =
+            has_list(start) ? tn__protocol_of_level(record->level) : TN_PROTOCOL_VERSION_LEVELS;
+    }
+    tn_assert(tn__hello_valid(hello));
+}
+
+void tn__start_begin_round(struct tn__start *start)
+{
+    tn_assert(start->state == TN_START_ASK || start->state == TN_START_OFFER);
+    start->round = start->census.round;
+    memset(start->replies, 0, sizeof(start->replies));
+}
+
+/* ---- Replies --------------------------------------------------------------------------------- */
+
+/* Is it a refusal that only a member of a running cluster gives? */
+static bool comes_from_member(const struct tn__start_reply *reply)
+{
+    return reply->kind == TN_REPLY_REFUSED && reply->cluster[0] == '\0' &&
+           (reply->error == TN_ERROR_NO_QUORUM || reply->error == TN_ERROR_HELD ||
+            reply->error == TN_ERROR_FULL || reply->error == TN_ERROR_CONFLICT ||
+            reply->error == TN_ERROR_WRONG_CLUSTER);
+}
+
+/* The first target with such a refusal, and with this error unless it is 0. -1: there is none. */
+static int32_t find_member_reply(const struct tn__start *start, int error)
+{
+    for (uint32_t i = 0; i < start->settings.targets_count; i++) {
+        if (comes_from_member(&start->replies[i]) &&
+            (error == 0 || start->replies[i].error == error)) {
+            return (int32_t)i;
+        }
+    }
+    return -1;
+}
+
+enum finding { FINDING_NO_CLUSTER = 0, FINDING_OPEN, FINDING_IN_THE_WAY };
+
+/* inv.B1. A process that has another key or does not answer may be a member. A connection that is
+ * closed at once comes from a proxy without a server, or from a node between two of its states. */
+static enum finding judge_reply(const struct tn__start_reply *reply)
+{
+    switch (reply->kind) {
+    case TN_REPLY_UNREACHABLE:
+        return FINDING_NO_CLUSTER;
+    case TN_REPLY_REFUSED:
+        return reply->error == TN_ERROR_NOT_MEMBER || reply->cluster[0] != '\0'
+                   ? FINDING_NO_CLUSTER
+                   : FINDING_IN_THE_WAY;
+    case TN_REPLY_BROKEN:
+        return reply->error == TN_ERROR_TLS || reply->error == TN_ERROR_TIMEOUT ? FINDING_IN_THE_WAY
+                                                                                : FINDING_OPEN;
+    default:
+        return FINDING_OPEN;
+    }
+}
+
+static enum finding judge_replies(const struct tn__start *start)
+{
+    enum finding worst = FINDING_NO_CLUSTER;
+    for (uint32_t i = 0; i < start->settings.targets_count; i++) {
+        enum finding finding = judge_reply(&start->replies[i]);
+        worst = finding > worst ? finding : worst;
+    }
+    return worst;
+}
+
+/* A connection also breaks when the other node ends its round, so that is no news about it. */
+void tn__start_reply(struct tn__start *start, uint32_t target, const struct tn__start_reply *reply)
+{
+    tn_assert(target < start->settings.targets_count);
+    bool is_news = start->question != TN_QUESTION_OTHER_CLUSTER ||
+                   judge_reply(reply) != FINDING_OPEN ||
+                   judge_reply(&start->replies[target]) != FINDING_IN_THE_WAY;
+    if (is_news && !tn__start_poll(start)) { /* the replies that have ended the round stay */
+        start->replies[target] = *reply;
+    }
+}
+
+/* The name that the members give to their cluster; NULL: none, or they differ. An address may lead
+ * to another cluster by mistake. So `is_final` is true only if no other target may admit this node.
+ */
+static const char *find_offered_name(const struct tn__start *start, bool *is_final)
+{
+    const char *common = NULL;
+    *is_final = true;
+    if (!start->options.learns_name || start->has_learned_name || start->directory.is_readable ||
+        has_list(start)) {
+        return NULL;
+    }
+    for (uint32_t i = 0; i < start->settings.targets_count; i++) {
+        const struct tn__start_reply *reply = &start->replies[i];
+        if (reply->cluster[0] == '\0') {
+            *is_final &= reply->kind == TN_REPLY_UNREACHABLE || reply->kind == TN_REPLY_BROKEN;
+        } else if (common != NULL && strcmp(common, reply->cluster) != 0) {
+            return NULL;
+        } else {
+            common = reply->cluster;
+        }
+    }
+    return common;
+}
+
+/* ---- HELLOs ---------------------------------------------------------------------------------- */
+
+/* Does the other node have a list with other names than this one's? */
+static bool has_other_list(const struct tn__start *start, const struct tn__hello *theirs)
+{
+    const struct tn__listed *ours = &start->hello.listed;
+    uint32_t common = 0;
+    for (uint32_t i = 0; i < ours->count; i++) {
+        for (uint32_t j = 0; j < theirs->listed.count; j++) {
+            common += ours->names[i] == theirs->listed.names[j] ? 1 : 0;
+        }
+    }
+    return has_list(start) && theirs->listed.count > 1 &&
+           (common != ours->count || common != theirs->listed.count);
+}
+
+static int refuse_other_list(const struct tn__start *start, const struct tn__hello *theirs,
+                             struct tn__text *why)
+{
+    tn__text_add(why, "%s and %s have different lists of members: start all with the same --peers",
+                 theirs->name, start->hello.name);
+    return TN_ERROR_WRONG_CONFIGURATION;
+}
+
+static const char *name_origin(const struct tn__hello *hello)
+{
+    return hello->restored.revision == TN_RESTORED_FOUNDED ? "init" : "restore";
+}
+
+/* Another newcomer has dialled. TN_OK: answer with a HELLO. */
+static int answer_newcomer(struct tn__start *start, const struct tn__hello *theirs,
+                           struct tn__hello_answer *answer, struct tn__text *why)
+{
+    struct tn__census *census = &start->census;
+    int32_t place = tn__roster_find_name(&census->roster, theirs->name);
+    bool has_statement = tn__is_restored(&theirs->restored);
+    if (memcmp(theirs->disk_id, start->hello.disk_id, sizeof(theirs->disk_id)) == 0 &&
+        start->question == TN_QUESTION_OTHER_CLUSTER) {
+        return TN_OK; /* one of the addresses is this node's own */
+    }
+    if (has_statement && tn__is_restored(&start->hello.restored) &&
+        (!has_list(start) || theirs->listed.count <= 1)) {
+        tn__text_add(why, "%s (from tenure %s) and %s (from tenure %s) would be two clusters",
+                     start->hello.name, name_origin(&start->hello), theirs->name,
+                     name_origin(theirs));
+        return TN_ERROR_WRONG_CONFIGURATION;
+    }
+    if (!has_list(start) && !has_statement) {
+        tn__text_add(why, "%s is starting, and is no member yet", start->hello.name);
+        return TN_ERROR_BUSY;
+    }
+    if (has_other_list(start, theirs)) {
+        return refuse_other_list(start, theirs, why);
+    }
+    if (census->round > 2 && place >= 0 &&
+        memcmp(census->roster.disk_ids[place], theirs->disk_id, TN_DISK_ID_BYTES) == 0) {
+        answer->offer = &start->offer;
+        return TN_OK;
+    }
+    if (!has_statement && find_member_reply(start, 0) >= 0 &&
+        tn__census_founder(census) == census->self) {
+        tn__text_add(why, "%s waits for its own admission", start->hello.name);
+        return TN_ERROR_BUSY;
+    }
+    int error = tn__census_answer(census, theirs->name, &theirs->restored, why);
+    answer->is_alone = error == TN_OK;
+    return error;
+}
+
+/* The target has no cluster either. TN_ERROR_NOT_MEMBER: nothing is wrong with its answer. */
+static int hear_newcomer(struct tn__start *start, const struct tn__hello_arrival *arrival,
+                         struct tn__text *why)
+{
+    struct tn__census *census = &start->census;
+    const struct tn__hello *theirs = arrival->hello;
+    int32_t place = tn__roster_find_name(&census->roster, theirs->name);
+    if (has_list(start) && census->round <= 2) {
+        /* A node without a list answers only a restored one, and agrees with its list. */
+        const struct tn__roster *list =
+            theirs->listed.count > 0 ? &theirs->members : &start->settings.hello.members;
+        bool is_expected = strcmp(theirs->name, start->hello.members.names[arrival->dialled]) == 0;
+        if (place < 0 || (uint32_t)place == census->self || !(is_expected || arrival->is_proved)) {
+            tn__text_add(why,
+                         "%s answers at this address: check the addresses and names of the "
+                         "peers",
+                         theirs->name);
+            return TN_ERROR_WRONG_MEMBER;
+        }
+        if (theirs->version_max < start->hello.version_min) {
+            tn__text_add(why,
+                         "%s runs tenure %s, which is too old for the restored cluster: "
+                         "upgrade it",
+                         theirs->name, tn__hello_program(theirs).release);
+            return TN_ERROR_VERSION;
+        }
+        if (!tn__census_hear(census, (uint32_t)place, list, theirs->disk_id,
+                             tn__hello_program(theirs).known)) {
+            return refuse_other_list(start, theirs, why);
+        }
+        tn__census_hear_restored(census, &theirs->restored);
+        tn_maybe(tn__census_go_on(census));
+    }
+    bool is_self = memcmp(theirs->disk_id, start->hello.disk_id, sizeof(theirs->disk_id)) == 0;
+    if (!is_self && !has_list(start) && tn__is_restored(&theirs->restored)) {
+        tn__text_add(why, "%s is from tenure %s, too", theirs->name, name_origin(theirs));
+        return TN_ERROR_WRONG_CONFIGURATION; /* release 0.2.0 answers so */
+    }
+    tn__text_add(why, "%s is no member yet", theirs->name);
+    return TN_ERROR_NOT_MEMBER;
+}
+
+/* A member shows who the members are: is this node one of them? */
+static void find_own_place(struct tn__start *start, const struct tn__hello_arrival *arrival)
+{
+    const struct tn__roster *members = &arrival->hello->members;
+    bool is_believed = arrival->is_proved || arrival->dialled != TN_HELLO_NO_MEMBER;
+    uint32_t level = tn__hello_program(arrival->hello).level;
+    for (uint32_t i = 0; i < members->count && is_believed && level <= TN_FEATURE_LEVEL; i++) {
+        if (members->ids[i] != 0 && !is_from_init(start) &&
+            memcmp(members->disk_ids[i], start->hello.disk_id, TN_DISK_ID_BYTES) == 0 &&
+            tn__census_may_open(&start->census, arrival->hello->name, members, i)) {
+            start->admitted = *members;
+            start->node = members->ids[i];
+            start->level = level;
+        }
+    }
+}
+
+void tn__start_hello(struct tn__start *start, const struct tn__hello_arrival *arrival,
+                     struct tn__hello_answer *answer)
+{
+    const struct tn__hello *theirs = arrival->hello;
+    struct tn__text why;
+    *answer = (struct tn__hello_answer){.error = TN_ERROR_BUSY, .member = TN_HELLO_NO_MEMBER};
+    tn__text_init(&why, answer->why, sizeof(answer->why));
+    /* After the end of a round, what comes belongs to the next one. */
+    bool is_open = start->admitted.count == 0 && start->census.round == start->round;
+    if (is_open && theirs->node != TN_HELLO_NEWCOMER) {
+        find_own_place(start, arrival);
+    } else if (is_open && arrival->dialled != TN_HELLO_NO_MEMBER) {
+        answer->error = hear_newcomer(start, arrival, &why);
+    } else if (is_open && arrival->objection != NULL) {
+        tn__text_add(&why, "%s", arrival->objection);
+        answer->error = TN_ERROR_WRONG_MEMBER;
+    } else if (is_open) {
+        answer->error = answer_newcomer(start, theirs, answer, &why);
+        answer->is_admitted = answer->error == TN_OK;
+    }
+    if (answer->error == TN_ERROR_BUSY && why.length == 0) {
+        tn__text_add(&why, "%s is starting, and is no member yet", start->hello.name);
+    }
+}
+
+/* ---- Rounds ---------------------------------------------------------------------------------- */
+
+bool tn__start_poll(const struct tn__start *start)
+{
+    bool is_final = false;
+    if (start->admitted.count > 0 || start->census.round != start->round) {
+        return true;
+    }
+    if (start->question == TN_QUESTION_OTHER_CLUSTER) {
+        return judge_replies(start) == FINDING_NO_CLUSTER ||
+               (is_from_init(start) && find_member_reply(start, TN_ERROR_WRONG_CLUSTER) >= 0);
+    }
+    return find_offered_name(start, &is_final) != NULL && is_final;
+}
+
+static void log_start(const struct tn__start *start, const char *text, const char *more)
+{
+    char line[2 * TN_WHY_BYTES_MAX];
+    struct tn__text joined;
+    tn__text_init(&joined, line, sizeof(line));
+    tn__text_add(&joined, "%s%s", text, more);
+    start->options.log(start->options.context, line);
+}
+
+/* All members of the list have answered twice. */
+static int end_census(struct tn__start *start)
+{
+    struct tn__census *census = &start->census;
+    const uint8_t *cluster_id = start->options.entropy.cluster_id;
+    if (!start->directory.is_readable) {
+        log_start(start,
+                  "founds the cluster, as all members of --peers have empty data "
+                  "directories",
+                  "");
+        start->admitted = census->roster;
+        memcpy(start->admitted.cluster_id, cluster_id, sizeof(start->admitted.cluster_id));
+        start->node = census->roster.ids[census->self];
+        start->level = census->level;
+        return TN_OK;
+    }
+    const struct tn__node_record *record = &start->directory.record;
+    start->offer = start->hello;
+    start->offer.node = (tn_node_id)record->node;
+    start->state = TN_START_OFFER;
+    int error = tn__census_offer(census, &record->members, cluster_id, &start->offer.members);
+    if (error == TN_OK) {
+        log_start(start,
+                  "founds the cluster of the backup, as all members of the list have the "
+                  "same one or empty data directories",
+                  "");
+    }
+    return error;
+}
+
+/* inv.B1. A directory of `tenure init` stays refused, also if the other cluster is unreachable at
+ * its next start. For a restored one, the operator may still be stopping the former members. */
+static int end_search(struct tn__start *start, struct tn__text *why)
+{
+    if (judge_replies(start) != FINDING_IN_THE_WAY) {
+        start->question = TN_QUESTION_SETTLED;
+        start->state = TN_START_OPEN;
+        return TN_OK;
+    }
+    tn__start_explain(start, why);
+    if (!is_from_init(start) || find_member_reply(start, TN_ERROR_WRONG_CLUSTER) < 0) {
+        return TN_ERROR_NOT_MEMBER;
+    }
+    int error = tn__start_mark_duplicate(start);
+    return error == TN_OK ? TN_ERROR_CONFLICT : error;
+}
+
+int tn__start_end_round(struct tn__start *start, struct tn__text *why)
+{
+    bool is_final;
+    int error = TN_OK;
+    if (start->admitted.count == 0 && start->census.round != start->round) {
+        error = start->census.round > 2 ? end_census(start) : TN_OK;
+        start->state = start->census.round > 2 ? start->state : TN_START_ASK;
+    } else if (start->admitted.count == 0 && start->question == TN_QUESTION_OTHER_CLUSTER) {
+        return end_search(start, why);
+    } else if (start->admitted.count == 0) {
+        const char *name = find_offered_name(start, &is_final);
+        if (name == NULL) {
+            tn__start_explain(start, why);
+            return TN_ERROR_NOT_MEMBER;
+        }
+        memcpy(start->cluster, name, sizeof(start->cluster));
+        log_start(start,
+                  "this node was given no cluster name, and takes that of the members: ", name);
+        start->has_learned_name = true;
+        start->state = TN_START_CONFIGURE;
+    }
+    if (start->admitted.count > 0) {
+        start->question = TN_QUESTION_SETTLED;
+        start->state = TN_START_OPEN;
+    }
+    return error;
+}
+
+/* ---- What the operator reads ----------------------------------------------------------------- */
+
+static int first_address_bytes(const struct tn__start *start, uint32_t target)
+{
+    return (int)strcspn(start->settings.targets[target].addresses, ",");
+}
+
+/* Refusals come first, because the text may be cut. */
+static void add_reasons(const struct tn__start *start, struct tn__text *why)
+{
+    for (uint32_t pass = 0; pass < 2; pass++) {
+        for (uint32_t i = 0; i < start->settings.targets_count; i++) {
+            const struct tn__start_reply *reply = &start->replies[i];
+            bool is_refusal = reply->kind == TN_REPLY_REFUSED && reply->error != TN_ERROR_BUSY &&
+                              reply->error != TN_ERROR_NOT_MEMBER;
+            bool is_relevant = start->question != TN_QUESTION_OTHER_CLUSTER ||
+                               judge_reply(reply) != FINDING_NO_CLUSTER;
+            if (reply->why[0] != '\0' && is_relevant && is_refusal == (pass == 0)) {
+                tn__text_add(why, ". %.*s: %s", first_address_bytes(start, i),
+                             start->settings.targets[i].addresses, reply->why);
+            }
+        }
+    }
+}
+
+static void explain_search(const struct tn__start *start, struct tn__text *why)
+{
+    int32_t member = find_member_reply(start, TN_ERROR_WRONG_CLUSTER);
+    if (member >= 0) {
+        tn__text_add(why,
+                     " would be a second cluster: a member of one with this name runs at %.*s. ",
+                     first_address_bytes(start, (uint32_t)member),
+                     start->settings.targets[member].addresses);
+        if (is_from_init(start)) {
+            tn__start_add_duplicate_advice(why);
+        } else {
+            tn__text_add(why, "To go back to the backup, stop all its members, and move their data "
+                              "directories aside. To join it, move this restored directory aside");
+        }
+        return;
+    }
+    tn__text_add(why,
+                 " is from tenure %s. It serves when no address of --join has a cluster or "
+                 "such a directory",
+                 name_origin(&start->hello));
+    if (judge_replies(start) == FINDING_IN_THE_WAY) {
+        tn__text_add(why, ". Keep one such directory, and start the other members with new, empty "
+                          "ones. Stop or correct what else answers");
+    }
+    add_reasons(start, why);
+}
+
+static void explain_restored(const struct tn__start *start, struct tn__text *why)
+{
+    tn__text_add(why, " is restored from a backup");
+    if (start->census.shown != 0) {
+        tn__text_add(why, ". It serves when these members have joined its cluster: ");
+        tn__census_add_missing(&start->census, why);
+        tn__text_add(why, ". If one has lost its data directory, restore at all members again");
+        return;
+    }
+    tn__text_add(why, ". It serves when all members of the list run, each with the same backup or "
+                      "an empty data directory");
+    add_reasons(start, why);
+}
+
+static void explain_empty(const struct tn__start *start, struct tn__text *why)
+{
+    const struct tn__census *census = &start->census;
+    int32_t lonely = find_member_reply(start, TN_ERROR_NO_QUORUM);
+    tn__text_add(why, " is empty");
+    if (start->settings.targets_count == 0) {
+        tn__text_add(why,
+                     ". To found a cluster, run: tenure init --name %s --data-dir DIR. To join "
+                     "one, add --join HOST:PORT of a member",
+                     start->hello.name);
+        return;
+    }
+    tn__text_add(why, ", and no member has admitted this node yet");
+    if (lonely >= 0) {
+        tn__text_add(why,
+                     ". No quorum. The member at %.*s may have the only copy of the data: do not "
+                     "wipe it. Start the other members. If they are lost for good, stop that one "
+                     "and run there: tenure recover DIR",
+                     first_address_bytes(start, (uint32_t)lonely),
+                     start->settings.targets[lonely].addresses);
+    } else if (has_list(start) && tn__census_founder(census) == census->self &&
+               find_member_reply(start, 0) < 0) {
+        tn__text_add(why, ". A new cluster needs all members of --peers, with the same list. Do "
+                          "not wipe one that has data. Missing: ");
+        tn__census_add_missing(census, why);
+    }
+    add_reasons(start, why);
+}
+
+void tn__start_explain(const struct tn__start *start, struct tn__text *why)
+{
+    tn__text_add(why, "data directory %.100s", start->options.path);
+    if (start->question == TN_QUESTION_OTHER_CLUSTER) {
+        explain_search(start, why);
+    } else if (start->directory.is_readable) {
+        explain_restored(start, why);
+    } else {
+        explain_empty(start, why);
+    }
+}
