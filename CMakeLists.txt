@@ -107,7 +107,7 @@ endfunction()
 
 # What the library is made of: the pure folders, then those that touch the world.
 set(TN_LIBRARY_FOLDERS base wire store http etcd lease log kv convert replica service locks
-    start os net flags node api)
+    start os net flags node backup api)
 tn_folder(base)
 tn_folder(wire)
 tn_folder(store)
@@ -125,6 +125,7 @@ tn_folder(os PkgConfig::TN_LIBURING)
 tn_folder(net PkgConfig::TN_LIBUV PkgConfig::TN_OPENSSL)
 tn_folder(flags PkgConfig::TN_YAML)
 tn_folder(node PkgConfig::TN_LIBUV PkgConfig::TN_OPENSSL)
+tn_folder(backup PkgConfig::TN_LIBUV PkgConfig::TN_OPENSSL)
 tn_folder(api PkgConfig::TN_LIBUV PkgConfig::TN_OPENSSL PkgConfig::TN_JANSSON
     PkgConfig::TN_NGHTTP2)
 # The status page as C, with the hashes by which browsers know its script and its style.

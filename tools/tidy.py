@@ -26,14 +26,17 @@ LEVELS = {
     "replica": 3, "service": 3, "locks": 3, "net": 3, "os": 3, "check": 3,
     "start": 4,
     "flags": 5, "node": 5, "sim": 5,
-    "api": 6,
-    "cmd": 7,
+    "backup": 6,
+    "api": 7,
+    "cmd": 8,
 }
 # Folders below that a folder does without all the same.
 BARRED = {"replica": {"http", "etcd", "kv"}, "sim": {"net", "os", "http"},
           "locks": {"http", "etcd", "kv"},
           "start": {"net", "os", "check", "http", "kv", "service", "locks"},
           "service": {"wire", "store", "http", "lease", "log", "convert"}}
+# Headers that these folders do without: node_front.h has what they may use of a node.
+HIDDEN = {"node/node_internal.h": {"api", "backup"}, "node/group/node_groups.h": {"api", "backup"}}
 PURE = ("base", "wire", "store", "http", "etcd", "lease", "log", "kv", "convert", "replica",
         "service", "locks", "start")
 
@@ -69,6 +72,7 @@ OUTSIDE = {
     "check": VALUE_HEADERS | {"errno.h", "math.h", "pthread.h", "sched.h", "stdatomic.h",
                               "stdlib.h", "sys/mman.h", "time.h", "unistd.h", "xxhash.h"},
     "node": SYSTEM_HEADERS | {"uv.h", "openssl/", "xxhash.h"},
+    "backup": SYSTEM_HEADERS | {"openssl/"},
     "api": SYSTEM_HEADERS | {"uv.h", "openssl/", "jansson.h", "nghttp2/", "xxhash.h",
                                "crypt.h"},
     "sim": VALUE_HEADERS | {"errno.h", "math.h", "stdlib.h", "xxhash.h"},
@@ -201,6 +205,8 @@ def check_include_direction(tree):
                 yield path, number, f"{folder} may not include {target}: includes only point down"
             elif target in BARRED.get(folder, ()):
                 yield path, number, f"{folder} may not include {target}: it does without"
+            elif folder in HIDDEN.get(header, ()):
+                yield path, number, f"{folder} may not include {header}: use node/node_front.h"
 
 
 def check_outside_headers(tree):

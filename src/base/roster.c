@@ -43,6 +43,20 @@ int32_t tn__roster_find_name(const struct tn__roster *roster, const char *name)
     return leaving;
 }
 
+enum tn__member_part tn__roster_part(const struct tn__roster *roster, uint32_t place)
+{
+    tn_member_set own = 1U << place;
+    if (place >= roster->count || roster->ids[place] == 0) {
+        return TN_PART_NONE;
+    }
+    if (roster->version == 0 || (roster->voters & own) != 0) {
+        return (roster->wanted & own) != 0 ? TN_PART_PROMOTED : TN_PART_VOTER;
+    }
+    return (roster->followers & own) != 0 ? TN_PART_FOLLOWER
+           : (roster->ready & own) != 0   ? TN_PART_READY
+                                          : TN_PART_LEARNER;
+}
+
 bool tn__addresses_overlap(const char *a, const char *b)
 {
     for (size_t of_a; *a != '\0'; a += of_a + (a[of_a] == ',')) {

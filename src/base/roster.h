@@ -70,6 +70,18 @@ int32_t tn__roster_find(const struct tn__roster *roster, tn_node_id id);
  * that replaces it. This function returns the one that stays. */
 int32_t tn__roster_find_name(const struct tn__roster *roster, const char *name);
 
+/* What the member in a place is. One that leaves keeps its part until it loses its vote. */
+enum tn__member_part {
+    TN_PART_NONE = 0, /* the place is free */
+    TN_PART_FOLLOWER,
+    TN_PART_LEARNER,
+    TN_PART_READY,    /* a learner that has what the voters have (G3) */
+    TN_PART_PROMOTED, /* a voter whose vote not every group has yet (G6) */
+    TN_PART_VOTER,    /* also each member of a fixed roster */
+};
+
+enum tn__member_part tn__roster_part(const struct tn__roster *roster, uint32_t place);
+
 /* Do two lists of addresses have one in common? */
 bool tn__addresses_overlap(const char *a, const char *b);
 

@@ -11,9 +11,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "api/v3/backup.h"
+#include "backup/backup.h"
 #include "flags/flags.h"
-#include "node/node_found.h"
+#include "node/disk/node_found.h"
 #include "node/node_internal.h"
 #include "os/clock.h"
 #include "os/entropy.h"

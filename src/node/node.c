@@ -114,6 +114,10 @@ static void release_all(struct tn_node *node)
 
 static void close_handles(struct tn_node *node)
 {
+    if (node->replica != NULL) {
+        tn__replica_end_changes(node->replica, TN_ERROR_CLOSED);
+        tn__replica_report_changes(node->replica);
+    }
     tn__peers_close(node->peers, TN_STOP_FLUSH_NS / TN_MILLISECOND);
     node->peers = NULL;
     tn__node_timer_close(node);
@@ -406,8 +410,8 @@ static int open_rest(struct tn_node *node, char *why, size_t why_size)
     if (error == 0) {
         error = tn__node_file_writer_start(node);
     }
-    if (error == 0) {
-        error = tn__node_members_start(node);
+    if (error == 0 && node->file_writer.open) {
+        error = tn__node_opener_start(node);
     }
     if (error == 0) {
         error = tn__node_certificates_watch(node);
@@ -422,8 +426,8 @@ static int open_rest(struct tn_node *node, char *why, size_t why_size)
 /* Free everything; the thread is not running, or has ended. */
 static void discard(struct tn_node *node)
 {
-    tn__node_calls_close(node); /* the keeper may wait for a loop that never ran */
-    tn__worker_stop(&node->members.keeper);
+    tn__node_calls_close(node); /* the opener may wait for a loop that never ran */
+    tn__node_opener_stop(node);
     if (node->loop_open && !node->stopping) {
         node->stopping = true; /* an opening that failed: the handles are still there */
         if (node->front.context != NULL) {

@@ -305,6 +305,29 @@ static void choose_own_address(const char *list, char chosen[TN_ADDRESS_BYTES_MA
     snprintf(chosen, TN_ADDRESS_BYTES_MAX + 1, "%.*s", (int)strcspn(found, ","), found);
 }
 
+/* Add the other addresses of the list that other machines can dial, as far as they fit. During a
+ * move to TLS the list has both schemes: then only those of the first one's scheme count. */
+static void add_own_addresses(const char *list, char own[TN_ADDRESS_BYTES_MAX + 1])
+{
+    struct tn__address one;
+    enum tn__scheme scheme;
+    enum tn__scheme first_scheme = TN_SCHEME_NONE;
+    bool is_first = true;
+    for (const char *at = list; tn__address_next(&list, &one, &scheme); at = list) {
+        char text[TN_ADDRESS_BYTES_MAX + 1];
+        at = tn__address_cut_scheme(at);
+        snprintf(text, sizeof(text), "%.*s", (int)strcspn(at, ","), at);
+        if (tn__address_is_loopback(&one) || tn__address_is_wildcard(one.host)) {
+            continue;
+        }
+        first_scheme = is_first ? scheme : first_scheme;
+        is_first = false;
+        if (scheme == first_scheme && one.port_number != 0 && !tn__addresses_overlap(own, text)) {
+            tn_maybe(tn__address_append(own, text));
+        }
+    }
+}
+
 /* Other members reach this one at its address in the list, or where it listens. If it listens on
  * all addresses, they know it by the name of its machine. */
 static int take_peer_address(const struct context *context)
@@ -332,6 +355,9 @@ static int take_peer_address(const struct context *context)
     tn_assert(error == 0); /* it was taken */
     bool everywhere = tn__address_is_wildcard(listens.host);
     char host[HOST_NAME_MAX + 1] = "";
+    if (!everywhere) {
+        add_own_addresses(config->listen_peer, first);
+    }
     if (!everywhere || gethostname(host, sizeof(host)) != 0 || host[0] == '\0') {
         return take_own_address(context, first);
     }

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/group_name.h"
+#include "node/group/group_name.h"
 #include "os/clock.h"
 
 /* `took`: 0, or the time of a slow write. */

@@ -2,10 +2,69 @@
 #define _GNU_SOURCE
 #include "node/node_health.h"
 
+#include "base/assert.h"
+#include "base/lasting.h"
 #include "base/random.h"
-#include "node/node_group_halt.h"
+#include "node/group/node_group_halt.h"
 #include "node/node_internal.h"
-#include "node/node_store_fault.h"
+#include "node/disk/node_store_fault.h"
+
+/* ---- A failure
+ * -------------------------------------------------------------------------------- */
+
+static void report(const struct tn__node_failure *failure)
+{
+    if (failure->reason != NULL && failure->on_failure != NULL) {
+        failure->on_failure(failure->reason, failure->data);
+    }
+}
+
+void tn__node_fail(struct tn_node *node, const char *reason)
+{
+    tn_assert(reason != NULL);
+    if (node->failure.reason == NULL) {
+        node->failure.reason = reason;
+        report(&node->failure);
+    }
+}
+
+static int watch_on_loop(struct tn_node *node, void *argument)
+{
+    const struct tn__node_failure *watcher = argument;
+    node->failure.on_failure = watcher->on_failure;
+    node->failure.data = watcher->data;
+    report(&node->failure);
+    return 0;
+}
+
+int tn__node_watch_failure(struct tn_node *node, tn__node_on_failure *on_failure, void *data)
+{
+    struct tn__node_failure watcher = {.on_failure = on_failure, .data = data};
+    return tn__node_call(node, watch_on_loop, &watcher, true);
+}
+
+/* ---- Alone with --join
+ * ------------------------------------------------------------------------ */
+
+void tn__node_report_alone(const struct tn_node *node, enum tn_level level)
+{
+    tn__node_log(node, level,
+                 "data directory %s holds a cluster of its own, in which this node is the only "
+                 "member. So --join is not used. To join another cluster, stop this node and "
+                 "move the directory aside. Keep it: it has the only copy of its keys",
+                 node->config.data_dir);
+}
+
+void tn__node_check_alone(struct tn_node *node, tn_time before, tn_time now)
+{
+    tn_time due = node->opened_at + TN_LASTING_S * TN_SECOND;
+    if (before < due && due <= now && node->config.join_count > 0 && tn__node_is_alone(node)) {
+        tn__node_report_alone(node, TN_LEVEL_WARNING);
+    }
+}
+
+/* ---- Reports
+ * ---------------------------------------------------------------------------------- */
 
 static bool expires_soon(const struct tn__tls_context *context)
 {
@@ -34,7 +93,7 @@ void tn__node_health_tick(void *owner)
     }
     tn__node_health_report(node);
     node->greeting.hello.last_write = (struct tn__last_write){
-        .slot = tn__replica_last_slot(node->replica),
+        .slot = node->config.store ? 0 : tn__replica_last_slot(node->replica),
         .revision = node->front.context != NULL ? node->front.revision(node->front.context) : 0,
     };
     tn__peers_state_last_write(node->peers, node->greeting.hello.last_write);
@@ -43,4 +102,9 @@ void tn__node_health_tick(void *owner)
 uint64_t tn__node_ticks(const struct tn_node *node)
 {
     return atomic_load(&node->health.ticks);
+}
+
+void tn__node_note_backup(struct tn_node *node, bool has_failed)
+{
+    atomic_store(&node->health.backup_fails, has_failed);
 }

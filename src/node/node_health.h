@@ -1,13 +1,43 @@
-/* The node's part in replica/health.h: it finds the troubles that the replica can't see, and has
- * them reported at each tick of the connections. */
+/*
+ * What is wrong with a node.
+ *
+ * Troubles: the node finds those that the replica can't see (replica/health.h), and has them
+ * reported at each tick of the connections.
+ *
+ * A failure lasts until the next restart, such as a log that cannot be written (W2). A failed node
+ * keeps running, because it may be embedded in another program's process. All its health probes
+ * fail. tenured exits on the failure, so that its supervisor restarts it.
+ *
+ * A node that was given addresses to join may be the only member of its cluster. That is normal for
+ * a founder until the second member joins. If it lasts (base/lasting.h), it is probably a mistake.
+ */
 #ifndef TN_NODE_NODE_HEALTH_H
 #define TN_NODE_NODE_HEALTH_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
-#include <stdint.h>
 
-struct tn_node;
+#include <tenure/node.h>
+
+typedef void tn__node_on_failure(const char *reason, void *data);
+
+struct tn__node_failure {
+    const char *reason;              /* of the first failure; NULL: the node works */
+    tn__node_on_failure *on_failure; /* NULL: no callback */
+    void *data;
+};
+
+/* Record a failure [loop]. `reason` is a string constant without quotes, which probes show. */
+void tn__node_fail(struct tn_node *node, const char *reason);
+
+/* Have `on_failure` called once, on the loop, when the node fails or has failed [any]. Errors:
+ * TN_ERROR_CLOSED. */
+int tn__node_watch_failure(struct tn_node *node, tn__node_on_failure *on_failure, void *data);
+
+void tn__node_report_alone(const struct tn_node *node, enum tn_level level);
+
+/* Warn if the node is still alone, and the time for that lies after `before` and not after `now`.
+ * An idle node has no turns, so it warns at its next event, such as a client's request. */
+void tn__node_check_alone(struct tn_node *node, tn_time before, tn_time now);
 
 struct tn__node_health {
     _Atomic bool backup_fails; /* set by the thread that writes scheduled backups */
@@ -19,6 +49,9 @@ void tn__node_health_tick(void *owner);
 
 /* Send a report now [loop]. */
 void tn__node_health_report(struct tn_node *node);
+
+/* The last scheduled backup has failed, or succeeded [any]. */
+void tn__node_note_backup(struct tn_node *node, bool has_failed);
 
 /* For a watchdog: the loop hangs if this number stays the same for some seconds [any]. */
 uint64_t tn__node_ticks(const struct tn_node *node);

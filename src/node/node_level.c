@@ -1,6 +1,6 @@
 /*
- * The feature level in the runtime. The replica decides (replica/levels.h), and this file applies
- * the decisions:
+ * The feature level and the lease times in the runtime. The replica decides both when all members
+ * agree (replica/levels.h; Q5, replica_times.c), and this file applies the decisions. A level:
  *
  *   decided --> the handshake refuses older programs at once; their connections end with the turn
  *           --> the writer of the node file --> tn__node_level_written()
@@ -10,6 +10,7 @@
 #include "node/node_level.h"
 
 #include "base/random.h"
+#include "base/text.h"
 #include "node/node_internal.h"
 
 void tn__node_level_change(void *context, const struct tn__levels *levels)
@@ -46,4 +47,46 @@ void tn__node_level_written(struct tn_node *node, uint32_t level, int error)
 uint32_t tn_node_feature_level(const struct tn_node *node)
 {
     return atomic_load(&node->level);
+}
+
+/* ---- Lease times
+ * ------------------------------------------------------------------------------ */
+
+void tn__node_times_at_start(const struct tn_node *node, tn_time lease_ns[TN_TABLES_MAX])
+{
+    for (uint32_t i = 0; i < node->config.lease.tables_count; i++) {
+        lease_ns[i] = node->file_writer.open ? node->file_writer.node_file.record.lease_ns[i]
+                                             : node->config.lease.tables[i].proposer_ns;
+    }
+}
+
+void tn__node_times_say_kept(const struct tn_node *node)
+{
+    for (uint32_t left = node->replica->pending_times; left != 0; left &= left - 1) {
+        uint32_t table = (uint32_t)__builtin_ctz(left);
+        char line[TN_WHY_BYTES_MAX + 1];
+        struct tn__text text;
+        tn__text_init(&text, line, sizeof(line));
+        tn__text_add(&text, "table %s keeps its lease time of ", node->config.table_names[table]);
+        tn__text_add_duration(&text, node->replica->lease_ns[table]);
+        tn__text_add(&text, " until all members run with ");
+        tn__text_add_duration(&text, node->config.lease.tables[table].proposer_ns);
+        tn__node_log(node, TN_LEVEL_INFO, "%s", line);
+    }
+}
+
+void tn__node_times_change(void *context, uint32_t table, tn_time proposer_ns)
+{
+    struct tn_node *node = context;
+    char time[32];
+    struct tn__text text;
+    tn__text_init(&text, time, sizeof(time));
+    tn__text_add_duration(&text, proposer_ns);
+    tn__node_log(node, TN_LEVEL_INFO, "table %s has a lease time of %s from now on",
+                 node->config.table_names[table], time);
+    tn__node_timer_pace(node);
+    tn__node_file_writer_note(node);
+    if (node->front.on_lease_time != NULL) {
+        node->front.on_lease_time(node->front.context, table, proposer_ns);
+    }
 }

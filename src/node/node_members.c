@@ -7,15 +7,15 @@
  *
  * The loop writes all of it. Other threads read names and ids under `members.mutex`.
  *
- * The keeper is a thread that opens the cluster log when it is wanted for the first time, because
- * that reads and writes files. A cluster whose members never change has none. */
+ * The cluster log is opened when it is wanted for the first time (group/node_opener.h). */
 #define _GNU_SOURCE
 #include "base/sizes.h"
-#include "node/node_groups.h"
+#include "node/group/node_groups.h"
 
+#include <errno.h>
+#include <semaphore.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/assert.h"
 #include "base/numbers.h"
@@ -23,11 +23,7 @@
 #include "os/clock.h"
 #include "replica/membership.h"
 
-/* After an error the cluster log is opened again so much later. */
-#define OPEN_AGAIN_NS (5 * TN_SECOND)
-
-/* Between two looks whether a change has been decided. */
-#define ASK_AGAIN_NS (50 * TN_MILLISECOND)
+static bool open_log(void *context);
 
 /* ---- Names and addresses --------------------------------------------------------------------- */
 
@@ -64,6 +60,7 @@ void tn__node_members_begin(struct tn_node *node)
 {
     struct tn__node_config *config = &node->config;
     pthread_mutex_init(&node->members.mutex, NULL); /* does not fail on Linux */
+    node->members.opening = (struct tn__opener_job){.run = open_log, .context = node};
     if (!node->file_writer.open) {
         return; /* a fixed list */
     }
@@ -174,6 +171,9 @@ void tn__node_members_change(void *context, const struct tn__roster *roster)
 
 void tn__node_members_end(struct tn_node *node)
 {
+    if (node->greeting.removed) {
+        tn__replica_end_changes(node->replica, TN_ERROR_REMOVED);
+    }
     tn__node_file_writer_note(node);
     tn__node_turn_begin(node); /* the connections end with it */
     node->members.has_news = true;
@@ -181,6 +181,7 @@ void tn__node_members_end(struct tn_node *node)
 
 void tn__node_members_turn_end(struct tn_node *node)
 {
+    tn__replica_report_changes(node->replica);
     if (!node->members.has_news) {
         return;
     }
@@ -189,7 +190,8 @@ void tn__node_members_turn_end(struct tn_node *node)
     tn__peers_learn(node->peers, roster, node->config.members);
     if (node->greeting.removed || node->greeting.out_of_date) {
         tn__node_greeting_silence(node);
-    } else if (node->front.context != NULL && (roster->voters >> node->config.self & 1U) == 0) {
+    } else if (node->front.context != NULL &&
+               tn__roster_part(roster, node->config.self) < TN_PART_PROMOTED) {
         node->front.on_vote_lost(node->front.context);
     }
     if (node->config.on_members != NULL) {
@@ -219,9 +221,10 @@ void tn__node_members_fill(const struct tn_node *node, struct tn_members *member
         }
         struct tn_member *member = &members->list[members->count++];
         member->id = config->ids[i];
-        member->role = roster->version == 0 || (roster->voters & bit) != 0 ? TN_ROLE_VOTER
-                       : (roster->followers & bit) != 0                    ? TN_ROLE_FOLLOWER
-                                                                           : TN_ROLE_LEARNER;
+        enum tn__member_part part = tn__roster_part(roster, i);
+        member->role = part >= TN_PART_PROMOTED   ? TN_ROLE_VOTER
+                       : part == TN_PART_FOLLOWER ? TN_ROLE_FOLLOWER
+                                                  : TN_ROLE_LEARNER;
         member->connected = (view.connected & bit) != 0;
         member->may_stop = tn__replica_may_stop(node->replica, i);
         member->leaving = (roster->leaving & bit) != 0;
@@ -241,25 +244,16 @@ int tn__own_node_members(struct tn_node *node, struct tn_members *members)
     return tn__node_call(node, members_on_loop, members, false);
 }
 
-int tn__node_member_remove(struct tn_node *node, tn_node_id id, uint32_t version)
+void tn__node_begin_change(struct tn_node *node, struct tn__member_change *change)
 {
-    int error = tn__replica_remove_member(node->replica, id, version, tn__node_enter(node),
-                                          tn__random_next(&node->random));
+    tn__replica_begin_change(node->replica, change, tn__node_enter(node),
+                             tn__random_next(&node->random));
     tn__node_leave(node);
-    return error;
 }
 
-int tn__node_members_obey(struct tn_node *node, struct tn__members_order *order)
+void tn__node_cancel_change(struct tn_node *node, struct tn__member_change *change)
 {
-    if (node->greeting.removed) {
-        bool is_done =
-            order->kind == TN_ORDER_REMOVE && order->member == node->config.ids[node->config.self];
-        return is_done ? TN_OK : TN_ERROR_REMOVED;
-    }
-    int error = tn__replica_obey(node->replica, order, tn__node_enter(node),
-                                 tn__random_next(&node->random));
-    tn__node_leave(node);
-    return error;
+    tn__replica_cancel_change(node->replica, change);
 }
 
 void tn__node_members_publish(struct tn_node *node)
@@ -275,66 +269,69 @@ enum tn__calling tn__node_members_calling(void *context)
     return node->front.context != NULL ? node->front.calling(node->front.context) : TN_CALLING_OWN;
 }
 
+/* A call of tn_node_member_remove(). */
 struct removal {
+    struct tn__member_change change; /* must be the first field */
+    struct tn_node *node;
     const char *name;
-    tn_node_id id; /* that had the name at the first question: a successor may get it, too */
-    uint32_t version;
+    int result;
+    sem_t ended;
 };
 
-static int remove_on_loop(struct tn_node *node, void *argument)
+static void end_removal(struct tn__member_change *change)
+{
+    struct removal *removal = (struct removal *)(void *)change;
+    removal->result = change->state == TN_CHANGE_FAILED ? change->error : TN_OK;
+    tn__node_cancel_change(removal->node, change);
+    sem_post(&removal->ended);
+}
+
+static int begin_removal(struct tn_node *node, void *argument)
 {
     struct removal *removal = argument;
-    bool has_asked = removal->id != 0;
     if (node->stopping) {
         return TN_ERROR_CLOSED;
     }
-    if (!has_asked) {
-        (void)tn__node_member_find(node, removal->name, &removal->id);
+    (void)tn__node_member_find(node, removal->name, &removal->change.order.member); /* else 0 */
+    tn__node_begin_change(node, &removal->change);
+    if (removal->change.state != TN_CHANGE_PENDING) {
+        end_removal(&removal->change);
     }
-    int error = tn__node_member_remove(node, removal->id, removal->version);
-    return has_asked && error == TN_ERROR_NOT_FOUND ? TN_OK : error;
+    return TN_OK;
 }
 
 int tn_node_member_remove(struct tn_node *node, const char *name, uint32_t version,
                           tn_time timeout_ns)
 {
-    struct removal removal = {.name = name, .version = version};
     if (name == NULL) {
         return TN_ERROR_INVALID;
     }
     if (tn__node_is_served_here(node)) {
         return TN_ERROR_WRONG_THREAD;
     }
-    tn_time until = tn__time_after(tn__clock_now(), timeout_ns);
-    for (;;) {
-        int error = tn__node_call(node, remove_on_loop, &removal, false);
-        if (error != TN_ERROR_BUSY) {
-            return error;
-        }
-        if (tn__clock_now() >= until) {
-            return TN_ERROR_TIMEOUT;
-        }
-        const struct timespec pause = {.tv_nsec = ASK_AGAIN_NS};
-        (void)nanosleep(&pause, NULL);
+    struct removal removal = {
+        .change = {.order = {.kind = TN_ORDER_REMOVE},
+                   .version = version,
+                   .deadline = tn__time_after(tn__clock_now(), timeout_ns),
+                   .report = end_removal},
+        .node = node,
+        .name = name,
+    };
+    sem_init(&removal.ended, 0, 0); /* does not fail on Linux */
+    int error = tn__node_call(node, begin_removal, &removal, false);
+    while (error == TN_OK && sem_wait(&removal.ended) != 0) {
+        tn_assert(errno == EINTR);
     }
+    sem_destroy(&removal.ended);
+    error = error == TN_OK ? removal.result : error;
+    return error == TN_ERROR_REMOVED ? TN_ERROR_WRONG_CONFIGURATION : error;
 }
 
-/* ---- The keeper of the cluster log ----------------------------------------------------------- */
+/* ---- The cluster log ------------------------------------------------------------------------- */
 
-void tn__node_members_want_log(void *context)
+static bool open_log(void *context)
 {
     struct tn_node *node = context;
-    struct tn__node_members *members = &node->members;
-    pthread_mutex_lock(&members->keeper.mutex);
-    if (!members->wants_log && members->keeper.running) {
-        pthread_cond_signal(&members->keeper.wanted);
-    }
-    members->wants_log = true;
-    pthread_mutex_unlock(&members->keeper.mutex);
-}
-
-static int open_log(struct tn_node *node)
-{
     const struct tn_state_machine machine = tn__replica_cluster_machine(node->replica);
     const struct tn_group_options options = {.id = TN_CLUSTER_GROUP,
                                              .mode = TN_LOG_MODE_FREE,
@@ -350,38 +347,18 @@ static int open_log(struct tn_node *node)
                      "until it is open",
                      why);
     }
-    return error;
+    return error == TN_OK;
 }
 
-static void *keep_log(void *argument)
+void tn__node_members_want_log(void *context)
 {
-    struct tn_node *node = argument;
-    struct tn__worker *keeper = &node->members.keeper;
-    tn_time when = TN_TIME_NEVER;
-    pthread_mutex_lock(&keeper->mutex);
-    while (!keeper->stop) {
-        if (!node->members.wants_log || node->members.log != NULL || when != TN_TIME_NEVER) {
-            tn__worker_sleep(keeper, when);
-            when = TN_TIME_NEVER;
-            continue;
-        }
-        pthread_mutex_unlock(&keeper->mutex);
-        int error = open_log(node);
-        pthread_mutex_lock(&keeper->mutex);
-        when = error == 0 ? TN_TIME_NEVER : tn__clock_awake() + OPEN_AGAIN_NS;
-    }
-    pthread_mutex_unlock(&keeper->mutex);
-    return NULL;
-}
-
-int tn__node_members_start(struct tn_node *node)
-{
-    return node->file_writer.open ? tn__worker_start(&node->members.keeper, keep_log, node) : 0;
+    struct tn_node *node = context;
+    tn__node_opener_add(node, &node->members.opening);
 }
 
 void tn__node_members_stop(struct tn_node *node)
 {
-    tn__worker_stop(&node->members.keeper);
+    tn__node_opener_stop(node);
     (void)tn_group_close(node->members.log);
     node->members.log = NULL;
 }

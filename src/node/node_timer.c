@@ -27,7 +27,7 @@
 
 #include "base/assert.h"
 #include "base/numbers.h"
-#include "node/node_alone.h"
+#include "node/node_health.h"
 #include "os/clock.h"
 
 /* Reads of the clocks that must all show a suspend. */

@@ -13,7 +13,6 @@
 #define _GNU_SOURCE
 #include "node/node_internal.h"
 #include "node/node_level.h"
-#include "node/node_times.h"
 
 #include <stdlib.h>
 #include <string.h>

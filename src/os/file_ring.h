@@ -3,7 +3,7 @@
  * The loop hands a write over and goes on; when the write has ended the ring's descriptor becomes
  * readable. So a batch of the log costs no thread its sleep: two hand-overs fewer on the way of
  * each proposal. Where the kernel has no ring, or does not let us have one (containers often
- * forbid it), tn__file_ring_open() fails and a thread writes (node/node_store_write.c). */
+ * forbid it), tn__file_ring_open() fails and a thread writes (node/disk/node_store_write.c). */
 #ifndef TN_OS_FILE_RING_H
 #define TN_OS_FILE_RING_H
 

@@ -70,7 +70,7 @@ static void add_cluster(struct tn__text *why, const struct tn__hello *hello)
     } else if (last->slot != 0) {
         tn__text_add(why, " (last slot %llu)", (unsigned long long)last->slot);
     } else {
-        tn__text_add(why, " (no write known)");
+        tn__text_add(why, " (last write not read yet)");
     }
 }
 

@@ -76,7 +76,7 @@
 #include "replica/latest.h"
 #include "replica/levels.h"
 #include "replica/log_writer.h"
-#include "replica/membership.h"
+#include "replica/member_change.h"
 #include "replica/outbox.h"
 #include "replica/payload.h"
 #include "replica/proposals.h"
@@ -277,6 +277,7 @@ struct tn__replica {
     struct tn__replica_members members;
     struct tn__levels levels;
     struct tn__health health;
+    struct tn__member_changes changes;
     const struct tn__recovery *recovery; /* NULL: no group was added yet */
 
     struct tn_lease *lease;
@@ -397,16 +398,27 @@ struct tn__members_view tn__replica_view(const struct tn__replica *replica);
 int tn__replica_admit(struct tn__replica *replica, const struct tn__newcomer *newcomer, tn_time now,
                       uint64_t random);
 
-/* A member is to leave. 0: it does. TN_ERROR_BUSY: as above. `version`: refuse if the roster has
- * another one; 0: any. Errors: those of tn__members_leave(); TN_ERROR_NOT_FOUND,
- * TN_ERROR_CONFLICT, TN_ERROR_WRONG_CONFIGURATION. */
+/* Begin a change (member_change.h). Its state is valid at once, and only later ones are
+ * reported. */
+void tn__replica_begin_change(struct tn__replica *replica, struct tn__member_change *change,
+                              tn_time now, uint64_t random);
+/* No report follows. What was proposed may still be decided. Allowed in any state. */
+void tn__replica_cancel_change(struct tn__replica *replica, struct tn__member_change *change);
+/* All present and later changes end: this node has left (TN_ERROR_REMOVED) or stops (_CLOSED). */
+void tn__replica_end_changes(struct tn__replica *replica, int error);
+/* Call `report` of each change whose state is new. At the end of each turn, outside of events. */
+void tn__replica_report_changes(struct tn__replica *replica);
+
+/* One step of a change that is not strict: a member is to leave. 0: it does. TN_ERROR_BUSY: as
+ * above. `version`: refuse if the roster has another one; 0: any. Errors: those of
+ * tn__members_leave(); TN_ERROR_NOT_FOUND, TN_ERROR_CONFLICT, TN_ERROR_WRONG_CONFIGURATION. */
 int tn__replica_remove_member(struct tn__replica *replica, tn_node_id id, uint32_t version,
                               tn_time now, uint64_t random);
 
-/* G6. 0: the order is carried out. TN_ERROR_BUSY: it is under way, or can be taken in a moment, so
- * ask again, with the same struct. Errors: those of tn__members_obey(); TN_ERROR_NO_QUORUM;
- * TN_ERROR_WRONG_CONFIGURATION.
- * Precondition: the level in use is TN_FEATURE_MEMBER_ORDERS or more. */
+/* One step of a strict change (G6). 0: the order is carried out. TN_ERROR_BUSY: it is under way, or
+ * can be taken in a moment, so ask again, with the same struct. Errors: those of
+ * tn__members_obey(); TN_ERROR_NO_QUORUM; TN_ERROR_WRONG_CONFIGURATION. Precondition: the level in
+ * use is TN_FEATURE_MEMBER_ORDERS or more. */
 int tn__replica_obey(struct tn__replica *replica, struct tn__members_order *order, tn_time now,
                      uint64_t random);
 
@@ -648,6 +660,8 @@ void tn__replica_look_at_members(struct tn__replica *replica, tn_time when);
  * committed when the group seems to follow the present roster already. */
 void tn__replica_compare_members(struct tn__replica_group *group);
 void tn__replica_do_members(struct tn__replica *replica);
+/* replica_changes.c: propose the pending changes again, or end them. */
+void tn__replica_step_changes(struct tn__replica *replica);
 /* Have the world open the cluster log, if it is not open. */
 void tn__replica_want_cluster_log(struct tn__replica *replica);
 /* Have the cluster log decide this value. It follows TN_ENVELOPE_BYTES_MIN free bytes in `bytes`;

@@ -677,6 +677,7 @@ void tn__replica_do_members(struct tn__replica *replica)
     if (next_roster(replica, &view, follow && all_agree, &roster)) {
         (void)tn__replica_propose_members(replica, &roster);
     }
+    tn__replica_step_changes(replica);
     if (!follow || !is_settled(replica)) {
         tn__replica_look_at_members(replica, replica->now + LOOK_NS);
     }

@@ -126,6 +126,7 @@ static void disturb(struct tn__start_world *world)
         run_restore(world, machine, (uint8_t)(1 + pick(world, 2)));
     } else if (kind == 11 && machine->owned_at != 0) {
         tn_maybe(go_alone(world, machine, 0));
+        machine->owned_at = world->step; /* by a new cluster */
     } else if (kind == 12) {
         set_up_all(world);
     } else if (kind > 12 && machine->old_copy != NULL && kind != 13) {

@@ -62,7 +62,7 @@ void tn__start_world_hello(const struct tn__start_machine *machine, bool has_lis
                     .cluster_id = {1}},
     };
     for (uint32_t i = 0; i < count; i++) {
-        char name = has_list ? (char)('a' + i) : machine->name[0];
+        char name = (char)('a' + (has_list ? i : machine->index));
         hello->members.ids[i] = (tn_node_id)(i + 1);
         hello->members.since[i] = 1;
         hello->members.names[i][0] = hello->members.addresses[i][0] = name;
@@ -77,7 +77,9 @@ static void configure_machine(struct tn__start_world *world, struct tn__start_ma
     tn__start_world_hello(machine, world->has_lists, &settings.hello);
     for (uint32_t i = 0; i < TARGETS; i++) {
         settings.targets[i].addresses[0] = target_of(world, machine, i)->name[0];
-        settings.targets[i].name[0] = world->has_lists ? settings.targets[i].addresses[0] : '\0';
+        if (world->has_lists) {
+            settings.targets[i].name[0] = settings.targets[i].addresses[0];
+        }
     }
     tn__start_configured(&machine->start, &settings);
 }
@@ -144,9 +146,12 @@ static void judge_opening(struct tn__start_world *world, struct tn__start_machin
         cluster->has_served = true;
         judge_founding(world, machine);
     }
-    /* The founder of a restored cluster opens last, and an empty directory may be the first. */
-    bool is_new =
-        roster->version == cluster->newest.version && cluster->backup == 0 && roster->founded > 1;
+    /* The founder of a restored cluster opens last, and an empty directory may be the first.
+     * After a torn start, the founder's own directory no longer names its backup. */
+    bool is_own = found->is_readable && memcmp(found->record.members.cluster_id, roster->cluster_id,
+                                               sizeof(roster->cluster_id)) == 0;
+    bool is_new = cluster->backup == 0 && roster->founded > 1 &&
+                  (is_own || roster->version == cluster->newest.version);
     cluster->backup = is_new ? backup : cluster->backup;
     if ((found->has_node_file && machine->file.bootstrapped) ||
         (backup != 0 && backup != cluster->backup)) {

@@ -589,6 +589,9 @@ int tn__world_admit(struct tn__world *world, uint32_t process, const struct tn__
                     uint32_t *place);
 /* Have a running process remove a member. Errors: those of tn__replica_remove_member(). */
 int tn__world_remove(struct tn__world *world, uint32_t process, const char *name);
+/* As tn__replica_begin_change(). The process must not crash before the change is over. */
+void tn__world_begin_change(struct tn__world *world, uint32_t process,
+                            struct tn__member_change *change);
 /* Give a running process an order. Errors: those of tn__replica_obey(); TN_ERROR_VERSION (its
  * feature level has no orders). */
 int tn__world_obey(struct tn__world *world, uint32_t process, struct tn__members_order *order);

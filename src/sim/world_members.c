@@ -114,6 +114,14 @@ int tn__world_remove(struct tn__world *world, uint32_t process, const char *name
     return error;
 }
 
+void tn__world_begin_change(struct tn__world *world, uint32_t process,
+                            struct tn__member_change *change)
+{
+    struct tn__world_process *node = &world->processes[process];
+    TN__GIVE(node, tn__replica_begin_change, change);
+    tn__sim_turn_end(node);
+}
+
 int tn__world_obey(struct tn__world *world, uint32_t process, struct tn__members_order *order)
 {
     struct tn__world_process *node = &world->processes[process];

@@ -89,6 +89,7 @@ void tn__sim_turn_end(struct tn__world_process *process)
     struct tn__world *world = process->world;
     tn_assert(tn__world_runs(world, process->index));
     (void)tn__replica_turn_end(process->replica, false, tn__sim_now(process));
+    tn__replica_report_changes(process->replica);
     tn__replica_flush(process->replica);
     if (process->is_dying) {
         tn__world_crash(world, process->index, process->crash_disk, 0);

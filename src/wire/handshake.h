@@ -70,7 +70,7 @@ struct tn__listed {
 
 /* How far a member's data reaches. It is only shown, when two clusters meet. */
 struct tn__last_write {
-    uint64_t slot;     /* the highest committed one of its groups */
+    uint64_t slot;     /* the highest committed one of its groups; 0 if it has a store */
     uint64_t revision; /* of its key-value store; 0: that is not open */
 };
 

@@ -19,6 +19,7 @@
 
 #include "api/monitor/api_probes.h"
 #include "api/v3/etcd_form.h"
+#include "node/node_internal.h"
 #include "os/clock.h"
 #include "support/client_port.h"
 #include "support/grpc_client.h"

@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "api/port/api.h"
+#include "node/node_internal.h"
 #include "os/clock.h"
 #include "support/client_port.h"
 #include "support/grpc_client.h"

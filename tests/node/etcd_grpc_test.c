@@ -14,6 +14,7 @@
 #include "api/port/api.h"
 #include "api/v3/etcd_grpc.h"
 #include "etcd/protobuf.h"
+#include "node/node_internal.h"
 #include "support/client_port.h"
 #include "support/grpc_client.h"
 

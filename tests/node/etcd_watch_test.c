@@ -12,6 +12,7 @@
 
 #include "api/port/api.h"
 #include "api/v3/etcd_host.h"
+#include "node/node_internal.h"
 #include "support/client_port.h"
 
 /* Keys and values are letters in base64: YQ== is a, Yg== is b. */

@@ -9,7 +9,7 @@
 
 #include <string.h>
 
-#include "node/node_groups.h"
+#include "node/group/node_groups.h"
 #include "support/group_cluster.h"
 
 static struct group_cluster cluster; /* too large for a stack */

@@ -7,8 +7,8 @@
 
 #include <cmocka.h>
 
-#include "node/node_groups.h"
-#include "node/node_store_fault.h"
+#include "node/group/node_groups.h"
+#include "node/disk/node_store_fault.h"
 #include "support/group_cluster.h"
 #include "support/rot.h"
 

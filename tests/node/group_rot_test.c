@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "node/node_internal.h"
-#include "node/node_store_fault.h"
+#include "node/disk/node_store_fault.h"
 #include "support/group_cluster.h"
 #include "support/rot.h"
 

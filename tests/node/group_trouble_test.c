@@ -15,7 +15,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "node/node_groups.h"
+#include "node/group/node_groups.h"
 #include "os/clock.h"
 #include "os/file_posix.h"
 #include "support/group_cluster.h"

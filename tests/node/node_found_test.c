@@ -11,7 +11,7 @@
 
 #include <tenure/group.h>
 
-#include "node/node_found.h"
+#include "node/disk/node_found.h"
 #include "support/node_cluster.h"
 
 static char why[512];

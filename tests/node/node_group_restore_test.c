@@ -12,7 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "node/node_groups.h"
+#include "node/group/node_groups.h"
 #include "support/group_cluster.h"
 
 static struct group_cluster cluster; /* too large for a stack */

@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-#include "node/node_groups.h"
+#include "node/group/node_groups.h"
 #include "os/clock.h"
 #include "os/memory.h"
 #include "store/wal_internal.h"

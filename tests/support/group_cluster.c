@@ -14,7 +14,7 @@
 #include <time.h>
 
 #include "base/crc32c.h"
-#include "node/node_groups.h"
+#include "node/group/node_groups.h"
 #include "support/slow_build.h"
 
 static int apply(struct counters *counters, const struct tn_execution *execution)

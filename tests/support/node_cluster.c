@@ -15,7 +15,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "node/node_found.h"
+#include "node/disk/node_found.h"
 #include "os/clock.h"
 #include "support/free_port.h"
 #include "support/temporary.h"

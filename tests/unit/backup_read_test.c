@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "api/v3/backup.h"
+#include "backup/backup.h"
 
 struct file {
     uint8_t bytes[4096]; /* fits into a pipe's buffer */

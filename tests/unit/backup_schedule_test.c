@@ -14,7 +14,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "api/v3/backup_schedule.h"
+#include "backup/backup_schedule.h"
+#include "node/node_internal.h"
 #include "support/temporary.h"
 
 static void nothing(void *context)

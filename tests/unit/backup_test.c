@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "api/v3/backup.h"
+#include "backup/backup.h"
 #include "support/temporary.h"
 
 static char folder[200];

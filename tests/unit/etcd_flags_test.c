@@ -62,7 +62,7 @@ static void a_new_list_founds_a_cluster_with_the_others(void **state)
     assert_string_equal(options.data_dir, "d");
     assert_string_equal(options.listen_client, "127.0.0.1:21");
     assert_string_equal(options.client_url, "http://127.0.0.1:21");
-    assert_string_equal(options.listen_peer, "127.0.0.1:11,127.0.0.2:11");
+    assert_string_equal(options.listen_peer, "127.0.0.1:11");
     assert_int_equal(options.members_count, 3);
     assert_string_equal(options.members[2].peer_address, "127.0.0.1:13");
     assert_int_equal(options.bootstrap + options.join_count, 0);
@@ -217,7 +217,7 @@ static void of_several_urls_all_are_listened_on(void **state)
                      TN_FLAGS_GO_ON);
     assert_string_equal(options.listen_client, "127.0.0.1:21,127.0.0.2:21");
     assert_string_equal(options.client_url, "http://127.0.0.1:21");
-    assert_string_equal(options.listen_peer, "127.0.0.1:11");
+    assert_string_equal(options.listen_peer, "127.0.0.1:11,127.0.0.2:11");
 }
 
 static void beside_https_an_address_with_http_has_no_tls(void **state)

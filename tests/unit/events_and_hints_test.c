@@ -14,6 +14,7 @@
 
 #include "api/port/api.h"
 #include "base/bytes.h"
+#include "node/node_internal.h"
 
 #define NOTE_BYTES 232U
 

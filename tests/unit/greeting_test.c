@@ -439,7 +439,7 @@ static void two_clusters_are_shown_with_their_members_and_last_writes(void **sta
     theirs.members = *own;
     theirs.members.cluster_id[0] = 1;
     theirs.last_write.slot = 0;
-    assert_refused(&theirs, TN_ERROR_WRONG_CLUSTER, "(revision 812)", "(no write known)");
+    assert_refused(&theirs, TN_ERROR_WRONG_CLUSTER, "(revision 812)", "(last write not read yet)");
 }
 
 int main(void)

@@ -1,5 +1,6 @@
 /* A node's own addresses as others can use them: what is told of the client port, and when the port
  * for members is opened on all addresses. */
+#define _GNU_SOURCE
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,6 +11,7 @@
 #include <string.h>
 
 #include "net/own_address.h"
+#include "node/node_config.h"
 
 struct told {
     const char *given;
@@ -126,6 +128,26 @@ static void an_own_address_is_plain_only_if_it_leads_to_an_http_address(void **s
     }
 }
 
+static void a_member_advertises_each_address_that_others_can_dial(void **state)
+{
+    (void)state;
+    static const char *const cases[][2] = {
+        {"127.0.0.1:1,192.0.2.1:1,198.51.100.1:1", "192.0.2.1:1,198.51.100.1:1"},
+        {"192.0.2.1:1,0.0.0.0:2", "192.0.2.1:1"},
+        {"127.0.0.1:1,127.0.0.2:1", "127.0.0.1:1"},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        static struct tn__node_config config;
+        char why[TN_WHY_BYTES_MAX + 1] = "";
+        const struct tn_node_options options = {
+            .name = "a", .data_dir = "data", .listen_peer = cases[i][0], .peer_plain = 1};
+        if (tn__node_config_take(&config, &options, why, sizeof(why)) != 0) {
+            fail_msg("%s", why);
+        }
+        assert_string_equal(config.peer_address, cases[i][1]);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -133,6 +155,7 @@ int main(void)
         cmocka_unit_test(an_address_too_long_to_be_told_is_not_cut),
         cmocka_unit_test(a_member_whose_address_is_not_here_listens_on_all),
         cmocka_unit_test(an_own_address_is_plain_only_if_it_leads_to_an_http_address),
+        cmocka_unit_test(a_member_advertises_each_address_that_others_can_dial),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -9,8 +9,8 @@
 #include "api/v3/etcd_form.h"
 #include "base/assert.h"
 #include "lease/lease_view.h"
-#include "node/node_group_halt.h"
-#include "node/node_store_fault.h"
+#include "node/group/node_group_halt.h"
+#include "node/disk/node_store_fault.h"
 #include "os/clock.h"
 
 #define LOOK_NS (50 * TN_MILLISECOND)
@@ -36,13 +36,13 @@ static void gather_waits(const struct tn__api *api, const struct tn_lease_status
                          tn_time now, struct tn__facts *facts)
 {
     const struct tn_node *node = api->node;
-    uint32_t count = node->config.lease.tables_count;
-    enum tn__fact idle =
-        tn__replica_is_alone(node->replica) ? TN_FACT_LONE_IDLE_WAIT : TN_FACT_IDLE_WAIT;
+    uint32_t count = tn__node_config_of(node)->lease.tables_count;
+    enum tn__fact idle = tn__replica_is_alone(tn__node_replica_of(node)) ? TN_FACT_LONE_IDLE_WAIT
+                                                                         : TN_FACT_IDLE_WAIT;
     for (uint32_t i = 0; i < count; i++) {
         bool is_used = api->store == NULL || i + 1 == count || lease->table_names[i] > 0;
         note(facts, is_used ? TN_FACT_RESTART_WAIT : idle,
-             now < tn__lease_restart_wait_end(node->lease, i),
+             now < tn__lease_restart_wait_end(tn__node_leases_of(node), i),
              "this node started a moment ago and does not vote yet (restart wait)");
     }
 }
@@ -51,17 +51,18 @@ static void gather_node(const struct tn__api *api, tn_time now, struct tn__facts
 {
     const struct tn_node *node = api->node;
     struct tn_lease_status lease;
-    tn_lease_status(node->lease, now, &lease);
-    facts->reasons[TN_FACT_FAILED] = node->failure.reason;
+    tn_lease_status(tn__node_leases_of(node), now, &lease);
+    facts->reasons[TN_FACT_FAILED] = tn__node_failure_of(node);
     facts->reasons[TN_FACT_HALTED] = tn__node_halt_fault(node);
     facts->reasons[TN_FACT_DISK_FAULT] = tn__node_disk_fault(node);
-    note(facts, TN_FACT_OUT_OF_DATE, node->greeting.out_of_date || node->greeting.removed,
+    note(facts, TN_FACT_OUT_OF_DATE,
+         tn__node_greeting_of(node)->out_of_date || tn__node_greeting_of(node)->removed,
          "the data directory is out of date: stop this node, and start it with its latest one");
-    note(facts, TN_FACT_NO_MAJORITY, !tn__replica_has_quorum(node->replica),
+    note(facts, TN_FACT_NO_MAJORITY, !tn__replica_has_quorum(tn__node_replica_of(node)),
          "this node is not connected to a majority of the members");
     note(facts, TN_FACT_NODE_FILE, lease.ceiling_failed != 0,
          "the data directory can't be written: check its disk");
-    note(facts, TN_FACT_DISK_FULL, node->replica->disk == TN_LOG_DISK_FULL,
+    note(facts, TN_FACT_DISK_FULL, tn__node_replica_of(node)->disk == TN_LOG_DISK_FULL,
          "the disk of the data directory is full: free space");
     gather_waits(api, &lease, now, facts);
 }
@@ -114,12 +115,12 @@ static void gather_store(struct tn__api *api, tn_time now, struct tn__facts *fac
 static void gather_vote(const struct tn__api *api, struct tn__facts *facts)
 {
     const struct tn_node *node = api->node;
-    const struct tn__roster *roster = &node->config.roster;
-    bool is_voter = roster->version == 0 || (roster->voters >> node->config.self & 1U) != 0;
+    const struct tn__roster *roster = &tn__node_config_of(node)->roster;
+    bool is_voter = tn__roster_part(roster, tn__node_config_of(node)->self) >= TN_PART_PROMOTED;
     struct tn_group_status group = {0};
     (void)tn__node_groups_look(node, TN_STORE_GROUP, &group, 1);
     bool takes_part =
-        tn__replica_takes_part(node->replica, tn__node_group_key(node, TN_STORE_GROUP));
+        tn__replica_takes_part(tn__node_replica_of(node), tn__node_group_key(node, TN_STORE_GROUP));
     note(facts, TN_FACT_NO_VOTER, !is_voter, "this member is a learner or a follower");
     note(facts, TN_FACT_LACKS_VOTE, !takes_part && !is_voter,
          "this member is still a learner: see 'tenure members'");
@@ -129,8 +130,8 @@ static void gather_vote(const struct tn__api *api, struct tn__facts *facts)
 
 static void gather_warnings(const struct tn_node *node, struct tn__facts *facts)
 {
-    const struct tn__node_config *config = &node->config;
-    tn_member_set connected = tn__replica_view(node->replica).connected;
+    const struct tn__node_config *config = tn__node_config_of(node);
+    tn_member_set connected = tn__replica_view(tn__node_replica_of(node)).connected;
     struct tn__text away;
     struct tn__text troubled;
     tn__text_init(&away, facts->away, sizeof(facts->away));
@@ -139,7 +140,7 @@ static void gather_warnings(const struct tn_node *node, struct tn__facts *facts)
         if (i == config->self || config->ids[i] == 0) {
             continue;
         }
-        uint32_t troubles = tn__replica_troubles(node->replica, i);
+        uint32_t troubles = tn__replica_troubles(tn__node_replica_of(node), i);
         if ((connected >> i & 1U) == 0) {
             tn__text_add(&away, "%s%s", away.length == 0 ? "not connected to " : ", ",
                          config->members[i].name);
@@ -148,7 +149,7 @@ static void gather_warnings(const struct tn_node *node, struct tn__facts *facts)
                          config->members[i].name, tn__trouble_text(troubles));
         }
     }
-    uint32_t own = node->replica->health.of_world;
+    uint32_t own = tn__node_replica_of(node)->health.of_world;
     note(facts, TN_FACT_MEMBER_AWAY, away.length > 0, facts->away);
     note(facts, TN_FACT_MEMBER_TROUBLE, troubled.length > 0, facts->troubled);
     note(facts, TN_FACT_BACKUP, (own & TN_TROUBLE_BACKUP) != 0,
@@ -177,7 +178,7 @@ void tn__api_facts(struct tn__api *api, struct tn__facts *facts)
 {
     *facts = (struct tn__facts){0};
     if (api->clients == NULL) {
-        facts->reasons[TN_FACT_JOINING] = api->node->waits_for;
+        facts->reasons[TN_FACT_JOINING] = tn__node_wait_of(api->node);
         return;
     }
     tn_time now = tn__clock_now();
@@ -367,7 +368,7 @@ void tn__api_probe(struct tn__api_call *call)
 /* Log etcd's startup lines. Test harnesses and scripts written for etcd wait for this text. */
 static void announce_if_serving(struct tn__api *api)
 {
-    const struct tn__node_config *config = &api->node->config;
+    const struct tn__node_config *config = tn__node_config_of(api->node);
     struct tn__facts facts;
     struct tn__etcd_header header;
     tn__api_facts(api, &facts);
@@ -400,7 +401,7 @@ void tn__api_probes_look(struct tn__api *api, tn_time now)
 
 static int announce_on_loop(struct tn_node *node, void *argument)
 {
-    struct tn__api *api = node->front.context;
+    struct tn__api *api = tn__node_front_of(node);
     (void)argument;
     if (api != NULL) {
         api->probes.announces = api->store != NULL;

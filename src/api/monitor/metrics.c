@@ -9,7 +9,7 @@
 
 #include "api/monitor/metrics_text.h"
 #include "base/assert.h"
-#include "node/node_store_fault.h"
+#include "node/disk/node_store_fault.h"
 
 /* By its name the metric is a counter or a gauge. */
 static const char *kind_of(const char *name)

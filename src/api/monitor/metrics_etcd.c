@@ -38,32 +38,31 @@ static void write_lines(struct tn__text *text, const struct line *lines, size_t 
 static void gather_peers(struct tn__etcd_metrics *metrics, const struct tn__etcd_store *store)
 {
     const struct tn_node *node = store->node;
-    for (uint32_t i = 0; i < node->config.members_count; i++) {
+    for (uint32_t i = 0; i < tn__node_config_of(node)->members_count; i++) {
         struct tn_node_member_status status;
-        if (node->config.ids[i] == 0 || i == node->config.self) {
+        if (tn__node_config_of(node)->ids[i] == 0 || i == tn__node_config_of(node)->self) {
             continue;
         }
-        tn__peers_status(node->peers, i, &status);
+        tn__peers_status(tn__node_peers_of(node), i, &status);
         bool is_connected = status.state == TN_MEMBER_CONNECTED;
         metrics->peers[metrics->peers_count++] = (struct tn__etcd_metrics_peer){
-            .number = tn__etcd_member_number(&store->service, node->config.ids[i]),
+            .number = tn__etcd_member_number(&store->service, tn__node_config_of(node)->ids[i]),
             .is_connected = is_connected,
             .disconnects = status.connects_count - (is_connected ? 1 : 0),
-            .traffic = *tn__peers_traffic(node->peers, i),
+            .traffic = *tn__peers_traffic(tn__node_peers_of(node), i),
         };
     }
 }
 
 void tn__etcd_metrics_gather(struct tn__etcd_metrics *metrics, struct tn__etcd_store *store)
 {
-    const struct tn__node_config *config = &store->node->config;
+    const struct tn__node_config *config = tn__node_config_of(store->node);
     tn_node_id self = config->ids[config->self];
     tn_node_id leader = tn__node_group_leader(store->node, TN_STORE_GROUP);
     metrics->is_used = atomic_load(&store->is_wanted);
     metrics->has_leader = leader != 0;
     metrics->is_leader = leader == self;
-    metrics->is_learner =
-        config->roster.version != 0 && (config->roster.voters >> config->self & 1U) == 0;
+    metrics->is_learner = tn__roster_part(&config->roster, config->self) < TN_PART_PROMOTED;
     metrics->leader_changes = atomic_load(&store->leaders_count);
     metrics->quota_bytes = tn__kv_quota_bytes(&store->quota.rule);
     (void)tn__node_groups_look(store->node, TN_STORE_GROUP, &metrics->group, 1);

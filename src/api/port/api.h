@@ -51,7 +51,7 @@
 #include "http/request.h"
 #include "http/response.h"
 #include "locks/lease_clients.h"
-#include "node/node_internal.h"
+#include "node/node_front.h"
 #include "service/access.h"
 
 /* ---- Bounds ------------------------------------------------------------------------------ */
@@ -233,9 +233,9 @@ struct tn__connection {
     bool monitors;   /* it came to listen_metrics: only monitors are served */
     uint8_t refusal; /* spare: the enum tn__api_error that most requests are answered with */
     struct tn__lock_id lock; /* WAITING, SESSION: what it waits for or holds; none: it is over */
-    tn_node_id leaver;       /* WAITING: the member that it waits to be gone; 0: it is a lock */
-    tn_time at;              /* READING: of the first byte of the request, or the end of the last */
-    tn_time line_at;         /* streams: of the last line; with `leaver`: of the request */
+    struct tn__member_change removal; /* of the last request to remove a member */
+    tn_time at;           /* READING: of the first byte of the request, or the end of the last */
+    tn_time line_at;      /* streams: of the last line */
     tn_time sent_at;      /* when the client was last seen to take bytes, or to have none to take */
     uint64_t sent;        /* tn__stream_sent() then */
     uint32_t blocks;      /* TN_API_BLOCK_BYTES each, that its unread output is counted with */
@@ -292,8 +292,6 @@ struct tn__api {
     uint32_t sweep_slot;        /* the sweep goes on there */
     tn_time limit_logged_until; /* no further message about a limit of connections before */
     tn_time stop_at; /* the node stops then, or when no command is under way; 0: it does not */
-    uint32_t roster_version; /* at the last look at the connections with a `leaver` */
-    bool has_leavers;        /* a connection may have one */
     bool stopping;
     char successor_url[TN_CLIENT_URL_BYTES_MAX + 1]; /* C9: where its clients may go on */
     json_t *permissions;                             /* NULL: every client may do everything */
@@ -557,11 +555,6 @@ void tn__api_groups(struct tn__api_call *call);
 void tn__api_leader(struct tn__api_call *call);
 void tn__api_members(struct tn__api_call *call);
 void tn__api_member_remove(struct tn__api_call *call);
-
-/* Answer the connections that wait for a removal: all if the members have changed, and one at each
- * sweep. */
-void tn__api_removals_look(struct tn__api *api);
-void tn__api_removal_look(struct tn__connection *connection, tn_time now);
 
 /* The name of an enum tn_log_state. */
 const char *tn__api_group_state(uint32_t state);

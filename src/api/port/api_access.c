@@ -31,7 +31,7 @@ static bool url_is_at(const char *url, const char *host)
 /* Names that this node is called by, which no other site can have. */
 static bool is_own_name(const struct tn__api *api, const char *host)
 {
-    const struct tn__node_config *config = &api->node->config;
+    const struct tn__node_config *config = tn__node_config_of(api->node);
     char name[256] = "";
     (void)gethostname(name, sizeof(name) - 1);
     if (tn__http_host_is_local(host) || tn__http_host_is(host, name) ||
@@ -107,7 +107,7 @@ struct tn__access_policy tn__api_policy(const struct tn__connection *connection,
 {
     const json_t *permissions = connection->api->permissions;
     struct tn__access_policy policy = {
-        .requires_login = connection->api->node->config.login_required,
+        .requires_login = tn__node_config_of(connection->api->node)->login_required,
         .has_file = permissions != NULL,
     };
     if (policy.has_file && connection->certified) {
@@ -177,7 +177,7 @@ enum tn__api_admission tn__api_admit(struct tn__api_call *call, enum tn__right r
         return TN_API_REFUSED;
     }
     enum tn__access_user user =
-        call->api->node->config.store ? TN_USER_UNCHECKED : TN_USER_AUTH_OFF;
+        tn__node_config_of(call->api->node)->store ? TN_USER_UNCHECKED : TN_USER_AUTH_OFF;
     enum tn__access_verdict verdict =
         tn__access_decide(right, tn__api_policy(connection, call->body), user);
     if (verdict == TN_ACCESS_GRANTED || verdict == TN_ACCESS_CHECK_USER) {
@@ -192,7 +192,7 @@ enum tn__api_admission tn__api_admit(struct tn__api_call *call, enum tn__right r
 
 static int put_in_force(struct tn_node *node, void *permissions)
 {
-    struct tn__api *api = node->front.context;
+    struct tn__api *api = tn__node_front_of(node);
     json_decref(api->permissions);
     api->permissions = permissions;
     return 0;
@@ -200,7 +200,7 @@ static int put_in_force(struct tn_node *node, void *permissions)
 
 int tn__api_permissions_reload(struct tn_node *node, char *why, size_t why_size)
 {
-    const char *file = node->config.permissions_file;
+    const char *file = tn__node_config_of(node)->permissions_file;
     if (file[0] == '\0') {
         return 0;
     }

@@ -54,8 +54,8 @@ static bool take_ordinary_place(struct tn__connection *connection, struct tn__sh
     if (connection->exchange != NULL) {
         return tn__shares_take(places, key);
     }
-    if (full ||
-        tn__shares_held(places, key) >= connection->api->node->config.client_connections_max) {
+    if (full || tn__shares_held(places, key) >=
+                    tn__node_config_of(connection->api->node)->client_connections_max) {
         report_limit(connection);
         return false;
     }
@@ -174,6 +174,9 @@ void tn__api_bury(struct tn__api *api)
     while (api->dead != NULL) {
         struct tn__connection *connection = api->dead;
         api->dead = connection->next_dead;
+        if (connection->removal.state != TN_CHANGE_NONE) {
+            tn__node_cancel_change(api->node, &connection->removal);
+        }
         tn__api_free_body(connection);
         free(connection);
     }
@@ -187,7 +190,7 @@ static void on_open(void *owner)
     struct tn__connection *connection = owner;
     char name[sizeof(connection->client)];
     tn__stream_subject(connection->stream, name, sizeof(name));
-    enum tn_certificate_user naming = connection->api->node->config.certificate_user;
+    enum tn_certificate_user naming = tn__node_config_of(connection->api->node)->certificate_user;
     const struct tn__tls *tls = tn__stream_tls(connection->stream);
     if (naming == TN_CERTIFICATE_USER_NAME) {
         memcpy(connection->user, name, strlen(name) + 1);
@@ -228,7 +231,7 @@ static void enter(struct tn__connection *connection)
     tn__http_request_init(&connection->request);
     connection->request.large_paths = api->store != NULL ? TN_ETCD_PATHS : NULL;
     connection->request.large_bytes_max = /* in base64, and 128 KiB around it */
-        api->node->config.store_request_bytes_max / 3 * 4 + (128U << 10);
+        tn__node_config_of(api->node)->store_request_bytes_max / 3 * 4 + (128U << 10);
     api->connections[connection->slot] = connection;
 }
 
@@ -247,7 +250,7 @@ static void accept_client(struct tn__api *api, struct tn__net *net, uv_stream_t 
     struct tn__stream_options options = {
         .events = &stream_events,
         .owner = connection,
-        .tls = is_plain ? NULL : api->node->client_tls,
+        .tls = is_plain ? NULL : tn__node_client_tls_of(api->node),
         .may_be_plain = scheme == TN_SCHEME_HTTP,
         .input_bytes_max = TN_API_READ_BYTES,
         .output_bytes_max = TN_API_OUTPUT_BYTES_MAX,
@@ -366,8 +369,6 @@ static void look_at_limits(struct tn__connection *connection, tn_time now)
     case TN_API_WATCHING:
         if (tn__stream_has_ended(connection->stream)) { /* not noticed while it is paused */
             tn__stream_cut(connection->stream, TN_ERROR_CLOSED, "the other side closed");
-        } else if (connection->leaver != 0) {
-            tn__api_removal_look(connection, now);
         } else if (connection->state != TN_API_WAITING &&
                    now >= connection->line_at + TN_API_ALIVE_NS) {
             tn__api_line(connection, json_pack("{s:s}", "event", "alive"));

@@ -55,7 +55,8 @@ static void refuse(struct tn__etcd_call *call, uint32_t code, const char *messag
         tn__api_fail(connection, TN_API_ERROR_STOPPING, NULL,
                      "the key-value store of this member has stopped, so it can't check the "
                      "client's rights: ask another member");
-    } else if (changes_cluster && !tn__replica_has_quorum(connection->api->node->replica)) {
+    } else if (changes_cluster &&
+               !tn__replica_has_quorum(tn__node_replica_of(connection->api->node))) {
         tn__api_fail(connection, TN_API_ERROR_CONFLICT, NULL, /* fails for any user */
                      "no quorum: too many of the members are not connected: start them first");
     } else {

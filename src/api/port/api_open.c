@@ -81,14 +81,13 @@ static bool has_finished(const struct tn__api *api)
 static void front_turn_end(void *context)
 {
     struct tn__api *api = context;
-    tn__api_probes_look(api, api->node->now);
-    tn__api_removals_look(api);
+    tn__api_probes_look(api, tn__node_time_of(api->node));
     tn__api_turn_end(api);
     tn__api_bury(api);
     tn__etcd_share_room(api);
     tn__etcd_queue_yielded(api);
     if (api->stop_at != 0 && !api->stopping && has_finished(api)) {
-        uv_async_send(&api->node->calls.wake);
+        tn__node_wake(api->node);
     }
 }
 
@@ -112,9 +111,6 @@ static bool front_may_stop(void *context)
     struct tn__api *api = context;
     if (api->stop_at == 0) {
         api->stop_at = tn__clock_now() + TN_API_FINISH_NS;
-        if (api->store != NULL) { /* this member may stop because it was removed */
-            tn__etcd_look_at_orders(api->store);
-        }
         for (uint32_t i = 0; i < api->slots_count; i++) {
             if (api->connections[i] != NULL && api->connections[i]->state == TN_API_GRPC) {
                 tn__grpc_leave(api->connections[i]);
@@ -166,7 +162,7 @@ static void front_stop(void *context)
             }
         }
         /* A start may fail before there are peers. Then no client has a lock. */
-        if (round == 0 && api->clients != NULL && api->node->peers != NULL) {
+        if (round == 0 && api->clients != NULL && tn__node_peers_of(api->node) != NULL) {
             tn__api_locks_give(api);
         }
     }
@@ -197,7 +193,7 @@ static void front_free(void *context)
     close_shares(&api->blocks);
     close_shares(&api->answers);
     free(api);
-    node->front = (struct tn__node_front){0};
+    tn__node_set_front(node, &(struct tn__node_front){0});
 }
 
 /* ---- The key-value store --------------------------------------------------------------------- */
@@ -256,7 +252,7 @@ static enum tn__calling front_calling(void *context)
 
 static int open_store(struct tn__api *api)
 {
-    if (!api->node->config.store) {
+    if (!tn__node_config_of(api->node)->store) {
         return 0;
     }
     api->store = tn__etcd_store_new(api);
@@ -273,7 +269,7 @@ static void on_lease_time(void *context, uint32_t table, tn_time proposer_ns)
 
 static int open_clients(struct tn__api *api)
 {
-    const struct tn_lease_options *lease = &api->node->config.lease;
+    const struct tn_lease_options *lease = &tn__node_config_of(api->node)->lease;
     struct tn__lease_clients_options options = {
         .clients_max = TN__CLIENTS_DEFAULT,
         .drift_ppm = lease->drift_ppm,
@@ -281,7 +277,7 @@ static int open_clients(struct tn__api *api)
         .members_count = lease->members_count,
     };
     for (uint32_t i = 0; i < lease->tables_count; i++) {
-        options.proposer_ns[i] = api->node->replica->lease_ns[i];
+        options.proposer_ns[i] = tn__node_replica_of(api->node)->lease_ns[i];
         options.names_max[i] = lease->tables[i].names_max;
     }
     int error = tn__entropy_draw(&options.random, sizeof(options.random));
@@ -334,8 +330,8 @@ static int open_places(struct tn__api *api)
 
 static int open_ports(struct tn__api *api, char *why, size_t why_size)
 {
-    const struct tn__node_config *config = &api->node->config;
-    struct tn__net *net = api->node->net;
+    const struct tn__node_config *config = tn__node_config_of(api->node);
+    struct tn__net *net = tn__node_net_of(api->node);
     int error = tn__listener_open(&api->listener, net, config->listen_client, tn__api_on_accept,
                                   api, why, why_size);
     if (error == 0 && config->listen_metrics[0] != '\0') {
@@ -350,7 +346,7 @@ static int open_ports(struct tn__api *api, char *why, size_t why_size)
 
 static int open_api(struct tn_node *node, char *why, size_t why_size)
 {
-    tn_assert(node->front.context == NULL);
+    tn_assert(tn__node_front_of(node) == NULL);
     struct tn__api *api = calloc(1, sizeof(*api));
     if (api == NULL) {
         return TN_ERROR_NO_MEMORY;
@@ -360,17 +356,17 @@ static int open_api(struct tn_node *node, char *why, size_t why_size)
     api->budget = TN_API_TURN_COST;
     api->started_at = tn__process_started_at();
     int error = 0;
-    if (node->config.permissions_file[0] != '\0') {
-        error =
-            tn__permissions_read(&api->permissions, node->config.permissions_file, why, why_size);
+    if (tn__node_config_of(node)->permissions_file[0] != '\0') {
+        error = tn__permissions_read(&api->permissions, tn__node_config_of(node)->permissions_file,
+                                     why, why_size);
     }
-    if (error == 0 && node->waits_for == NULL) {
+    if (error == 0 && tn__node_wait_of(node) == NULL) {
         error = open_clients(api);
     }
     if (error == 0) {
         error = open_places(api);
     }
-    if (error == 0 && node->waits_for == NULL) {
+    if (error == 0 && tn__node_wait_of(node) == NULL) {
         error = open_store(api);
     }
     if (error == 0) {
@@ -380,7 +376,7 @@ static int open_api(struct tn_node *node, char *why, size_t why_size)
         front_free(api);
         return error;
     }
-    node->front = (struct tn__node_front){
+    const struct tn__node_front front = {
         .context = api,
         .on_notice = front_notice,
         .deadline = front_deadline,
@@ -402,6 +398,7 @@ static int open_api(struct tn_node *node, char *why, size_t why_size)
         .on_stop = front_stop,
         .free = front_free,
     };
+    tn__node_set_front(node, &front);
     return 0;
 }
 
@@ -409,17 +406,9 @@ int tn__api_open(struct tn_node **node, const struct tn_node_options *options,
                  struct tn__node_opening *opening, char *why, size_t why_size)
 {
     int error = tn__node_open(node, options, open_api, opening, why, why_size);
-    const struct tn__api *api = error == 0 ? (*node)->front.context : NULL;
+    const struct tn__api *api = error == 0 ? tn__node_front_of((*node)) : NULL;
     if (api != NULL && api->store != NULL) {
-        error = tn__etcd_store_start(api->store); /* the loop runs: the opener may call it */
-        if (error != 0) {
-            tn__node_why(why, why_size,
-                         "a thread cannot be started: raise the limit of tasks or of memory");
-        }
-    }
-    if (error != 0) {
-        (void)tn_node_close(*node);
-        *node = NULL;
+        tn__etcd_store_start(api->store);
     }
     return error;
 }

@@ -189,8 +189,9 @@ bool tn__api_take_table(struct tn__api_call *call, uint8_t *table, bool *given)
     if (!*given) {
         return true;
     }
-    int32_t found =
-        strlen(name) == length ? tn__node_config_table(&call->api->node->config, name) : -1;
+    int32_t found = strlen(name) == length
+                        ? tn__node_config_table(tn__node_config_of(call->api->node), name)
+                        : -1;
     if (found < 0) {
         tn__api_fail(call->connection, TN_API_ERROR_NOT_FOUND, NULL,
                      "there is no table \"%s\": see tenure status, or GET /v1/status", name);
@@ -312,20 +313,20 @@ json_t *tn__api_json_bytes(const char *bytes, size_t length)
 
 json_t *tn__api_json_owner(const struct tn__api *api, tn_node_id node)
 {
-    const struct tn_node *inside = api->node;
+    const struct tn__node_config *config = tn__node_config_of(api->node);
     json_t *owner = json_object();
     json_object_set_new(owner, "node", json_integer(node));
-    for (uint32_t i = 0; i < inside->config.members_count; i++) {
-        if (inside->config.ids[i] != node) {
+    for (uint32_t i = 0; i < config->members_count; i++) {
+        if (config->ids[i] != node) {
             continue;
         }
-        json_object_set_new(owner, "name", json_string(inside->config.members[i].name));
+        json_object_set_new(owner, "name", json_string(config->members[i].name));
         struct tn_node_member_status status;
         memset(&status, 0, sizeof(status));
-        if (i == inside->config.self) {
-            snprintf(status.client_url, sizeof(status.client_url), "%s", inside->config.client_url);
+        if (i == config->self) {
+            snprintf(status.client_url, sizeof(status.client_url), "%s", config->client_url);
         } else {
-            tn__peers_status(inside->peers, i, &status);
+            tn__peers_status(tn__node_peers_of(api->node), i, &status);
         }
         if (status.client_url[0] != '\0') {
             json_object_set_new(owner, "url",

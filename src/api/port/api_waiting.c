@@ -10,11 +10,11 @@
 
 static json_t *status_of(const struct tn_node *node)
 {
-    const struct tn__node_config *config = &node->config;
+    const struct tn__node_config *config = tn__node_config_of(node);
     return json_pack("{s:s, s:s, s:o, s:b, s:o}", "version", tn_version(), "name", config->name,
                      "cluster", tn__api_json_bytes(config->cluster, strlen(config->cluster)),
                      "fenced", true, "not_ready",
-                     tn__api_json_bytes(node->waits_for, strlen(node->waits_for)));
+                     tn__api_json_bytes(tn__node_wait_of(node), strlen(tn__node_wait_of(node))));
 }
 
 void tn__api_answer_waiting(struct tn__api_call *call)
@@ -37,6 +37,6 @@ void tn__api_answer_waiting(struct tn__api_call *call)
         tn__api_page(call);
     } else {
         tn__api_fail(connection, TN_API_ERROR_JOINING, NULL,
-                     "this node is no member of the cluster yet: %s", node->waits_for);
+                     "this node is no member of the cluster yet: %s", tn__node_wait_of(node));
     }
 }

@@ -3,7 +3,7 @@
 #define _GNU_SOURCE
 #include "api/port/api.h"
 #include "base/assert.h"
-#include "node/group_name.h"
+#include "node/group/group_name.h"
 
 #define LIMIT_DEFAULT 100U
 #define LIMIT_MAX 1000U
@@ -153,7 +153,7 @@ static void refuse_leader(struct tn__api_call *call, const struct tn_group_statu
 void tn__api_leader(struct tn__api_call *call)
 {
     struct tn_node *node = call->api->node;
-    const struct tn__node_config *config = &node->config;
+    const struct tn__node_config *config = tn__node_config_of(node);
     uint64_t group = UINT64_MAX;
     char to[TN_MEMBER_NAME_BYTES_MAX + 1];
     size_t length;

@@ -36,7 +36,7 @@ static void send_hint(struct tn__api *api, tn_node_id to, const struct tn__hint 
     memcpy(bytes + 37, hint->lengths, sizeof(hint->lengths));
     memcpy(bytes + HEAD_BYTES, hint->texts, sizeof(hint->texts));
     if (tn_node_feature_level(api->node) >= TN_FEATURE_HINTS) {
-        tn__replica_send_note(api->node->replica, to, bytes, sizeof(bytes));
+        tn__node_send_note(api->node, to, (struct tn__span){bytes, sizeof(bytes)});
     }
 }
 
@@ -97,7 +97,7 @@ static void answer_lag(struct tn__api *api, const struct tn__hint *question)
 
 bool tn__hints_ask_lag(struct tn__api *api, tn_node_id member, tn_time now, uint64_t *slots)
 {
-    const struct tn__node_config *config = &api->node->config;
+    const struct tn__node_config *config = tn__node_config_of(api->node);
     int32_t place = tn__roster_find(&config->roster, member);
     struct tn_group_status store;
     if (place < 0 || !get_store_status(api, &store)) {
@@ -140,7 +140,8 @@ static void answer_holder(struct tn__api *api, const struct tn__hint *question)
     uint8_t length = question->lengths[TN_HINT_NAME];
     struct tn_lease_view view;
     struct tn__lease_clients_view clients;
-    if (tn_lease_who(api->node->lease, question->table, name, length, question->at, &view) != 0 ||
+    if (tn_lease_who(tn__node_leases_of(api->node), question->table, name, length, question->at,
+                     &view) != 0 ||
         !view.owned) {
         return;
     }
@@ -177,10 +178,11 @@ const struct tn__hint *tn__hints_ask_holder(struct tn__api *api, const struct tn
 bool tn__hints_take(struct tn__api *api, tn_node_id from, struct tn__span note, tn_time now)
 {
     struct tn__hint hint = {.from = from, .at = now};
-    if (!read_hint(note, &hint) || hint.table >= api->node->config.lease.tables_count) {
+    if (!read_hint(note, &hint) ||
+        hint.table >= tn__node_config_of(api->node)->lease.tables_count) {
         return false;
     }
-    int32_t place = tn__roster_find(&api->node->config.roster, from);
+    int32_t place = tn__roster_find(&tn__node_config_of(api->node)->roster, from);
     bool is_same;
     if (hint.kind == TN_HINT_QUERY_LAG) {
         answer_lag(api, &hint);

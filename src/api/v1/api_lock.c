@@ -34,8 +34,8 @@ static void set_lock(json_t *object, struct tn__lock_id lock)
 /* What may still be used of the lock, counted from when the client gets this. */
 static void set_remaining(const struct tn__api *api, json_t *object, tn_time told)
 {
-    tn_time left =
-        tn__lease_clients_remaining(tn__clock_now(), told, api->node->config.lease.drift_ppm);
+    tn_time left = tn__lease_clients_remaining(tn__clock_now(), told,
+                                               tn__node_config_of(api->node)->lease.drift_ppm);
     json_object_set_new(object, "remaining_ms", tn__api_json_milliseconds(left));
 }
 
@@ -45,9 +45,10 @@ static void set_terms(const struct tn__api *api, json_t *object,
 {
     set_lock(object, answer->lock);
     json_object_set_new(object, "name", json_stringn(answer->name, answer->name_bytes));
-    json_object_set_new(object, "table", json_string(api->node->config.table_names[answer->table]));
+    json_object_set_new(object, "table",
+                        json_string(tn__node_config_of(api->node)->table_names[answer->table]));
     tn__api_json_token(object, answer->token);
-    json_object_set_new(object, "fenced", json_boolean(!api->node->config.diskless));
+    json_object_set_new(object, "fenced", json_boolean(!tn__node_config_of(api->node)->diskless));
     json_object_set_new(object, "valid_ms", tn__api_json_milliseconds(answer->valid_ns));
     set_remaining(api, object, answer->told);
     json_object_set_new(object, "ttl_ms", tn__api_json_milliseconds(answer->ttl_ns));
@@ -73,7 +74,7 @@ static struct tn__connection *connection_of(const struct tn__api *api,
 static struct tn__api_refusal refusal_of(const struct tn__api *api,
                                          const struct tn__client_answer *answer)
 {
-    const struct tn__node_config *config = &api->node->config;
+    const struct tn__node_config *config = tn__node_config_of(api->node);
     bool here = answer->verdict == TN__CLIENT_HELD && answer->node == 0;
     return (struct tn__api_refusal){
         .verdict = (enum tn__client_verdict)answer->verdict,
@@ -207,7 +208,8 @@ static void log_answer(const struct tn__api *api, const struct tn__client_answer
     tn__text_init(&text, line, sizeof(line));
     tn__text_add(&text, "lock ");
     add_quoted(&text, answer->name, answer->name_bytes);
-    tn__text_add(&text, " of table %s: %s ", api->node->config.table_names[answer->table], what);
+    tn__text_add(&text, " of table %s: %s ",
+                 tn__node_config_of(api->node)->table_names[answer->table], what);
     add_quoted(&text, answer->client, answer->client_bytes);
     tn__text_add(&text, ", label ");
     add_quoted(&text, answer->label, answer->label_bytes);
@@ -396,7 +398,7 @@ static void tell_queued(struct tn__connection *connection, const struct tn__clie
 static void refuse_wish(struct tn__connection *connection, const struct wish *wish,
                         const struct tn_lease_view *view, const struct tn__client_answer *refused)
 {
-    const struct tn__node_config *config = &connection->api->node->config;
+    const struct tn__node_config *config = tn__node_config_of(connection->api->node);
     struct tn__api_refusal refusal = refusal_of(connection->api, refused);
     bool here = view->owned || view->node == 0;
     refusal.owner = refused->node != 0 ? refused->node
@@ -416,8 +418,8 @@ void tn__api_acquire(struct tn__api_call *call)
         return;
     }
     struct tn_lease_view view;
-    (void)tn_lease_who(api->node->lease, wish.name.table, wish.name.text, wish.name.bytes,
-                       call->now, &view); /* unknown: the view says free */
+    (void)tn_lease_who(tn__node_leases_of(api->node), wish.name.table, wish.name.text,
+                       wish.name.bytes, call->now, &view); /* unknown: the view says free */
     bool held = view.leaving; /* until it is released here. C10: another owner is only a hint */
     const char *address = tn__stream_remote(connection->stream);
     struct tn__client_acquire acquire = {
@@ -511,7 +513,7 @@ void tn__api_release(struct tn__api_call *call)
 /* The member named by "to": its name, or its number. */
 static bool take_successor(struct tn__api_call *call, tn_node_id *successor)
 {
-    const struct tn__node_config *config = &call->api->node->config;
+    const struct tn__node_config *config = tn__node_config_of(call->api->node);
     char to[TN_MEMBER_NAME_BYTES_MAX + 1];
     size_t length;
     *successor = 0;
@@ -553,7 +555,8 @@ static enum tn__client_verdict end_programs(struct tn__api_call *call,
 {
     struct tn_node *node = call->api->node;
     struct tn_lease_view view;
-    (void)tn_lease_who(node->lease, name->table, name->text, name->bytes, call->now, &view);
+    (void)tn_lease_who(tn__node_leases_of(node), name->table, name->text, name->bytes, call->now,
+                       &view);
     *remaining = view.remaining;
     if (!view.owned) {
         tn__api_refuse(call->connection, &(struct tn__api_refusal){.verdict = TN__CLIENT_NOT_OWNER,
@@ -587,7 +590,8 @@ static void log_operator(const struct tn__api_call *call, const struct tn__api_n
     add_quoted(&text, call->connection->client, strlen(call->connection->client));
     tn__text_add(&text, successor != 0 ? " hands over lock " : " ends by force lock ");
     add_quoted(&text, name->text, name->bytes);
-    tn__text_add(&text, " of table %s", call->api->node->config.table_names[name->table]);
+    tn__text_add(&text, " of table %s",
+                 tn__node_config_of(call->api->node)->table_names[name->table]);
     if (successor != 0) {
         tn__text_add(&text, " to member %u", (unsigned)successor);
     }

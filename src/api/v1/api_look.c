@@ -33,7 +33,7 @@ static json_t *holder_of(const struct tn__lease_clients_view *clients, tn_time h
 
 static json_t *waiters_of(struct tn__api *api, const struct tn_lease_view *view)
 {
-    const struct tn__node_config *config = &api->node->config;
+    const struct tn__node_config *config = tn__node_config_of(api->node);
     struct tn__lease_waiter waiters[WAITERS_SHOWN_MAX];
     uint32_t count = tn__lease_waiters(api->clients, view->table, view->name, view->name_bytes,
                                        waiters, WAITERS_SHOWN_MAX);
@@ -54,13 +54,14 @@ tn_time tn__api_tell_owned(const struct tn__api *api, uint8_t table, const char 
                            uint8_t name_bytes, tn_time now, tn_time deadline)
 {
     tn__node_lease_tell(api->node, table, name, name_bytes, deadline);
-    return tn__lease_clients_valid(now, deadline, api->node->config.lease.drift_ppm); /* C2 */
+    return tn__lease_clients_valid(now, deadline,
+                                   tn__node_config_of(api->node)->lease.drift_ppm); /* C2 */
 }
 
 json_t *tn__api_json_view(struct tn__api *api, const struct tn_lease_view *view, tn_time now)
 {
     tn__api_charge(api, TN_API_COST_SHOWN);
-    const struct tn__node_config *config = &api->node->config;
+    const struct tn__node_config *config = tn__node_config_of(api->node);
     bool known = view->owned || view->node != 0;
     json_t *shown = json_object();
     json_object_set_new(shown, "name", tn__api_json_bytes(view->name, view->name_bytes));
@@ -125,7 +126,8 @@ void tn__api_who(struct tn__api_call *call)
         return;
     }
     struct tn_lease_view view;
-    (void)tn_lease_who(call->api->node->lease, name.table, name.text, name.bytes, call->now, &view);
+    (void)tn_lease_who(tn__node_leases_of(call->api->node), name.table, name.text, name.bytes,
+                       call->now, &view);
     view.table = name.table;
     view.name_bytes = name.bytes;
     memcpy(view.name, name.text, name.bytes);
@@ -149,7 +151,7 @@ void tn__api_leases(struct tn__api_call *call)
         return;
     }
     limit = limit < TN_API_PAGE_MAX ? limit : TN_API_PAGE_MAX;
-    const struct tn_lease *lease = call->api->node->lease;
+    const struct tn_lease *lease = tn__node_leases_of(call->api->node);
     json_t *leases = json_array();
     uint32_t slots = tn__lease_slots(lease, table);
     uint32_t first = cursor < slots ? (uint32_t)cursor : slots;
@@ -169,7 +171,8 @@ void tn__api_leases(struct tn__api_call *call)
     }
     tn__api_charge(call->api, (at - first) / TN_API_LOOKED_PER_COST);
     json_t *body = json_object();
-    json_object_set_new(body, "table", json_string(call->api->node->config.table_names[table]));
+    json_object_set_new(body, "table",
+                        json_string(tn__node_config_of(call->api->node)->table_names[table]));
     json_object_set_new(body, "leases", leases);
     if (at < slots) {
         json_object_set_new(body, "next", json_sprintf("%lu", (unsigned long)at));
@@ -238,13 +241,13 @@ static json_t *members_of(const struct tn_node_status *status)
 static json_t *others_of(const struct tn_node *node, uint32_t table)
 {
     json_t *others = json_array();
-    for (uint32_t i = 0; i < node->config.members_count; i++) {
-        tn_time asked = node->replica->asked_ns[i][table];
-        if (node->replica->levels.peers[i].known != 0 &&
-            asked != node->config.lease.tables[table].proposer_ns) {
-            json_array_append_new(others,
-                                  json_pack("{s:s, s:o}", "name", node->config.members[i].name,
-                                            "asked_ms", tn__api_json_milliseconds(asked)));
+    for (uint32_t i = 0; i < tn__node_config_of(node)->members_count; i++) {
+        tn_time asked = tn__node_replica_of(node)->asked_ns[i][table];
+        if (tn__node_replica_of(node)->levels.peers[i].known != 0 &&
+            asked != tn__node_config_of(node)->lease.tables[table].proposer_ns) {
+            json_array_append_new(others, json_pack("{s:s, s:o}", "name",
+                                                    tn__node_config_of(node)->members[i].name,
+                                                    "asked_ms", tn__api_json_milliseconds(asked)));
         }
     }
     return others;
@@ -258,8 +261,9 @@ static json_t *tables_of(const struct tn_node_status *status, const struct tn_no
         json_t *table = json_object();
         json_object_set_new(table, "name", json_string(status->tables[i].name));
         json_object_set_new(table, "proposer_ms", tn__api_json_milliseconds(options->proposer_ns));
-        json_object_set_new(table, "asked_ms",
-                            tn__api_json_milliseconds(node->config.lease.tables[i].proposer_ns));
+        json_object_set_new(
+            table, "asked_ms",
+            tn__api_json_milliseconds(tn__node_config_of(node)->lease.tables[i].proposer_ns));
         json_object_set_new(table, "others", others_of(node, i));
         json_object_set_new(table, "acceptor_ms", tn__api_json_milliseconds(options->acceptor_ns));
         json_object_set_new(table, "restart_wait_ms",
@@ -332,12 +336,12 @@ static json_t *size_of(struct tn__etcd_store *store)
 static const char *level_obstacle(const struct tn_node *node, const struct tn_node_status *status,
                                   uint32_t place)
 {
-    const struct tn__levels *levels = &node->replica->levels;
+    const struct tn__levels *levels = &tn__node_replica_of(node)->levels;
     const struct tn__levels_peer *peer = &levels->peers[place];
-    if (node->config.ids[place] == 0 || levels->decided >= levels->known) {
+    if (tn__node_config_of(node)->ids[place] == 0 || levels->decided >= levels->known) {
         return NULL;
     }
-    if (place == node->config.self) {
+    if (place == tn__node_config_of(node)->self) {
         return status->diskless ? "has no data directory" : NULL;
     }
     return peer->known == 0                 ? "is not connected"
@@ -349,15 +353,16 @@ static const char *level_obstacle(const struct tn_node *node, const struct tn_no
 static json_t *level_of(const struct tn_node *node, const struct tn_node_status *status)
 {
     json_t *held_by = json_array();
-    for (uint32_t i = 0; i < node->config.members_count; i++) {
+    for (uint32_t i = 0; i < tn__node_config_of(node)->members_count; i++) {
         const char *why = level_obstacle(node, status, i);
         if (why != NULL) {
-            json_array_append_new(
-                held_by, json_pack("{s:s, s:s}", "name", node->config.members[i].name, "why", why));
+            json_array_append_new(held_by,
+                                  json_pack("{s:s, s:s}", "name",
+                                            tn__node_config_of(node)->members[i].name, "why", why));
         }
     }
     return json_pack("{s:i, s:i, s:o}", "used", (int)tn_node_feature_level(node), "known",
-                     (int)node->replica->levels.known, "held_by", held_by);
+                     (int)tn__node_replica_of(node)->levels.known, "held_by", held_by);
 }
 
 static void fill_status(struct tn__api *api, const struct tn_node_status *status, json_t *body)
@@ -424,7 +429,7 @@ void tn__api_status(struct tn__api_call *call)
         fill_status(call->api, status, body);
         free(status);
         const char *user = call->connection->user;
-        if (call->api->node->config.login_required && user[0] != '\0') {
+        if (tn__node_config_of(call->api->node)->login_required && user[0] != '\0') {
             json_object_set_new(body, "certificate_user", json_string(user));
         }
         tn__api_answer(call->connection, 200, body);
@@ -513,7 +518,7 @@ void tn__api_metrics(struct tn__api_call *call)
     tn__process_look(&process);
     struct tn__etcd_metrics etcd = {
         .api = &call->api->counters,
-        .latencies = &call->api->node->replica->latencies,
+        .latencies = &tn__node_replica_of(call->api->node)->latencies,
     };
     if (call->api->store != NULL) {
         tn__etcd_metrics_gather(&etcd, call->api->store);
@@ -523,15 +528,15 @@ void tn__api_metrics(struct tn__api_call *call)
     struct tn__metrics metrics = {
         .facts = &facts,
         .status = status,
-        .latencies = &call->api->node->replica->latencies,
+        .latencies = &tn__node_replica_of(call->api->node)->latencies,
         .groups = &groups,
         .clients = &clients,
         .api = &call->api->counters,
         .connections = call->api->connections_count,
         .watchers = call->api->watcher_places.used,
         .version = tn_version(),
-        .peer_tls = call->api->node->peer_tls,
-        .client_tls = call->api->node->client_tls,
+        .peer_tls = tn__node_peer_tls_of(call->api->node),
+        .client_tls = tn__node_client_tls_of(call->api->node),
         .process = &process,
         .started_at = call->api->started_at,
         .etcd = call->api->store != NULL ? &etcd : NULL,

@@ -7,22 +7,23 @@
 #include <tenure/error.h>
 
 /* A call that waits for a removal is answered "busy" if that is not decided for so long. */
-#define DECIDE_NS (200 * TN_MILLISECOND)
+#define DECIDE_NS (500 * TN_MILLISECOND)
 
 static json_t *member_of(const struct tn_node *node, const struct tn_member *member)
 {
     static const char *const roles[] = {
         [TN_ROLE_FOLLOWER] = "follower", [TN_ROLE_LEARNER] = "learner", [TN_ROLE_VOTER] = "voter"};
-    int32_t place = tn__roster_find(&node->config.roster, member->id);
-    const char *release = node->greeting.programs[place].release; /* "": it has not greeted */
-    json_t *shown =
-        json_pack("{s:i, s:s, s:s, s:s, s:b, s:b, s:b, s:b, s:s?}", "node", (int)member->id, "name",
-                  member->name, "address", member->address, "role", roles[member->role],
-                  "connected", member->connected, "may_stop", member->may_stop, "leaving",
-                  member->leaving, "self", member->id == node->config.ids[node->config.self],
-                  "version", release[0] != '\0' ? release : NULL);
+    int32_t place = tn__roster_find(&tn__node_config_of(node)->roster, member->id);
+    const char *release =
+        tn__node_greeting_of(node)->programs[place].release; /* "": it has not greeted */
+    json_t *shown = json_pack(
+        "{s:i, s:s, s:s, s:s, s:b, s:b, s:b, s:b, s:s?}", "node", (int)member->id, "name",
+        member->name, "address", member->address, "role", roles[member->role], "connected",
+        member->connected, "may_stop", member->may_stop, "leaving", member->leaving, "self",
+        member->id == tn__node_config_of(node)->ids[tn__node_config_of(node)->self], "version",
+        release[0] != '\0' ? release : NULL);
     if (member->connected && tn_node_feature_level(node) >= TN_FEATURE_HEALTH) {
-        uint32_t troubles = tn__replica_troubles(node->replica, (uint32_t)place);
+        uint32_t troubles = tn__replica_troubles(tn__node_replica_of(node), (uint32_t)place);
         json_t *names = json_array();
         for (uint32_t left = troubles; left != 0; left &= left - 1) {
             json_array_append_new(names, json_string(tn__trouble_name(left)));
@@ -65,7 +66,7 @@ void tn__api_members(struct tn__api_call *call)
 static enum tn__api_error refusal_of(int error, const char **reason)
 {
     switch (error) {
-    case TN_ERROR_BUSY:
+    case TN_ERROR_TIMEOUT:
         *reason = "the cluster decides it just now: ask again";
         return TN_API_ERROR_BUSY;
     case TN_ERROR_REMOVED:
@@ -98,43 +99,27 @@ static void refuse(struct tn__connection *connection, int error, tn_node_id id, 
                  "member %s: %s", name, reason);
 }
 
-/* G6. The call is held also while the cluster decides: a member that removes itself may have ended
- * before its client asks again. */
-void tn__api_removal_look(struct tn__connection *connection, tn_time now)
+static void answer_removal(struct tn__member_change *change)
 {
-    struct tn_node *node = connection->api->node;
-    const struct tn__roster *roster = &node->config.roster;
-    tn_node_id id = connection->leaver;
-    int32_t place = tn__roster_find(roster, id);
-    if (place < 0 || (node->greeting.removed && (uint32_t)place == node->config.self)) {
-        connection->leaver = 0;
+    struct tn__connection *connection =
+        (void *)((uint8_t *)change - offsetof(struct tn__connection, removal));
+    tn_node_id id = change->order.member;
+    char name[TN_MEMBER_NAME_BYTES_MAX + 1];
+    if (connection->state != TN_API_WAITING) {
+        return; /* it has ended in this turn */
+    }
+    if (change->state == TN_CHANGE_DONE) {
         tn__api_answer(
             connection, 200,
             json_pack("{s:b, s:b, s:i}", "leaving", true, "gone", true, "node", (int)id));
-    } else if (node->greeting.removed ||
-               ((roster->leaving >> place & 1U) == 0 && now >= connection->line_at + DECIDE_NS)) {
-        connection->leaver = 0;
-        refuse(connection, node->greeting.removed ? TN_ERROR_REMOVED : TN_ERROR_BUSY, id,
-               roster->names[place]);
+    } else if (change->state == TN_CHANGE_FAILED) {
+        tn__node_member_name(connection->api->node, id, name);
+        refuse(connection, change->error, id, name);
     }
 }
 
-void tn__api_removals_look(struct tn__api *api)
-{
-    const struct tn_node *node = api->node;
-    uint32_t version = node->greeting.removed ? UINT32_MAX : node->config.roster.version;
-    bool is_due = api->has_leavers && version != api->roster_version;
-    api->has_leavers = api->has_leavers && !is_due;
-    for (uint32_t i = 0; is_due && i < api->slots_count; i++) {
-        struct tn__connection *connection = api->connections[i];
-        if (connection != NULL && connection->state == TN_API_WAITING && connection->leaver != 0) {
-            tn__api_removal_look(connection, node->now);
-            api->has_leavers = api->has_leavers || connection->leaver != 0;
-        }
-    }
-    api->roster_version = version;
-}
-
+/* G6. With `wait` the call is held also while the cluster decides: a member that removes itself may
+ * have ended before its client asks again. */
 void tn__api_member_remove(struct tn__api_call *call)
 {
     struct tn_node *node = call->api->node;
@@ -150,24 +135,28 @@ void tn__api_member_remove(struct tn__api_call *call)
         return;
     }
     tn_node_id id = (tn_node_id)meant;
-    int32_t place =
-        id != 0 ? tn__roster_find(&node->config.roster, id) : tn__node_member_find(node, name, &id);
-    bool is_named = place >= 0 && strcmp(node->config.roster.names[place], name) == 0;
-    id = is_named ? id : 0;
-    int error = node->greeting.removed ? TN_ERROR_REMOVED
-                                       : tn__node_member_remove(node, id, (uint32_t)version);
-    if (error != TN_OK && (error != TN_ERROR_BUSY || !waits)) {
-        refuse(call->connection, error, id, name);
+    int32_t place = id != 0 ? tn__roster_find(&tn__node_config_of(node)->roster, id)
+                            : tn__node_member_find(node, name, &id);
+    bool is_named = place >= 0 && strcmp(tn__node_config_of(node)->roster.names[place], name) == 0;
+    struct tn__member_change *change = &call->connection->removal;
+    *change = (struct tn__member_change){
+        .order = {.kind = TN_ORDER_REMOVE, .member = is_named ? id : 0},
+        .version = (uint32_t)version,
+        .deadline = waits ? call->now + DECIDE_NS : 0,
+        .report = answer_removal,
+    };
+    tn__node_begin_change(node, change);
+    if (change->state == TN_CHANGE_FAILED || change->state == TN_CHANGE_DONE) {
+        int error = change->state == TN_CHANGE_DONE ? TN_ERROR_REMOVED : change->error;
+        refuse(call->connection, error, change->order.member, name);
         return;
     }
     tn__node_log(node, TN_LEVEL_INFO, "operator \"%s\" removes member %s from the cluster",
                  call->connection->client, name);
     if (waits) {
         call->connection->state = TN_API_WAITING;
-        call->connection->leaver = id;
-        call->api->has_leavers = true;
-        call->connection->line_at = call->now;
     } else {
+        tn__node_cancel_change(node, change);
         tn__api_answer(call->connection, 200, json_pack("{s:b}", "leaving", true));
     }
 }

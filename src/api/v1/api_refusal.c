@@ -48,7 +48,7 @@ enum tn__api_error tn__api_refusal_error(enum tn__client_verdict verdict)
 
 static const char *member_name(const struct tn__api *api, tn_node_id node)
 {
-    const struct tn__node_config *config = &api->node->config;
+    const struct tn__node_config *config = tn__node_config_of(api->node);
     for (uint32_t i = 0; i < config->members_count; i++) {
         if (config->ids[i] == node) {
             return config->members[i].name;

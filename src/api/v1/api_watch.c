@@ -41,10 +41,11 @@ static void tell_one(struct tn__connection *connection, tn_time now)
     const struct tn__api_watch *watch = &connection->watch;
     const struct tn_node *node = connection->api->node;
     uint32_t begin = watch->one_table ? watch->table : 0;
-    uint32_t end = watch->one_table ? begin + 1 : node->config.lease.tables_count;
+    uint32_t end = watch->one_table ? begin + 1 : tn__node_config_of(node)->lease.tables_count;
     for (uint32_t table = begin; table < end; table++) {
         struct tn_lease_view view;
-        int error = tn_lease_who(node->lease, table, watch->name, watch->name_bytes, now, &view);
+        int error = tn_lease_who(tn__node_leases_of(node), table, watch->name, watch->name_bytes,
+                                 now, &view);
         if (error == 0 || watch->one_table) {
             view.table = (uint8_t)table;
             view.name_bytes = watch->name_bytes;
@@ -64,15 +65,16 @@ static bool tell_some(struct tn__connection *connection, tn_time now)
         return true;
     }
     while ((watch->one_table && watch->at_table != watch->table) ||
-           watch->cursor >= tn__lease_slots(node->lease, watch->at_table)) {
+           watch->cursor >= tn__lease_slots(tn__node_leases_of(node), watch->at_table)) {
         watch->cursor = 0;
-        if (++watch->at_table >= node->config.lease.tables_count) {
+        if (++watch->at_table >= tn__node_config_of(node)->lease.tables_count) {
             return true;
         }
     }
     uint32_t end = watch->cursor + SLOTS_AT_ONCE;
     struct tn_lease_view view;
-    while (tn__lease_next_before(node->lease, watch->at_table, &watch->cursor, end, now, &view)) {
+    while (tn__lease_next_before(tn__node_leases_of(node), watch->at_table, &watch->cursor, end,
+                                 now, &view)) {
         if (matches(watch, view.table, view.name, view.name_bytes)) {
             tell_state(connection, &view, now);
         }
@@ -111,7 +113,7 @@ static bool is_ours(uint8_t kind)
 
 static char *line_of(const struct tn__api *api, const struct tn_notice *notice, const char *event)
 {
-    const struct tn__node_config *config = &api->node->config;
+    const struct tn__node_config *config = tn__node_config_of(api->node);
     tn_node_id owner = is_ours(notice->kind) ? config->ids[config->self] : notice->node;
     json_t *line = json_object();
     json_object_set_new(line, "event", json_string(event));

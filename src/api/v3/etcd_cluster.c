@@ -211,7 +211,7 @@ void tn__etcd_version(struct tn__api_call *call)
 {
     static const char text[] = "{\"etcdserver\":\"" TN_ETCD_VERSION
                                "\",\"etcdcluster\":\"" TN_ETCD_CLUSTER_VERSION ".0\"}";
-    if (!call->api->node->config.store) {
+    if (!tn__node_config_of(call->api->node)->store) {
         tn__api_fail(call->connection, TN_API_ERROR_NOT_FOUND, NULL,
                      "this node does not serve etcd's API");
         return;

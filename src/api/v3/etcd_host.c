@@ -8,15 +8,11 @@
 #include <unistd.h>
 
 #include "api/port/api.h"
-#include "node/node_group_halt.h"
-#include "node/node_groups.h"
+#include "node/group/node_group_halt.h"
 #include "os/clock.h"
 #include "os/file_posix.h"
 #include "os/memory.h"
 #include "store/checkpoint.h"
-
-/* After an error the group is opened again so much later. */
-#define OPEN_AGAIN_NS (5 * TN_SECOND)
 
 /* An empty file in the data directory: see tn__etcd_store_recover(). */
 #define RECOVERED "recovered"
@@ -66,7 +62,7 @@ static void on_stepped(void *context)
     struct tn__etcd_store *store = context;
     atomic_fetch_add_explicit(&store->steps, 1, memory_order_relaxed);
     if (store->group != NULL) { /* else the store is loaded at its opening */
-        tn__executor_stepped(store->group->executor);
+        tn__node_group_stepped(store->group);
     }
 }
 
@@ -100,10 +96,7 @@ static void tell_open(struct tn__errand *errand)
 void tn__etcd_store_report_open(struct tn__etcd_store *store)
 {
     atomic_store(&store->leaders_count, 0); /* those before were of the log of earlier starts */
-    pthread_mutex_lock(&store->opener.mutex);
-    store->is_open = true;
-    pthread_cond_signal(&store->opener.wanted);
-    pthread_mutex_unlock(&store->opener.mutex);
+    tn__node_opener_add(store->node, &store->finishing);
     tn__node_members_publish(store->node);
 }
 
@@ -147,12 +140,13 @@ static int open_group(struct tn__etcd_store *store)
 
 static int directory_of(const struct tn__etcd_store *store)
 {
-    return (int)store->node->file_writer.node_file.directory;
+    return (int)tn__node_file_of(store->node)->directory;
 }
 
 /* False: the opener is to try it again. */
-static bool try_to_open(struct tn__etcd_store *store)
+static bool try_to_open(void *context)
 {
+    struct tn__etcd_store *store = context;
     store->was_recovered = faccessat(directory_of(store), RECOVERED, F_OK, 0) == 0;
     if (!store->was_recovered && errno != ENOENT) {
         tn__node_log(store->node, TN_LEVEL_ERROR,
@@ -169,8 +163,9 @@ static bool try_to_open(struct tn__etcd_store *store)
 }
 
 /* The service has raised the revision, if that was needed. */
-static void end_opening(struct tn__etcd_store *store)
+static bool end_opening(void *context)
 {
+    struct tn__etcd_store *store = context;
     if (store->was_recovered && unlinkat(directory_of(store), RECOVERED, 0) != 0) {
         tn__node_log(store->node, TN_LEVEL_ERROR,
                      "the file '" RECOVERED "' in the data directory can't be removed (%s). Remove "
@@ -178,44 +173,13 @@ static void end_opening(struct tn__etcd_store *store)
                      tn_strerror(tn__file_posix_error(errno)));
     }
     tn__backup_schedule_start(&store->backups, store->node, store->kv);
+    return true;
 }
 
-static void *open_when_wanted(void *argument)
-{
-    struct tn__etcd_store *store = argument;
-    struct tn__worker *opener = &store->opener;
-    bool has_group = false;
-    pthread_mutex_lock(&opener->mutex);
-    atomic_store(&store->has_opener, true);
-    while (!opener->stop && !store->is_open) {
-        if (has_group || !atomic_load(&store->is_wanted)) {
-            tn__worker_sleep(opener, TN_TIME_NEVER);
-            continue;
-        }
-        pthread_mutex_unlock(&opener->mutex);
-        has_group = try_to_open(store);
-        pthread_mutex_lock(&opener->mutex);
-        if (!opener->stop && !has_group) {
-            tn__worker_sleep(opener, tn__clock_awake() + OPEN_AGAIN_NS);
-        }
-    }
-    bool is_open = store->is_open;
-    pthread_mutex_unlock(&opener->mutex);
-    if (is_open) {
-        end_opening(store);
-    }
-    return NULL;
-}
-
-/* Set `is_wanted`, then read `has_opener`. The opener does the reverse, so one of the two sees the
- * other. */
 void tn__etcd_store_want(struct tn__etcd_store *store)
 {
-    if (!atomic_load(&store->is_wanted) && !atomic_exchange(&store->is_wanted, true) &&
-        atomic_load(&store->has_opener)) {
-        pthread_mutex_lock(&store->opener.mutex);
-        pthread_cond_signal(&store->opener.wanted);
-        pthread_mutex_unlock(&store->opener.mutex);
+    if (!atomic_load(&store->is_wanted) && !atomic_exchange(&store->is_wanted, true)) {
+        tn__node_opener_add(store->node, &store->opening);
     }
 }
 
@@ -237,10 +201,12 @@ struct tn__etcd_store *tn__etcd_store_new(struct tn__api *api)
     if (store == NULL) {
         return NULL;
     }
-    const struct tn_lease_options *lease = &node->config.lease;
+    const struct tn_lease_options *lease = &tn__node_config_of(node)->lease;
     tn_time election_ns = lease->tables[lease->tables_count - 1].proposer_ns;
     store->node = node;
     store->api = api;
+    store->opening = (struct tn__opener_job){.run = try_to_open, .context = store};
+    store->finishing = (struct tn__opener_job){.run = end_opening, .context = store};
     store->opened.run = tell_open;
     store->changed.run = tell_change;
     store->led.run = tell_leader;
@@ -256,7 +222,7 @@ struct tn__etcd_store *tn__etcd_store_new(struct tn__api *api)
         .lock_in_turn = lock_in_turn,
         .changed = on_changed,
         .stepped = on_stepped,
-        .txn_ops_max = node->config.store_txn_ops_max,
+        .txn_ops_max = tn__node_config_of(node)->store_txn_ops_max,
         .lease_ttl_min = (uint32_t)((tn__etcd_hold(election_ns) + TN_SECOND - 1) / TN_SECOND),
         .drift_ppm = lease->drift_ppm,
     };
@@ -270,15 +236,15 @@ struct tn__etcd_store *tn__etcd_store_new(struct tn__api *api)
         .memory = &tn__memory_certain,
         .heap = &tn__node_memory,
         .quota = &store->quota.rule,
-        .history_ns = node->config.store_history_ns,
-        .history_revisions = node->config.store_history_revisions,
+        .history_ns = tn__node_config_of(node)->store_history_ns,
+        .history_revisions = tn__node_config_of(node)->store_history_revisions,
         .election_ns = election_ns,
-        .notify_ns = node->config.store_notify_ns,
-        .request_bytes_max = node->config.store_request_bytes_max,
+        .notify_ns = tn__node_config_of(node)->store_notify_ns,
+        .request_bytes_max = tn__node_config_of(node)->store_request_bytes_max,
     };
     tn__service_init(&store->service, &options);
-    tn__passwords_init(&store->passwords, node, node->config.store_password_cost);
-    store->had_log = has_data(&node->file_writer.node_file);
+    tn__passwords_init(&store->passwords, node, tn__node_config_of(node)->store_password_cost);
+    store->had_log = has_data(tn__node_file_of(node));
     store->is_wanted = store->had_log;
     return store;
 }
@@ -293,10 +259,12 @@ int tn__etcd_store_recover(tn__file directory)
     return error;
 }
 
-int tn__etcd_store_start(struct tn__etcd_store *store)
+void tn__etcd_store_start(struct tn__etcd_store *store)
 {
     tn__etcd_quota_report(&store->quota);
-    return tn__worker_start(&store->opener, open_when_wanted, store);
+    if (store->had_log) {
+        tn__node_opener_add(store->node, &store->opening);
+    }
 }
 
 void tn__etcd_store_sweep(struct tn__etcd_store *store)
@@ -310,7 +278,6 @@ void tn__etcd_store_free(struct tn__etcd_store *store)
     if (store == NULL) {
         return;
     }
-    tn__worker_stop(&store->opener);
     tn__backup_schedule_stop(&store->backups);
     tn__passwords_stop(&store->passwords);
     tn__service_end(&store->service);

@@ -14,7 +14,7 @@
  *   CLOSED --tn__etcd_store_want()--> OPENING --the service decides (etcd_member.c)--> open
  *
  * Threads. The loop runs the service. The applier executes commands. Both hold `mutex` while they
- * use `kv`. The opener, a thread of the store, opens the group, and ends when the store is open.
+ * use `kv`. The node's opener opens the group (node/group/node_opener.h).
  * What another thread has for the loop is an errand. */
 #ifndef TN_API_ETCD_HOST_H
 #define TN_API_ETCD_HOST_H
@@ -23,13 +23,13 @@
 #define _GNU_SOURCE
 #endif
 
-#include "api/v3/backup_schedule.h"
+#include "backup/backup_schedule.h"
 #include "api/v3/etcd_encoded.h"
 #include "api/v3/etcd_passwords.h"
 #include "api/v3/etcd_quota.h"
 #include "api/v3/etcd_token.h"
-#include "node/node_internal.h"
-#include "node/node_shrink.h"
+#include "node/node_front.h"
+#include "node/group/node_shrink.h"
 #include "service/etcd_call.h"
 
 struct tn__api;
@@ -42,12 +42,11 @@ struct tn__etcd_store {
     struct tn__kv *kv;
     pthread_mutex_t mutex; /* held while `kv` is used */
     pthread_mutex_t gate;  /* held by a thread that waits for `mutex` */
-    struct tn__worker opener;
+    struct tn__opener_job opening;
+    struct tn__opener_job finishing; /* when the service has opened the store */
     _Atomic bool is_wanted;
-    _Atomic bool has_opener;            /* the opener runs, and looks at `is_wanted` */
     struct tn_group *group;             /* the opener's; the loop uses it after `opened` */
     bool was_recovered;                 /* the same */
-    bool is_open;                       /* for the opener, under its mutex */
     struct tn__backup_schedule backups; /* begun by the opener */
     struct tn__etcd_quota quota;
     struct tn__shrink shrink;
@@ -66,7 +65,7 @@ struct tn__etcd_store {
     /* Loop. */
     bool had_log;                 /* at the start: the store may have been used before */
     bool is_awaited_told;         /* `awaited` is on its way */
-    struct tn__etcd_call *orders; /* calls that wait for a change of the members or the leader */
+    struct tn__etcd_call *orders; /* calls that wait for a leader */
     tn_time orders_at;            /* then they are looked at again */
     struct tn__passwords passwords;
     struct tn__etcd_encoded as_protobuf;
@@ -92,8 +91,8 @@ static inline struct tn_node *tn__etcd_node_of(const struct tn__etcd_call *call)
 
 /* Make a store without a group; the loop need not run yet. NULL: no memory. */
 struct tn__etcd_store *tn__etcd_store_new(struct tn__api *api);
-/* Start the opener [not loop]. Errors: TN_ERROR_NO_MEMORY. */
-int tn__etcd_store_start(struct tn__etcd_store *store);
+/* The loop runs: open the group if it has data [not loop]. */
+void tn__etcd_store_start(struct tn__etcd_store *store);
 /* After the loop has ended. NULL is allowed. */
 void tn__etcd_store_free(struct tn__etcd_store *store);
 

@@ -9,7 +9,7 @@
 #include "api/v3/etcd_form.h"
 #include "base/assert.h"
 #include "base/random.h"
-#include "node/node_group_halt.h"
+#include "node/group/node_group_halt.h"
 #include "os/clock.h"
 #include "os/entropy.h"
 #include "os/memory.h"
@@ -29,7 +29,7 @@ static void report_open(void *context)
 static void look(void *context, struct tn__service_facts *facts)
 {
     const struct tn__etcd_store *store = context;
-    const struct tn__node_config *config = &store->node->config;
+    const struct tn__node_config *config = tn__node_config_of(store->node);
     struct tn_group_status group;
     if (tn__node_groups_look(store->node, TN_STORE_GROUP, &group, 1) == 0) {
         return;
@@ -90,7 +90,7 @@ static bool measure(void *context, const struct tn__kv_status *status)
     struct tn__etcd_store *store = context;
     if (store->compacted != status->compacted) {
         store->compacted = status->compacted;
-        tn__shrink_expect(&store->shrink, store->node->now);
+        tn__shrink_expect(&store->shrink, tn__node_time_of(store->node));
     }
     if (store->was_corrupt != status->corrupt) {
         store->was_corrupt = status->corrupt;
@@ -258,13 +258,13 @@ static uint64_t term(void *context)
 
 struct tn__service_roster tn__etcd_roster(const struct tn_node *node)
 {
-    const struct tn__roster *roster = &node->config.roster;
+    const struct tn__roster *roster = &tn__node_config_of(node)->roster;
     return (struct tn__service_roster){
         .count = roster->count,
         .ids = roster->ids,
         .addresses = roster->addresses,
         .last_id = roster->last_id,
-        .self = node->config.ids[node->config.self],
+        .self = tn__node_config_of(node)->ids[tn__node_config_of(node)->self],
         .cluster_id = {roster->cluster_id, sizeof(roster->cluster_id)},
     };
 }
@@ -278,18 +278,14 @@ static struct tn__service_roster roster_of(void *context)
 static void tell_standing(void *context, struct tn__standing *standing)
 {
     const struct tn_node *node = ((const struct tn__etcd_store *)context)->node;
-    tn__replica_standing(node->replica, tn__node_group_key(node, TN_STORE_GROUP), tn__clock_now(),
-                         standing);
+    tn__replica_standing(tn__node_replica_of(node), tn__node_group_key(node, TN_STORE_GROUP),
+                         tn__clock_now(), standing);
 }
 
 static void send_note(void *context, tn_node_id to, struct tn__span note)
 {
     struct tn_node *node = ((const struct tn__etcd_store *)context)->node;
-    tn__node_turn_begin(node); /* its end gives the frame to the kernel */
-    tn__replica_send_note(node->replica, to, note.at, note.count);
-    if (node->turn_ends) { /* that may be over */
-        tn__peers_flush(node->peers, TN_MEMBERS_MAX);
-    }
+    tn__node_send_note(node, to, note);
 }
 
 /* ---- Passwords and tokens -------------------------------------------------------------------- */
@@ -336,7 +332,7 @@ static bool write_token(void *context, struct tn__etcd_token *token,
                         char text[TN_ETCD_TOKEN_BYTES_MAX + 1])
 {
     const struct tn__etcd_store *store = context;
-    token->end = tn__clock_calendar() + store->node->config.store_login_ns / TN_SECOND;
+    token->end = tn__clock_calendar() + tn__node_config_of(store->node)->store_login_ns / TN_SECOND;
     return tn__etcd_token_write(token, secret, text);
 }
 
@@ -352,13 +348,13 @@ static bool accept_token(void *context, const struct tn__etcd_token *token,
     struct tn__etcd_store *store = context;
     return tn__etcd_token_is_own(token, secret) &&
            tn__etcd_token_use(&store->token_uses, token, tn__clock_calendar(),
-                              store->node->config.store_login_ns / TN_SECOND);
+                              tn__node_config_of(store->node)->store_login_ns / TN_SECOND);
 }
 
 static uint64_t next_random(void *context)
 {
     const struct tn__etcd_store *store = context;
-    return tn__random_next(&store->node->random);
+    return tn__node_random(store->node);
 }
 
 static bool draw_secret(void *context, uint8_t secret[TN_KV_SECRET_BYTES])

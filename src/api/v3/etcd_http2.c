@@ -69,7 +69,7 @@ static bool is_utf8(const char *text)
  * of a gRPC gateway, which calls for other clients. */
 static bool certificate_counts(const struct tn__grpc_call *own)
 {
-    const struct tn__node_config *config = &own->port.connection->api->node->config;
+    const struct tn__node_config *config = tn__node_config_of(own->port.connection->api->node);
     return config->certificate_user == TN_CERTIFICATE_USER_NAME ||
            (own->port.call.token == NULL && !own->is_from_gateway);
 }
@@ -383,7 +383,7 @@ bool tn__grpc_begin(struct tn__connection *connection)
     }
     grpc->connection = connection;
     grpc->message_bytes_max =
-        connection->api->node->config.store_request_bytes_max + TN_GRPC_SPARE_BYTES;
+        tn__node_config_of(connection->api->node)->store_request_bytes_max + TN_GRPC_SPARE_BYTES;
     grpc->begun_at = tn__clock_now();
     /* A client of gRPC uses a member when that has sent its settings. Other clients ask at once. So
      * a node that is no member yet serves probes, and gets none of the calls for the cluster. */

@@ -6,7 +6,7 @@
  * Both kinds are the same at all members.
  *
  * A removal, a promotion, a new address and a new leader are answered when they are facts (G6).
- * Until then the call is an *order*, which the loop looks at again and again. */
+ * The replica reports that of a change (replica/member_change.h). A hand-over is polled. */
 #define _GNU_SOURCE
 #include "api/v3/etcd_host.h"
 
@@ -35,11 +35,12 @@ static void find_client_url(const struct tn_node *node, uint32_t place,
                             char url[TN_CLIENT_URL_BYTES_MAX + 1])
 {
     struct tn_node_member_status status = {0};
-    const char *found = node->config.client_url;
-    if (place != node->config.self) {
-        tn__peers_status(node->peers, place, &status);
-        bool is_known = status.client_url[0] != '\0' || tn__peers_connected(node->peers, place);
-        found = is_known ? status.client_url : node->config.roster.client_urls[place];
+    const char *found = tn__node_config_of(node)->client_url;
+    if (place != tn__node_config_of(node)->self) {
+        tn__peers_status(tn__node_peers_of(node), place, &status);
+        bool is_known =
+            status.client_url[0] != '\0' || tn__peers_connected(tn__node_peers_of(node), place);
+        found = is_known ? status.client_url : tn__node_config_of(node)->roster.client_urls[place];
     }
     snprintf(url, TN_CLIENT_URL_BYTES_MAX + 1, "%s", found);
 }
@@ -47,19 +48,13 @@ static void find_client_url(const struct tn_node *node, uint32_t place,
 /* A member that leaves is listed until it can be stopped. */
 static bool is_listed(const struct tn_node *node, uint32_t place)
 {
-    const struct tn__roster *roster = &node->config.roster;
-    if (node->config.ids[place] == 0 || (place == node->config.self && node->greeting.removed)) {
+    const struct tn__roster *roster = &tn__node_config_of(node)->roster;
+    if (tn__node_config_of(node)->ids[place] == 0 ||
+        (place == tn__node_config_of(node)->self && tn__node_greeting_of(node)->removed)) {
         return false;
     }
     return (roster->leaving >> place & 1U) == 0 ||
            (takes_orders(node) && !tn__roster_is_replaced(roster, place));
-}
-
-/* A promotion counts when it is over. */
-static bool is_learner(const struct tn__roster *roster, uint32_t place)
-{
-    tn_member_set voters = roster->voters & ~roster->wanted;
-    return roster->version != 0 && (voters >> place & 1U) == 0;
 }
 
 /* One URL for each address of a list. The roster has no schemes, so each gets that of this
@@ -67,7 +62,7 @@ static bool is_learner(const struct tn__roster *roster, uint32_t place)
 static void fill_peer_urls(struct tn__etcd_call *call, const char *addresses,
                            struct tn__etcd_member *member)
 {
-    bool is_plain = tn__peers_is_plain(tn__etcd_node_of(call)->peers);
+    bool is_plain = tn__peers_is_plain(tn__node_peers_of(tn__etcd_node_of(call)));
     size_t count = 1;
     for (const char *at = addresses; *at != '\0'; at++) {
         count += *at == ',' ? 1 : 0;
@@ -92,13 +87,13 @@ static void fill_peer_urls(struct tn__etcd_call *call, const char *addresses,
 static void fill_member(struct tn__etcd_call *call, uint32_t place, struct tn__etcd_member *member)
 {
     const struct tn_node *node = tn__etcd_node_of(call);
-    const struct tn__node_config *config = &node->config;
+    const struct tn__node_config *config = tn__node_config_of(node);
     char url[TN_CLIENT_URL_BYTES_MAX + 1];
     struct tn__span *client_url = tn__arena_take(&call->arena, sizeof(*client_url));
     find_client_url(node, place, url);
     member->id = tn__etcd_member_number(call->service, config->ids[place]);
     member->name = tn__etcd_join(call, "", config->members[place].name);
-    member->is_learner = is_learner(&config->roster, place);
+    member->is_learner = tn__roster_part(&config->roster, place) != TN_PART_VOTER;
     fill_peer_urls(call, config->members[place].addresses, member);
     if (client_url != NULL && url[0] != '\0') {
         *client_url = tn__etcd_join(call, "", url);
@@ -127,7 +122,7 @@ struct members {
 /* The members, and then the reserved places. */
 static void list_members(struct tn__etcd_call *call, struct members *members)
 {
-    const struct tn__node_config *config = &tn__etcd_node_of(call)->config;
+    const struct tn__node_config *config = tn__node_config_of(tn__etcd_node_of(call));
     struct tn__kv_reservation seats[TN_MEMBERS_MAX];
     memset(members, 0, sizeof(*members));
     tn__etcd_lock(call->service);
@@ -181,7 +176,7 @@ void tn__etcd_member_list(struct tn__etcd_call *call)
 /* Can the members change? If not, the call is answered. */
 static bool may_change(struct tn__etcd_call *call)
 {
-    bool can_change = tn__etcd_node_of(call)->config.roster.version != 0;
+    bool can_change = tn__node_config_of(tn__etcd_node_of(call))->roster.version != 0;
     if (!can_change) {
         tn__etcd_refuse(call, 12, "the members of this cluster are fixed");
     }
@@ -292,7 +287,7 @@ void tn__etcd_member_add(struct tn__etcd_call *call)
     } else if (may_change(call) &&
                take_urls(call, request->peer_urls.at, request->peer_urls.count, seat)) {
         seat->is_learner = request->is_learner;
-        seat->last_id = tn__etcd_node_of(call)->config.roster.last_id;
+        seat->last_id = tn__node_config_of(tn__etcd_node_of(call))->roster.last_id;
         if (is_taken(call, 0, seat->address)) {
             tn__etcd_fail(call, TN_ETCD_ERROR_URLS_EXIST);
         } else {
@@ -304,7 +299,7 @@ void tn__etcd_member_add(struct tn__etcd_call *call)
 
 enum tn__calling tn__etcd_calling(struct tn__etcd_store *store)
 {
-    const struct tn__node_config *config = &store->node->config;
+    const struct tn__node_config *config = tn__node_config_of(store->node);
     struct tn__kv_reservation seats[TN_MEMBERS_MAX];
     struct tn_group_status group = {0};
     if (!atomic_load(&store->is_wanted)) {
@@ -336,7 +331,8 @@ enum tn__calling tn__etcd_calling(struct tn__etcd_store *store)
 #define LOOK_NS (20 * TN_MILLISECOND)
 
 struct order {
-    struct tn__members_order change;
+    struct tn__member_change change; /* must be the first field */
+    struct tn__etcd_call *call;
     int32_t place;                  /* of the member at first; -1: the id names a reserved place */
     struct tn__kv_reservation seat; /* its address, and whether it is a learner */
     tn_time handed_at;              /* MoveLeader: the last hand-over */
@@ -389,8 +385,9 @@ static struct order *find_id(struct tn__etcd_call *call, uint64_t id, enum tn__e
         const struct tn__etcd_member *member = &members.list[i];
         if (member->id == id && member->peer_urls.count > 0) {
             order->place = members.places[i];
-            order->change.member =
-                order->place >= 0 ? tn__etcd_node_of(call)->config.ids[order->place] : 0;
+            order->change.order.member =
+                order->place >= 0 ? tn__node_config_of(tn__etcd_node_of(call))->ids[order->place]
+                                  : 0;
             order->seat.address = tn__etcd_join(call, "", members.addresses[i]);
             order->seat.is_learner = member->is_learner;
             call->detail = order;
@@ -410,7 +407,7 @@ static struct order *find_member(struct tn__etcd_call *call, uint64_t id)
 static enum tn__etcd_error refusal_of(const struct order *order, int error)
 {
     switch (error) {
-    case TN_ERROR_BUSY:
+    case TN_ERROR_TIMEOUT:
         return TN_ETCD_ERROR_TIMEOUT;
     case TN_ERROR_LAST_VOTER:
         return TN_ETCD_ERROR_NOT_STARTED;
@@ -419,42 +416,47 @@ static enum tn__etcd_error refusal_of(const struct order *order, int error)
     case TN_ERROR_INVALID:
         return TN_ETCD_ERROR_INVALID_URLS;
     case TN_ERROR_HELD:
-        return order->change.kind == TN_ORDER_PROMOTE ? TN_ETCD_ERROR_LEARNER_BEHIND
-                                                      : TN_ETCD_ERROR_UNHEALTHY;
+        return order->change.order.kind == TN_ORDER_PROMOTE ? TN_ETCD_ERROR_LEARNER_BEHIND
+                                                            : TN_ETCD_ERROR_UNHEALTHY;
     default:
         return TN_ETCD_ERROR_UNHEALTHY;
     }
 }
 
-static int ask_node(struct tn_node *node, struct tn__members_order *change)
+static void answer_change(struct tn__etcd_call *call)
 {
-    if (takes_orders(node)) {
-        return tn__node_members_obey(node, change);
-    }
-    tn_assert(change->kind == TN_ORDER_REMOVE);
-    int error = tn__node_member_remove(node, change->member, 0);
-    if (error == TN_OK || error == TN_ERROR_NOT_FOUND) { /* or it has gone meanwhile */
-        return TN_OK;
-    }
-    /* As in tn__replica_obey(), a proposal can be decided until another one is. */
-    change->proposed_in =
-        error == TN_ERROR_BUSY ? node->config.roster.version : change->proposed_in;
-    return change->proposed_in == node->config.roster.version ? TN_ERROR_BUSY : error;
-}
-
-static void look_at_change(struct tn__etcd_call *call)
-{
-    struct order *order = call->detail;
-    int error = ask_node(tn__etcd_node_of(call), &order->change);
-    if (error == TN_OK) {
+    const struct order *order = call->detail;
+    const struct tn__member_change *change = &order->change;
+    if (change->state == TN_CHANGE_FAILED) {
+        tn__etcd_fail(call, refusal_of(order, change->error));
+    } else if (change->state != TN_CHANGE_PENDING) {
         answer_members(call);
-    } else if (error != TN_ERROR_BUSY || is_late(call)) {
-        tn__etcd_fail(call, refusal_of(order, error));
     }
 }
 
-static const struct tn__etcd_family change_family = {.tick = look_at_change,
-                                                     .end = tn__etcd_end_order};
+static void cancel_change(struct tn__etcd_call *call)
+{
+    tn__node_cancel_change(tn__etcd_node_of(call), &((struct order *)call->detail)->change);
+}
+
+static void report_change(struct tn__member_change *change)
+{
+    tn__service_tick(((struct order *)(void *)change)->call, tn__clock_now());
+}
+
+static void begin_change(struct tn__etcd_call *call, struct order *order, enum tn__order_kind kind)
+{
+    static const struct tn__etcd_family family = {.tick = answer_change, .end = cancel_change};
+    struct tn_node *node = tn__etcd_node_of(call);
+    order->call = call;
+    order->change.order.kind = kind;
+    order->change.is_strict = takes_orders(node);
+    order->change.deadline = call->begun_at + ORDER_NS;
+    order->change.report = report_change;
+    call->family = &family;
+    tn__node_begin_change(node, &order->change);
+    answer_change(call);
+}
 
 static void answer_unreserved(struct tn__etcd_call *call, void *response)
 {
@@ -472,8 +474,7 @@ void tn__etcd_member_remove(struct tn__etcd_call *call)
         call->family = &unreserve_family;
         tn__etcd_run(call, TN_KV_UNRESERVE, &order->seat, &tn__etcd_header_response_type);
     } else if (order != NULL) {
-        order->change.kind = TN_ORDER_REMOVE;
-        tn__etcd_begin_order(call, &change_family);
+        begin_change(call, order, TN_ORDER_REMOVE);
     }
 }
 
@@ -496,9 +497,8 @@ void tn__etcd_member_update(struct tn__etcd_call *call)
         tn__etcd_refuse(call, 9,
                         "this member has not started yet: remove it, and add it with the new URL");
     } else {
-        order->change.kind = TN_ORDER_MOVE;
-        order->change.address = (const char *)seat.address.at;
-        tn__etcd_begin_order(call, &change_family);
+        order->change.order.address = (const char *)seat.address.at;
+        begin_change(call, order, TN_ORDER_MOVE);
     }
 }
 
@@ -515,9 +515,9 @@ void tn__etcd_member_promote(struct tn__etcd_call *call)
     if (!order->seat.is_learner) {
         tn__etcd_fail(call, TN_ETCD_ERROR_NO_LEARNER);
     } else if (order->place >= 0 && takes_orders(node)) {
-        order->change.kind = TN_ORDER_PROMOTE;
-        tn__etcd_begin_order(call, &change_family);
-    } else if (order->place < 0 || (node->config.roster.ready >> order->place & 1U) == 0) {
+        begin_change(call, order, TN_ORDER_PROMOTE);
+    } else if (order->place < 0 || tn__roster_part(&tn__node_config_of(node)->roster,
+                                                   (uint32_t)order->place) != TN_PART_READY) {
         tn__etcd_fail(call, TN_ETCD_ERROR_LEARNER_BEHIND);
     } else {
         answer_members(call);
@@ -532,9 +532,9 @@ static void look_at_leader(struct tn__etcd_call *call)
 {
     struct order *order = call->detail;
     struct tn_node *node = tn__etcd_node_of(call);
-    tn_node_id target = order->change.member;
+    tn_node_id target = order->change.order.member;
     tn_node_id owner = tn__node_group_leader(node, TN_STORE_GROUP);
-    bool owns = owner == node->config.ids[node->config.self];
+    bool owns = owner == tn__node_config_of(node)->ids[tn__node_config_of(node)->self];
     struct tn_leader leader = {0};
     tn_time now = tn__clock_now();
     tn_group_leader(tn__etcd_store_of(call)->group, &leader);
@@ -545,7 +545,7 @@ static void look_at_leader(struct tn__etcd_call *call)
     } else if (is_late(call)) {
         tn__etcd_fail(call, TN_ETCD_ERROR_TIMEOUT);
     } else if (owns && owner != target &&
-               tn__peers_connected(node->peers, (uint32_t)order->place) &&
+               tn__peers_connected(tn__node_peers_of(node), (uint32_t)order->place) &&
                (order->handed_at == 0 ||
                 now >= order->handed_at + call->service->options.election_ns)) {
         int error = tn__node_group_hand_over(node, TN_STORE_GROUP, target);
@@ -563,7 +563,8 @@ void tn__etcd_move_leader(struct tn__etcd_call *call)
 {
     const struct tn__etcd_move_leader_request *request = call->request;
     const struct tn_node *node = tn__etcd_node_of(call);
-    if (tn__node_group_leader(node, TN_STORE_GROUP) != node->config.ids[node->config.self]) {
+    if (tn__node_group_leader(node, TN_STORE_GROUP) !=
+        tn__node_config_of(node)->ids[tn__node_config_of(node)->self]) {
         tn__etcd_fail(call, TN_ETCD_ERROR_NOT_LEADER);
         return;
     }

@@ -16,7 +16,7 @@
 
 #include "base/shares.h"
 #include "kv/kv.h"
-#include "node/node_internal.h"
+#include "node/node_front.h"
 #include "os/thread.h"
 #include "service/service.h"
 

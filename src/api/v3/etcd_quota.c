@@ -2,7 +2,7 @@
 #define _GNU_SOURCE
 #include "api/v3/etcd_quota.h"
 
-#include "node/node_internal.h"
+#include "node/node_front.h"
 
 /* Memory that a member with an empty store needs, including its buffers for reading the log. */
 static const uint64_t idle_bytes[TN_MEMORY_MEASURES] = {
@@ -27,7 +27,7 @@ void tn__etcd_quota_init(struct tn__etcd_quota *quota, struct tn_node *node)
     *quota = (struct tn__etcd_quota){.node = node, .additions = UINT64_MAX};
     for (enum tn__memory_measure measure = 0; measure < TN_MEMORY_MEASURES; measure++) {
         struct tn__kv_quota rule = tn__kv_quota_of(limits[measure].bytes, idle_bytes[measure],
-                                                   node->config.store_bytes_max);
+                                                   tn__node_config_of(node)->store_bytes_max);
         if (measure == 0 || rule.safe_bytes < quota->rule.safe_bytes) {
             quota->rule = rule;
             quota->measure = measure;
@@ -39,7 +39,7 @@ void tn__etcd_quota_init(struct tn__etcd_quota *quota, struct tn_node *node)
 void tn__etcd_quota_report(const struct tn__etcd_quota *quota)
 {
     const struct tn__kv_quota *rule = &quota->rule;
-    uint64_t given = quota->node->config.store_bytes_max;
+    uint64_t given = tn__node_config_of(quota->node)->store_bytes_max;
     if (given == 0 && rule->quota_bytes < TN_KV_QUOTA_DEFAULT_BYTES_MAX) {
         tn__node_log(quota->node, TN_LEVEL_INFO,
                      "the quota of the key-value store is %.1f MiB, because this member may use "

@@ -10,9 +10,9 @@
  * member has, because then a backup may be what saves the data. */
 #define _GNU_SOURCE
 #include "api/port/api.h"
-#include "api/v3/backup.h"
 #include "api/v3/etcd_grpc.h"
 #include "api/v3/etcd_host.h"
+#include "backup/backup.h"
 #include "base/feature_level.h"
 #include "os/clock.h"
 
@@ -74,7 +74,7 @@ static void begin(struct tn__etcd_call *call)
         return;
     }
     struct snapshot *snapshot = tn__arena_take(&call->arena, sizeof(*snapshot));
-    tn_lease_status(tn__etcd_node_of(call)->lease, tn__clock_now(), &lease);
+    tn_lease_status(tn__node_leases_of(tn__etcd_node_of(call)), tn__clock_now(), &lease);
     tn__etcd_lock(call->service);
     tn__kv_status(call->service->kv, &status);
     tn__etcd_unlock(call->service);

@@ -1,4 +1,4 @@
-/* backup FILE: the whole key-value store at one revision, in one file (api/v3/backup.h).
+/* backup FILE: the whole key-value store at one revision, in one file (backup/backup.h).
  *
  * A server sends it by etcd's call Snapshot. With --data-dir it is made of the files of a member
  * that does not run, which is the way out when its log is damaged. tool_backup_output.h has the
@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/v3/backup.h"
+#include "backup/backup.h"
 #include "base/base64.h"
 #include "cmd/cmd_progress.h"
 #include "cmd/tenure/tool_backup_output.h"

@@ -6,7 +6,7 @@
 #include <tenure/limits.h>
 
 #include "cmd/tenure/tool.h"
-#include "node/group_name.h"
+#include "node/group/group_name.h"
 
 /* The groups of the first member that answers. NULL after a complaint. */
 static json_t *fetch(struct tn__tool *tool, int *status)

@@ -12,8 +12,8 @@
 
 #include <tenure/error.h>
 
-#include "api/v3/backup.h"
-#include "node/node_later.h"
+#include "backup/backup.h"
+#include "node/disk/node_later.h"
 #include "os/file_posix.h"
 #include "os/memory.h"
 #include "store/checkpoint.h"

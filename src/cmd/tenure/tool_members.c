@@ -13,7 +13,7 @@
 #include "cmd/cmd_progress.h"
 #include "cmd/tenure/tool_restore.h"
 #include "cmd/tenure/tool_store.h"
-#include "node/node_found.h"
+#include "node/disk/node_found.h"
 #include "os/clock.h"
 #include "os/file_posix.h"
 

@@ -10,9 +10,9 @@
 
 #include <tenure/error.h>
 
-#include "api/v3/backup.h"
+#include "backup/backup.h"
 #include "api/v3/etcd_host.h"
-#include "node/node_later.h"
+#include "node/disk/node_later.h"
 #include "os/file_posix.h"
 #include "os/memory.h"
 #include "store/wal_scan.h"

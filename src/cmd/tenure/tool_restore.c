@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "api/v3/backup.h"
+#include "backup/backup.h"
 #include "cmd/cmd_progress.h"
 #include "cmd/tenure/tool_restore.h"
 #include "os/journal.h"

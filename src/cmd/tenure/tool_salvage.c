@@ -18,7 +18,7 @@
 #include "base/assert.h"
 #include "cmd/tenure/tool_restore.h"
 #include "node/node_internal.h"
-#include "node/node_later.h"
+#include "node/disk/node_later.h"
 #include "os/clock.h"
 #include "os/file_posix.h"
 #include "os/memory.h"

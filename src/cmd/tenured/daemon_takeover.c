@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "api/v3/backup.h"
+#include "backup/backup.h"
 #include "base/lasting.h"
 #include "cmd/cmd_restore.h"
 #include "cmd/tenured/daemon_etcd_files.h"

@@ -25,7 +25,7 @@
 
 #include "api/monitor/api_probes.h"
 #include "api/port/api_open.h"
-#include "api/v3/backup_schedule.h"
+#include "backup/backup_schedule.h"
 #include "base/lasting.h"
 #include "cmd/tenured/daemon_allocator.h"
 #include "cmd/tenured/daemon_directory.h"
@@ -35,7 +35,7 @@
 #include "cmd/tenured/daemon_takeover.h"
 #include "flags/messages.h"
 #include "flags/node_flags.h"
-#include "node/node_failure.h"
+#include "node/node_health.h"
 #include "node/reporter.h"
 #include "os/clock.h"
 #include "os/journal.h"

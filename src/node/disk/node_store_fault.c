@@ -1,0 +1,205 @@
+/* See node_store_fault.h. */
+#define _GNU_SOURCE
+#include "node/group/group_name.h"
+#include "node/disk/node_store_fault.h"
+
+#include "node/group/node_groups.h"
+#include "os/clock.h"
+
+/* Rate limit for logging failed reads: a lagging member requests a slot many times a second. */
+#define FAILED_READ_LOG_NS (60 * TN_SECOND)
+
+#define HOW_TO_REPLACE                                                                             \
+    "Replace this member: while a majority of undamaged members runs, stop it, move its data "     \
+    "directory away, and start it with an empty one"
+
+/* Can this member be wiped and rebuilt from the others? */
+static bool is_replaceable(const struct tn_node *node)
+{
+    return node->config.roster.version != 0 && !tn__replica_is_alone(node->replica);
+}
+
+/* Has this member lost a promise in an open group, so that it never votes there again (V4)? */
+static bool has_lost_a_promise(const struct tn_node *node)
+{
+    const struct tn__replica *replica = node->replica;
+    for (uint32_t i = 0; i < replica->groups_count; i++) {
+        const struct tn__replica_group *group = &replica->groups[replica->order[i]];
+        if (group->presence != TN__GROUP_HERE) {
+            continue;
+        }
+        struct tn_log_status status;
+        tn_log_status(group->log, replica->now, &status);
+        const struct tn__recovery_group *found =
+            node->groups->store.recovery.groups[group->id & TN_GROUP_ID_MAX];
+        if (status.state == TN_LOG_STATE_DAMAGED && found != NULL &&
+            found->recovered.damaged == 2) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void tn__store_look_for_lost_promise(struct tn__store *store)
+{
+    const struct tn_node *node = store->groups->node;
+    /* For a single node, the advice was already logged at startup. */
+    if (store->lost_promise_told || tn__replica_is_alone(node->replica) ||
+        !has_lost_a_promise(node)) {
+        return;
+    }
+    store->lost_promise_told = true;
+    tn__node_log(node, TN_LEVEL_ERROR,
+                 "data directory %s: the damaged part of the WAL may have held a vote of this "
+                 "member, so it can never vote in that replicated log again%s",
+                 node->config.data_dir, is_replaceable(node) ? ". " HOW_TO_REPLACE : "");
+}
+
+const char *tn__node_disk_fault(const struct tn_node *node)
+{
+    const struct tn__groups *groups = node->groups;
+    if (groups == NULL || groups->stopped) {
+        return NULL;
+    }
+    const struct tn__store *store = &groups->store;
+    if (is_replaceable(node) && has_lost_a_promise(node)) {
+        return "the log is damaged, and can't be repaired. " HOW_TO_REPLACE;
+    }
+    if (store->report.damaged || (store->writer.damaged && tn__replica_is_mute(node->replica))) {
+        return "the log is damaged, and not repaired yet: see the messages of this member";
+    }
+    if (atomic_load(&store->failed_reads) > 0) { /* the next start finds out what is lost */
+        return "a part of the log can't be read: see the messages of this member";
+    }
+    if (tn__replica_has_damaged_checkpoint(node->replica)) {
+        return "a checkpoint is damaged, and not replaced yet: see the messages of this member";
+    }
+    return store->hangs ? "the disk of the data directory does not answer: check it" : NULL;
+}
+
+/* ---- Damage that is found while the node runs ------------------------------------------------ */
+
+void tn__store_read_failed(struct tn__store *store, uint32_t key, uint64_t slot, int error)
+{
+    if (error != TN_ERROR_DAMAGED && error != TN_ERROR_IO) {
+        return; /* the slot was compacted meanwhile, or memory is short: not a disk fault */
+    }
+    struct tn_node *node = store->groups->node;
+    tn_time now = tn__clock_now();
+    atomic_fetch_add(&store->failed_reads, 1);
+    if (now < store->failed_read_told_at) {
+        return;
+    }
+    store->failed_read_told_at = now + FAILED_READ_LOG_NS;
+    tn__node_log(node, TN_LEVEL_ERROR,
+                 "data directory %s: entry %llu of %s can't be read from the log: %s. %s",
+                 node->config.data_dir, (unsigned long long)slot,
+                 tn__group_name(key & TN_GROUP_ID_MAX).text,
+                 error == TN_ERROR_DAMAGED ? "its record is damaged" : tn_strerror(error),
+                 tn__node_is_alone(node)
+                     ? "No other member has it. Save the data while this node runs, for the "
+                       "key-value store with \"tenure backup\", and check the disk"
+                     : "Check the disk. Then restart this member while all others run: it fetches "
+                       "the lost entries from them");
+}
+
+void tn__store_transfer_failed(void *context, uint32_t key, uint64_t slot, int error)
+{
+    const struct tn_node *node = context;
+    uint32_t id = key & TN_GROUP_ID_MAX;
+    if (slot == 0) {
+        tn__node_log(
+            node, TN_LEVEL_ERROR,
+            "data directory %s: the snapshot of %s can't be copied from another member: %s. This "
+            "member cannot catch up, and tries again. Check the disk and its free space",
+            node->config.data_dir, tn__group_name(id).text, tn_strerror(error));
+        return;
+    }
+    tn__node_log(node, TN_LEVEL_ERROR,
+                 "data directory %s: the checkpoint (snapshot) of %s at log index %llu can't be "
+                 "read: %s. This member makes a new one after the next write. Check the disk",
+                 node->config.data_dir, tn__group_name(id).text, (unsigned long long)slot,
+                 error == TN_ERROR_DAMAGED     ? "its file is damaged"
+                 : error == TN_ERROR_NOT_FOUND ? "its file is missing"
+                                               : tn_strerror(error));
+}
+
+/* ---- A disk that hangs ----------------------------------------------------------------------- */
+
+static void report_hang(struct tn__store *store, uint32_t key, enum tn__stall_verdict verdict,
+                        tn_time waits_ns, tn_node_id successor)
+{
+    struct tn_node *node = store->groups->node;
+    uint32_t id = key & TN_GROUP_ID_MAX;
+    if (!store->hangs) {
+        store->hangs = true;
+        tn__node_log(
+            node, TN_LEVEL_ERROR,
+            "data directory %s: the disk has not answered a write for %llu ms. This member "
+            "can't vote until it does. Check the disk",
+            node->config.data_dir, (unsigned long long)(waits_ns / TN_MILLISECOND));
+    }
+    if (verdict == TN_STALL_HANDS_OVER) {
+        char name[TN_MEMBER_NAME_BYTES_MAX + 1];
+        tn__node_member_name(node, successor, name);
+        tn__node_log(node, TN_LEVEL_WARNING,
+                     "%s: this member transfers the leadership to %s, because its own disk hangs",
+                     tn__group_name(id).text, name);
+    } else if (verdict == TN_STALL_LEADS_ON) {
+        tn__node_log(node, TN_LEVEL_WARNING,
+                     "%s: this member stays the leader although its disk hangs, because the other "
+                     "members with working disks are no quorum",
+                     tn__group_name(id).text);
+    }
+}
+
+/*
+ * The replica reports each stall verdict only once. So one that a process pause may explain is kept
+ * for a later check. A leadership transfer is logged at once, because other disks were seen to be
+ * faster.
+ */
+void tn__store_stalled(void *context, uint32_t key, enum tn__stall_verdict verdict,
+                       tn_time waits_ns, tn_node_id successor)
+{
+    struct tn_node *node = context;
+    struct tn__store *store = &node->groups->store;
+    tn_time now = node->replica->now;
+    /* The loop's own pause check runs later. */
+    tn__pause_note(&node->pause, node->turn_began_at, now);
+    if (store->hangs || verdict == TN_STALL_HANDS_OVER ||
+        now >= tn__pause_explains_until(&node->pause, now - waits_ns)) {
+        report_hang(store, key, verdict, waits_ns, successor);
+    } else if (store->doubted_since == 0 || verdict == TN_STALL_LEADS_ON) {
+        store->doubted_since = now - waits_ns;
+        store->doubted_leader = verdict == TN_STALL_LEADS_ON ? key : TN_NO_GROUP;
+    }
+}
+
+tn_time tn__store_doubt_due(const struct tn__store *store)
+{
+    return store->doubted_since != 0
+               ? tn__pause_explains_until(&store->groups->node->pause, store->doubted_since)
+               : TN_TIME_NEVER;
+}
+
+void tn__store_look_at_doubt(struct tn__store *store, tn_time now)
+{
+    if (now >= tn__store_doubt_due(store)) {
+        uint32_t key = store->doubted_leader;
+        report_hang(store, key, key != TN_NO_GROUP ? TN_STALL_LEADS_ON : TN_STALL_STANDS_ASIDE,
+                    now - store->doubted_since, 0);
+        store->doubted_since = 0;
+    }
+}
+
+void tn__store_answered(struct tn__store *store, tn_time now)
+{
+    const struct tn_node *node = store->groups->node;
+    store->doubted_since = 0;
+    if (store->hangs) {
+        store->hangs = false;
+        tn__node_log(node, TN_LEVEL_INFO, "data directory %s: the disk has answered after %llu ms",
+                     node->config.data_dir,
+                     (unsigned long long)((now - store->begun_at) / TN_MILLISECOND));
+    }
+}

@@ -1,0 +1,85 @@
+/* See node_group_covered.h. */
+#define _GNU_SOURCE
+#include "node/group/node_group_covered.h"
+
+#include "base/text.h"
+
+/* The id of the state machine with the highest persisted slot. */
+static uint32_t furthest_machine(const struct tn__executor *executor)
+{
+    uint32_t place = 0;
+    while (executor->covered[place] != executor->covered_most) {
+        place++;
+    }
+    return executor->machines[place].id;
+}
+
+int tn__group_check_covered(const struct tn_group *group, char *why, size_t why_size)
+{
+    const struct tn__executor *executor = group->executor;
+    uint64_t committed = tn__executor_committed(executor);
+    uint64_t end = group->groups->store.recovery.groups[group->id]->highest;
+    end = end > committed ? end : committed;
+    if (executor->covered_most > end && tn__node_is_alone(group->node)) {
+        struct tn__text text;
+        tn__text_init(&text, why, why_size);
+        tn__text_add(&text,
+                     "state machine %u has covered slot %llu, but the log ends at slot %llu. Use "
+                     "the latest data directory, or delete the group and let covered() begin at 0",
+                     furthest_machine(executor), (unsigned long long)executor->covered_most,
+                     (unsigned long long)end);
+        return TN_ERROR_DAMAGED;
+    }
+    return TN_OK;
+}
+
+/* The result is not needed: the replica passes the read's slot to the executor. */
+static void ignore_read(void *data, const struct tn_read_result *result)
+{
+    (void)data;
+    (void)result;
+}
+
+int tn__group_ask_for_end(struct tn_group *group)
+{
+    return group->executor->covered_most > tn__executor_committed(group->executor)
+               ? tn_group_read(group, TN_READ_LATEST, TN_TIME_NEVER, ignore_read, NULL)
+               : TN_OK;
+}
+
+static bool has_covered(const struct tn__executor *executor)
+{
+    for (uint32_t i = 0; i < executor->options.machines_count; i++) {
+        if (executor->machines[i].covered != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void tn__group_report_covered(struct tn_group *group)
+{
+    const struct tn__executor *executor = group->executor;
+    if (!group->halt_told && tn__executor_halted(executor) == TN_HALT_AHEAD) {
+        group->halt_told = true;
+        tn__node_log(group->node, TN_LEVEL_ERROR,
+                     "group %u: state machine %u has covered slot %llu, which the cluster's log "
+                     "has not reached. Its state is of another log, so this member executes "
+                     "nothing. Empty the machine's state, and open the group again",
+                     group->id, furthest_machine(executor),
+                     (unsigned long long)executor->covered_most);
+    }
+    /*
+     * Only feature level 1 evicts once-only ids by the size of their results. After a restart,
+     * covered results count as 0 bytes, so that member evicts fewer ids than the others.
+     */
+    if (!group->too_large_told && executor->state.once.was_too_large && has_covered(executor)) {
+        group->too_large_told = true;
+        tn__node_log(group->node, TN_LEVEL_ERROR,
+                     "group %u: a once-only id was removed at feature level 1, because the kept "
+                     "results exceed %u MiB. A state machine has covered(), so a member that "
+                     "restarts may keep that id, and the members' states may differ. Keep the "
+                     "results smaller (%u bytes each always fit) until all members are upgraded",
+                     group->id, TN_ONCE_BYTES_MAX >> 20, TN_ONCE_BYTES_MAX / TN_ONCE_CLIENTS_MAX);
+    }
+}

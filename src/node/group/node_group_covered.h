@@ -1,0 +1,22 @@
+/*
+ * For groups whose state machines persist their own state (covered() in state_machine.h): checks
+ * that state against the log, and reports inconsistencies.
+ */
+#ifndef TN_NODE_NODE_GROUP_COVERED_H
+#define TN_NODE_NODE_GROUP_COVERED_H
+
+#include "node/group/node_groups.h"
+
+/*
+ * Call after recovery, before the group is handed to the event loop. Errors: TN_ERROR_DAMAGED (on a
+ * single node, a state machine is ahead of its log); `why` gets the reason.
+ */
+int tn__group_check_covered(const struct tn_group *group, char *why, size_t why_size);
+
+/* If a state machine is ahead of the local commits, start a read to find the log's end [loop]. */
+int tn__group_ask_for_end(struct tn_group *group);
+
+/* Log each inconsistency once per opening of the group [the thread that runs the group]. */
+void tn__group_report_covered(struct tn_group *group);
+
+#endif

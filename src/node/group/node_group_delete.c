@@ -1,0 +1,183 @@
+/* Closed groups: their last writes are waited for, and they are deleted. replica/recovery.h decides
+ * both. This file has the waiting, the log and the files: the checkpoint of a deleted group goes
+ * last, or at the next start. */
+#define _GNU_SOURCE
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "node/group/node_groups.h"
+#include "os/clock.h"
+
+/* Another key is reported so often, once it has lasted longer than a new member needs to find the
+ * right one (replica_foundings.c). */
+#define OTHER_KEY_NS (60 * TN_SECOND)
+#define OTHER_KEY_PATIENCE_NS (5 * TN_SECOND)
+
+/* How long an opening waits for the writes of the last one, and how often it looks. */
+#define WRITTEN_NS (10 * TN_SECOND)
+#define PAUSE_NS 1000000L
+
+/* ---- Checkpoints of deleted groups ----------------------------------------------------------- */
+
+struct leftovers {
+    struct tn__store *store;
+    const struct tn__node_file *node_file;
+};
+
+static bool remove_leftover(void *context, const char *name)
+{
+    const struct leftovers *leftovers = context;
+    const struct tn__node_file *node_file = leftovers->node_file;
+    uint32_t key;
+    const char *suffix;
+    if (!tn__checkpoint_is_name(name, &key, &suffix)) {
+        return true;
+    }
+    const struct tn__recovery_group *found =
+        leftovers->store->recovery.groups[key & TN_GROUP_ID_MAX];
+    if (found != NULL && key < found->key) {
+        /* What stays is removed at the next start. */
+        (void)node_file->files.operations->unlink(node_file->files.context, node_file->directory,
+                                                  name);
+    }
+    return true;
+}
+
+void tn__store_remove_checkpoints(struct tn__store *store)
+{
+    const struct tn__node_file *node_file = &store->groups->node->file_writer.node_file;
+    struct leftovers leftovers = {.store = store, .node_file = node_file};
+    (void)node_file->files.operations->list(node_file->files.context, node_file->directory,
+                                            remove_leftover, &leftovers);
+}
+
+/* ---- Closed groups --------------------------------------------------------------------------- */
+
+struct closed {
+    struct tn__store *store;
+    uint32_t id;
+    uint32_t deleted; /* key */
+};
+
+static int settle_on_loop(struct tn_node *node, void *argument)
+{
+    struct closed *closed = argument;
+    if (node->stopping) {
+        return TN_ERROR_CLOSED;
+    }
+    int error = tn__recovery_settle(&closed->store->recovery, closed->id, closed->store->disk,
+                                    &closed->deleted);
+    if (closed->deleted != TN_NO_GROUP) {
+        tn__store_drop(closed->store, closed->deleted);
+    }
+    return error;
+}
+
+int tn__group_settle(struct tn__groups *groups, uint32_t id, bool *was_deleted, char *why,
+                     size_t why_size)
+{
+    struct closed closed = {.store = &groups->store, .id = id, .deleted = TN_NO_GROUP};
+    tn_time end = tn__clock_awake() + WRITTEN_NS;
+    int error = tn__node_call(groups->node, settle_on_loop, &closed, true);
+    while (error == TN_ERROR_BUSY && tn__clock_awake() < end) {
+        struct timespec pause = {.tv_nsec = PAUSE_NS};
+        nanosleep(&pause, NULL);
+        error = tn__node_call(groups->node, settle_on_loop, &closed, true);
+    }
+    *was_deleted = closed.deleted != TN_NO_GROUP;
+    if (*was_deleted) {
+        tn__store_remove_checkpoints(&groups->store);
+    }
+    tn__node_why(
+        why, why_size,
+        error == TN_ERROR_DISK_FULL
+            ? "the last data of the closed group cannot be written, because the disk is full: free "
+              "space on the file system of the data directory"
+        : error == TN_ERROR_IO
+            ? "the log could not be written: start the node again on a sound disk"
+        : error == TN_ERROR_BUSY
+            ? "the disk still writes the last data of the closed group: try again later"
+            : "");
+    return error;
+}
+
+static int delete_on_loop(struct tn_node *node, void *argument)
+{
+    const struct closed *closed = argument;
+    struct tn_log_record record;
+    if (node->stopping) {
+        return TN_ERROR_CLOSED;
+    }
+    int error = tn__recovery_delete(&closed->store->recovery, closed->id, &record);
+    if (error == 0) {
+        tn__node_turn_begin(node);
+        tn__store_append(closed->store, &record, NULL);
+    }
+    return error;
+}
+
+static int delete_group(struct tn_node *node, uint32_t id, char *why, size_t why_size)
+{
+    int error = node->groups == NULL ? tn__groups_open(node, why, why_size) : 0;
+    if (error != 0) {
+        return error;
+    }
+    struct tn__groups *groups = node->groups;
+    if (groups->by_id[id] != NULL) { /* only openings and closings change it */
+        tn__node_why(why, why_size, "the group is open at this node: close it first");
+        return TN_ERROR_BUSY;
+    }
+    bool was_deleted;
+    error = tn__group_settle(groups, id, &was_deleted, why, why_size);
+    if (error != 0 || was_deleted) { /* an earlier call has begun it, and the disk was full */
+        return error;
+    }
+    struct closed closed = {.store = &groups->store, .id = id};
+    error = tn__node_call(node, delete_on_loop, &closed, true);
+    if (error == TN_ERROR_NOT_FOUND) {
+        tn__node_why(why, why_size, "the log of this node holds no group of this id");
+    }
+    return error == 0 ? tn__group_settle(groups, id, &was_deleted, why, why_size) : error;
+}
+
+int tn_group_delete(struct tn_node *node, uint32_t id, char *why, size_t why_size)
+{
+    tn__node_why(why, why_size, "");
+    if (tn__node_is_served_here(node)) {
+        return TN_ERROR_WRONG_THREAD;
+    }
+    if (node->config.diskless || id > TN_GROUP_ID_MAX) {
+        tn__node_why(why, why_size,
+                     node->config.diskless ? "this node has no data directory, and so no groups"
+                                           : "id: at most 65535");
+        return TN_ERROR_INVALID;
+    }
+    pthread_mutex_lock(&node->groups_mutex);
+    int error = delete_group(node, id, why, why_size);
+    pthread_mutex_unlock(&node->groups_mutex);
+    if (error != 0 && why != NULL && why_size > 0 && why[0] == '\0') {
+        tn__node_why(why, why_size, tn_strerror(error));
+    }
+    return error;
+}
+
+void tn__group_hear_other_key(struct tn__groups *groups, uint32_t member, uint32_t key, tn_time now)
+{
+    struct tn_group *group = groups->by_id[key & TN_GROUP_ID_MAX];
+    if (group == NULL || !group->here || now < group->other_key_at) {
+        return;
+    }
+    bool is_new = group->other_key_at == 0 || now > group->other_key_at + OTHER_KEY_NS;
+    group->other_key_at = now + (is_new ? OTHER_KEY_PATIENCE_NS : OTHER_KEY_NS);
+    if (is_new) {
+        return;
+    }
+    tn__node_log(
+        groups->node, TN_LEVEL_WARNING,
+        "group %u was deleted %u times at this member and %u times at member %s. These are "
+        "different groups, which do not vote together. Delete the group where it was "
+        "deleted less often, and open it again",
+        group->id, group->key / TN_GROUP_KEY_STEP, key / TN_GROUP_KEY_STEP,
+        groups->node->config.members[member].name);
+}

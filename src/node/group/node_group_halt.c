@@ -1,0 +1,54 @@
+/* See node_group_halt.h. */
+#define _GNU_SOURCE
+#include "node/group/group_name.h"
+#include "node/group/node_group_halt.h"
+
+#include "node/group/node_groups.h"
+
+#define WHAT_TO_DO "Upgrade this member to the version of the others"
+
+void tn__group_report_halt(struct tn_group *group)
+{
+    if (group->halt_told || tn__executor_error(group->executor) != TN_ERROR_VERSION) {
+        return;
+    }
+    group->halt_told = true;
+    enum tn_halt halt = tn__executor_halted(group->executor);
+    tn__node_log(group->node, TN_LEVEL_ERROR,
+                 "%s: %s was written by a later version, so this member applies nothing from log "
+                 "index %llu on. Its data is not damaged. " WHAT_TO_DO,
+                 tn__group_name(group->id).text,
+                 halt == TN_HALT_VALUE   ? "a command in the log"
+                 : halt == TN_HALT_ENTRY ? "an entry of the log"
+                                         : "the checkpoint of another member",
+                 (unsigned long long)tn__executor_executed(group->executor) + 1);
+}
+
+bool tn__group_has_halted(const struct tn_group *group)
+{
+    return tn__executor_halted(group->executor) != TN_HALT_NONE;
+}
+
+static enum tn_halt halt_of(const struct tn_group *group)
+{
+    return group != NULL && group->here ? tn__executor_halted(group->executor) : TN_HALT_NONE;
+}
+
+bool tn__node_group_has_halted(const struct tn_node *node, uint32_t id)
+{
+    return node->groups != NULL && halt_of(node->groups->by_id[id]) != TN_HALT_NONE;
+}
+
+const char *tn__node_halt_fault(const struct tn_node *node)
+{
+    const struct tn_group *group = node->groups != NULL ? node->groups->first : NULL;
+    while (group != NULL && halt_of(group) == TN_HALT_NONE) {
+        group = group->next;
+    }
+    if (group == NULL) {
+        return NULL;
+    }
+    return halt_of(group) == TN_HALT_AHEAD
+               ? "a state machine is ahead of its log: see the messages of this member"
+               : "this member has halted at data that was written by a later version. " WHAT_TO_DO;
+}

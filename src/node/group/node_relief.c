@@ -1,0 +1,163 @@
+/* See node_relief.h. */
+#define _GNU_SOURCE
+#include "node/group/node_relief.h"
+
+#include <time.h>
+
+#include "node/node_internal.h"
+#include "os/clock.h"
+#include "os/memory.h"
+#include "os/thread.h"
+
+/* The watchdog's poll interval. A run delays other groups for at most twice as long. */
+#define LOOK_NS (5 * TN_MILLISECOND)
+
+void tn__relief_sleep(sem_t *semaphore, tn_time wait_ns)
+{
+    tn_time end = tn__clock_awake() + wait_ns;
+    struct timespec when = {
+        .tv_sec = (time_t)(end / TN_SECOND),
+        .tv_nsec = (long)(end % TN_SECOND),
+    };
+    (void)sem_clockwait(semaphore, CLOCK_MONOTONIC, &when);
+}
+
+/* ---- The executing thread -------------------------------------------------------------------- */
+
+/*
+ * The leader clears `asleep`, then reads `dozes`. The watchdog sets `dozes`, then reads `asleep`.
+ * So one of them sees the other's value.
+ */
+void tn__relief_wake(struct tn__relief *relief)
+{
+    if (atomic_load(&relief->dozes) && atomic_exchange(&relief->dozes, false)) {
+        (void)sem_post(&relief->look);
+    }
+}
+
+uint64_t tn__relief_begin_run(struct tn__relief *relief, bool is_slow)
+{
+    uint64_t ticket = ++relief->tickets;
+    uint64_t run = 2 * ticket + (is_slow ? 1 : 0);
+    bool hurries = is_slow && !relief->options.is_off;
+    atomic_store_explicit(&relief->begun, ticket, memory_order_relaxed);
+    atomic_store_explicit(&relief->run, run, memory_order_release);
+    if (hurries && relief->options.others_wait(relief->options.context)) {
+        (void)sem_post(&relief->look);
+    }
+    return run;
+}
+
+bool tn__relief_end_run(struct tn__relief *relief, uint64_t run)
+{
+    return atomic_compare_exchange_strong(&relief->run, &run, 0);
+}
+
+/* ---- The other threads ----------------------------------------------------------------------- */
+
+static void sleep_while_idle(struct tn__relief *relief)
+{
+    atomic_store(&relief->dozes, true);
+    if (atomic_load(relief->options.asleep)) {
+        (void)sem_wait(&relief->look);
+    }
+    atomic_store(&relief->dozes, false);
+}
+
+/* The watchdog's loop. True: this thread has become the leader. False: the node stops. */
+static bool watch(struct tn__relief *relief)
+{
+    uint64_t seen = 0;
+    while (!atomic_load(&relief->stop)) {
+        uint64_t run = atomic_load(&relief->run);
+        uint64_t ticket = atomic_load_explicit(&relief->begun, memory_order_relaxed);
+        bool is_slow = run != 0 && (run / 2 == seen || run % 2 == 1);
+        if (is_slow && relief->options.others_wait(relief->options.context) &&
+            tn__relief_end_run(relief, run)) {
+            return true;
+        }
+        if (run == 0 && ticket == seen) {
+            sleep_while_idle(relief);
+        }
+        seen = ticket;
+        tn__relief_sleep(&relief->look, LOOK_NS);
+    }
+    return false;
+}
+
+static void *run_spare(void *argument);
+
+/*
+ * Request a new watchdog. If no thread can start, the next one to hand back its group takes over.
+ */
+static int request_watchdog(struct tn__relief *relief)
+{
+    int error = TN_OK;
+    if (atomic_fetch_sub(&relief->spares, 1) <= 0) {
+        error = tn__crew_start(&relief->crew, run_spare, relief);
+        atomic_fetch_add(&relief->spares, error == TN_OK ? 1 : 0);
+    }
+    (void)sem_post(&relief->watchdog_wanted);
+    return error;
+}
+
+static void serve_as_watchdog(struct tn__relief *relief)
+{
+    for (;;) {
+        while (sem_wait(&relief->watchdog_wanted) != 0) { /* interrupted by a signal */
+        }
+        if (!watch(relief)) {
+            (void)sem_post(&relief->watchdog_wanted); /* the next spare thread ends, too */
+            return;
+        }
+        if (request_watchdog(relief) == TN_ERROR_NO_MEMORY) {
+            tn__node_log(relief->options.node, TN_LEVEL_WARNING,
+                         "no further thread can be started for state machines, so a slow one may "
+                         "delay other groups. Raise the limit of threads or of memory");
+        }
+        relief->options.lead(relief->options.context, true);
+        tn__memory_leave_heap();
+        atomic_fetch_add(&relief->spares, 1);
+    }
+}
+
+static void *run_spare(void *argument)
+{
+    struct tn__relief *relief = argument;
+    tn__thread_hurry();
+    tn__node_serve(relief->options.node);
+    serve_as_watchdog(relief);
+    return NULL;
+}
+
+static void *run_first_leader(void *argument)
+{
+    struct tn__relief *relief = argument;
+    tn__thread_hurry();
+    tn__node_serve(relief->options.node);
+    relief->options.lead(relief->options.context, false);
+    tn__memory_leave_heap();
+    atomic_fetch_add(&relief->spares, 1);
+    serve_as_watchdog(relief);
+    return NULL;
+}
+
+/* ---- Start and stop -------------------------------------------------------------------------- */
+
+int tn__relief_start(struct tn__relief *relief, const struct tn__relief_options *options)
+{
+    *relief = (struct tn__relief){.options = *options};
+    tn__crew_init(&relief->crew);
+    (void)sem_init(&relief->look, 0, 0); /* these hold no resources on Linux */
+    (void)sem_init(&relief->watchdog_wanted, 0, 0);
+    int error = tn__crew_start(&relief->crew, run_first_leader, relief);
+    return error == TN_OK && !options->is_off ? request_watchdog(relief) : error;
+}
+
+void tn__relief_stop(struct tn__relief *relief)
+{
+    atomic_store(&relief->stop, true);
+    (void)sem_post(&relief->look);
+    (void)sem_post(&relief->watchdog_wanted);
+    tn__crew_join(&relief->crew);
+}

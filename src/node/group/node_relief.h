@@ -1,0 +1,81 @@
+/*
+ * Replacement threads: when one group's state machine is slow, another thread takes over the other
+ * groups of its applier (the thread that executes committed entries).
+ *
+ * One thread executes all groups of an applier, because a thread switch costs more than most
+ * executions. A second thread is its watchdog. "Leader" here means the executing thread, not a
+ * group's leader. Each thread has one role at a time:
+ *
+ *   SPARE --no watchdog--> WATCHES --replaces the leader--> LEADS --is replaced--> KEEPS --> SPARE
+ *
+ *   LEADS    It runs the groups in turn. Each run of a group has a sequence number, its ticket.
+ *   WATCHES  It replaces the leader if other groups are waiting, and either two polls see the same
+ *            run or the group is known to be slow. It sleeps while the leader sleeps.
+ *   KEEPS    It executes only the slow group until that has no work, then hands it back.
+ *
+ * The leader stores the ticket in `run` before the run. After the run it clears `run` by
+ * compare-and-swap, and the watchdog does the same to replace it. The thread that succeeds leads.
+ *
+ * Invariants:
+ *   1. Exactly one thread leads, and at most one watches.
+ *   2. A thread is started only if none is spare. So there are at most two more threads than groups
+ *      that were slow at the same time.
+ */
+#ifndef TN_NODE_NODE_RELIEF_H
+#define TN_NODE_NODE_RELIEF_H
+
+#include <semaphore.h>
+#include <stdatomic.h>
+#include <stdbool.h>
+
+#include <tenure/types.h>
+
+#include "node/group/node_crew.h"
+
+struct tn_node;
+
+struct tn__relief_options {
+    const struct tn_node *node;
+    void *context;
+    bool is_off; /* no watchdog: one thread always leads */
+    /*
+     * The leader's main loop. Returns at shutdown, or when the thread was replaced and has handed
+     * its group back. `relieves`: the previous leader is still in a run.
+     */
+    void (*lead)(void *context, bool relieves);
+    bool (*others_wait)(void *context); /* do other groups wait for the current run? */
+    const _Atomic bool *asleep;         /* the leader has no work */
+};
+
+struct tn__relief {
+    struct tn__relief_options options;
+    struct tn__crew crew;
+    uint64_t tickets;       /* runs so far; only the leader uses it */
+    _Atomic uint64_t run;   /* 2 * the ticket, + 1 if the group is known to be slow; 0: no run */
+    _Atomic uint64_t begun; /* the latest ticket */
+    _Atomic bool dozes;     /* the watchdog sleeps, or is about to, until `look` is posted */
+    _Atomic bool stop;
+    _Atomic int spares; /* idle threads, minus open requests for a watchdog */
+    sem_t look;
+    sem_t watchdog_wanted;
+};
+
+/* Errors: TN_ERROR_NO_MEMORY. Call tn__relief_stop() also after an error. */
+int tn__relief_start(struct tn__relief *relief, const struct tn__relief_options *options);
+
+/* Wait until all threads have ended. Precondition: `lead` was signalled to return. */
+void tn__relief_stop(struct tn__relief *relief);
+
+/* Wake the watchdog. The leader calls it after clearing `asleep`, before it runs groups. */
+void tn__relief_wake(struct tn__relief *relief);
+
+/* The leader begins a run. Returns what tn__relief_end_run() needs. */
+uint64_t tn__relief_begin_run(struct tn__relief *relief, bool is_slow);
+
+/* False: the thread was replaced during the run, and is no longer the leader. */
+bool tn__relief_end_run(struct tn__relief *relief, uint64_t run);
+
+/* Sleep until the semaphore is posted, or for at most `wait_ns`. */
+void tn__relief_sleep(sem_t *semaphore, tn_time wait_ns);
+
+#endif

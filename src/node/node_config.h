@@ -1,0 +1,100 @@
+/* A node's configuration: a checked copy of its options, and its present members. */
+#ifndef TN_NODE_NODE_CONFIG_H
+#define TN_NODE_NODE_CONFIG_H
+
+/* The system's headers must show more than plain C17. */
+#ifndef _GNU_SOURCE
+#define _GNU_SOURCE
+#endif
+
+#include "net/peers.h"
+
+struct tn__node_tls_files {
+    bool used;
+    char ca_file[1024]; /* "": clients show no certificate */
+    char certificate_file[1024];
+    char key_file[1024];
+    char crl_file[1024]; /* "": none */
+    char cipher_suites[2048];
+    uint32_t version_min;
+    uint32_t version_max;
+    uint32_t self_signed_years; /* 0: the operator has made the certificate */
+};
+
+struct tn__node_config {
+    char name[TN_MEMBER_NAME_BYTES_MAX + 1];
+    char cluster[TN_NAME_BYTES_MAX + 1];
+    uint8_t cluster_id[16];
+    /* The members by place. Of a cluster whose members can change, node_members.c keeps them. */
+    struct tn__roster roster;
+    struct tn__peers_member members[TN_MEMBERS_MAX];
+    tn_node_id ids[TN_MEMBERS_MAX]; /* 0: the place is free */
+    uint32_t members_count;         /* all of them have places below */
+    uint32_t self;
+    struct tn__peers_member listed[TN_MEMBERS_MAX]; /* those that this start names */
+    uint32_t listed_count;                          /* 0: it names none */
+    struct tn__peers_member join[TN_MEMBERS_MAX];   /* without names */
+    uint32_t join_count;
+    bool follows;
+    char peer_address[TN_ADDRESS_BYTES_MAX +
+                      1]; /* where other members reach this one; "": nowhere */
+    uint32_t drift_ppm;
+    char table_names[TN_TABLES_MAX][TN_NAME_BYTES_MAX + 1];
+    struct tn_lease_options
+        lease; /* tables completed; what the node file holds is filled in at open */
+    uint32_t appliers_count;
+    uint64_t log_segment_bytes;
+    uint64_t catch_up_bytes_per_second;
+    bool log_by_thread;
+    bool bootstrap;
+    bool diskless;
+    char data_dir[1024];
+    char listen_peer[TN_ADDRESS_LIST_BYTES];    /* with commas; "": does not listen */
+    char listen_client[TN_ADDRESS_LIST_BYTES];  /* the same; "": no client API */
+    char listen_metrics[TN_ADDRESS_LIST_BYTES]; /* the same; "": none */
+    uint64_t client_connections_max;
+    char client_url[TN_CLIENT_URL_BYTES_MAX + 1]; /* "" until the port is bound, if not given */
+    char cluster_key_file[1024];                  /* "": none */
+    char reporter[1024];                          /* the program; "": none */
+    struct tn__node_tls_files peer_tls;
+    struct tn__node_tls_files client_tls;
+    char permissions_file[1024]; /* "": every client may do everything */
+    bool login_required;
+    enum tn_certificate_user certificate_user;
+    bool store; /* the client API serves a key-value store */
+    uint64_t store_bytes_max;
+    uint32_t store_request_bytes_max;
+    uint32_t store_txn_ops_max;
+    tn_time store_history_ns;         /* 0: no bound by time */
+    uint64_t store_history_revisions; /* 0: no bound by number */
+    char backup_dir[1024];            /* "": none */
+    tn_time backup_every_ns;
+    uint32_t backups_kept;
+    tn_time store_login_ns;
+    uint32_t store_password_cost;
+    tn_time store_notify_ns;
+    void (*on_notice)(struct tn_node *node, const struct tn_notice *notice, void *data);
+    void (*on_log)(enum tn_level level, const char *text, void *data);
+    void (*on_members)(struct tn_node *node, const struct tn_members *members, void *data);
+    void *data;
+};
+
+/* Errors: TN_ERROR_INVALID, with the option named in `why`. */
+int tn__node_config_take(struct tn__node_config *config, const struct tn_node_options *options,
+                         char *why, size_t why_size);
+/* The part of it that sets `peer_tls` and `client_tls`. */
+int tn__node_config_take_tls(struct tn__node_config *config, const struct tn_node_options *options,
+                             char *why, size_t why_size);
+
+/* The first bytes of the SHA-256 of a cluster's name. False: it can't be computed. */
+bool tn__node_config_digest(const char *cluster, uint8_t cluster_id[16]);
+
+/* The index of a table or member by name; -1: there is none. */
+int32_t tn__node_config_table(const struct tn__node_config *config, const char *name);
+int32_t tn__node_config_member(const struct tn__node_config *config, const char *name);
+/* The index of the table, and the length of a lock's name. Errors: TN_ERROR_INVALID,
+ * TN_ERROR_NOT_FOUND: there is no such table. */
+int tn__node_config_name(const struct tn__node_config *config, const char *table, const char *name,
+                         uint32_t *index, uint32_t *name_bytes);
+
+#endif

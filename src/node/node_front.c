@@ -1,0 +1,108 @@
+/* The parts of a node that its guests may use. See node_front.h. */
+#define _GNU_SOURCE
+#include "node/node_front.h"
+
+#include "base/random.h"
+#include "node/group/node_groups.h"
+
+void tn__node_set_front(struct tn_node *node, const struct tn__node_front *front)
+{
+    node->front = *front;
+}
+
+void *tn__node_front_of(const struct tn_node *node)
+{
+    return node->front.context;
+}
+
+const struct tn__node_config *tn__node_config_of(const struct tn_node *node)
+{
+    return &node->config;
+}
+
+const char *tn__node_wait_of(const struct tn_node *node)
+{
+    return node->waits_for;
+}
+
+const struct tn__replica *tn__node_replica_of(const struct tn_node *node)
+{
+    return node->replica;
+}
+
+const struct tn_lease *tn__node_leases_of(const struct tn_node *node)
+{
+    return node->lease;
+}
+
+const struct tn__greeting *tn__node_greeting_of(const struct tn_node *node)
+{
+    return &node->greeting;
+}
+
+const struct tn__peers *tn__node_peers_of(const struct tn_node *node)
+{
+    return node->peers;
+}
+
+struct tn__tls_context *tn__node_peer_tls_of(const struct tn_node *node)
+{
+    return node->peer_tls;
+}
+
+struct tn__tls_context *tn__node_client_tls_of(const struct tn_node *node)
+{
+    return node->client_tls;
+}
+
+struct tn__net *tn__node_net_of(const struct tn_node *node)
+{
+    return node->net;
+}
+
+const char *tn__node_failure_of(const struct tn_node *node)
+{
+    return node->failure.reason;
+}
+
+tn_time tn__node_time_of(const struct tn_node *node)
+{
+    return node->now;
+}
+
+const struct tn__node_file *tn__node_file_of(const struct tn_node *node)
+{
+    return &node->file_writer.node_file;
+}
+
+uint64_t tn__node_stored_ceiling(struct tn_node *node)
+{
+    pthread_mutex_lock(&node->file_writer.writing);
+    uint64_t ceiling = node->file_writer.node_file.record.ceiling;
+    pthread_mutex_unlock(&node->file_writer.writing);
+    return ceiling;
+}
+
+void tn__node_wake(struct tn_node *node)
+{
+    uv_async_send(&node->calls.wake);
+}
+
+uint64_t tn__node_random(struct tn_node *node)
+{
+    return tn__random_next(&node->random);
+}
+
+void tn__node_send_note(struct tn_node *node, tn_node_id to, struct tn__span note)
+{
+    tn__node_turn_begin(node); /* its end gives the frame to the kernel */
+    tn__replica_send_note(node->replica, to, note.at, note.count);
+    if (node->turn_ends) { /* that may be over */
+        tn__peers_flush(node->peers, TN_MEMBERS_MAX);
+    }
+}
+
+void tn__node_group_stepped(struct tn_group *group)
+{
+    tn__executor_stepped(group->executor);
+}

@@ -1,0 +1,141 @@
+/* The pending changes of the members: see member_change.h. replica_orders.c has their steps. */
+#include "replica/replica.h"
+
+#include <tenure/error.h>
+
+#include "base/assert.h"
+#include "base/random.h"
+
+/* How soon a pending change is tried again if no roster arrives. */
+#define RETRY_NS (50 * TN_MILLISECOND)
+
+static bool is_change_over(const struct tn__member_change *change)
+{
+    return change->state == TN_CHANGE_DONE || change->state == TN_CHANGE_FAILED;
+}
+
+static void end_change(struct tn__member_change *change, int error)
+{
+    change->state = error == TN_OK ? TN_CHANGE_DONE : TN_CHANGE_FAILED;
+    change->error = error;
+}
+
+/* What follows from the roster alone. */
+static void follow_change(const struct tn__replica *replica, struct tn__member_change *change)
+{
+    const struct tn__frames_options *options = &replica->frames.options;
+    int end = replica->members.is_gone ? TN_ERROR_REMOVED : replica->changes.end;
+    bool is_removal = change->order.kind == TN_ORDER_REMOVE;
+    bool was_taken = change->state == TN_CHANGE_DECIDED || change->order.proposed_in != 0;
+    if (is_change_over(change)) {
+        return;
+    }
+    bool is_gone = end == TN_ERROR_REMOVED ? change->order.member == options->members[options->self]
+                                           : was_taken && tn__roster_find(&replica->members.roster,
+                                                                          change->order.member) < 0;
+    if (is_removal && is_gone) {
+        end_change(change, TN_OK);
+    } else if (end != 0) {
+        end_change(change, end);
+    }
+}
+
+/* TN_OK: the member is leaving. A refusal must have no effect, so none is given while an earlier
+ * proposal can still be decided. */
+static int step_removal(struct tn__replica *replica, struct tn__member_change *change)
+{
+    uint32_t version = replica->members.roster.version;
+    int error = tn__replica_remove_member(replica, change->order.member, change->version,
+                                          replica->now, tn__random_next(&replica->random));
+    if (error == TN_ERROR_BUSY) {
+        change->order.proposed_in = version;
+    }
+    return error != TN_OK && version != 0 && change->order.proposed_in == version ? TN_ERROR_BUSY
+                                                                                  : error;
+}
+
+static void step_change(struct tn__replica *replica, struct tn__member_change *change)
+{
+    follow_change(replica, change);
+    if (change->state != TN_CHANGE_PENDING) {
+        return;
+    }
+    int error = change->is_strict ? tn__replica_obey(replica, &change->order, replica->now,
+                                                     tn__random_next(&replica->random))
+                                  : step_removal(replica, change);
+    if (error == TN_OK && !change->is_strict) {
+        change->state = TN_CHANGE_DECIDED;
+    } else if (error != TN_ERROR_BUSY) {
+        end_change(change, error);
+    } else if (replica->now >= change->deadline) {
+        end_change(change, TN_ERROR_TIMEOUT);
+    } else {
+        tn_time retry_at = replica->now + RETRY_NS;
+        tn__replica_look_at_members(replica,
+                                    change->deadline < retry_at ? change->deadline : retry_at);
+    }
+}
+
+void tn__replica_begin_change(struct tn__replica *replica, struct tn__member_change *change,
+                              tn_time now, uint64_t random)
+{
+    tn_assert(change->is_strict || change->order.kind == TN_ORDER_REMOVE);
+    tn__replica_enter(replica, now, random);
+    change->state = TN_CHANGE_PENDING;
+    step_change(replica, change);
+    change->reported = change->state;
+    if (!is_change_over(change)) {
+        change->next = replica->changes.first;
+        replica->changes.first = change;
+    }
+}
+
+static void unlink_change(struct tn__replica *replica, const struct tn__member_change *change)
+{
+    struct tn__member_change **link = &replica->changes.first;
+    while (*link != NULL && *link != change) {
+        link = &(*link)->next;
+    }
+    if (*link != NULL) {
+        *link = change->next;
+    }
+}
+
+void tn__replica_cancel_change(struct tn__replica *replica, struct tn__member_change *change)
+{
+    unlink_change(replica, change);
+    change->state = TN_CHANGE_NONE;
+}
+
+void tn__replica_step_changes(struct tn__replica *replica)
+{
+    for (struct tn__member_change *change = replica->changes.first; change != NULL;
+         change = change->next) {
+        step_change(replica, change);
+    }
+}
+
+void tn__replica_end_changes(struct tn__replica *replica, int error)
+{
+    tn_assert(error == TN_ERROR_REMOVED || error == TN_ERROR_CLOSED);
+    replica->changes.end = error;
+}
+
+/* Each report may change the list, so the search begins again after it. */
+void tn__replica_report_changes(struct tn__replica *replica)
+{
+    struct tn__member_change *change = replica->changes.first;
+    while (change != NULL) {
+        follow_change(replica, change);
+        if (change->state == change->reported) {
+            change = change->next;
+            continue;
+        }
+        change->reported = change->state;
+        if (is_change_over(change)) {
+            unlink_change(replica, change);
+        }
+        change->report(change);
+        change = replica->changes.first;
+    }
+}

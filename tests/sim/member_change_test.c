@@ -1,0 +1,120 @@
+/* Changes of the members that a caller waits for (replica/member_change.h), in simulated time. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include <tenure/error.h>
+
+#include "support/cluster_story.h"
+
+static struct story story;
+static char reports[8]; /* the first letters of the reported states */
+
+static void note_report(struct tn__member_change *change)
+{
+    static const char letters[] = {
+        [TN_CHANGE_DECIDED] = 'd', [TN_CHANGE_DONE] = 'D', [TN_CHANGE_FAILED] = 'F'};
+    assert_in_range(strlen(reports), 0, sizeof(reports) - 2);
+    reports[strlen(reports)] = letters[change->state];
+}
+
+/* Process 0 is asked to remove the member in this place. */
+static void begin_removal(struct tn__member_change *change, uint32_t place, tn_time patience)
+{
+    *change = (struct tn__member_change){
+        .order = {.kind = TN_ORDER_REMOVE, .member = story_roster(&story)->ids[place]},
+        .deadline = tn__world_local(story.world, 0) + patience,
+        .report = note_report};
+    tn__world_begin_change(story.world, 0, change);
+}
+
+static int begin(void **state)
+{
+    (void)state;
+    memset(reports, 0, sizeof(reports));
+    story_begin(&story, 3);
+    story_await_voters(&story, 3);
+    return 0;
+}
+
+static void a_removal_is_reported_when_it_is_decided_and_when_it_is_done(void **state)
+{
+    (void)state;
+    struct tn__member_change change;
+    begin_removal(&change, 2, 10 * TN_SECOND);
+    assert_int_equal(change.state, TN_CHANGE_PENDING);
+    story_await_voters(&story, 2);
+    assert_string_equal(reports, "dD");
+    story_end(&story);
+}
+
+static void a_member_learns_that_its_own_removal_is_done(void **state)
+{
+    (void)state;
+    struct tn__member_change change;
+    begin_removal(&change, 0, 10 * TN_SECOND);
+    story_await_voters(&story, 2);
+    assert_string_equal(reports, "dD");
+    story_end(&story);
+}
+
+/* Only one of two proposals from the same roster counts. */
+static void of_two_changes_at_once_the_second_is_proposed_again(void **state)
+{
+    (void)state;
+    struct tn__member_change changes[2];
+    begin_removal(&changes[0], 1, 10 * TN_SECOND);
+    begin_removal(&changes[1], 2, 10 * TN_SECOND);
+    story_await_voters(&story, 1);
+    assert_string_equal(reports, "ddDD");
+    story_end(&story);
+}
+
+/* A refusal for the lack of a quorum would promise that the proposal has no effect. */
+static void a_proposed_change_without_a_quorum_ends_at_its_deadline(void **state)
+{
+    (void)state;
+    struct tn__member_change change;
+    begin_removal(&change, 2, TN_SECOND);
+    tn__world_lose(story.world, 1);
+    tn__world_lose(story.world, 2);
+    story_pass(&story, 900 * TN_MILLISECOND);
+    assert_string_equal(reports, "");
+    story_pass(&story, 200 * TN_MILLISECOND);
+    assert_string_equal(reports, "F");
+    assert_int_equal(change.error, TN_ERROR_TIMEOUT);
+    begin_removal(&change, 2, TN_SECOND);
+    assert_true(change.state == TN_CHANGE_FAILED && change.error == TN_ERROR_NO_QUORUM);
+    story_end(&story);
+}
+
+static void a_cancelled_change_is_not_reported(void **state)
+{
+    (void)state;
+    struct tn__member_change changes[2];
+    struct tn__replica *replica = story.world->processes[0].replica;
+    begin_removal(&changes[0], 2, TN_SECOND);
+    begin_removal(&changes[1], 2, TN_SECOND);
+    tn__replica_cancel_change(replica, &changes[0]);
+    tn__replica_end_changes(replica, TN_ERROR_CLOSED);
+    story_pass(&story, 2 * TN_SECOND);
+    assert_string_equal(reports, "F");
+    assert_int_equal(changes[1].error, TN_ERROR_CLOSED);
+    story_end(&story);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup(a_removal_is_reported_when_it_is_decided_and_when_it_is_done, begin),
+        cmocka_unit_test_setup(a_member_learns_that_its_own_removal_is_done, begin),
+        cmocka_unit_test_setup(of_two_changes_at_once_the_second_is_proposed_again, begin),
+        cmocka_unit_test_setup(a_proposed_change_without_a_quorum_ends_at_its_deadline, begin),
+        cmocka_unit_test_setup(a_cancelled_change_is_not_reported, begin),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
