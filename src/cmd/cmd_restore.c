@@ -288,8 +288,8 @@ int tn__restore_directory(const struct tn__restore *restore, struct tn__kv *kv, 
     error = files.operations->list(files.context, directory, look_at, &names);
     if (error == TN_OK && names.is_used) {
         snprintf(why, why_size,
-                 "data directory %s is not empty. Name an empty one. Keep the old data until the "
-                 "new cluster works",
+                 "data directory %s is not empty. Name another one, or move it aside. Keep the "
+                 "old data until the new cluster works",
                  restore->data_dir);
         error = TN_ERROR_NOT_EMPTY;
     }

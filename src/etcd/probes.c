@@ -70,6 +70,8 @@ const char *tn__fact_name(enum tn__fact fact)
         [TN_FACT_NO_READ] = "read_fails",
         [TN_FACT_LACKS_VOTE] = "lacks_vote",
         [TN_FACT_NO_VOTER] = "no_voter",
+        [TN_FACT_OTHER_CLUSTER] = "other_cluster",
+        [TN_FACT_LEADERLESS_LOG] = "leaderless_log",
         [TN_FACT_MEMBER_AWAY] = "member_away",
         [TN_FACT_MEMBER_TROUBLE] = "member_trouble",
         [TN_FACT_BACKUP] = "backup",

@@ -41,6 +41,8 @@ enum tn__fact {
     TN_FACT_NO_READ,         /* a linearizable read has just failed */
     TN_FACT_LACKS_VOTE,      /* the member should vote, but does not yet */
     TN_FACT_NO_VOTER,        /* it is a learner or a follower, intended or not */
+    TN_FACT_OTHER_CLUSTER,   /* a member of another cluster keeps connecting */
+    TN_FACT_LEADERLESS_LOG,  /* a leased group of the embedding program has no leader */
     TN_FACT_MEMBER_AWAY,     /* another member is not connected */
     TN_FACT_MEMBER_TROUBLE,  /* another member has reported a trouble (replica/health.h) */
     TN_FACT_BACKUP,          /* this member's last scheduled backup has failed */

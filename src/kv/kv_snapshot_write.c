@@ -67,6 +67,11 @@ struct tn__kv_snapshot {
     size_t given; /* bytes of writer.out that were returned */
 };
 
+static uint32_t step_records(const struct tn__kv_snapshot *snapshot)
+{
+    return tn__kv_step_looks(&snapshot->kv->host, SNAPSHOT_STEP_RECORDS);
+}
+
 /* ---- The beginning --------------------------------------------------------------------------- */
 
 static struct tn__kv_place place_of_old(const void *item)
@@ -137,7 +142,7 @@ static bool sort_old_keys(struct tn__kv_snapshot *snapshot)
     tn__kv_tree_seek(&snapshot->store->keys,
                      tn__kv_key_place((struct tn__span){next->bytes, next->length}), &walk);
     const struct tn__kv_key *key = snapshot->compacted > 0 ? tn__kv_tree_next(&walk) : NULL;
-    for (uint32_t i = 0; i < SNAPSHOT_STEP_RECORDS && key != NULL; i++) {
+    for (uint32_t i = 0; i < step_records(snapshot) && key != NULL; i++) {
         struct tn__kv_version *version =
             snapshot->next_version != NULL ? snapshot->next_version : key->last;
         bool is_later = version->mod_revision > snapshot->compacted;
@@ -244,7 +249,7 @@ static bool save_keys(struct tn__kv_snapshot *snapshot)
     struct tn__bucket_revision *last = &snapshot->pass.last;
     uint8_t key[TN_BUCKET_REVISION_BYTES_MAX];
     for (uint32_t i = 0;
-         i < SNAPSHOT_STEP_RECORDS && snapshot->writer.out.length < SNAPSHOT_STEP_BYTES; i++) {
+         i < step_records(snapshot) && snapshot->writer.out.length < SNAPSHOT_STEP_BYTES; i++) {
         const struct tn__kv_version *version = next_to_save(snapshot);
         if (version == NULL) {
             return false;
@@ -267,10 +272,10 @@ static bool save_leases(struct tn__kv_snapshot *snapshot)
     if (snapshot->leases == NULL) {
         return false;
     }
-    if (tn__kv_listing_gather(snapshot->leases, SNAPSHOT_STEP_RECORDS)) {
+    if (tn__kv_listing_gather(snapshot->leases, step_records(snapshot))) {
         return true;
     }
-    for (uint32_t i = 0; i < SNAPSHOT_STEP_RECORDS; i++) {
+    for (uint32_t i = 0; i < step_records(snapshot); i++) {
         const struct tn__kv_listed_lease *lease = tn__kv_listing_next_lease(snapshot->leases);
         if (lease == NULL) {
             return false;

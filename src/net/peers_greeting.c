@@ -74,6 +74,19 @@ static void tell_of_second(struct peer *peer, const struct link *link, const cha
     }
 }
 
+/* The members of another cluster connect again and again. One message a minute is enough. */
+static bool repeats_other_cluster(struct tn__peers *peers, int error)
+{
+    if (error != TN_ERROR_WRONG_CLUSTER || peers->events->on_stranger != NULL) {
+        return false;
+    }
+    bool repeats = peers->ticks_count < peers->other_cluster_tick;
+    if (!repeats) {
+        peers->other_cluster_tick = peers->ticks_count + 60000 / TN_PEERS_TICK_MS;
+    }
+    return repeats;
+}
+
 /* `name`: of the cluster, for a newcomer; "": none. */
 static bool refuse_with_name(struct link *link, int error, const char *why, const char *name)
 {
@@ -95,7 +108,9 @@ static bool refuse_with_name(struct link *link, int error, const char *why, cons
                           tn__stream_remote(link->stream), why);
         }
     } else if (link->member == TN_HELLO_NO_MEMBER && error != TN_ERROR_BUSY) { /* else it retries */
-        tn__peers_stranger_log(peers, link, why);
+        if (!repeats_other_cluster(peers, error)) {
+            tn__peers_stranger_log(peers, link, why);
+        }
     } else if (error != TN_ERROR_BUSY) {
         tell_of_second(&peers->peers[link->member], link, why);
     }

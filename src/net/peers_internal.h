@@ -116,7 +116,8 @@ struct tn__peers {
     uint32_t messages_left; /* about connections that have not proved who they are */
     uint32_t messages_unsaid;
     uint32_t ticks_count;
-    uint32_t lonely_ticks;                      /* without any connection */
+    uint32_t other_cluster_tick; /* no message about another cluster before this one */
+    uint32_t lonely_ticks;       /* without any connection */
     uint8_t report_nonce[TN_REPORT_CODE_BYTES]; /* for the reporters of other members */
     uint64_t waits_count; /* how often a new connection had to wait for a place */
     struct link *strangers[TN_PEERS_STRANGERS_MAX];

@@ -187,6 +187,8 @@ void tn__node_send_lock(struct tn_node *node, tn_node_id to, const struct tn__mo
 /* ---- Members
  * ---------------------------------------------------------------------------------- */
 
+/* Why a member of another cluster was refused a moment ago; NULL: none was. */
+const char *tn__node_other_cluster(const struct tn_node *node, tn_time now);
 void tn__node_members_fill(const struct tn_node *node, struct tn_members *members);
 /* The place and the id of a member by name [any]; -1 and 0: there is none. */
 int32_t tn__node_member_find(struct tn_node *node, const char *name, tn_node_id *id);

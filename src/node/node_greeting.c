@@ -8,6 +8,10 @@
 #include "base/crc32c.h"
 #include "base/random.h"
 #include "node/node_internal.h"
+#include "os/clock.h"
+
+/* The warning of another cluster outlasts the pause between two of its connections. */
+#define OTHER_CLUSTER_NS (30 * TN_SECOND)
 
 void tn__node_greeting_hello(const struct tn_node *node, struct tn__hello *hello)
 {
@@ -211,6 +215,15 @@ void tn__node_greeting_on_hello(void *owner, const struct tn__hello_arrival *arr
         learn(node, arrival);
     }
     tn__greeting_answer(&node->greeting, arrival, answer);
+    if (answer->error == TN_ERROR_WRONG_CLUSTER && arrival->objection == NULL) {
+        node->other_cluster_until = tn__clock_now() + OTHER_CLUSTER_NS;
+        snprintf(node->other_cluster, sizeof(node->other_cluster), "%s", answer->why);
+    }
+}
+
+const char *tn__node_other_cluster(const struct tn_node *node, tn_time now)
+{
+    return now < node->other_cluster_until ? node->other_cluster : NULL;
 }
 
 bool tn__node_greeting_on_agreed(void *owner, uint32_t member,

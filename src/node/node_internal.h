@@ -324,6 +324,8 @@ struct tn_node {
     struct tn_node_counters counters;
     uint64_t random;
     tn_time opened_at;
+    tn_time other_cluster_until; /* tn__node_other_cluster() */
+    char other_cluster[TN_WHY_BYTES_MAX + 1];
 
     /* The turn. */
     uint32_t stepping; /* inside an event of the replica; callbacks may cause another one there */

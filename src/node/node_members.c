@@ -181,7 +181,7 @@ void tn__node_members_end(struct tn_node *node)
 
 void tn__node_members_turn_end(struct tn_node *node)
 {
-    tn__replica_report_changes(node->replica);
+    (void)tn__replica_report_changes(node->replica);
     if (!node->members.has_news) {
         return;
     }
@@ -278,8 +278,9 @@ struct removal {
     sem_t ended;
 };
 
-static void end_removal(struct tn__member_change *change)
+static void end_removal(struct tn__member_change *change, tn_time now)
 {
+    (void)now;
     struct removal *removal = (struct removal *)(void *)change;
     removal->result = change->state == TN_CHANGE_FAILED ? change->error : TN_OK;
     tn__node_cancel_change(removal->node, change);
@@ -295,7 +296,7 @@ static int begin_removal(struct tn_node *node, void *argument)
     (void)tn__node_member_find(node, removal->name, &removal->change.order.member); /* else 0 */
     tn__node_begin_change(node, &removal->change);
     if (removal->change.state != TN_CHANGE_PENDING) {
-        end_removal(&removal->change);
+        end_removal(&removal->change, node->now);
     }
     return TN_OK;
 }

@@ -45,6 +45,7 @@
 
 #include "base/assert.h"
 #include "base/buffer.h"
+#include "base/member_change.h"
 #include "base/roster.h"
 #include "replica/old_lists.h"
 
@@ -58,24 +59,6 @@ struct tn__newcomer {
     bool follows;           /* it never votes */
     const char *client_url; /* NULL: none, or the feature level has none */
     struct tn__listed list; /* that its start has named */
-};
-
-/* What a learner is to become. */
-enum tn__calling {
-    TN_CALLING_OWN = 0, /* it has joined by itself: a voter, but the second one only with a third */
-    TN_CALLING_VOTER,   /* an operator has added it: it is wanted */
-    TN_CALLING_LEARNER, /* an operator has added it as a learner: it is held */
-    TN_CALLING_UNKNOWN, /* not known yet, so it is not ready */
-};
-
-enum tn__order_kind { TN_ORDER_REMOVE = 1, TN_ORDER_PROMOTE, TN_ORDER_MOVE };
-
-/* A change that is answered when it is over (G6). */
-struct tn__members_order {
-    enum tn__order_kind kind;
-    tn_node_id member;
-    const char *address;  /* MOVE */
-    uint32_t proposed_in; /* the version from which it was last proposed; 0 at the first question */
 };
 
 /* Which members a node can see. */

@@ -76,7 +76,6 @@
 #include "replica/latest.h"
 #include "replica/levels.h"
 #include "replica/log_writer.h"
-#include "replica/member_change.h"
 #include "replica/outbox.h"
 #include "replica/payload.h"
 #include "replica/proposals.h"
@@ -406,8 +405,9 @@ void tn__replica_begin_change(struct tn__replica *replica, struct tn__member_cha
 void tn__replica_cancel_change(struct tn__replica *replica, struct tn__member_change *change);
 /* All present and later changes end: this node has left (TN_ERROR_REMOVED) or stops (_CLOSED). */
 void tn__replica_end_changes(struct tn__replica *replica, int error);
-/* Call `report` of each change whose state is new. At the end of each turn, outside of events. */
-void tn__replica_report_changes(struct tn__replica *replica);
+/* Call `report` of each change whose state is new. At the end of each turn, outside of events.
+ * False: there was nothing to report. */
+bool tn__replica_report_changes(struct tn__replica *replica);
 
 /* One step of a change that is not strict: a member is to leave. 0: it does. TN_ERROR_BUSY: as
  * above. `version`: refuse if the roster has another one; 0: any. Errors: those of
@@ -490,6 +490,9 @@ void tn__replica_keep_deadline(const struct tn__replica *replica, uint32_t group
                                struct tn_request *request);
 /* The member whose lease to lead the group has not run out, as far as this node knows. 0: none. */
 tn_node_id tn__replica_leader(const struct tn__replica *replica, uint32_t group, tn_time now);
+/* How many leased groups have no such member, the group `except` aside. */
+uint32_t tn__replica_count_leaderless(const struct tn__replica *replica, uint32_t except,
+                                      tn_time now);
 
 /* replica_notes.c: for those who agree on something in memory, beside the log of a group. */
 void tn__replica_standing(const struct tn__replica *replica, uint32_t group, tn_time now,

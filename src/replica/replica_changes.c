@@ -122,8 +122,9 @@ void tn__replica_end_changes(struct tn__replica *replica, int error)
 }
 
 /* Each report may change the list, so the search begins again after it. */
-void tn__replica_report_changes(struct tn__replica *replica)
+bool tn__replica_report_changes(struct tn__replica *replica)
 {
+    bool has_reported = false;
     struct tn__member_change *change = replica->changes.first;
     while (change != NULL) {
         follow_change(replica, change);
@@ -135,7 +136,9 @@ void tn__replica_report_changes(struct tn__replica *replica)
         if (is_change_over(change)) {
             unlink_change(replica, change);
         }
-        change->report(change);
+        change->report(change, replica->now);
+        has_reported = true;
         change = replica->changes.first;
     }
+    return has_reported;
 }

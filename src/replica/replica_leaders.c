@@ -378,6 +378,18 @@ tn_node_id tn__replica_leader(const struct tn__replica *replica, uint32_t group,
     return led != NULL ? view_lease(led, now, &request).node : 0;
 }
 
+uint32_t tn__replica_count_leaderless(const struct tn__replica *replica, uint32_t except,
+                                      tn_time now)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < replica->groups_count; i++) {
+        const struct tn__replica_group *group = &replica->groups[replica->order[i]];
+        count += group->id != except && find_led(replica, group->id) != NULL &&
+                 tn__replica_leader(replica, group->id, now) == 0;
+    }
+    return count;
+}
+
 uint64_t tn__replica_version(const struct tn__replica_group *group, tn_time now)
 {
     struct tn_request request;

@@ -158,6 +158,7 @@ void tn__service_led(struct tn__service *service, tn_time now)
     service->member.has_had_leader = service->is_open;
     tn__etcd_cancel_attempts(service);
     tn__etcd_renewals_hasten(service);
+    tn__etcd_wake_leader_waiters(service);
     tn__etcd_event_end(service);
 }
 

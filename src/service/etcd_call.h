@@ -11,11 +11,12 @@
  *   etcd_feed.c     wakes watchers when the store changes; etcd_index.c finds them
  *   etcd_watch.c    streams of changes; etcd_events.c writes their events
  *   etcd_election.c locks and elections; etcd_leader.c finds and observes the leader of a name
+ *   etcd_cluster.c  the members: listed, added, changed and removed
+ *   etcd_maintenance.c  status, hashes, health and MoveLeader; etcd_snapshot.c sends backups
  *   access.c        the rights of routes, and which client has them
  *   etcd_auth.c     the user of a call; users, roles and logins
  *
- * Families take and give messages as structs, and do not know how these reach the client. The host
- * has the families for members, maintenance, snapshots and health.
+ * Families take and give messages as structs, and do not know how these reach the client.
  *
  *     client <--> form: bytes <--> structs <--> family: etcd_kv.c, ... <--> store: kv/kv.h
  *
@@ -36,6 +37,7 @@
 
 enum tn__etcd_trait {
     TN_ETCD_NEEDS_STORE = 1, /* the group must be open */
+    TN_ETCD_ADMIN = 2,       /* a new member serves it before its vote counts */
     TN_ETCD_STREAMS = 4,     /* the answer is a stream of results */
     TN_ETCD_FOLLOWS = 8,     /* it waits for changes of the store */
     TN_ETCD_LATEST = 16,     /* it is served once the store has all that is committed now */
@@ -44,35 +46,16 @@ enum tn__etcd_trait {
     TN_ETCD_PROBE = 128,     /* it does not open the store */
 };
 
-/* The methods that the host serves. */
-enum tn__etcd_hosted {
-    TN_ETCD_HOSTED_NONE = 0,
-    TN_ETCD_HOSTED_MEMBER_LIST,
-    TN_ETCD_HOSTED_MEMBER_ADD,
-    TN_ETCD_HOSTED_MEMBER_REMOVE,
-    TN_ETCD_HOSTED_MEMBER_UPDATE,
-    TN_ETCD_HOSTED_MEMBER_PROMOTE,
-    TN_ETCD_HOSTED_STATUS,
-    TN_ETCD_HOSTED_HASH,
-    TN_ETCD_HOSTED_SNAPSHOT,
-    TN_ETCD_HOSTED_DEFRAGMENT,
-    TN_ETCD_HOSTED_MOVE_LEADER,
-    TN_ETCD_HOSTED_HEALTH_CHECK,
-    TN_ETCD_HOSTED_HEALTH_WATCH,
-    TN_ETCD_HOSTED_END,
-};
-
 /* One method. */
 struct tn__etcd_route {
     const char *method;                  /* of gRPC: "etcdserverpb.KV/Range" */
     const char *path;                    /* of the JSON API, below /v3/; NULL: it is not there */
     const struct tn__etcd_type *request; /* NULL: it has no fields, or the family reads messages */
-    void (*serve)(struct tn__etcd_call *call); /* NULL: the host serves it */
+    void (*serve)(struct tn__etcd_call *call);
     enum tn__right right;
     uint8_t traits;                       /* of enum tn__etcd_trait, joined */
     enum tn__kv_command command;          /* tn__etcd_change(): what the group executes */
     const struct tn__etcd_type *response; /* and what it answers */
-    enum tn__etcd_hosted hosted;
 };
 
 /* What tn__etcd_next_message() has found. */
@@ -141,6 +124,7 @@ struct tn__etcd_form {
     void (*write_list_part)(struct tn__etcd_call *call, const struct tn__etcd_type *type,
                             const void *part, size_t bytes, bool is_last);
     size_t step_bytes; /* of keys and values in one part, if the form is slow to write them; or 0 */
+    bool is_grpc;      /* its clients expect a backup in etcd's format */
 };
 
 /* How a family goes on with a call that it has begun to serve. Each function is needed only by a

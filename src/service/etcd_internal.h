@@ -39,6 +39,13 @@ bool tn__etcd_try_lock(struct tn__service *service);
 /* Initialize an arena for the messages of one step. */
 void tn__etcd_arena_init(const struct tn__service *service, struct tn__arena *arena);
 
+/* The id in etcd's API of a reservation made by MemberAdd. Its member keeps that id. */
+uint64_t tn__etcd_seat_number(const struct tn__service *service,
+                              const struct tn__kv_reservation *seat);
+/* The member that has joined with this reservation, or is about to; 0: none. */
+tn_node_id tn__etcd_seat_holder(const struct tn__kv_reservation *seat,
+                                const struct tn__roster *roster);
+
 /* ---- etcd_ask.c: while the store is open ----------------------------------------------------- */
 
 /*
@@ -112,6 +119,9 @@ void tn__etcd_unpark(struct tn__etcd_call *call);
 /* Called once a second: end the call if it has timed out or this member cannot serve it. */
 void tn__etcd_tick(struct tn__etcd_call *call);
 
+/* Run tick() of the call's family, if the call waits for nothing else. */
+void tn__etcd_tick_family(struct tn__etcd_call *call);
+
 /* Free a call that is OVER. */
 void tn__etcd_call_free(struct tn__etcd_call *call);
 
@@ -133,6 +143,22 @@ void tn__etcd_serve_user(struct tn__etcd_call *call);
 
 /* Continue authentication after the linearizable read of state FINDS_USER has succeeded. */
 void tn__etcd_find_user(struct tn__etcd_call *call);
+
+/* ---- etcd_cluster.c -------------------------------------------------------------------------- */
+
+/* How long a change of the members or of the leader may take. */
+#define TN_ETCD_CHANGE_NS (7 * TN_SECOND)
+
+/* Both texts as one, terminated, in the call's arena; none if there is no memory. */
+struct tn__span tn__etcd_join(struct tn__etcd_call *call, const char *before, const char *text);
+
+/* The id of the voter that etcd's API knows by `number`; 0: there is none. */
+tn_node_id tn__etcd_find_voter(struct tn__etcd_call *call, uint64_t number);
+
+/* ---- etcd_maintenance.c ---------------------------------------------------------------------- */
+
+/* The store has opened, or has a new leader: continue the calls that wait for that. */
+void tn__etcd_wake_leader_waiters(struct tn__service *service);
 
 /* ---- etcd_keeper.c --------------------------------------------------------------------------- */
 
@@ -208,6 +234,20 @@ void tn__etcd_proclaim(struct tn__etcd_call *call);
 void tn__etcd_leader(struct tn__etcd_call *call);
 void tn__etcd_observe(struct tn__etcd_call *call);
 void tn__etcd_resign(struct tn__etcd_call *call);
+
+void tn__etcd_member_list(struct tn__etcd_call *call);
+void tn__etcd_member_add(struct tn__etcd_call *call);
+void tn__etcd_member_remove(struct tn__etcd_call *call);
+void tn__etcd_member_update(struct tn__etcd_call *call);
+void tn__etcd_member_promote(struct tn__etcd_call *call);
+
+void tn__etcd_status(struct tn__etcd_call *call);
+void tn__etcd_hash(struct tn__etcd_call *call); /* and HashKV */
+void tn__etcd_snapshot(struct tn__etcd_call *call);
+void tn__etcd_defragment(struct tn__etcd_call *call);
+void tn__etcd_move_leader(struct tn__etcd_call *call);
+void tn__etcd_health_check(struct tn__etcd_call *call);
+void tn__etcd_health_watch(struct tn__etcd_call *call);
 
 void tn__etcd_authenticate(struct tn__etcd_call *call);
 void tn__etcd_auth_status(struct tn__etcd_call *call);

@@ -52,7 +52,7 @@ static void guard_memory(struct tn__service *service)
     if (!tn__kv_fits_memory(service->kv, service->options.quota->bound_bytes)) {
         const struct tn__etcd_alarm_request alarm = {
             .action = TN_ETCD_ALARM_ACTIVATE,
-            .member_id = tn__etcd_member_number(service, TN__HOST(service, roster).self),
+            .member_id = tn__etcd_member_number(service, service->options.self),
             .alarm = TN_ETCD_ALARM_NOSPACE,
         };
         make_task_command(service, TN_KV_ALARM, &alarm);
@@ -83,7 +83,7 @@ static bool expire_leases(struct tn__service *service)
  */
 static void update_reservations(struct tn__service *service)
 {
-    const struct tn__service_roster roster = TN__HOST(service, roster);
+    const struct tn__roster *roster = TN__HOST(service, roster);
     struct tn__kv_reservation seats[TN_MEMBERS_MAX];
     uint32_t seats_count = TN__HOST(service, leads) ? tn__kv_reserved(service->kv, seats) : 0;
     for (uint32_t i = 0; i < seats_count && service->keeper.ask.command.length == 0; i++) {
@@ -92,7 +92,7 @@ static void update_reservations(struct tn__service *service)
         if (seat->member == 0 && holder != 0) {
             seat->member = holder;
             make_task_command(service, TN_KV_TAKE, seat);
-        } else if (seat->member != 0 && holder == 0 && seat->member <= roster.last_id) {
+        } else if (seat->member != 0 && holder == 0 && seat->member <= roster->last_id) {
             make_task_command(service, TN_KV_UNRESERVE, seat);
         }
     }

@@ -106,6 +106,7 @@ static void open_for_clients(struct tn__service *service, bool has_majority)
     service->member.surveys_until =
         has_majority && has_leases ? service->now + FIRST_AGE_QUERY_NS : 0;
     await_age_query(service);
+    tn__etcd_wake_leader_waiters(service);
 }
 
 static bool has_own_state(const struct tn__service_facts *facts)

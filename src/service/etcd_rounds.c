@@ -129,10 +129,10 @@ void tn__etcd_begin_rounds(struct tn__service *service)
 /* The round for the sender of a RENEW. NULL: the sender is no longer a member. */
 static struct tn__etcd_round *round_of(struct tn__service *service, tn_node_id from)
 {
-    const struct tn__service_roster roster = TN__HOST(service, roster);
-    tn_assert(roster.count <= TN_MEMBERS_MAX);
-    for (uint32_t place = 0; place < roster.count; place++) {
-        if (roster.ids[place] == from) {
+    const struct tn__roster *roster = TN__HOST(service, roster);
+    tn_assert(roster->count <= TN_MEMBERS_MAX);
+    for (uint32_t place = 0; place < roster->count; place++) {
+        if (roster->ids[place] == from) {
             return &service->renewals.rounds[place];
         }
     }

@@ -15,25 +15,20 @@
 #define LATEST TN_ETCD_LATEST
 #define OPEN TN_ETCD_OPEN
 #define PROBE (TN_ETCD_OPEN | TN_ETCD_PROBE)
+#define ADMIN TN_ETCD_ADMIN
 #define ALONE TN_ETCD_ALONE
 #define FOLLOWS TN_ETCD_FOLLOWS
 
 #define ROUTE(method, path, request, serve, right, traits)                                         \
     {                                                                                              \
-        method, path, request, serve, TN_RIGHT_##right, traits, 0, NULL, TN_ETCD_HOSTED_NONE       \
+        method, path, request, serve, TN_RIGHT_##right, traits, 0, NULL                            \
     }
 
 /* A method that has the group execute its request. */
 #define CHANGE(method, path, request, command, response, right)                                    \
     {                                                                                              \
         method, path, request, tn__etcd_change, TN_RIGHT_##right, STORE, command,                  \
-            ROW_TYPE(response), TN_ETCD_HOSTED_NONE                                                \
-    }
-
-/* A method that the host serves. */
-#define HOSTED(method, path, request, name, right, traits)                                         \
-    {                                                                                              \
-        method, path, request, NULL, TN_RIGHT_##right, traits, 0, NULL, TN_ETCD_HOSTED_##name      \
+            ROW_TYPE(response)                                                                     \
     }
 
 static const struct tn__etcd_route routes[] = {
@@ -57,30 +52,33 @@ static const struct tn__etcd_route routes[] = {
           tn__etcd_lease_time_to_live, READ, STORE),
     ROUTE(ETCD "Lease/LeaseLeases", "lease/leases", NULL, tn__etcd_lease_leases, READ,
           STORE | LATEST | ALONE),
-    HOSTED(ETCD "Cluster/MemberList", "cluster/member/list", ROW_TYPE(member_list_request),
-           MEMBER_LIST, READ, STORE | OPEN),
-    HOSTED(ETCD "Cluster/MemberAdd", "cluster/member/add", ROW_TYPE(member_add_request), MEMBER_ADD,
-           ROOT_WRITE, STORE | LATEST),
-    HOSTED(ETCD "Cluster/MemberRemove", "cluster/member/remove", ROW_TYPE(member_id_request),
-           MEMBER_REMOVE, ROOT_WRITE, STORE | LATEST),
-    HOSTED(ETCD "Cluster/MemberUpdate", "cluster/member/update", ROW_TYPE(member_update_request),
-           MEMBER_UPDATE, ROOT_WRITE, STORE | LATEST),
-    HOSTED(ETCD "Cluster/MemberPromote", "cluster/member/promote", ROW_TYPE(member_id_request),
-           MEMBER_PROMOTE, ROOT_WRITE, STORE | LATEST),
-    HOSTED(ETCD "Maintenance/Status", "maintenance/status", NULL, STATUS, READ, OPEN),
+    ROUTE(ETCD "Cluster/MemberList", "cluster/member/list", ROW_TYPE(member_list_request),
+          tn__etcd_member_list, READ, STORE | OPEN | ADMIN),
+    ROUTE(ETCD "Cluster/MemberAdd", "cluster/member/add", ROW_TYPE(member_add_request),
+          tn__etcd_member_add, ROOT_WRITE, STORE | LATEST | ADMIN),
+    ROUTE(ETCD "Cluster/MemberRemove", "cluster/member/remove", ROW_TYPE(member_id_request),
+          tn__etcd_member_remove, ROOT_WRITE, STORE | LATEST | ADMIN),
+    ROUTE(ETCD "Cluster/MemberUpdate", "cluster/member/update", ROW_TYPE(member_update_request),
+          tn__etcd_member_update, ROOT_WRITE, STORE | LATEST | ADMIN),
+    ROUTE(ETCD "Cluster/MemberPromote", "cluster/member/promote", ROW_TYPE(member_id_request),
+          tn__etcd_member_promote, ROOT_WRITE, STORE | LATEST | ADMIN),
+    ROUTE(ETCD "Maintenance/Status", "maintenance/status", NULL, tn__etcd_status, READ,
+          OPEN | ADMIN),
     CHANGE(ETCD "Maintenance/Alarm", "maintenance/alarm", ROW_TYPE(alarm_request), TN_KV_ALARM,
            alarm_response, WRITE),
-    HOSTED(ETCD "Maintenance/Hash", "maintenance/hash", NULL, HASH, ROOT_READ, STORE | ALONE),
-    HOSTED(ETCD "Maintenance/HashKV", "maintenance/hashkv", ROW_TYPE(hash_kv_request), HASH,
-           ROOT_READ, STORE | LATEST | ALONE),
-    HOSTED(ETCD "Maintenance/Snapshot", "maintenance/snapshot", NULL, SNAPSHOT, ROOT_READ,
-           STORE | STREAMS | ALONE),
+    ROUTE(ETCD "Maintenance/Hash", "maintenance/hash", NULL, tn__etcd_hash, ROOT_READ,
+          STORE | ALONE | ADMIN),
+    ROUTE(ETCD "Maintenance/HashKV", "maintenance/hashkv", ROW_TYPE(hash_kv_request), tn__etcd_hash,
+          ROOT_READ, STORE | LATEST | ALONE | ADMIN),
+    ROUTE(ETCD "Maintenance/Snapshot", "maintenance/snapshot", NULL, tn__etcd_snapshot, ROOT_READ,
+          STORE | STREAMS | ALONE | ADMIN),
     ROUTE("tenure.Store/Import", "maintenance/import", &tn__kv_import_type, tn__etcd_import,
           ROOT_WRITE, STORE),
-    HOSTED(ETCD "Maintenance/Defragment", "maintenance/defragment", NULL, DEFRAGMENT, ROOT_READ,
-           STORE | ALONE),
-    HOSTED(ETCD "Maintenance/MoveLeader", "maintenance/transfer-leadership",
-           ROW_TYPE(move_leader_request), MOVE_LEADER, ROOT_WRITE, STORE | LATEST | ALONE),
+    ROUTE(ETCD "Maintenance/Defragment", "maintenance/defragment", NULL, tn__etcd_defragment,
+          ROOT_READ, STORE | ALONE | ADMIN),
+    ROUTE(ETCD "Maintenance/MoveLeader", "maintenance/transfer-leadership",
+          ROW_TYPE(move_leader_request), tn__etcd_move_leader, ROOT_WRITE,
+          STORE | LATEST | ALONE | ADMIN),
     ROUTE(LOCK "Lock", "lock/lock", ROW_TYPE(lock_request), tn__etcd_lock_name, WRITE,
           STORE | FOLLOWS),
     ROUTE(LOCK "Unlock", "lock/unlock", ROW_TYPE(unlock_request), tn__etcd_unlock_name, WRITE,
@@ -131,8 +129,9 @@ static const struct tn__etcd_route routes[] = {
           STORE | LATEST),
     ROUTE(ETCD "Auth/RoleList", "auth/role/list", NULL, tn__etcd_role_list, ROOT_READ,
           STORE | LATEST),
-    HOSTED(HEALTH "Check", NULL, ROW_TYPE(health_request), HEALTH_CHECK, PUBLIC, PROBE),
-    HOSTED(HEALTH "Watch", NULL, ROW_TYPE(health_request), HEALTH_WATCH, PUBLIC, STREAMS | PROBE),
+    ROUTE(HEALTH "Check", NULL, ROW_TYPE(health_request), tn__etcd_health_check, PUBLIC, PROBE),
+    ROUTE(HEALTH "Watch", NULL, ROW_TYPE(health_request), tn__etcd_health_watch, PUBLIC,
+          STREAMS | PROBE),
 };
 
 /* What etcd has and this server does not offer. */

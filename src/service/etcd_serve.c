@@ -275,7 +275,6 @@ static bool needs_open_store(const struct tn__etcd_call *call)
  * login is required, an anonymous client is refused without that read. */
 static void enter_family(struct tn__etcd_call *call, bool is_latest)
 {
-    const struct tn__etcd_route *route = call->route;
     tn_assert(call->service->is_open || !needs_open_store(call));
     enum tn__access_verdict verdict = tn__etcd_access(call);
     if (verdict != TN_ACCESS_GRANTED) {
@@ -287,12 +286,7 @@ static void enter_family(struct tn__etcd_call *call, bool is_latest)
         }
         return;
     }
-    tn_assert((route->serve == NULL) == (route->hosted != TN_ETCD_HOSTED_NONE));
-    if (route->serve != NULL) {
-        route->serve(call);
-    } else {
-        TN__HOST_WITH(call->service, serve, call);
-    }
+    call->route->serve(call);
 }
 
 /* The ask of the call has ended. Its state names what follows. */
@@ -334,8 +328,8 @@ void tn__etcd_await_latest(struct tn__etcd_call *call, enum tn__etcd_state state
 /* Calls about the cluster are served all the same. Go's client retries at its next endpoint. */
 static bool is_too_early(const struct tn__etcd_call *call)
 {
-    return call->route->hosted == TN_ETCD_HOSTED_NONE &&
-           (call->route->traits & TN_ETCD_PROBE) == 0 && tn__etcd_awaits_vote(call->service);
+    return (call->route->traits & (TN_ETCD_ADMIN | TN_ETCD_PROBE)) == 0 &&
+           tn__etcd_awaits_vote(call->service);
 }
 
 void tn__etcd_latest(struct tn__etcd_call *call)
@@ -486,6 +480,13 @@ void tn__etcd_unpark(struct tn__etcd_call *call)
     }
 }
 
+void tn__etcd_tick_family(struct tn__etcd_call *call)
+{
+    if (is_served(call) && call->family->tick != NULL) {
+        call->family->tick(call);
+    }
+}
+
 void tn__etcd_tick(struct tn__etcd_call *call)
 {
     const struct tn__service *service = call->service;
@@ -508,8 +509,8 @@ void tn__etcd_tick(struct tn__etcd_call *call)
                service->now >= call->begun_at + tn__etcd_hold(service->options.election_ns) &&
                !TN__HOST_WITH(service, awaits_first_leader, call->begun_at)) {
         tn__etcd_fail(call, TN_ETCD_ERROR_NO_LEADER);
-    } else if (is_served(call) && call->family->tick != NULL) {
-        call->family->tick(call);
+    } else {
+        tn__etcd_tick_family(call);
     }
 }
 
@@ -637,15 +638,6 @@ void tn__service_hashed(struct tn__etcd_call *call, bool succeeded, const char *
     tn_assert(call->state == TN_ETCD_HASHES);
     if (tn__etcd_resume(call)) {
         call->family->take_hash(call, succeeded, hash);
-    }
-    tn__etcd_event_end(service);
-}
-
-void tn__service_tick(struct tn__etcd_call *call, tn_time now)
-{
-    struct tn__service *service = begin_call_event(call, now);
-    if (is_served(call)) {
-        call->family->tick(call);
     }
     tn__etcd_event_end(service);
 }

@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#include <tenure/log.h>
+
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
@@ -21,6 +23,7 @@
 void tn__service_init(struct tn__service *service, const struct tn__service_options *options)
 {
     tn_assert(options->host != NULL && options->kv != NULL && options->election_ns > 0);
+    tn_assert(options->self != 0);
     memset(service, 0, sizeof(*service));
     service->options = *options;
     service->options.step_looks_max =
@@ -81,20 +84,20 @@ void tn__etcd_unlock(struct tn__service *service)
     }
 }
 
-static uint64_t number_in_cluster(const struct tn__service_roster *roster, tn_node_id id)
+static uint64_t number_in_cluster(const struct tn__roster *roster, tn_node_id id)
 {
-    return XXH3_64bits_withSeed(roster->cluster_id.at, roster->cluster_id.count, id);
+    return XXH3_64bits_withSeed(roster->cluster_id, sizeof(roster->cluster_id), id);
 }
 
 uint64_t tn__etcd_seat_number(const struct tn__service *service,
                               const struct tn__kv_reservation *seat)
 {
-    const struct tn__service_roster roster = TN__HOST(service, roster);
+    const struct tn__roster *roster = TN__HOST(service, roster);
     return XXH3_64bits_withSeed(seat->address.at, seat->address.count,
-                                number_in_cluster(&roster, (tn_node_id)seat->last_id));
+                                number_in_cluster(roster, (tn_node_id)seat->last_id));
 }
 
-bool tn__etcd_seat_is_at(const struct tn__kv_reservation *seat, const char *addresses)
+static bool seat_is_at(const struct tn__kv_reservation *seat, const char *addresses)
 {
     char reserved[TN_ADDRESS_BYTES_MAX + 1] = "";
     memcpy(reserved, seat->address.at, tn__smaller(seat->address.count, TN_ADDRESS_BYTES_MAX));
@@ -102,26 +105,63 @@ bool tn__etcd_seat_is_at(const struct tn__kv_reservation *seat, const char *addr
 }
 
 tn_node_id tn__etcd_seat_holder(const struct tn__kv_reservation *seat,
-                                struct tn__service_roster roster)
+                                const struct tn__roster *roster)
 {
-    for (uint32_t i = 0; i < roster.count; i++) {
-        bool takes_it = seat->member == 0 && roster.ids[i] > seat->last_id &&
-                        tn__etcd_seat_is_at(seat, roster.addresses[i]);
-        if (takes_it || (seat->member != 0 && roster.ids[i] == seat->member)) {
-            return roster.ids[i];
+    for (uint32_t i = 0; i < roster->count; i++) {
+        bool takes_it = seat->member == 0 && roster->ids[i] > seat->last_id &&
+                        seat_is_at(seat, roster->addresses[i]);
+        if (takes_it || (seat->member != 0 && roster->ids[i] == seat->member)) {
+            return roster->ids[i];
         }
     }
     return 0;
 }
 
-static uint64_t number_of_member(const struct tn__service *service,
-                                 const struct tn__service_roster *roster, tn_node_id id)
+bool tn__service_is_reserved(struct tn__service *service, const char *addresses)
+{
+    struct tn__kv_reservation seats[TN_MEMBERS_MAX];
+    bool is_reserved = false;
+    if (!service->is_open) {
+        return false;
+    }
+    tn__etcd_lock(service);
+    uint32_t count = tn__kv_reserved(service->kv, seats);
+    for (uint32_t i = 0; i < count && !is_reserved; i++) {
+        is_reserved = seat_is_at(&seats[i], addresses) && seats[i].member == 0 &&
+                      tn__etcd_seat_holder(&seats[i], TN__HOST(service, roster)) == 0;
+    }
+    tn__etcd_unlock(service);
+    return is_reserved;
+}
+
+/* The reservation is at least a window before the first slot of this member (G2). */
+enum tn__calling tn__service_calling(struct tn__service *service, uint64_t executed,
+                                     const struct tn_log_status *log)
+{
+    struct tn__kv_reservation seats[TN_MEMBERS_MAX];
+    enum tn__calling calling = TN_CALLING_OWN;
+    if (!service->is_open || executed + log->window_slots < log->committed) {
+        return TN_CALLING_UNKNOWN;
+    }
+    tn__etcd_lock(service);
+    uint32_t count = tn__kv_reserved(service->kv, seats);
+    for (uint32_t i = 0; i < count; i++) {
+        if (tn__etcd_seat_holder(&seats[i], TN__HOST(service, roster)) == service->options.self) {
+            calling = seats[i].is_learner ? TN_CALLING_LEARNER : TN_CALLING_VOTER;
+        }
+    }
+    tn__etcd_unlock(service);
+    return calling;
+}
+
+static uint64_t number_of_member(const struct tn__service *service, const struct tn__roster *roster,
+                                 tn_node_id id)
 {
     struct tn__kv_reservation seats[TN_MEMBERS_MAX];
     tn_assert(service->is_held);
     uint32_t seats_count = tn__kv_reserved(service->kv, seats);
     for (uint32_t i = 0; i < seats_count; i++) {
-        if (tn__etcd_seat_holder(&seats[i], *roster) == id) {
+        if (tn__etcd_seat_holder(&seats[i], roster) == id) {
             return tn__etcd_seat_number(service, &seats[i]);
         }
     }
@@ -130,21 +170,21 @@ static uint64_t number_of_member(const struct tn__service *service,
 
 uint64_t tn__etcd_member_number(const struct tn__service *service, tn_node_id id)
 {
-    const struct tn__service_roster roster = TN__HOST(service, roster);
-    return number_of_member(service, &roster, id);
+    const struct tn__roster *roster = TN__HOST(service, roster);
+    return number_of_member(service, roster, id);
 }
 
 void tn__etcd_header(struct tn__service *service, struct tn__etcd_header *header)
 {
-    const struct tn__service_roster roster = TN__HOST(service, roster);
+    const struct tn__roster *roster = TN__HOST(service, roster);
     struct tn__kv_status status;
     tn__kv_status(service->kv, &status);
     if (service->is_open) {
         service->term = tn__larger(service->term, TN__HOST(service, term));
     }
     *header = (struct tn__etcd_header){
-        .cluster_id = number_in_cluster(&roster, 0),
-        .member_id = number_of_member(service, &roster, roster.self),
+        .cluster_id = number_in_cluster(roster, 0),
+        .member_id = number_of_member(service, roster, service->options.self),
         .revision = status.revision,
         .raft_term = service->term,
     };

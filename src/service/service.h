@@ -68,6 +68,8 @@
 #define TN_SERVICE_SERVICE_H
 
 #include "base/base64.h"
+#include "base/member_change.h"
+#include "base/roster.h"
 #include "base/standing.h"
 #include "kv/kv.h"
 #include "kv/kv_history.h"
@@ -77,6 +79,13 @@
 
 struct tn__service;
 struct tn__etcd_call;
+struct tn__facts;
+struct tn_log_status;
+
+/* What this server states to be. Clients choose their paths and features by it. kubeadm 1.34
+ * refuses versions below 3.5.24. */
+#define TN_ETCD_VERSION "3.5.24"
+#define TN_ETCD_CLUSTER_VERSION "3.5"
 
 /* ---- Operations on the log: proposals and linearizable reads --------------------------------- */
 
@@ -112,14 +121,22 @@ struct tn__etcd_ask {
 
 /* ---- The host -------------------------------------------------------------------------------- */
 
-/* The member list. The host owns the arrays, which are valid until the event ends. */
-struct tn__service_roster {
-    uint32_t count;
-    const tn_node_id *ids; /* by member index; 0: unused */
-    const char (*addresses)[TN_ADDRESS_BYTES_MAX + 1];
-    tn_node_id last_id; /* the highest member id ever assigned */
-    tn_node_id self;
-    struct tn__span cluster_id;
+/* How a member is reached, as this one knows it. */
+struct tn__service_contact {
+    const char *addresses; /* "HOST:PORT", with commas; valid until the event ends */
+    char client_url[TN_CLIENT_URL_BYTES_MAX + 1]; /* "": not known */
+    bool has_tls;                                 /* at its addresses */
+    bool is_connected;
+    bool has_left; /* it is this member, and has been told of its removal */
+};
+
+/* A backup that the host is making. */
+struct tn__service_backup {
+    /* The next piece, which may be empty. False: it was the last one, which is never empty. */
+    bool (*next)(struct tn__service_backup *backup, struct tn__span *piece);
+    /* Also before the last piece. */
+    void (*end)(struct tn__service_backup *backup);
+    uint64_t bytes; /* the expected length of the whole; `next` may correct it */
 };
 
 /* Status of the store's log on this member. All zero while its group is not open. */
@@ -197,7 +214,16 @@ struct tn__service_host {
     bool (*leads)(void *context);
     /* The term of the last leader that the store has seen. Only while the store is open. */
     uint64_t (*term)(void *context);
-    struct tn__service_roster (*roster)(void *context);
+    /* The members. Valid until the event ends. */
+    const struct tn__roster *(*roster)(void *context);
+    void (*contact)(void *context, uint32_t place, struct tn__service_contact *contact);
+    /* As tn__replica_begin_change() and tn__replica_cancel_change(). */
+    void (*begin_change)(void *context, struct tn__member_change *change);
+    void (*cancel_change)(void *context, struct tn__member_change *change);
+    /* Give the leader lease to `successor`. Errors: those of tn__replica_hand_over(). */
+    int (*hand_over)(void *context, tn_node_id successor);
+    /* Collect the health conditions of this member. */
+    void (*health)(void *context, struct tn__facts *facts);
     /* Get this member's current status in the store's group. */
     void (*standing)(void *context, struct tn__standing *standing);
     /* Send a message to tn__service_note() of another member. Delivery is not guaranteed. */
@@ -228,13 +254,17 @@ struct tn__service_host {
     bool (*has_time)(void *context);
     /* Defer tn__service_room() for this call to the next iteration of the loop. May be NULL. */
     void (*yield)(void *context, struct tn__etcd_call *call);
-    /* Serve a method that the host implements itself: see `hosted` in the call's route. */
-    void (*serve)(void *context, struct tn__etcd_call *call);
+    /* Begin a backup of the present state, in etcd's format or in tenure's. NULL: no memory. */
+    struct tn__service_backup *(*begin_backup)(void *context, struct tn__arena *arena,
+                                               bool is_for_etcd);
+    /* Write a line to the operator's log. */
+    void (*log)(void *context, bool is_warning, const char *text);
 };
 
 struct tn__service_options {
     const struct tn__service_host *host;
     void *context;
+    tn_node_id self;
     struct tn__kv *kv;
     const struct tn__kv_host *kv_host; /* the one that `kv` was created with */
     const struct tn__memory *memory;   /* allocator that never returns NULL */
@@ -504,8 +534,9 @@ struct tn__service {
     struct tn__etcd_watch *left_watches; /* closed streams whose watchers are not freed yet */
     struct tn__etcd_watch_count watch_count;
 
-    struct tn__etcd_call *calls; /* all calls, the newest first */
-    struct tn__etcd_call *over;  /* calls to free at the end of the event */
+    struct tn__etcd_call *calls;          /* all calls, the newest first */
+    struct tn__etcd_call *leader_waiters; /* calls that wait for a new leader, by `link` */
+    struct tn__etcd_call *over;           /* calls to free at the end of the event */
     tn_time tick_at;   /* next periodic check of all calls; TN_TIME_NEVER: no call, and not open */
     tn_time ticked_at; /* when the last such check began */
     struct tn__etcd_call *unticked; /* the next call to check; NULL: the check is complete */
@@ -545,8 +576,6 @@ void tn__service_gone(struct tn__etcd_call *call, tn_time now);
  * must stay valid as long as the call.
  */
 void tn__service_hashed(struct tn__etcd_call *call, bool succeeded, const char *hash, tn_time now);
-/* Run the call's periodic check now. The timer does that once a second. */
-void tn__service_tick(struct tn__etcd_call *call, tn_time now);
 
 /* ---- Events of the store --------------------------------------------------------------------- */
 
@@ -580,14 +609,13 @@ void tn__etcd_header(struct tn__service *service, struct tn__etcd_header *header
 /* A member's id in etcd's API: 64 bits that are never reused [with the lock]. */
 uint64_t tn__etcd_member_number(const struct tn__service *service, tn_node_id id);
 
-/* The same id for a reservation made by MemberAdd. The member that joins with it keeps the id. */
-uint64_t tn__etcd_seat_number(const struct tn__service *service,
-                              const struct tn__kv_reservation *seat);
-/* Was one of these addresses reserved? */
-bool tn__etcd_seat_is_at(const struct tn__kv_reservation *seat, const char *addresses);
-/* The member that has joined with this reservation, or is about to; 0: none. */
-tn_node_id tn__etcd_seat_holder(const struct tn__kv_reservation *seat,
-                                struct tn__service_roster roster);
+/* Has MemberAdd reserved one of these addresses for a member that has not joined yet? */
+bool tn__service_is_reserved(struct tn__service *service, const char *addresses);
+/*
+ * What this learner is to become, by its reservation. `log` is the status of the store's log here.
+ */
+enum tn__calling tn__service_calling(struct tn__service *service, uint64_t executed,
+                                     const struct tn_log_status *log);
 
 /* Does this member know the ages of the leases? If not, stopping another may prolong them (Y9). */
 bool tn__service_is_sure(const struct tn__service *service);

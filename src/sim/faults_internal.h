@@ -5,6 +5,7 @@
  *   faults_process.c   crashes, starts, pauses, clocks, what takes how long; what operators do
  *   faults_disk.c      writes, and disks that lie
  *   faults_members.c   members come and go
+ *   faults_operator.c  the same by etcd's API
  */
 #ifndef TN_SIM_FAULTS_INTERNAL_H
 #define TN_SIM_FAULTS_INTERNAL_H
@@ -29,14 +30,21 @@ struct tn__cluster_call {
     struct tn__members_order order; /* member 0: there is none */
     uint32_t process;               /* that has the call, while it has this restart word */
     uint64_t restart_word;          /* 0: no process has it */
+    /* By etcd's API. */
+    struct tn__world_stream *stream; /* NULL: no request is sent */
+    int outcome;                     /* TN_ERROR_BUSY: none has come */
 };
 
 /* What is asked of a cluster that changes. */
 struct tn__cluster_changes {
-    bool asks;      /* a newcomer for admission */
-    bool moves;     /* the leaver was the only member, and each refusal of its removal must pass */
-    char name[2];   /* of the newcomer, and where it answers */
-    char leaver[2]; /* a member that is to be removed; "": none is */
+    bool asks;    /* a newcomer for admission */
+    bool moves;   /* the leaver was the only member, and each refusal of its removal must pass */
+    char name[2]; /* of the newcomer */
+    char address[4];
+    enum tn__calling calling; /* what the operator wants it to become */
+    bool reserves;            /* MemberAdd comes before its admission */
+    struct tn__cluster_call reservation;
+    char leaver[2];                  /* a member that is to be removed; "": none is */
     struct tn__cluster_call removal; /* of the same member, if the operator waits for the answer */
     struct tn__cluster_call promotion;
     uint8_t disk_id[16];
@@ -203,5 +211,13 @@ bool tn__faults_are_upgraded(const struct tn__faults *faults);
 /* faults_times.c. */
 tn__happening tn__faults_retime;
 void tn__faults_retime_all(struct tn__faults *faults);
+
+/* ---- faults_operator.c ----------------------------------------------------------------------- */
+
+/* Send the request to `process`, or look for its answer. The result is as of tn__world_obey(). */
+int tn__faults_send_order(struct tn__faults *faults, struct tn__cluster_call *call,
+                          uint32_t process);
+/* The same with MemberAdd for the newcomer. */
+int tn__faults_reserve(struct tn__faults *faults, uint32_t process);
 
 #endif

@@ -128,7 +128,13 @@ bool tn__faults_cluster_may_lose(const struct tn__faults *faults)
            have_caught_up(faults, roster);
 }
 
-static void introduce(struct tn__faults *faults, char name)
+static bool has_operator(const struct tn__faults *faults)
+{
+    return faults->shape->service.has_operator != 0;
+}
+
+/* `address`: of the member that it replaces; NULL: it replaces none. */
+static void introduce(struct tn__faults *faults, char name, const char *address)
 {
     struct tn__cluster_changes *cluster = &faults->cluster;
     cluster->asks = true;
@@ -137,6 +143,17 @@ static void introduce(struct tn__faults *faults, char name)
     for (uint32_t i = 0; i < sizeof(cluster->disk_id); i++) {
         cluster->disk_id[i] = (uint8_t)(1 + tn__faults_below(faults, 255));
     }
+    struct tn__text text;
+    tn__text_init(&text, cluster->address, sizeof(cluster->address));
+    if (address != NULL) {
+        tn__text_add(&text, "%.*s", (int)strcspn(address, ","), address);
+    } else {
+        tn__text_add(&text, "%c%s", name, has_operator(faults) ? ":1" : "");
+    }
+    bool joins_alone = has_operator(faults) && address != NULL; /* its address is taken */
+    cluster->calling = joins_alone ? TN_CALLING_OWN : cluster->disk_id[0] % TN_CALLING_UNKNOWN;
+    cluster->reserves = has_operator(faults) && cluster->calling != TN_CALLING_OWN;
+    cluster->reservation = (struct tn__cluster_call){0};
 }
 
 static struct tn__cluster_call call_for(enum tn__order_kind kind, tn_node_id member)
@@ -162,11 +179,11 @@ static void begin_change(struct tn__faults *faults)
     } else if (kind == 1 && has_room && cluster->newcomers < NEWCOMERS_MAX &&
                tn__faults_cluster_may_lose(faults) && tn__faults_all_sound(faults) &&
                tn__faults_has(faults, TN_FAULT_NEW_DIRECTORY)) {
-        introduce(faults, roster->names[place][0]);
+        introduce(faults, roster->names[place][0], roster->addresses[place]);
         tn__world_lose(faults->world, place);
         faults->hits[TN_FAULT_NEW_DIRECTORY]++;
     } else if (kind > 1 && cluster->newcomers < NEWCOMERS_MAX) {
-        introduce(faults, (char)('A' + cluster->newcomers));
+        introduce(faults, (char)('A' + cluster->newcomers), NULL);
         faults->hits[TN_FAULT_MEMBERS]++;
     }
 }
@@ -199,6 +216,9 @@ static void remove_useless(struct tn__faults *faults)
 static int ask(struct tn__faults *faults, struct tn__cluster_call *call, uint32_t process)
 {
     const struct tn__world_process *processes = faults->world->processes;
+    if (has_operator(faults)) {
+        return tn__faults_send_order(faults, call, process);
+    }
     if (call->restart_word == 0 || processes[call->process].restart_word != call->restart_word) {
         *call = call_for(call->order.kind, call->order.member);
         call->process = process;
@@ -221,7 +241,7 @@ static bool order_removal(struct tn__faults *faults, uint32_t process)
             tn__world_lose(faults->world, i);
         }
     }
-    cluster->moves = cluster->moves && error != TN_OK;
+    cluster->moves = cluster->moves && error != TN_OK && error != TN_ERROR_NOT_FOUND;
     bool waits =
         cluster->moves || error == TN_ERROR_BUSY || (error == TN_ERROR_HELD && !faults->is_calm);
     cluster->removal.order.member = waits ? cluster->removal.order.member : 0;
@@ -256,9 +276,8 @@ static void start_newcomer(struct tn__faults *faults, uint32_t place)
     struct tn__world_process *process = &faults->world->processes[place];
     const struct tn__roster *roster = &process->roster;
     tn_member_set others = tn__roster_members(roster) & ~(1U << place);
-    process->calling = process->level >= TN_FEATURE_MEMBER_ORDERS
-                           ? cluster->disk_id[0] % TN_CALLING_UNKNOWN
-                           : TN_CALLING_OWN;
+    process->calling =
+        process->level >= TN_FEATURE_MEMBER_ORDERS ? cluster->calling : TN_CALLING_OWN;
     if (__builtin_popcount(others) == 1 && process->calling != TN_CALLING_OWN &&
         cluster->disk_id[1] % 4 != 0) {
         cluster->moves = true;
@@ -272,7 +291,7 @@ static void admit(struct tn__faults *faults, uint32_t process)
 {
     struct tn__cluster_changes *cluster = &faults->cluster;
     const struct tn__newcomer newcomer = {.name = cluster->name,
-                                          .address = cluster->name,
+                                          .address = cluster->address,
                                           .disk_id = cluster->disk_id,
                                           .list = tn__world_list_of(faults->world, cluster->name)};
     uint32_t place;
@@ -286,6 +305,18 @@ static void admit(struct tn__faults *faults, uint32_t process)
     } else if (drops && !faults->world->is_list_dropped) {
         tn__world_drop_list(faults->world);
     }
+}
+
+/* Below the feature level of orders the newcomer joins by itself. After all faults it gives up. */
+static void reserve(struct tn__faults *faults, uint32_t process)
+{
+    struct tn__cluster_changes *cluster = &faults->cluster;
+    bool was_sent = cluster->reservation.outcome != TN_OK;
+    int error = tn__faults_reserve(faults, process);
+    bool joins_alone = error == TN_ERROR_VERSION && !was_sent;
+    cluster->calling = joins_alone ? TN_CALLING_OWN : cluster->calling;
+    cluster->reserves = error != TN_OK && !joins_alone;
+    cluster->asks = !cluster->reserves || !faults->is_calm;
 }
 
 static void wake_cluster(void *context, uint64_t whom)
@@ -304,7 +335,7 @@ static void wake_cluster(void *context, uint64_t whom)
         process = tn__world_runs(faults->world, process) ? process : TN_WORLD_NONE;
     }
     if (cluster->asks && process != TN_WORLD_NONE) {
-        admit(faults, process);
+        (cluster->reserves ? reserve : admit)(faults, process);
     } else if (cluster->leaver[0] != 0 && process != TN_WORLD_NONE) {
         /* Without a majority of those that would stay, another member has to be replaced first. */
         bool waits =

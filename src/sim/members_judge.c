@@ -98,7 +98,7 @@ static void see_ordered(struct tn__members_judge *judge, const struct tn__sight 
     /* The pending request may have taken effect: it was never answered, or its member is no longer
      * found. */
     if (requests->open != id || requests->restart_word != restart_word ||
-        error == TN_ERROR_NOT_FOUND) {
+        error == TN_ERROR_NOT_FOUND || error == TN_ERROR_TIMEOUT) {
         requests->allowed |= bit_of(requests->open);
     }
     requests->open = error == TN_ERROR_BUSY ? id : 0;
@@ -109,7 +109,7 @@ static void see_ordered(struct tn__members_judge *judge, const struct tn__sight 
     }
     count_if(judge, removes ? TN_CHANGE_REMOVED : TN_CHANGE_PROMOTED, error == TN_OK);
     count_if(judge, removes ? TN_CHANGE_NOT_REMOVED : TN_CHANGE_NOT_PROMOTED,
-             error != TN_OK && error != TN_ERROR_BUSY);
+             error != TN_OK && error != TN_ERROR_BUSY && error != TN_ERROR_TIMEOUT);
 }
 
 /* ---- Rosters --------------------------------------------------------------------------------- */

@@ -144,7 +144,7 @@ static void end_call(struct tn__service_client *client, const struct tn__world_p
     bool is_ok = end != NULL && end->kind == TN_PARCEL_END && end->code == 0;
     enum tn__etcd_error error = note_end(client, end);
     client->call = NULL;
-    client->all->world->counts.answers += is_ok;
+    client->all->world->counts.answers += is_ok && client->act != tn__client_monitor;
     if (client->done != NULL) {
         client->done(client, is_ok ? client->response : NULL, error);
     }
@@ -241,8 +241,10 @@ static void add_clients(struct tn__service_clients *clients, uint32_t count,
     for (uint32_t i = 0; i < count; i++) {
         tn_assert(clients->count < TN_SERVICE_CLIENTS_MAX);
         struct tn__service_client *client = &clients->clients[clients->count++];
-        *client = (struct tn__service_client){
-            .all = clients, .act = act, .is_root = act == tn__client_administer};
+        *client = (struct tn__service_client){.all = clients,
+                                              .act = act,
+                                              .is_root = act == tn__client_administer ||
+                                                         act == tn__client_monitor};
         pick_member(client);
         think(client);
     }
@@ -261,6 +263,7 @@ tn__service_clients_new(struct tn__world *world, const struct tn__service_client
     add_clients(clients, options->watchers_count, tn__client_watch);
     add_clients(clients, options->sessions_count > 1, tn__client_observe);
     add_clients(clients, options->writers_count > 0, tn__client_administer);
+    add_clients(clients, options->writers_count > 0, tn__client_monitor);
     return clients;
 }
 
@@ -282,4 +285,5 @@ void tn__service_clients_rest(struct tn__service_clients *clients, bool rest)
 void tn__service_clients_heal(struct tn__service_clients *clients)
 {
     clients->options.cut_percent = 0;
+    clients->is_healed = true;
 }

@@ -5,6 +5,7 @@
  *   sessions   grant, renew, revoke and abandon leases; lock, campaign, proclaim and resign
  *   watchers   watch, resume, request progress, read slowly and half-close; or observe an election
  *   one admin  compacts, disarms alarms, and changes users and permissions
+ *   a monitor  asks for status, health, hashes, members and backups, and moves the leader
  *
  * A client sticks to one member. If a call fails or times out, the client abandons it and picks a
  * member again. Some clients vanish without closing the call, so the member notices only much
@@ -41,7 +42,7 @@ tn__service_clients_new(struct tn__world *world, const struct tn__service_client
 /* Pause (`rest` true) or resume new calls and lease renewals. Existing watches continue. */
 void tn__service_clients_rest(struct tn__service_clients *clients, bool rest);
 
-/* Stop injecting client faults: no more delayed requests or vanishing clients. */
+/* Stop injecting client faults: no more delayed requests, vanishing clients or moved leaders. */
 void tn__service_clients_heal(struct tn__service_clients *clients);
 
 #endif

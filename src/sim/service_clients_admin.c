@@ -81,6 +81,9 @@ static const struct admin_call root_only_calls[] = {
     {"Auth/RoleGet", REQUEST(role, TEXT("root"))},
     {"Auth/UserAdd", REQUEST(user_add, TEXT("other"), .password = TEXT("o"))},
     {"Lease/LeaseLeases", NULL},
+    {"Maintenance/Hash", NULL},
+    {"Maintenance/Defragment", NULL},
+    {"Maintenance/Snapshot", NULL},
 };
 
 #define COUNT_OF(calls) (sizeof(calls) / sizeof((calls)[0]))

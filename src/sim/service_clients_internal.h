@@ -5,6 +5,7 @@
  *   service_clients_leases.c   sessions
  *   service_clients_watch.c    watchers and election observers
  *   service_clients_admin.c    the admin
+ *   service_clients_cluster.c  the monitor
  *
  * Take at most one random number per statement. C leaves the order of evaluation unspecified, and a
  * seed must give the same run with any compiler. */
@@ -58,6 +59,7 @@ struct tn__service_client {
 
     struct tn__client_session session;
     struct tn__client_watch watches[TN_CLIENT_WATCHES_MAX];
+    const struct tn__etcd_members_response *members; /* the monitor's last list; NULL: none */
     /* The admin: index of its next setup request; other clients: count of failed logins. */
     uint32_t step;
 };
@@ -69,6 +71,7 @@ struct tn__service_clients {
     uint64_t numbers; /* counter that makes values and watch ids unique */
     int64_t revision; /* the highest revision in any response to a put */
     bool rests;
+    bool is_healed;
     uint32_t count;
     struct tn__service_client clients[TN_SERVICE_CLIENTS_MAX];
 };
@@ -111,6 +114,7 @@ void tn__client_use_lease(struct tn__service_client *client);
 void tn__client_watch(struct tn__service_client *client);
 void tn__client_observe(struct tn__service_client *client);
 void tn__client_administer(struct tn__service_client *client);
+void tn__client_monitor(struct tn__service_client *client);
 /* Make a call that needs root while authentication is enabled. */
 void tn__client_call_root_only(struct tn__service_client *client);
 

@@ -50,6 +50,16 @@ static const struct tn__judged_method methods[] = {
     {"Election/Observe", TN_NEED_KEY, tn__judge_observation, tn__judge_owes_observation},
     {"Auth/Authenticate", TN_NEED_NOTHING, tn__judge_login, NULL},
     {"Auth/AuthStatus", TN_NEED_ROOT, tn__judge_auth_status, NULL},
+    {"Cluster/MemberList", TN_NEED_NOTHING, tn__judge_members, NULL},
+    {"Cluster/MemberUpdate", TN_NEED_ROOT, tn__judge_members, tn__judge_owes_change},
+    {"Cluster/MemberRemove", TN_NEED_ROOT, tn__judge_members, tn__judge_owes_change},
+    {"Cluster/MemberPromote", TN_NEED_ROOT, tn__judge_members, tn__judge_owes_change},
+    {"Maintenance/MoveLeader", TN_NEED_ROOT, tn__judge_move, tn__judge_owes_change},
+    {"Maintenance/Status", TN_NEED_NOTHING, tn__judge_status, NULL},
+    {"Maintenance/HashKV", TN_NEED_ROOT, tn__judge_hash, NULL},
+    {"Maintenance/Snapshot", TN_NEED_ROOT, tn__judge_backup_piece, NULL},
+    {"Health/Check", TN_NEED_NOTHING, tn__judge_health, NULL},
+    {"Health/Watch", TN_NEED_NOTHING, tn__judge_health, tn__judge_owes_health},
 };
 
 /* Methods that are not in the table need root. */
@@ -211,9 +221,15 @@ static void see_answered(struct tn__service_judge *judge, const struct tn__sight
     }
     bool is_same_run =
         call->stream->restart_word == judge->world->processes[sight->process].restart_word;
+    bool needs_store = (call->stream->route->traits & TN_ETCD_NEEDS_STORE) != 0;
+    if (needs_store && call->method->answered != tn__judge_range_part &&
+        parcel->kind == TN_PARCEL_MESSAGE) {
+        tn__judge_member_id(judge, call, tn__judged_header(parcel));
+    }
     if (parcel->code != 0) {
         judge_error(judge, call, parcel);
-    } else if (is_same_run && parcel->slot < judge->members[sight->process].opens_at) {
+    } else if (is_same_run && needs_store &&
+               parcel->slot < judge->members[sight->process].opens_at) {
         CALL_BREAKS("opened", "answered at slot %" PRIu64 ", before slot %" PRIu64, parcel->slot,
                     judge->members[sight->process].opens_at);
     } else if (parcel->kind == TN_PARCEL_MESSAGE && call->need != TN_NEED_NOTHING) {
@@ -286,6 +302,7 @@ static void see_turn(struct tn__service_judge *judge, const struct tn__sight *si
     if (sight->kind == TN_SIGHT_RESUMED || tn__replica_leader(replica, 0, sight->local) != 0) {
         judge->members[sight->process].led_at = sight->real;
     }
+    tn__judge_leader_record(judge, sight->process);
 }
 
 static void (*const judged[TN_SIGHT_KINDS_END])(struct tn__service_judge *judge,
@@ -321,7 +338,7 @@ static void check_waiting_call(struct tn__service_judge *judge, struct tn__judge
     tn_time now = judge->world->now;
     tn_time election = tn__judged_election(judge);
     tn_time slack = tn__judged_real_span(judge, 3 * TICK_NS) + options->read_ns + judge->command_ns;
-    bool follows = call->method->owes != NULL && call->method->owes != tn__judge_owes_renewal;
+    bool follows = (call->stream->route->traits & TN_ETCD_FOLLOWS) != 0;
     bool asks = !follows && is_owed(judge, call);
     call->waited = follows || asks ? call->waited + CHECK_INTERVAL_NS : 0;
     call->owed =
@@ -393,6 +410,9 @@ static void check_periodically(void *context, uint64_t word)
         if (call->stream->call != NULL && call->method->answered == tn__judge_renewal) {
             tn__judge_touches(judge, call);
         }
+        if (call->stream->call != NULL && call->method->answered == tn__judge_move) {
+            tn__service_judge_unsettle(judge);
+        }
         if (call->stream->is_over || call->stream->call == NULL) {
             continue;
         }
@@ -461,5 +481,8 @@ void tn__service_judge_free(struct tn__service_judge *judge)
     free(judge->logins);
     free(judge->bids);
     free(judge->joined_at);
+    free(judge->numbers.at);
+    free(judge->leaders.at);
+    free(judge->hashes.at);
     free(judge);
 }

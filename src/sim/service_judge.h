@@ -10,7 +10,8 @@
  *
  * A cluster is *steady* when it has no faults and has had a stable leader for one election timeout.
  *
- *   store     each member gets the model's result from each command
+ *   store     each member gets the model's result from each command; its hashes are those of
+ *             the others, and its backups have the model's keys
  *   linear    a response matches a state in the call's window; a serializable read may be as stale
  *             as the member's store
  *   once      a command is executed at most as often as it was sent, and never if it was refused
@@ -22,6 +23,8 @@
  *   rights    a state in the call's window justifies each success and each denial
  *   silent    a member without a leader or without progress fails its calls in time; in a steady
  *             cluster each client gets its response
+ *   cluster   a member keeps its id; Status is true of its member; MoveLeader succeeds only once
+ *             the target leads
  *   opened    a member serves no state older than it had before its restart, or than the cluster
  *             had when the member was added */
 #ifndef TN_SIM_SERVICE_JUDGE_H
@@ -63,6 +66,10 @@
     X(OBSERVED, "an observer is told of a leader")                                                 \
     X(LOGIN, "a client logs in")                                                                   \
     X(DENIED, "a client is denied")                                                                \
+    X(MEMBERS, "a client gets the list of members")                                                \
+    X(STATUS, "a client gets a member's status")                                                   \
+    X(MOVED, "a client moves the leader")                                                          \
+    X(BACKUP, "a client gets a whole backup")                                                      \
     X(RISEN, "the store's feature level rises")
 
 enum tn__served {

@@ -5,7 +5,8 @@
  *   service_judge_leases.c   leases
  *   service_judge_watch.c    watchers
  *   service_judge_locks.c    locks and elections
- *   service_judge_rights.c   logins and permissions */
+ *   service_judge_rights.c   logins and permissions
+ *   service_judge_cluster.c  members, status, hashes and backups */
 #ifndef TN_SIM_SERVICE_JUDGE_INTERNAL_H
 #define TN_SIM_SERVICE_JUDGE_INTERNAL_H
 
@@ -80,7 +81,7 @@ struct tn__judged_call {
     uint32_t cancelled_count;
     bool wants_progress; /* a progress request is unanswered */
     bool has_wanted_progress;
-    struct tn__buffer parts; /* the parts of a RangeStream response so far */
+    struct tn__buffer parts; /* of a RangeStream or Snapshot response so far */
     int64_t observed;        /* Observe: the revision of the last response */
 
     /* How long the call has waited since its last response, while the member was running. */
@@ -132,6 +133,12 @@ struct tn__judged_member {
     tn_time replayed_at;
 };
 
+/* A table from small numbers to values; 0: not known yet. */
+struct tn__judged_values {
+    uint64_t *at;
+    uint64_t count;
+};
+
 struct tn__service_judge {
     struct tn__world *world;
     struct tn__kv_model model; /* never compacted, so it has every revision */
@@ -151,6 +158,10 @@ struct tn__service_judge {
     struct tn__judged_member members[TN_WORLD_NODES_MAX];
     uint64_t *joined_at; /* by member id: the last committed slot when the member was added */
     uint32_t ids_count;
+    struct tn__judged_values numbers; /* by member id: its id in etcd's API */
+    struct tn__judged_values leaders; /* by term: the member id */
+    struct tn__judged_values hashes;  /* by revision: its hash, plus 1 */
+    int64_t imported_at;              /* the last revision to which an import has added a part */
 
     tn_time command_ns;
     tn_time calm_at;   /* when fault injection stopped; TN_TIME_NEVER: it is on */
@@ -196,6 +207,8 @@ bool tn__judge_revision(struct tn__service_judge *judge, const struct tn__judged
 /* The key-value pair of `key` at a revision. NULL: the key does not exist. */
 const struct tn__etcd_pair *tn__judged_pair(const struct tn__service_judge *judge, int64_t revision,
                                             struct tn__span key);
+/* Whether the store has exactly the model's keys of this revision. */
+bool tn__judged_has_keys_of(struct tn__service_judge *judge, struct tn__kv *kv, int64_t revision);
 bool tn__judged_are_equal(struct tn__service_judge *judge, const struct tn__etcd_type *type,
                           const void *one, const void *other);
 
@@ -210,8 +223,18 @@ tn__judge_answer tn__judge_grant, tn__judge_renewal, tn__judge_time_to_live, tn_
 tn__judge_answer tn__judge_watch, tn__judge_login, tn__judge_auth_status;
 tn__judge_answer tn__judge_bid, tn__judge_unlock, tn__judge_proclaim, tn__judge_resign;
 tn__judge_answer tn__judge_leader, tn__judge_observation;
+tn__judge_answer tn__judge_members, tn__judge_move, tn__judge_status, tn__judge_health;
+tn__judge_answer tn__judge_hash, tn__judge_backup_piece;
 tn__judge_response_due tn__judge_owes_renewal, tn__judge_owes_watch, tn__judge_owes_bid;
-tn__judge_response_due tn__judge_owes_observation;
+tn__judge_response_due tn__judge_owes_observation, tn__judge_owes_change, tn__judge_owes_health;
+
+/* ---- service_judge_cluster.c ----------------------------------------------------------------- */
+
+/* Check the member's id in the header of a response, which may be NULL. */
+void tn__judge_member_id(struct tn__service_judge *judge, const struct tn__judged_call *call,
+                         const struct tn__etcd_header *header);
+/* Record the leader of the term that this process has executed. */
+void tn__judge_leader_record(struct tn__service_judge *judge, uint32_t process);
 
 /* ---- service_judge_leases.c ------------------------------------------------------------------ */
 

@@ -230,6 +230,9 @@ static void execute_first(struct tn__service_judge *judge, const struct tn__sigh
     }
     state->revision = judge->model.revision;
     state->compacted = status.compacted;
+    if (command.at[0] == TN_KV_IMPORT && error != TN_ETCD_ERROR_NOT_EMPTY) {
+        judge->imported_at = state->revision;
+    }
     state->digest = has_client ? XXH3_64bits(command.at, command.count) : 0;
     if (has_client) {
         judge_once(judge, state->digest);
@@ -388,20 +391,26 @@ void tn__judge_txn(struct tn__service_judge *judge, struct tn__judged_call *call
 
 /* ---- At rest --------------------------------------------------------------------------------- */
 
-static bool is_as_model(struct tn__service_judge *judge, struct tn__kv *kv)
+bool tn__judged_has_keys_of(struct tn__service_judge *judge, struct tn__kv *kv, int64_t revision)
 {
     const struct tn__etcd_range_request all = {.key = all_keys, .range_end = all_keys};
     struct tn__etcd_range_response *due;
     struct tn__etcd_range_response found = {0};
-    struct tn__kv_status status;
     struct tn__kv_scan *scan;
-    (void)read_range(judge, judge->model.revision, &all, &due);
-    tn__kv_status(kv, &status);
+    (void)read_range(judge, revision, &all, &due);
     tn_assert(tn__kv_scan_begin(kv, &all, &scan) == TN_ETCD_ERROR_NONE);
     tn_assert(!tn__kv_scan_next(scan, UINT32_MAX, SIZE_MAX, &judge->world->parcels, &found));
     bool is_equal = tn__judged_are_equal(judge, &tn__etcd_range_response_type, &found, due);
     tn__kv_scan_free(scan);
-    return is_equal && status.leases_count == judge->model.leases_count &&
+    return is_equal;
+}
+
+static bool is_as_model(struct tn__service_judge *judge, struct tn__kv *kv)
+{
+    struct tn__kv_status status;
+    tn__kv_status(kv, &status);
+    return tn__judged_has_keys_of(judge, kv, judge->model.revision) &&
+           status.leases_count == judge->model.leases_count &&
            status.compacted == judge->states[judge->last].compacted;
 }
 

@@ -300,6 +300,7 @@ static void draw_callers(uint64_t *random, struct tn__swarm *swarm)
     service->quota_bytes =
         PICK(random, 40, 100000, 100000, 100000, 100000, 100000) * callers->value_bytes_max;
     service->request_bytes_max = 4 * callers->value_bytes_max;
+    service->has_operator = swarm->world.changes != 0 && callers->has_auth == 0;
 }
 
 /* The programs of the members: their release, their options and their machines. A machine with

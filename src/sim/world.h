@@ -61,6 +61,7 @@ struct tn__world_service_options {
     tn_time notify_ns;
     uint64_t quota_bytes;
     uint32_t request_bytes_max;
+    uint32_t has_operator; /* 1: members are added, promoted and removed by etcd's API */
 };
 
 struct tn__world_options {

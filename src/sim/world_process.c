@@ -89,7 +89,9 @@ void tn__sim_turn_end(struct tn__world_process *process)
     struct tn__world *world = process->world;
     tn_assert(tn__world_runs(world, process->index));
     (void)tn__replica_turn_end(process->replica, false, tn__sim_now(process));
-    tn__replica_report_changes(process->replica);
+    if (tn__replica_report_changes(process->replica) && process->groups[0].service != NULL) {
+        tn__sim_service_wake(process->groups[0].service, world->now);
+    }
     tn__replica_flush(process->replica);
     if (process->is_dying) {
         tn__world_crash(world, process->index, process->crash_disk, 0);
@@ -330,7 +332,10 @@ void tn__sim_add_group(struct tn__world_group *group)
 
 static enum tn__calling on_calling(void *context)
 {
-    return (enum tn__calling)((const struct tn__world_process *)context)->calling;
+    const struct tn__world_process *process = context;
+    return process->world->options.service.has_operator != 0
+               ? tn__sim_service_calling(process->groups[0].service)
+               : (enum tn__calling)process->calling;
 }
 
 static void open_replica(struct tn__world_process *process)

@@ -270,6 +270,10 @@ static void look(void *context, struct tn__service_facts *facts)
         .has_joined = ((log.voters | log.learners) >> process->member & 1U) != 0 &&
                       tn__members_means(tn__world_roster(process->world, process->index),
                                         process->member, log.configuration),
+        .awaits_vote = process->world->options.service.has_operator != 0 &&
+                       group->service->service.is_open &&
+                       tn__members_awaits_vote(tn__sim_service_roster(context), process->member,
+                                               tn__sim_service_calling(context), &log),
         .needs_checkpoint = log.needs_checkpoint != 0,
         .has_failed = log.state == TN_LOG_STATE_STOPPED,
     };
@@ -379,20 +383,6 @@ static uint64_t term(void *context)
     return tn__executor_leader(group_of(context)->executor, &node);
 }
 
-static struct tn__service_roster roster_of(void *context)
-{
-    const struct tn__world_process *process = group_of(context)->process;
-    const struct tn__roster *roster = tn__world_roster(process->world, process->index);
-    return (struct tn__service_roster){
-        .count = roster->count,
-        .ids = roster->ids,
-        .addresses = roster->addresses,
-        .last_id = roster->last_id,
-        .self = process->id,
-        .cluster_id = {roster->cluster_id, sizeof(roster->cluster_id)},
-    };
-}
-
 static void tell_standing(void *context, struct tn__standing *standing)
 {
     tn__replica_standing(group_of(context)->process->replica, 0, now_of(context), standing);
@@ -489,11 +479,11 @@ static void charge(void *context, uint32_t looks_count)
     ((struct tn__world_service *)context)->looks += looks_count;
 }
 
-/* Members, maintenance and health need a node. */
-static void serve(void *context, struct tn__etcd_call *call)
+static void check_line(void *context, bool is_warning, const char *text)
 {
     (void)context;
-    tn__etcd_refuse(call, 12, "the simulator does not serve this method");
+    (void)is_warning;
+    tn_assert(text[0] != '\0');
 }
 
 static const struct tn__service_host host_table = {
@@ -515,7 +505,12 @@ static const struct tn__service_host host_table = {
     .leader = leader_of,
     .leads = leads,
     .term = term,
-    .roster = roster_of,
+    .roster = tn__sim_service_roster,
+    .contact = tn__sim_service_contact,
+    .begin_change = tn__sim_service_begin_change,
+    .cancel_change = tn__sim_service_cancel_change,
+    .hand_over = tn__sim_service_hand_over,
+    .health = tn__sim_service_health,
     .standing = tell_standing,
     .send = send_note,
     .hash_password = hash_password,
@@ -526,7 +521,8 @@ static const struct tn__service_host host_table = {
     .draw_secret = draw_secret,
     .charge = charge,
     .has_time = is_free,
-    .serve = serve,
+    .begin_backup = tn__sim_service_backup,
+    .log = check_line,
 };
 
 /* ---- The job --------------------------------------------------------------------------------- */
@@ -602,6 +598,7 @@ void tn__sim_service_new(struct tn__world_group *group)
     const struct tn__service_options options = {
         .host = &host_table,
         .context = host,
+        .self = group->process->id,
         .kv = host->kv,
         .kv_host = &host->kv_host,
         .memory = &host->memory,

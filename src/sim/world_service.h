@@ -71,6 +71,7 @@ struct tn__world_stream {
     const struct tn__etcd_route *route;
     uint64_t number;       /* from 0 on */
     uint64_t restart_word; /* of the process; 0: it was down */
+    tn_node_id member;     /* the id of that process */
     bool is_over;          /* the client has left, or has got END or GONE */
 
     /* At the member. */
@@ -113,6 +114,10 @@ struct tn__world_stored {
 
 /* The hash of a password is the password behind this letter. */
 #define TN_WORLD_HASH_MARK '#'
+
+/* The last piece of a backup in tenure's format and in etcd's, in the place of the SHA-256. */
+#define TN_WORLD_BACKUP_END "end of a backup"
+#define TN_WORLD_SNAPSHOT_END "end of a snapshot"
 
 struct tn__world_errand; /* Of world_service.c. */
 
@@ -157,7 +162,7 @@ static inline struct tn__world_service *tn__world_service(const struct tn__world
     return world->processes[process].groups[0].service;
 }
 
-/* ---- Between world_service.c, world_streams.c and world_work.c ------------------------------- */
+/* ---- Between world_service*.c, world_streams.c and world_work.c ------------------------------ */
 
 /* Have TN_JOB_SERVE run at this real time, or earlier. */
 void tn__sim_service_wake(struct tn__world_service *host, tn_time at);
@@ -166,6 +171,17 @@ void tn__sim_service_turned(struct tn__world_service *host, uint32_t calls_count
 /* The store's lock. The release asserts that the work since the hold was bounded. */
 void tn__sim_service_hold(void *context);
 void tn__sim_service_release(void *context);
+/* Functions of struct tn__service_host. */
+const struct tn__roster *tn__sim_service_roster(void *context);
+void tn__sim_service_contact(void *context, uint32_t place, struct tn__service_contact *contact);
+void tn__sim_service_begin_change(void *context, struct tn__member_change *change);
+void tn__sim_service_cancel_change(void *context, struct tn__member_change *change);
+int tn__sim_service_hand_over(void *context, tn_node_id successor);
+void tn__sim_service_health(void *context, struct tn__facts *facts);
+struct tn__service_backup *tn__sim_service_backup(void *context, struct tn__arena *arena,
+                                                  bool is_for_etcd);
+/* tn__service_calling() of this process. */
+enum tn__calling tn__sim_service_calling(struct tn__world_service *host);
 /* Give the service what has arrived, and the clients what they take. Returns the next time. */
 tn_time tn__sim_streams_run(struct tn__world_service *host);
 /* The process ends. */

@@ -159,6 +159,8 @@ static const struct tn__etcd_route *find_route(const char *method)
     bool has_service;
     const char *package = strncmp(method, "Lock/", 5) == 0       ? "v3lockpb"
                           : strncmp(method, "Election/", 9) == 0 ? "v3electionpb"
+                          : strncmp(method, "Health/", 7) == 0   ? "grpc.health.v1"
+                          : strncmp(method, "Store/", 6) == 0    ? "tenure"
                                                                  : "etcdserverpb";
     struct tn__text text;
     tn__text_init(&text, name, sizeof(name));
@@ -179,6 +181,7 @@ struct tn__world_stream *tn__world_stream_open(struct tn__world *world,
                                         .number = world->streams_count++};
     if (host != NULL && !tn__world_is_mistaken(world, options->process)) {
         stream->restart_word = host->process->restart_word;
+        stream->member = host->process->id;
         stream->next = host->streams;
         host->streams = stream;
     } else {
@@ -408,9 +411,9 @@ static void free_call(struct tn__etcd_call *call)
 /* Indexed by options.measures: the second transport needs the length of a response in advance. */
 static const struct tn__etcd_form forms[2] = {
     {next_message, write_message, NULL, write_part, write_events, finish, refuse, queue, keep,
-     leave, free_call, await_room, write_txn_part, write_list_part, 0},
+     leave, free_call, await_room, write_txn_part, write_list_part, 0, false},
     {next_message, write_message, part_bytes, write_part, write_events, finish, refuse, queue, keep,
-     leave, free_call, await_room, write_txn_part, write_list_part, 0},
+     leave, free_call, await_room, write_txn_part, write_list_part, 0, true},
 };
 
 /* ---- At the member --------------------------------------------------------------------------- */

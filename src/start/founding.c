@@ -30,8 +30,8 @@ int tn__founding_init(struct tn__node_file *file, const struct tn__founding_opti
         struct tn__text text;
         tn__text_init(&text, why, why_size);
         tn__text_add(&text,
-                     "data directory %s belongs to a member already. Start it, or name an empty "
-                     "directory",
+                     "data directory %s belongs to a member already. Start it. For a new cluster, "
+                     "name another directory, or move this one aside",
                      options->path);
         error = TN_ERROR_NOT_EMPTY;
     }

@@ -7,7 +7,7 @@ again and again: the first never loses its lock, and the tokens of the second ri
 has more changes, with members that are killed meanwhile.
 """
 # quiet
-# timeout: 150
+# timeout: 200
 import pathlib
 import re
 import shutil
@@ -131,6 +131,11 @@ def recovers(world):
     world.start("b")
     suite.check("an_old_member_is_refused",
                 wait_for(lambda: "two clusters" in world.log("b")), world.log("b"))
+    suite.check("both_clusters_warn_in_their_status", wait_for(lambda: all(
+        "two clusters" in run([TENURE, "status", "--endpoints", world.endpoints(name)])[1]
+        for name in "bc")), world.logs())
+    suite.check("the_survivor_logs_it_once", world.log("c").count("two clusters") == 1,
+                world.log("c"))
     world.kill("b")
     for name in "ab":
         shutil.rmtree(SCRATCH / name)
@@ -150,7 +155,8 @@ def a_dead_member_leaves(world):
 
 
 def main():
-    world = growing.Growing(SCRATCH, NAMES, "--lease", "1s")
+    # A lock that moves at a change of the voters waits for their fsyncs, with half a lease left.
+    world = growing.Growing(SCRATCH, NAMES, "--lease", "3s")
     holder = grows(world)
     tokens = [take_token(world)]
     suite.check("no_lock_was_lost", holder.poll() is None)

@@ -147,7 +147,8 @@ static int setup_three(void **state)
     static char listen[3][64];
     group_cluster_make(&cluster, 3, TN_LOG_MODE_LEASED);
     for (uint32_t i = 0; i < 3; i++) {
-        snprintf(listen[i], sizeof(listen[i]), "127.0.0.1:%u", (unsigned)cluster_free_port());
+        port = cluster_free_port(); /* in the end, that of the last node */
+        snprintf(listen[i], sizeof(listen[i]), "127.0.0.1:%u", (unsigned)port);
         cluster.cluster.nodes[i].options.listen_client = listen[i];
     }
     group_cluster_start_all(&cluster);
@@ -186,6 +187,28 @@ static void S3_the_tool_shows_moves_and_drops_a_leader(void **state)
     (void)await_leader_but(leader);
 }
 
+/* Does /v1/status come to have the condition, or to lack it? */
+static bool status_shows(const char *condition, bool is_wanted)
+{
+    bool has = !is_wanted;
+    for (uint32_t tries = 0; tries < 3000 && has != is_wanted; tries++) {
+        struct http_answer answer = http_call(port, "GET", "/v1/status", NULL);
+        has = strstr(answer.text, condition) != NULL;
+        http_answer_free(&answer);
+        nanosleep(&(struct timespec){.tv_nsec = 10000000}, NULL);
+    }
+    return has == is_wanted;
+}
+
+static void a_group_without_a_leader_is_a_warning(void **state)
+{
+    (void)state;
+    assert_true(status_shows("leaderless_log", false));
+    group_cluster_stop(&cluster, 0);
+    group_cluster_stop(&cluster, 1);
+    assert_true(status_shows("leaderless_log", true));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -193,6 +216,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(metrics_sum_over_groups, setup, teardown),
         cmocka_unit_test_setup_teardown(the_tool_shows_groups, setup, teardown),
         cmocka_unit_test_setup_teardown(S3_the_tool_shows_moves_and_drops_a_leader, setup_three,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_group_without_a_leader_is_a_warning, setup_three,
                                         teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* Changes of the members that a caller waits for (replica/member_change.h), in simulated time. */
+/* Changes of the members that a caller waits for (base/member_change.h), in simulated time. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -14,8 +14,9 @@
 static struct story story;
 static char reports[8]; /* the first letters of the reported states */
 
-static void note_report(struct tn__member_change *change)
+static void note_report(struct tn__member_change *change, tn_time now)
 {
+    (void)now;
     static const char letters[] = {
         [TN_CHANGE_DECIDED] = 'd', [TN_CHANGE_DONE] = 'D', [TN_CHANGE_FAILED] = 'F'};
     assert_in_range(strlen(reports), 0, sizeof(reports) - 2);

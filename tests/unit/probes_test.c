@@ -52,6 +52,8 @@ static const struct {
     [TN_FACT_NO_READ] = {"a linearizable read fails", ".xx....", "linearizable_read"},
     [TN_FACT_LACKS_VOTE] = {"learner that is to vote", ".xx.x..", "vote non_learner"},
     [TN_FACT_NO_VOTER] = {"follower, or learner that is to stay one", ".......", "non_learner"},
+    [TN_FACT_OTHER_CLUSTER] = {"warning: a member of another cluster connects", ".......", ""},
+    [TN_FACT_LEADERLESS_LOG] = {"warning: a group of the program has no leader", ".......", ""},
     [TN_FACT_MEMBER_AWAY] = {OTHERS, ".......", ""},
     [TN_FACT_MEMBER_TROUBLE] = {OTHERS, ".......", ""},
     [TN_FACT_BACKUP] = {SOON, ".......", ""},

@@ -156,16 +156,15 @@ static bool host_leads(void *context)
            host_term(context) == world.owner_record;
 }
 
-static struct tn__service_roster host_roster(void *context)
+static const struct tn__roster *host_roster(void *context)
 {
-    static const tn_node_id ids[MEMBERS] = {1, 2, 3, 4, 5};
-    static const char addresses[MEMBERS][TN_ADDRESS_BYTES_MAX + 1] = {"a", "b", "c", "d", "e"};
-    return (struct tn__service_roster){.count = MEMBERS,
-                                       .ids = ids,
-                                       .addresses = addresses,
-                                       .last_id = MEMBERS,
-                                       .self = ids[place_of(context)],
-                                       .cluster_id = text("cluster")};
+    static const struct tn__roster roster = {.count = MEMBERS,
+                                             .ids = {1, 2, 3, 4, 5},
+                                             .addresses = {"a", "b", "c", "d", "e"},
+                                             .last_id = MEMBERS,
+                                             .cluster_id = "cluster"};
+    (void)context;
+    return &roster;
 }
 
 static void host_standing(void *context, struct tn__standing *standing)
@@ -421,6 +420,7 @@ static void start_closed(uint32_t at, uint64_t upto)
     const struct tn__service_options options = {
         .host = &host,
         .context = member,
+        .self = (tn_node_id)(place_of(member) + 1),
         .kv = member->stage.kv,
         .kv_host = &world.kv_host,
         .memory = &memory,

@@ -132,17 +132,15 @@ static uint64_t host_term(void *context)
     return 7;
 }
 
-static struct tn__service_roster host_roster(void *context)
+static const struct tn__roster *host_roster(void *context)
 {
-    static const tn_node_id ids[] = {SELF, 2, 3};
-    static const char addresses[][TN_ADDRESS_BYTES_MAX + 1] = {"a:1", "b:1", "c:1"};
+    static const struct tn__roster roster = {.count = 3,
+                                             .ids = {SELF, 2, 3},
+                                             .addresses = {"a:1", "b:1", "c:1"},
+                                             .last_id = 3,
+                                             .cluster_id = "cluster"};
     (void)context;
-    return (struct tn__service_roster){.count = 3,
-                                       .ids = ids,
-                                       .addresses = addresses,
-                                       .last_id = 3,
-                                       .self = SELF,
-                                       .cluster_id = text("cluster")};
+    return &roster;
 }
 
 static void host_charge(void *context, uint32_t looks_count)
@@ -251,6 +249,7 @@ static inline int begin_closed(void **state)
     const struct tn__service_options options = {
         .host = &host,
         .context = &world.stage,
+        .self = SELF,
         .kv = world.stage.kv,
         .kv_host = &world.kv_host,
         .memory = &memory,

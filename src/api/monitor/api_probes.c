@@ -128,7 +128,7 @@ static void gather_vote(const struct tn__api *api, struct tn__facts *facts)
          "this node does not vote on the store's log: see 'tenure status --groups'");
 }
 
-static void gather_warnings(const struct tn_node *node, struct tn__facts *facts)
+static void gather_warnings(const struct tn_node *node, tn_time now, struct tn__facts *facts)
 {
     const struct tn__node_config *config = tn__node_config_of(node);
     tn_member_set connected = tn__replica_view(tn__node_replica_of(node)).connected;
@@ -150,6 +150,11 @@ static void gather_warnings(const struct tn_node *node, struct tn__facts *facts)
         }
     }
     uint32_t own = tn__node_replica_of(node)->health.of_world;
+    facts->reasons[TN_FACT_OTHER_CLUSTER] = tn__node_other_cluster(node, now);
+    note(facts, TN_FACT_LEADERLESS_LOG,
+         tn__replica_count_leaderless(tn__node_replica_of(node),
+                                      tn__node_group_key(node, TN_STORE_GROUP), now) > 0,
+         "a log of this program has no leader: see 'tenure status --groups'");
     note(facts, TN_FACT_MEMBER_AWAY, away.length > 0, facts->away);
     note(facts, TN_FACT_MEMBER_TROUBLE, troubled.length > 0, facts->troubled);
     note(facts, TN_FACT_BACKUP, (own & TN_TROUBLE_BACKUP) != 0,
@@ -184,7 +189,7 @@ void tn__api_facts(struct tn__api *api, struct tn__facts *facts)
     tn_time now = tn__clock_now();
     gather_node(api, now, facts);
     gather_vote(api, facts);
-    gather_warnings(api->node, facts);
+    gather_warnings(api->node, now, facts);
     if (api->store != NULL) {
         gather_store(api, now, facts);
     }

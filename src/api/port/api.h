@@ -569,11 +569,6 @@ json_t *tn__api_json_view(struct tn__api *api, const struct tn_lease_view *view,
 
 /* ---- etcd_...c: calls of etcd's API ------------------------------------------------------- */
 
-/* What this server states to be. Clients choose their paths and features by it. kubeadm 1.34
- * refuses versions below 3.5.24. */
-#define TN_ETCD_VERSION "3.5.24"
-#define TN_ETCD_CLUSTER_VERSION "3.5"
-
 /* How the paths of its JSON API begin. */
 #define TN_ETCD_PATHS "/v3"
 

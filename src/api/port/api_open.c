@@ -30,8 +30,6 @@ static tn_time front_deadline(void *context)
         api->store != NULL ? tn__service_deadline(&api->store->service) : TN_TIME_NEVER;
     due = service_at < due ? service_at : due;
     due = api->probes.announces && api->probes.look_at < due ? api->probes.look_at : due;
-    tn_time orders_at = api->store != NULL ? tn__etcd_orders_at(api->store) : TN_TIME_NEVER;
-    due = orders_at < due ? orders_at : due;
     return api->queued_count > 0 ? 0 : due;
 }
 
@@ -51,9 +49,6 @@ static void front_timer(void *context, tn_time now)
     }
     if (api->store != NULL && tn__service_deadline(&api->store->service) <= now) {
         tn__service_timer(&api->store->service, now);
-    }
-    if (api->store != NULL && tn__etcd_orders_at(api->store) <= now) {
-        tn__etcd_look_at_orders(api->store);
     }
     tn__api_serve_queues(api);
 }
@@ -217,19 +212,7 @@ static bool front_note(void *context, tn_node_id from, struct tn__span bytes)
 static bool front_is_reserved(void *context, const char *address)
 {
     struct tn__etcd_store *store = ((const struct tn__api *)context)->store;
-    if (store == NULL || !store->service.is_open) {
-        return false;
-    }
-    struct tn__kv_reservation seats[TN_MEMBERS_MAX];
-    bool is_reserved = false;
-    tn__etcd_lock(&store->service);
-    uint32_t count = tn__kv_reserved(store->kv, seats);
-    for (uint32_t i = 0; i < count && !is_reserved; i++) {
-        is_reserved = tn__etcd_seat_is_at(&seats[i], address) && seats[i].member == 0 &&
-                      tn__etcd_seat_holder(&seats[i], tn__etcd_roster(store->node)) == 0;
-    }
-    tn__etcd_unlock(&store->service);
-    return is_reserved;
+    return store != NULL && tn__service_is_reserved(&store->service, address);
 }
 
 static uint64_t front_revision(void *context)

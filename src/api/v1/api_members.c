@@ -99,8 +99,9 @@ static void refuse(struct tn__connection *connection, int error, tn_node_id id, 
                  "member %s: %s", name, reason);
 }
 
-static void answer_removal(struct tn__member_change *change)
+static void answer_removal(struct tn__member_change *change, tn_time now)
 {
+    (void)now;
     struct tn__connection *connection =
         (void *)((uint8_t *)change - offsetof(struct tn__connection, removal));
     tn_node_id id = change->order.member;

@@ -474,6 +474,7 @@ static void free_call(struct tn__etcd_call *call)
 }
 
 static const struct tn__etcd_form form = {
+    .is_grpc = true,
     .next = next,
     .write = write_message,
     .part_bytes = part_bytes,
@@ -489,11 +490,6 @@ static const struct tn__etcd_form form = {
     .leave = leave,
     .free = free_call,
 };
-
-bool tn__grpc_serves(const struct tn__etcd_call *call)
-{
-    return call->form == &form;
-}
 
 /* Can the family begin? It gets a request whole, but a stream of messages at once. */
 static bool is_ready(const struct tn__grpc_call *own)

@@ -97,9 +97,6 @@ struct tn__grpc {
 /* A call for a stream that begins. NULL: no memory. */
 struct tn__grpc_call *tn__grpc_call_new(struct tn__grpc *grpc, int32_t id);
 
-/* Is this a call of gRPC, and none of the JSON API? */
-bool tn__grpc_serves(const struct tn__etcd_call *call);
-
 /* The client has sent bytes of messages. */
 void tn__grpc_feed(struct tn__grpc_call *own, const uint8_t *bytes, size_t length);
 

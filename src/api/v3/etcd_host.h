@@ -3,9 +3,6 @@
  *
  *   etcd_host.c      the store's life, and the events that come from other threads
  *   etcd_host_table.c  what the service asks of its host
- *   etcd_members.c   the family of members
- *   etcd_cluster.c   those of maintenance and health
- *   etcd_snapshot.c  those of backups and imports
  *
  * The group is opened when it is needed for the first time: a client asks for the store, another
  * member has it open, or this node has a log from before. So a node that only grants locks has no
@@ -63,10 +60,8 @@ struct tn__etcd_store {
     _Atomic uint32_t steps;         /* of long commands */
 
     /* Loop. */
-    bool had_log;                 /* at the start: the store may have been used before */
-    bool is_awaited_told;         /* `awaited` is on its way */
-    struct tn__etcd_call *orders; /* calls that wait for a leader */
-    tn_time orders_at;            /* then they are looked at again */
+    bool had_log;         /* at the start: the store may have been used before */
+    bool is_awaited_told; /* `awaited` is on its way */
     struct tn__passwords passwords;
     struct tn__etcd_encoded as_protobuf;
     struct tn__etcd_encoded as_json;
@@ -114,39 +109,7 @@ void tn__etcd_store_report_open(struct tn__etcd_store *store);
 /* Its context is the store. */
 extern const struct tn__service_host tn__etcd_host;
 
-/* The members, as the service sees them [loop]. */
-struct tn__service_roster tn__etcd_roster(const struct tn_node *node);
-
-/* ---- The families of the host ---------------------------------------------------------------- */
-
-/* Both texts as one, terminated, in the call's arena; none if there is no memory. */
-struct tn__span tn__etcd_join(struct tn__etcd_call *call, const char *before, const char *text);
-
-/* Answer with a header alone. */
-void tn__etcd_answer_header(struct tn__etcd_call *call);
-
-void tn__etcd_member_list(struct tn__etcd_call *call);
-void tn__etcd_member_add(struct tn__etcd_call *call);
-void tn__etcd_member_remove(struct tn__etcd_call *call);
-void tn__etcd_member_update(struct tn__etcd_call *call);
-void tn__etcd_member_promote(struct tn__etcd_call *call);
-void tn__etcd_status(struct tn__etcd_call *call);
-void tn__etcd_hash(struct tn__etcd_call *call); /* and HashKV */
-void tn__etcd_snapshot(struct tn__etcd_call *call);
-void tn__etcd_defragment(struct tn__etcd_call *call);
-void tn__etcd_move_leader(struct tn__etcd_call *call);
-void tn__etcd_health_check(struct tn__etcd_call *call);
-void tn__etcd_health_watch(struct tn__etcd_call *call);
-
-/* What this learner is to become, by the place that MemberAdd has reserved for it. */
+/* What this learner is to become, by the place that MemberAdd has reserved for it [loop]. */
 enum tn__calling tn__etcd_calling(struct tn__etcd_store *store);
-/* Have tick() of the family run now, and again and again until it has answered. The family's end()
- * is tn__etcd_end_order(). */
-void tn__etcd_begin_order(struct tn__etcd_call *call, const struct tn__etcd_family *family);
-void tn__etcd_end_order(struct tn__etcd_call *call);
-/* When to look at the calls that wait for a change of the members or the leader; TN_TIME_NEVER:
- * none waits. */
-tn_time tn__etcd_orders_at(const struct tn__etcd_store *store);
-void tn__etcd_look_at_orders(struct tn__etcd_store *store);
 
 #endif

@@ -3,10 +3,12 @@
 #define _GNU_SOURCE
 #include "api/v3/etcd_host.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "api/v3/etcd_form.h"
+#include "backup/backup.h"
 #include "base/assert.h"
 #include "base/random.h"
 #include "node/group/node_group_halt.h"
@@ -256,36 +258,80 @@ static uint64_t term(void *context)
     return tn__node_group_version(store->group);
 }
 
-struct tn__service_roster tn__etcd_roster(const struct tn_node *node)
+static struct tn_node *node_of(void *context)
 {
-    const struct tn__roster *roster = &tn__node_config_of(node)->roster;
-    return (struct tn__service_roster){
-        .count = roster->count,
-        .ids = roster->ids,
-        .addresses = roster->addresses,
-        .last_id = roster->last_id,
-        .self = tn__node_config_of(node)->ids[tn__node_config_of(node)->self],
-        .cluster_id = {roster->cluster_id, sizeof(roster->cluster_id)},
-    };
+    return ((const struct tn__etcd_store *)context)->node;
 }
 
-static struct tn__service_roster roster_of(void *context)
+static const struct tn__roster *roster_of(void *context)
 {
-    const struct tn__etcd_store *store = context;
-    return tn__etcd_roster(store->node);
+    return &tn__node_config_of(node_of(context))->roster;
+}
+
+/* A connection shows which of a member's client URLs can be reached from here. */
+static void contact_of(void *context, uint32_t place, struct tn__service_contact *contact)
+{
+    const struct tn_node *node = node_of(context);
+    const struct tn__node_config *config = tn__node_config_of(node);
+    const struct tn__peers *peers = tn__node_peers_of(node);
+    struct tn_node_member_status status = {0};
+    const char *url = config->client_url;
+    bool is_self = place == config->self;
+    *contact = (struct tn__service_contact){
+        .addresses = config->members[place].addresses,
+        .has_tls = !tn__peers_is_plain(peers),
+        .is_connected = is_self || tn__peers_connected(peers, place),
+        .has_left = is_self && tn__node_greeting_of(node)->removed,
+    };
+    if (!is_self) {
+        tn__peers_status(peers, place, &status);
+        bool is_known = status.client_url[0] != '\0' || contact->is_connected;
+        url = is_known ? status.client_url : config->roster.client_urls[place];
+    }
+    snprintf(contact->client_url, sizeof(contact->client_url), "%s", url);
+}
+
+static void begin_change(void *context, struct tn__member_change *change)
+{
+    tn__node_begin_change(node_of(context), change);
+}
+
+static void cancel_change(void *context, struct tn__member_change *change)
+{
+    tn__node_cancel_change(node_of(context), change);
+}
+
+static int hand_over(void *context, tn_node_id successor)
+{
+    return tn__node_group_hand_over(node_of(context), TN_STORE_GROUP, successor);
+}
+
+static void collect_health(void *context, struct tn__facts *facts)
+{
+    tn__api_facts(((const struct tn__etcd_store *)context)->api, facts);
+}
+
+enum tn__calling tn__etcd_calling(struct tn__etcd_store *store)
+{
+    struct tn_group_status group;
+    if (!atomic_load(&store->is_wanted)) {
+        return TN_CALLING_OWN; /* no member has the store open */
+    }
+    return tn__node_groups_look(store->node, TN_STORE_GROUP, &group, 1) != 0
+               ? tn__service_calling(&store->service, group.executed, &group.log)
+               : TN_CALLING_UNKNOWN;
 }
 
 static void tell_standing(void *context, struct tn__standing *standing)
 {
-    const struct tn_node *node = ((const struct tn__etcd_store *)context)->node;
+    const struct tn_node *node = node_of(context);
     tn__replica_standing(tn__node_replica_of(node), tn__node_group_key(node, TN_STORE_GROUP),
                          tn__clock_now(), standing);
 }
 
 static void send_note(void *context, tn_node_id to, struct tn__span note)
 {
-    struct tn_node *node = ((const struct tn__etcd_store *)context)->node;
-    tn__node_send_note(node, to, note);
+    tn__node_send_note(node_of(context), to, note);
 }
 
 /* ---- Passwords and tokens -------------------------------------------------------------------- */
@@ -383,24 +429,60 @@ static void yield(void *context, struct tn__etcd_call *call)
     tn__etcd_yield(call);
 }
 
-static void serve(void *context, struct tn__etcd_call *call)
+static void write_log(void *context, bool is_warning, const char *text)
 {
-    static void (*const families[TN_ETCD_HOSTED_END])(struct tn__etcd_call * call) = {
-        [TN_ETCD_HOSTED_MEMBER_LIST] = tn__etcd_member_list,
-        [TN_ETCD_HOSTED_MEMBER_ADD] = tn__etcd_member_add,
-        [TN_ETCD_HOSTED_MEMBER_REMOVE] = tn__etcd_member_remove,
-        [TN_ETCD_HOSTED_MEMBER_UPDATE] = tn__etcd_member_update,
-        [TN_ETCD_HOSTED_MEMBER_PROMOTE] = tn__etcd_member_promote,
-        [TN_ETCD_HOSTED_STATUS] = tn__etcd_status,
-        [TN_ETCD_HOSTED_HASH] = tn__etcd_hash,
-        [TN_ETCD_HOSTED_SNAPSHOT] = tn__etcd_snapshot,
-        [TN_ETCD_HOSTED_DEFRAGMENT] = tn__etcd_defragment,
-        [TN_ETCD_HOSTED_MOVE_LEADER] = tn__etcd_move_leader,
-        [TN_ETCD_HOSTED_HEALTH_CHECK] = tn__etcd_health_check,
-        [TN_ETCD_HOSTED_HEALTH_WATCH] = tn__etcd_health_watch,
-    };
-    (void)context;
-    families[call->route->hosted](call);
+    tn__node_log(node_of(context), is_warning ? TN_LEVEL_WARNING : TN_LEVEL_INFO, "%s", text);
+}
+
+/* ---- Backups --------------------------------------------------------------------------------- */
+
+struct sent_backup {
+    struct tn__service_backup shown; /* the first member */
+    struct tn__backup backup;
+    struct tn_node *node;
+    uint64_t bytes_made;
+};
+
+static bool next_piece(struct tn__service_backup *shown, struct tn__span *piece)
+{
+    struct sent_backup *sent = (struct sent_backup *)(void *)shown;
+    bool goes_on = tn__backup_next(&sent->backup, piece);
+    sent->bytes_made += piece->count;
+    if (sent->backup.snapshot != NULL && piece->count > 0) {
+        shown->bytes = tn__kv_snapshot_bytes(sent->backup.snapshot) + TN_BACKUP_DIGEST_BYTES;
+    }
+    if (!goes_on) {
+        tn__node_event(sent->node, TN_NODE_EVENT_BACKUP,
+                       "a backup of %llu bytes is sent to a client",
+                       (unsigned long long)sent->bytes_made);
+    }
+    return goes_on;
+}
+
+static void end_backup(struct tn__service_backup *shown)
+{
+    tn__backup_end(&((struct sent_backup *)(void *)shown)->backup);
+}
+
+static struct tn__service_backup *begin_backup(void *context, struct tn__arena *arena,
+                                               bool is_for_etcd)
+{
+    struct tn__etcd_store *store = context;
+    struct tn__kv_status status;
+    struct tn_lease_status lease;
+    struct sent_backup *sent = tn__arena_take(arena, sizeof(*sent));
+    tn_lease_status(tn__node_leases_of(store->node), tn__clock_now(), &lease);
+    tn__etcd_lock(&store->service);
+    tn__kv_status(store->kv, &status);
+    tn__etcd_unlock(&store->service);
+    if (sent == NULL || !(is_for_etcd ? tn__backup_begin_snapshot : tn__backup_begin)(
+                            &sent->backup, store->kv, lease.ceiling)) {
+        return NULL;
+    }
+    sent->shown =
+        (struct tn__service_backup){next_piece, end_backup, TN_BACKUP_HEAD_BYTES + status.bytes};
+    sent->node = store->node;
+    return &sent->shown;
 }
 
 const struct tn__service_host tn__etcd_host = {
@@ -423,6 +505,11 @@ const struct tn__service_host tn__etcd_host = {
     .leads = leads,
     .term = term,
     .roster = roster_of,
+    .contact = contact_of,
+    .begin_change = begin_change,
+    .cancel_change = cancel_change,
+    .hand_over = hand_over,
+    .health = collect_health,
     .standing = tell_standing,
     .send = send_note,
     .hash_password = hash_password,
@@ -434,5 +521,6 @@ const struct tn__service_host tn__etcd_host = {
     .charge = charge,
     .has_time = has_time,
     .yield = yield,
-    .serve = serve,
+    .begin_backup = begin_backup,
+    .log = write_log,
 };

@@ -43,17 +43,10 @@ function explain({name, verdict, reason}) {
 
 /** The health summary as [CSS class, sentence]: the worst known problem, or that all is well. */
 function judge() {
-    const {status, members, groups} = cluster;
+    const {status, members} = cluster;
     if (!status.members) return ["warn", `Not a member yet: ${status.not_ready}.`];
     const {verdict, conditions} = status.health;
     const worst = conditions.find((/** @type {Json} */ one) => one.verdict === verdict);
-    if (verdict === "failing") return explain(worst);
-    // The member judges only the store's log. These are logs of the program that embeds it.
-    const led = groups.filter(group => group.mode === "leased" && !group.leader);
-    if (led.length > 0) {
-        return ["bad",
-            `No member leads ${led.length > 1 ? `${led.length} logs` : nameOfGroup(led[0])}.`];
-    }
     if (worst) return explain(worst);
     return ["good", members.filter(member => member.role === "voter").length > 1
         ? `All is well. ${members.length} members are connected.`

@@ -1,16 +1,36 @@
 /*
  * A change of the members that an operator or a program waits for. The replica proposes it again
- * until it is decided or its deadline has come (replica_changes.c).
+ * until it is decided or its deadline has come (replica/replica_changes.c).
  *
  *   PENDING --> DECIDED --> DONE      a removed member is gone, a promoted one votes (G6)
  *      '-----------'------> FAILED
  *
  * The caller owns the struct. It must stay in place until it is DONE, FAILED or cancelled.
  */
-#ifndef TN_REPLICA_MEMBER_CHANGE_H
-#define TN_REPLICA_MEMBER_CHANGE_H
+#ifndef TN_BASE_MEMBER_CHANGE_H
+#define TN_BASE_MEMBER_CHANGE_H
 
-#include "replica/membership.h"
+#include <stdbool.h>
+
+#include <tenure/types.h>
+
+/* What a learner is to become. */
+enum tn__calling {
+    TN_CALLING_OWN = 0, /* it has joined by itself: a voter, but the second one only with a third */
+    TN_CALLING_VOTER,   /* an operator has added it: it is wanted */
+    TN_CALLING_LEARNER, /* an operator has added it as a learner: it is held */
+    TN_CALLING_UNKNOWN, /* not known yet, so it is not ready */
+};
+
+enum tn__order_kind { TN_ORDER_REMOVE = 1, TN_ORDER_PROMOTE, TN_ORDER_MOVE };
+
+/* A change that is answered when it is over (G6). */
+struct tn__members_order {
+    enum tn__order_kind kind;
+    tn_node_id member;
+    const char *address;  /* MOVE */
+    uint32_t proposed_in; /* the version from which it was last proposed; 0 at the first question */
+};
 
 enum tn__change_state {
     TN_CHANGE_NONE = 0, /* not begun, or cancelled */
@@ -28,7 +48,7 @@ struct tn__member_change {
     uint32_t version; /* not strict: it is refused if the roster has another one; 0: any */
     tn_time deadline;
     /* `state` has changed since the change was begun. This may begin and cancel changes. */
-    void (*report)(struct tn__member_change *change);
+    void (*report)(struct tn__member_change *change, tn_time now);
 
     /* The replica's. */
     enum tn__change_state state;

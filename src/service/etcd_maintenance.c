@@ -1,23 +1,41 @@
-/* Maintenance and health: what etcd's API tells of one member. */
-#define _GNU_SOURCE
-#include "api/v3/etcd_host.h"
+/* Maintenance and Health: what etcd's API tells of one member, and the move of the leader. */
+#include "service/etcd_internal.h"
 
-#include <stdio.h>
-#include <string.h>
+#include <tenure/error.h>
 
-#include "api/port/api.h"
 #include "base/assert.h"
-#include "os/clock.h"
+#include "etcd/probes.h"
 
-struct tn__span tn__etcd_join(struct tn__etcd_call *call, const char *before, const char *text)
+/* ---- Calls that wait for a leader ------------------------------------------------------------ */
+
+static void stop_waiting(struct tn__etcd_call *call)
 {
-    size_t size = strlen(before) + strlen(text) + 1;
-    char *joined = tn__arena_take(&call->arena, size);
-    if (joined == NULL) {
-        return (struct tn__span){0};
+    struct tn__etcd_call **link = &call->service->leader_waiters;
+    while (*link != call) {
+        tn_assert(*link != NULL);
+        link = &(*link)->link;
     }
-    snprintf(joined, size, "%s%s", before, text);
-    return tn__span_of(joined);
+    *link = call->link;
+}
+
+/* Run the family's tick() now, at each new leader and once a second. Its end() must be
+ * stop_waiting(). */
+static void await_leader(struct tn__etcd_call *call, const struct tn__etcd_family *family)
+{
+    tn_assert(family->end == stop_waiting);
+    call->family = family;
+    call->link = call->service->leader_waiters;
+    call->service->leader_waiters = call;
+    family->tick(call);
+}
+
+/* No call is freed before the event ends. */
+void tn__etcd_wake_leader_waiters(struct tn__service *service)
+{
+    tn_assert(service->events_count > 0);
+    for (struct tn__etcd_call *call = service->leader_waiters; call != NULL; call = call->link) {
+        tn__etcd_tick_family(call);
+    }
 }
 
 /* ---- Maintenance ----------------------------------------------------------------------------- */
@@ -42,26 +60,27 @@ static void list_errors(struct tn__etcd_call *call, const struct tn__facts *fact
     for (size_t i = 0; i < alarms->alarms.count; i++) {
         const struct tn__etcd_alarm_member *alarm = &alarms->alarms.at[i];
         char text[64];
-        snprintf(text, sizeof(text), "memberID:%llu alarm:%s ",
-                 (unsigned long long)alarm->member_id,
-                 alarm->alarm == TN_ETCD_ALARM_NOSPACE ? "NOSPACE" : "CORRUPT");
+        struct tn__text written;
+        tn__text_init(&written, text, sizeof(text));
+        tn__text_add(&written, "memberID:%llu alarm:%s ", (unsigned long long)alarm->member_id,
+                     alarm->alarm == TN_ETCD_ALARM_NOSPACE ? "NOSPACE" : "CORRUPT");
         response->errors.at[response->errors.count++] = tn__etcd_join(call, "", text);
     }
 }
 
-static void look_at_status(struct tn__etcd_call *call)
+static void answer_status(struct tn__etcd_call *call)
 {
-    if (tn__api_awaits_first_leader(tn__etcd_store_of(call)->api, call->begun_at)) {
+    if (TN__HOST_WITH(call->service, awaits_first_leader, call->begun_at)) {
         return;
     }
-    struct tn_group_status group = {0};
+    struct tn__service_facts log = {0};
     struct tn__kv_status store;
     struct tn__etcd_header header;
     struct tn__etcd_alarm_response alarms = {0};
-    tn_node_id leader = tn__node_group_leader(tn__etcd_node_of(call), TN_STORE_GROUP);
+    tn_node_id leader = TN__HOST(call->service, leader);
     struct tn__facts facts;
-    tn__api_facts(tn__etcd_store_of(call)->api, &facts);
-    (void)tn__node_groups_look(tn__etcd_node_of(call), TN_STORE_GROUP, &group, 1);
+    TN__HOST_WITH(call->service, health, &facts);
+    TN__HOST_WITH(call->service, look, &log);
     tn__etcd_lock(call->service);
     tn__etcd_header(call->service, &header);
     tn__kv_status(call->service->kv, &store);
@@ -73,9 +92,9 @@ static void look_at_status(struct tn__etcd_call *call)
         .version = tn__span_of(TN_ETCD_VERSION),
         .leader = leader_number,
         .db_size = store.bytes > 0 ? (int64_t)store.bytes : 1, /* etcdctl 3.6 divides by it */
-        .raft_index = group.log.committed,
+        .raft_index = log.committed,
         .raft_term = header.raft_term,
-        .raft_applied_index = group.executed,
+        .raft_applied_index = log.executed,
         .db_size_in_use = store.bytes > 0 ? (int64_t)store.bytes_alive : 1,
         .is_learner = facts.reasons[TN_FACT_NO_VOTER] != NULL,
     };
@@ -83,13 +102,12 @@ static void look_at_status(struct tn__etcd_call *call)
     tn__etcd_answer(call, &tn__etcd_status_response_type, &response);
 }
 
-static const struct tn__etcd_family status_family = {.tick = look_at_status,
-                                                     .end = tn__etcd_end_order};
+static const struct tn__etcd_family status_family = {.tick = answer_status, .end = stop_waiting};
 
 /* A member of etcd that is ready names its leader. Here this call may be the first to need one. */
 void tn__etcd_status(struct tn__etcd_call *call)
 {
-    tn__etcd_begin_order(call, &status_family);
+    await_leader(call, &status_family);
 }
 
 void tn__etcd_hash(struct tn__etcd_call *call)
@@ -117,7 +135,7 @@ void tn__etcd_hash(struct tn__etcd_call *call)
     }
 }
 
-void tn__etcd_answer_header(struct tn__etcd_call *call)
+static void answer_with_header(struct tn__etcd_call *call)
 {
     struct tn__etcd_header header;
     tn__etcd_lock(call->service);
@@ -131,39 +149,80 @@ void tn__etcd_answer_header(struct tn__etcd_call *call)
 void tn__etcd_defragment(struct tn__etcd_call *call)
 {
     if (call->service->methods[tn__etcd_route_place(call->route)].ended[0] == 0) {
-        tn__node_log(tn__etcd_node_of(call), TN_LEVEL_INFO,
-                     "defragment has nothing to do: a compaction frees the store's space by "
-                     "itself. You can remove the job that calls it");
+        TN__HOST_WITH(call->service, log, false,
+                      "defragment has nothing to do: a compaction frees the store's space by "
+                      "itself. You can remove the job that calls it");
     }
-    tn__etcd_answer_header(call);
+    answer_with_header(call);
 }
 
-/* ---- Health and version ---------------------------------------------------------------------- */
+/* ---- MoveLeader ------------------------------------------------------------------------------ */
 
-json_t *tn__etcd_json_alarms(const struct tn__api *api)
+struct leader_move {
+    tn_node_id target;
+    tn_time again_at; /* no hand-over before this time */
+};
+
+static bool is_connected(const struct tn__service *service, tn_node_id id)
 {
-    struct tn__etcd_store *store = api->store;
-    struct tn__kv_status status = {0};
-    json_t *alarms = json_array();
-    if (store != NULL) {
-        tn__etcd_lock(&store->service);
-        tn__kv_status(store->kv, &status);
-        tn__etcd_unlock(&store->service);
+    struct tn__service_contact contact = {0};
+    int32_t place = tn__roster_find(TN__HOST(service, roster), id);
+    if (place >= 0) {
+        TN__HOST_WITH(service, contact, (uint32_t)place, &contact);
     }
-    if (status.corrupt) {
-        json_array_append_new(alarms, json_string("CORRUPT"));
-    }
-    if (status.no_space) {
-        json_array_append_new(alarms, json_string("NOSPACE"));
-    }
-    return alarms;
+    return contact.is_connected;
 }
+
+/* A hand-over gives its successor a head start, no more. So this member repeats it while it leads.
+ * If a third member has won, the client must ask that one. */
+static void continue_move(struct tn__etcd_call *call)
+{
+    struct leader_move *move = call->detail;
+    const struct tn__service *service = call->service;
+    tn_node_id owner = TN__HOST(service, leader);
+    bool owns = owner == service->options.self;
+    struct tn__standing standing;
+    TN__HOST_WITH(service, standing, &standing);
+    if (owner == move->target && standing.leader == move->target) {
+        answer_with_header(call);
+    } else if (!owns && owner != 0 && owner == standing.leader) {
+        tn__etcd_fail(call, TN_ETCD_ERROR_NOT_LEADER);
+    } else if (service->now >= call->begun_at + TN_ETCD_CHANGE_NS) {
+        tn__etcd_fail(call, TN_ETCD_ERROR_TIMEOUT);
+    } else if (owns && owner != move->target && service->now >= move->again_at &&
+               is_connected(service, move->target)) {
+        int error = TN__HOST_WITH(service, hand_over, move->target);
+        move->again_at = error == TN_OK ? service->now + service->options.election_ns : 0;
+        if (error == TN_ERROR_NOT_FOUND) {
+            tn__etcd_fail(call, TN_ETCD_ERROR_BAD_TRANSFEREE);
+        }
+    }
+}
+
+void tn__etcd_move_leader(struct tn__etcd_call *call)
+{
+    static const struct tn__etcd_family family = {.tick = continue_move, .end = stop_waiting};
+    const struct tn__etcd_move_leader_request *request = call->request;
+    struct leader_move *move = tn__arena_take(&call->arena, sizeof(*move));
+    tn_node_id target = tn__etcd_find_voter(call, request->target_id);
+    if (TN__HOST(call->service, leader) != call->service->options.self) {
+        tn__etcd_fail(call, TN_ETCD_ERROR_NOT_LEADER);
+    } else if (move == NULL || target == 0) {
+        tn__etcd_fail(call, move == NULL ? TN_ETCD_ERROR_TOO_LARGE : TN_ETCD_ERROR_BAD_TRANSFEREE);
+    } else {
+        move->target = target;
+        call->detail = move;
+        await_leader(call, &family);
+    }
+}
+
+/* ---- Health ---------------------------------------------------------------------------------- */
 
 /* Health as gRPC knows it, which clients ask for before they choose a server. */
-static enum tn__etcd_health health_of(const struct tn__etcd_store *store)
+static enum tn__etcd_health health_of(const struct tn__service *service)
 {
     struct tn__facts facts;
-    tn__api_facts(store->api, &facts);
+    TN__HOST_WITH(service, health, &facts);
     bool is_healthy = tn__probe_fault(&facts, TN_PROBE_GRPC, 0) == NULL;
     return is_healthy ? TN_ETCD_HEALTH_SERVING : TN_ETCD_HEALTH_NOT_SERVING;
 }
@@ -175,9 +234,8 @@ void tn__etcd_health_check(struct tn__etcd_call *call)
         tn__etcd_refuse(call, tn__etcd_error_code(TN_ETCD_ERROR_MEMBER_NOT_FOUND),
                         "unknown service");
     } else {
-        tn__etcd_answer(
-            call, &tn__etcd_health_response_type,
-            &(struct tn__etcd_health_response){.status = health_of(tn__etcd_store_of(call))});
+        tn__etcd_answer(call, &tn__etcd_health_response_type,
+                        &(struct tn__etcd_health_response){.status = health_of(call->service)});
     }
 }
 
@@ -186,8 +244,8 @@ static void tell_health(struct tn__etcd_call *call)
 {
     const struct tn__etcd_health_request *request = call->request;
     struct tn__etcd_health_response *told = call->detail;
-    uint32_t status = request->service.count > 0 ? TN_ETCD_HEALTH_SERVICE_UNKNOWN
-                                                 : health_of(tn__etcd_store_of(call));
+    uint32_t status =
+        request->service.count > 0 ? TN_ETCD_HEALTH_SERVICE_UNKNOWN : health_of(call->service);
     if (status != told->status) {
         told->status = status;
         tn__etcd_result(call, &tn__etcd_health_response_type, told, false);
@@ -205,19 +263,4 @@ void tn__etcd_health_watch(struct tn__etcd_call *call)
     }
     call->family = &health_family;
     tell_health(call);
-}
-
-void tn__etcd_version(struct tn__api_call *call)
-{
-    static const char text[] = "{\"etcdserver\":\"" TN_ETCD_VERSION
-                               "\",\"etcdcluster\":\"" TN_ETCD_CLUSTER_VERSION ".0\"}";
-    if (!tn__node_config_of(call->api->node)->store) {
-        tn__api_fail(call->connection, TN_API_ERROR_NOT_FOUND, NULL,
-                     "this node does not serve etcd's API");
-        return;
-    }
-    if (call->api->store != NULL) { /* else the node is no member yet */
-        tn__etcd_store_want(call->api->store);
-    }
-    tn__api_answer_text(call->connection, 200, "application/json", text, sizeof(text) - 1);
 }

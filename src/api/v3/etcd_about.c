@@ -1,0 +1,38 @@
+/* What the routes beside /v3 tell of etcd's server: its version and its alarms. */
+#define _GNU_SOURCE
+#include "api/port/api.h"
+#include "api/v3/etcd_host.h"
+
+json_t *tn__etcd_json_alarms(const struct tn__api *api)
+{
+    struct tn__etcd_store *store = api->store;
+    struct tn__kv_status status = {0};
+    json_t *alarms = json_array();
+    if (store != NULL) {
+        tn__etcd_lock(&store->service);
+        tn__kv_status(store->kv, &status);
+        tn__etcd_unlock(&store->service);
+    }
+    if (status.corrupt) {
+        json_array_append_new(alarms, json_string("CORRUPT"));
+    }
+    if (status.no_space) {
+        json_array_append_new(alarms, json_string("NOSPACE"));
+    }
+    return alarms;
+}
+
+void tn__etcd_version(struct tn__api_call *call)
+{
+    static const char text[] = "{\"etcdserver\":\"" TN_ETCD_VERSION
+                               "\",\"etcdcluster\":\"" TN_ETCD_CLUSTER_VERSION ".0\"}";
+    if (!tn__node_config_of(call->api->node)->store) {
+        tn__api_fail(call->connection, TN_API_ERROR_NOT_FOUND, NULL,
+                     "this node does not serve etcd's API");
+        return;
+    }
+    if (call->api->store != NULL) { /* else the node is no member yet */
+        tn__etcd_store_want(call->api->store);
+    }
+    tn__api_answer_text(call->connection, 200, "application/json", text, sizeof(text) - 1);
+}

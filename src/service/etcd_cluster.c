@@ -1,0 +1,473 @@
+/* The members of the cluster in etcd's API: listed, added, changed and removed.
+ *
+ * New members join by themselves (docs/members.md). So MemberAdd only reserves a place, which is
+ * listed until a member with its address has joined. Clients know the place by an id, and the
+ * member keeps this id for ever. Other members have ids made from the cluster's id and their own.
+ * Both kinds are the same at all members.
+ *
+ * A removal, a promotion and a new address are answered when the replica reports that they are
+ * facts (G6, base/member_change.h). */
+#include "service/etcd_internal.h"
+
+#include <string.h>
+
+#include <tenure/error.h>
+
+#include "base/address_text.h"
+#include "base/assert.h"
+#include "base/feature_level.h"
+
+#define CODE_FAILED_PRECONDITION 9U
+#define CODE_UNIMPLEMENTED 12U
+
+/* A single member may have no port for others. Clients rely on a URL, so it has etcd's default. */
+#define NO_PEER_URL "http://localhost:2380"
+
+/* ---- Members --------------------------------------------------------------------------------- */
+
+struct tn__span tn__etcd_join(struct tn__etcd_call *call, const char *before, const char *text)
+{
+    size_t size = strlen(before) + strlen(text) + 1;
+    char *joined = tn__arena_take(&call->arena, size);
+    if (joined == NULL) {
+        return (struct tn__span){0};
+    }
+    struct tn__text written;
+    tn__text_init(&written, joined, size);
+    tn__text_add(&written, "%s%s", before, text);
+    return tn__span_of(joined);
+}
+
+static uint32_t level_of(const struct tn__etcd_call *call)
+{
+    struct tn__service_facts facts = {0};
+    TN__HOST_WITH(call->service, look, &facts);
+    return facts.level;
+}
+
+/* Does the cluster answer changes when they are over? Else it has the rules of release afc5a8d9. */
+static bool takes_orders(const struct tn__etcd_call *call)
+{
+    return level_of(call) >= TN_FEATURE_MEMBER_ORDERS;
+}
+
+/* One URL for each address of a list. The roster has no schemes, so all get that of this member. */
+static void fill_peer_urls(struct tn__etcd_call *call, const char *addresses, bool has_tls,
+                           struct tn__etcd_member *member)
+{
+    size_t count = 1;
+    for (const char *at = addresses; *at != '\0'; at++) {
+        count += *at == ',' ? 1 : 0;
+    }
+    struct tn__span *urls = tn__arena_take(&call->arena, count * sizeof(*urls));
+    member->peer_urls.at = urls;
+    for (size_t i = 0; i < count && urls != NULL; i++) {
+        char address[TN_ADDRESS_BYTES_MAX + 1] = "";
+        size_t length = strcspn(addresses, ",");
+        tn_assert(length < sizeof(address));
+        memcpy(address, addresses, length);
+        addresses += length + (addresses[length] == ',' ? 1 : 0);
+        urls[i] = length == 0 ? tn__span_of(NO_PEER_URL)
+                              : tn__etcd_join(call, has_tls ? "https://" : "http://", address);
+        if (urls[i].at == NULL) {
+            return;
+        }
+        member->peer_urls.count++;
+    }
+}
+
+struct members {
+    struct tn__etcd_header header;
+    struct tn__etcd_member list[2 * TN_MEMBERS_MAX];
+    int32_t places[2 * TN_MEMBERS_MAX]; /* in the roster; -1: a reserved one without a member */
+    char addresses[2 * TN_MEMBERS_MAX][TN_ADDRESS_BYTES_MAX + 1]; /* with commas */
+    uint32_t count;
+    bool has_tls;
+};
+
+/* A member that leaves is listed until it can be stopped. With the lock. */
+static void list_member(struct tn__etcd_call *call, uint32_t place, bool lists_leavers,
+                        struct members *members)
+{
+    const struct tn__roster *roster = TN__HOST(call->service, roster);
+    struct tn__etcd_member *member = &members->list[members->count];
+    struct tn__service_contact contact;
+    TN__HOST_WITH(call->service, contact, place, &contact);
+    members->has_tls = contact.has_tls;
+    if (contact.has_left || ((roster->leaving >> place & 1U) != 0 &&
+                             (!lists_leavers || tn__roster_is_replaced(roster, place)))) {
+        return;
+    }
+    members->places[members->count] = (int32_t)place;
+    memcpy(members->addresses[members->count++], contact.addresses, strlen(contact.addresses));
+    member->id = tn__etcd_member_number(call->service, roster->ids[place]);
+    member->name = tn__etcd_join(call, "", roster->names[place]);
+    member->is_learner = tn__roster_part(roster, place) != TN_PART_VOTER;
+    fill_peer_urls(call, contact.addresses, contact.has_tls, member);
+    struct tn__span *client_url = tn__arena_take(&call->arena, sizeof(*client_url));
+    if (client_url != NULL && contact.client_url[0] != '\0') {
+        *client_url = tn__etcd_join(call, "", contact.client_url);
+        member->client_urls.at = client_url;
+        member->client_urls.count = 1;
+    }
+}
+
+/* With the lock. */
+static void list_seat(struct tn__etcd_call *call, const struct tn__kv_reservation *seat,
+                      struct members *members)
+{
+    struct tn__etcd_member *member = &members->list[members->count];
+    char *addresses = members->addresses[members->count];
+    members->places[members->count++] = -1;
+    memcpy(addresses, seat->address.at, seat->address.count);
+    member->id = tn__etcd_seat_number(call->service, seat);
+    member->is_learner = seat->is_learner;
+    fill_peer_urls(call, addresses, members->has_tls, member);
+}
+
+/* The members, and then the reserved places. */
+static void list_members(struct tn__etcd_call *call, struct members *members)
+{
+    const struct tn__roster *roster = TN__HOST(call->service, roster);
+    struct tn__kv_reservation seats[TN_MEMBERS_MAX];
+    bool lists_leavers = takes_orders(call);
+    memset(members, 0, sizeof(*members));
+    tn__etcd_lock(call->service);
+    tn__etcd_header(call->service, &members->header);
+    members->header.revision = 0;
+    for (uint32_t i = 0; i < roster->count; i++) {
+        if (roster->ids[i] != 0) {
+            list_member(call, i, lists_leavers, members);
+        }
+    }
+    uint32_t seats_count = tn__kv_reserved(call->service->kv, seats);
+    for (uint32_t i = 0; i < seats_count; i++) {
+        if (seats[i].member == 0 && tn__etcd_seat_holder(&seats[i], roster) == 0) {
+            list_seat(call, &seats[i], members);
+        }
+    }
+    tn__etcd_unlock(call->service);
+}
+
+tn_node_id tn__etcd_find_voter(struct tn__etcd_call *call, uint64_t number)
+{
+    struct members members;
+    list_members(call, &members);
+    for (uint32_t i = 0; i < members.count; i++) {
+        if (members.list[i].id == number && members.places[i] >= 0 && !members.list[i].is_learner) {
+            return TN__HOST(call->service, roster)->ids[members.places[i]];
+        }
+    }
+    return 0;
+}
+
+static void answer_members(struct tn__etcd_call *call)
+{
+    struct members members;
+    list_members(call, &members);
+    tn__etcd_answer(call, &tn__etcd_members_response_type,
+                    &(struct tn__etcd_members_response){.header = &members.header,
+                                                        .members = {members.list, members.count}});
+}
+
+static const struct tn__etcd_family list_family = {.take_latest = answer_members};
+
+void tn__etcd_member_list(struct tn__etcd_call *call)
+{
+    const struct tn__etcd_member_list_request *request = call->request;
+    if (request->linearizable) {
+        call->family = &list_family;
+        tn__etcd_latest(call);
+    } else {
+        answer_members(call);
+    }
+}
+
+/* ---- Changes of the members ------------------------------------------------------------------ */
+
+/* Can the members change? If not, the call is answered. */
+static bool may_change(struct tn__etcd_call *call)
+{
+    bool can_change = TN__HOST(call->service, roster)->version != 0;
+    if (!can_change) {
+        tn__etcd_refuse(call, CODE_UNIMPLEMENTED, "the members of this cluster are fixed");
+    }
+    return can_change;
+}
+
+/* The address in a URL; NULL: it has none. `text` gets the URL. */
+static const char *read_url(struct tn__span url, char text[TN_ADDRESS_BYTES_MAX + 1])
+{
+    struct tn__address parsed;
+    if (url.count == 0 || url.count > TN_ADDRESS_BYTES_MAX) {
+        return NULL;
+    }
+    memcpy(text, url.at, url.count);
+    text[url.count] = '\0';
+    const char *address = tn__address_cut_scheme(text);
+    return address != text && tn__address_parse(&parsed, address, NULL, 0) == 0 ? address : NULL;
+}
+
+/* The addresses in a list of URLs, with commas. False: one is wrong, or they don't fit. */
+static bool join_urls(const struct tn__span *urls, size_t count,
+                      char addresses[TN_ADDRESS_BYTES_MAX + 1])
+{
+    addresses[0] = '\0';
+    for (size_t i = 0; i < count; i++) {
+        char text[TN_ADDRESS_BYTES_MAX + 1];
+        const char *address = read_url(urls[i], text);
+        if (address == NULL || (!tn__addresses_overlap(addresses, address) &&
+                                !tn__address_append(addresses, address))) {
+            return false;
+        }
+    }
+    return count > 0;
+}
+
+/* Take the addresses of a request. False: they are invalid, which is answered. */
+static bool take_urls(struct tn__etcd_call *call, const struct tn__span *urls, size_t count,
+                      struct tn__kv_reservation *seat)
+{
+    char addresses[TN_ADDRESS_BYTES_MAX + 1];
+    if (!join_urls(urls, count, addresses)) {
+        tn__etcd_fail(call, TN_ETCD_ERROR_INVALID_URLS);
+        return false;
+    }
+    char *comma = strchr(addresses, ',');
+    if (comma != NULL && level_of(call) < TN_FEATURE_ADDRESS_LISTS) {
+        char line[TN_ADDRESS_BYTES_MAX + 80];
+        struct tn__text text;
+        *comma = '\0';
+        tn__text_init(&text, line, sizeof(line));
+        tn__text_add(&text, "below feature level %u a member has one address: %s is used, not %s",
+                     TN_FEATURE_ADDRESS_LISTS, addresses, comma + 1);
+        TN__HOST_WITH(call->service, log, true, line);
+    }
+    seat->address = tn__etcd_join(call, "", addresses);
+    if (seat->address.at == NULL) {
+        tn__etcd_fail(call, TN_ETCD_ERROR_TOO_LARGE);
+    }
+    return seat->address.at != NULL;
+}
+
+/* Has a listed member one of these addresses? They are terminated. */
+static bool has_any_of(const struct tn__etcd_member *member, struct tn__span addresses)
+{
+    for (size_t i = 0; i < member->peer_urls.count; i++) {
+        const char *own = tn__address_cut_scheme((const char *)member->peer_urls.at[i].at);
+        if (tn__addresses_overlap(own, (const char *)addresses.at)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Has a member or a reserved place one of these addresses, but for the one with this id? */
+static bool is_taken(struct tn__etcd_call *call, uint64_t id, struct tn__span addresses)
+{
+    struct members members;
+    bool taken = false;
+    list_members(call, &members);
+    for (uint32_t i = 0; i < members.count; i++) {
+        taken = taken || (members.list[i].id != id && has_any_of(&members.list[i], addresses));
+    }
+    return taken;
+}
+
+static void answer_added(struct tn__etcd_call *call, void *response)
+{
+    (void)response;
+    const struct tn__kv_reservation *seat = call->request;
+    struct members members;
+    struct tn__etcd_member *added = NULL;
+    list_members(call, &members);
+    for (uint32_t i = 0; i < members.count; i++) {
+        added = has_any_of(&members.list[i], seat->address) ? &members.list[i] : added;
+    }
+    tn__etcd_answer(
+        call, &tn__etcd_member_add_response_type,
+        &(struct tn__etcd_member_add_response){
+            .header = &members.header, .member = added, .members = {members.list, members.count}});
+}
+
+static const struct tn__etcd_family add_family = {.take_response = answer_added};
+
+void tn__etcd_member_add(struct tn__etcd_call *call)
+{
+    const struct tn__etcd_member_add_request *request = call->request;
+    struct tn__kv_reservation *seat = tn__arena_take(&call->arena, sizeof(*seat));
+    if (seat == NULL) {
+        tn__etcd_fail(call, TN_ETCD_ERROR_TOO_LARGE);
+    } else if (may_change(call) &&
+               take_urls(call, request->peer_urls.at, request->peer_urls.count, seat)) {
+        seat->is_learner = request->is_learner;
+        seat->last_id = TN__HOST(call->service, roster)->last_id;
+        if (is_taken(call, 0, seat->address)) {
+            tn__etcd_fail(call, TN_ETCD_ERROR_URLS_EXIST);
+        } else {
+            call->family = &add_family;
+            tn__etcd_run(call, TN_KV_RESERVE, seat, &tn__etcd_header_response_type);
+        }
+    }
+}
+
+/* ---- Orders ---------------------------------------------------------------------------------- */
+
+struct order {
+    struct tn__member_change change; /* must be the first field */
+    struct tn__etcd_call *call;
+    int32_t place;                  /* of the member at first; -1: the id names a reserved place */
+    struct tn__kv_reservation seat; /* its address, and whether it is a learner */
+};
+
+/* Make call->detail the order for this id. NULL: there can be none, which is answered. */
+static struct order *find_member(struct tn__etcd_call *call, uint64_t id)
+{
+    if (!may_change(call)) {
+        return NULL;
+    }
+    struct members members;
+    struct order *order = tn__arena_take(&call->arena, sizeof(*order));
+    list_members(call, &members);
+    for (uint32_t i = 0; i < members.count && order != NULL; i++) {
+        const struct tn__etcd_member *member = &members.list[i];
+        if (member->id == id && member->peer_urls.count > 0) {
+            order->place = members.places[i];
+            order->change.order.member =
+                order->place >= 0 ? TN__HOST(call->service, roster)->ids[order->place] : 0;
+            order->seat.address = tn__etcd_join(call, "", members.addresses[i]);
+            order->seat.is_learner = member->is_learner;
+            call->detail = order;
+            return order;
+        }
+    }
+    tn__etcd_fail(call, order != NULL ? TN_ETCD_ERROR_MEMBER_NOT_FOUND : TN_ETCD_ERROR_TOO_LARGE);
+    return NULL;
+}
+
+/* Clients of etcd try again after LEARNER_BEHIND and UNHEALTHY. */
+static enum tn__etcd_error error_of_order(const struct order *order, int error)
+{
+    switch (error) {
+    case TN_ERROR_TIMEOUT:
+        return TN_ETCD_ERROR_TIMEOUT;
+    case TN_ERROR_CLOSED:
+    case TN_ERROR_REMOVED: /* what this member has proposed may still be decided */
+        return order->change.order.proposed_in != 0 ? TN_ETCD_ERROR_TIMEOUT
+                                                    : TN_ETCD_ERROR_UNHEALTHY;
+    case TN_ERROR_LAST_VOTER:
+        return TN_ETCD_ERROR_NOT_STARTED;
+    case TN_ERROR_NOT_FOUND:
+        return TN_ETCD_ERROR_MEMBER_NOT_FOUND;
+    case TN_ERROR_INVALID:
+        return TN_ETCD_ERROR_INVALID_URLS;
+    case TN_ERROR_HELD:
+        return order->change.order.kind == TN_ORDER_PROMOTE ? TN_ETCD_ERROR_LEARNER_BEHIND
+                                                            : TN_ETCD_ERROR_UNHEALTHY;
+    default:
+        return TN_ETCD_ERROR_UNHEALTHY;
+    }
+}
+
+static void answer_change(struct tn__etcd_call *call)
+{
+    const struct order *order = call->detail;
+    const struct tn__member_change *change = &order->change;
+    if (change->state == TN_CHANGE_FAILED) {
+        tn__etcd_fail(call, error_of_order(order, change->error));
+    } else if (change->state != TN_CHANGE_PENDING) {
+        answer_members(call);
+    }
+}
+
+static void cancel_change(struct tn__etcd_call *call)
+{
+    TN__HOST_WITH(call->service, cancel_change, &((struct order *)call->detail)->change);
+}
+
+/* This is an event of the service. */
+static void report_change(struct tn__member_change *change, tn_time now)
+{
+    struct tn__etcd_call *call = ((struct order *)(void *)change)->call;
+    struct tn__service *service = call->service;
+    tn__etcd_event_begin(service, now);
+    answer_change(call);
+    tn__etcd_event_end(service);
+}
+
+static void begin_order(struct tn__etcd_call *call, struct order *order, enum tn__order_kind kind)
+{
+    static const struct tn__etcd_family family = {.end = cancel_change};
+    order->call = call;
+    order->change.order.kind = kind;
+    order->change.is_strict = takes_orders(call);
+    order->change.deadline = call->begun_at + TN_ETCD_CHANGE_NS;
+    order->change.report = report_change;
+    call->family = &family;
+    TN__HOST_WITH(call->service, begin_change, &order->change);
+    answer_change(call);
+}
+
+static void answer_unreserved(struct tn__etcd_call *call, void *response)
+{
+    (void)response;
+    answer_members(call);
+}
+
+static const struct tn__etcd_family unreserve_family = {.take_response = answer_unreserved};
+
+void tn__etcd_member_remove(struct tn__etcd_call *call)
+{
+    const struct tn__etcd_member_id_request *request = call->request;
+    struct order *order = find_member(call, request->id);
+    if (order != NULL && order->place < 0) {
+        call->family = &unreserve_family;
+        tn__etcd_run(call, TN_KV_UNRESERVE, &order->seat, &tn__etcd_header_response_type);
+    } else if (order != NULL) {
+        begin_order(call, order, TN_ORDER_REMOVE);
+    }
+}
+
+/* At the first feature level this only checks the request: a member states its address by itself
+ * when it starts. */
+void tn__etcd_member_update(struct tn__etcd_call *call)
+{
+    const struct tn__etcd_member_update_request *request = call->request;
+    struct order *order = find_member(call, request->id);
+    struct tn__kv_reservation seat;
+    if (order == NULL || !take_urls(call, request->peer_urls.at, request->peer_urls.count, &seat)) {
+        return;
+    }
+    if (is_taken(call, request->id, seat.address)) {
+        tn__etcd_fail(call, TN_ETCD_ERROR_URLS_EXIST);
+    } else if (!takes_orders(call) || tn__span_compare(seat.address, order->seat.address) == 0) {
+        answer_members(call);
+    } else if (order->place < 0) { /* its id is made from the address */
+        tn__etcd_refuse(call, CODE_FAILED_PRECONDITION,
+                        "this member has not started yet: remove it, and add it with the new URL");
+    } else {
+        order->change.order.address = (const char *)seat.address.at;
+        begin_order(call, order, TN_ORDER_MOVE);
+    }
+}
+
+/* At the first feature level a learner becomes a voter by itself. Then this only tells whether it
+ * has all data for that. */
+void tn__etcd_member_promote(struct tn__etcd_call *call)
+{
+    const struct tn__etcd_member_id_request *request = call->request;
+    struct order *order = find_member(call, request->id);
+    if (order == NULL) {
+        return;
+    }
+    if (!order->seat.is_learner) {
+        tn__etcd_fail(call, TN_ETCD_ERROR_NO_LEARNER);
+    } else if (order->place >= 0 && takes_orders(call)) {
+        begin_order(call, order, TN_ORDER_PROMOTE);
+    } else if (order->place < 0 || tn__roster_part(TN__HOST(call->service, roster),
+                                                   (uint32_t)order->place) != TN_PART_READY) {
+        tn__etcd_fail(call, TN_ETCD_ERROR_LEARNER_BEHIND);
+    } else {
+        answer_members(call);
+    }
+}
