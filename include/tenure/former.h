@@ -37,7 +37,7 @@ TN_EXPORT int tn_group_truncate(struct tn_group *group, uint64_t slot);
 }
 #endif
 
-/* enum tn_level, in node.h. */
+/* Former names of enum tn_level (node.h) and of its values. */
 #define tn_log_level tn_level
 #define TN_LOG_ERROR TN_LEVEL_ERROR
 #define TN_LOG_WARNING TN_LEVEL_WARNING

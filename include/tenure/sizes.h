@@ -24,12 +24,11 @@
 
 #include <tenure/export.h>
 
-/*
- * An item of the size list. The list has each struct that the function takes, and each struct that
- * those contain or point to. An item with id 0 ends it.
- */
+/* The size of one struct, as the program was compiled. Each tn_f_sized() gets an array of these,
+ * with an item for each struct that it takes, and for each struct that those contain or point to.
+ * An item with id 0 ends the array. */
 struct tn_size {
-    uint32_t id; /* of the struct, from the table in its header */
+    uint32_t id; /* the struct's id, from the table at the end of its header */
     uint32_t bytes;
 };
 
@@ -38,7 +37,8 @@ struct tn_size {
 #define TN_SIZES_END {0, 0}
 /* clang-format on */
 
-/* One source of the library defines TN_FIRST_SYMBOLS, and so gets the symbols of version 0.1.0. */
+/* One source file of the library defines TN_FIRST_SYMBOLS. There the inline functions become
+ * exported symbols, which programs compiled against version 0.1.0 call. */
 #ifdef TN_FIRST_SYMBOLS
 #define TN_SIZED TN_EXPORT
 #define TN_SIZES_PASSED NULL
@@ -47,7 +47,8 @@ struct tn_size {
 #define TN_SIZES_PASSED TN_SIZES
 #endif
 
-/* Declare tn_NAME_sized(), and define tn_NAME(). TN_SIZES is the list of the including header. */
+/* Declare tn_NAME_sized(), and define the wrapper tn_NAME() that calls it. The including header
+ * defines TN_SIZES, the array of struct sizes that the wrapper passes. */
 #define TN_SIZED_LIST(...) __VA_ARGS__
 #define TN_SIZED_DEFINE(type, name, parameters, arguments, returns)                                \
     TN_EXPORT type tn_##name##_sized(const struct tn_size *sizes, TN_SIZED_LIST parameters);       \

@@ -1,8 +1,8 @@
 /* Checking and reading backups: see backup.h.
  *
- * Only the end of a file shows where its state ends, and a pipe can be read only once. So the
- * reader holds back as many bytes as may follow the state, until it has seen the end. The pages of
- * a snapshot are read in the order of its trees, so a snapshot from a pipe is copied first. */
+ * Only a backup's trailer shows where the store's state ends, and a pipe can be read only once. So
+ * the reader holds back as many bytes as the trailer may have, until it has seen the end of the
+ * file. An etcd snapshot is read in B+tree order, so one from a pipe is copied first. */
 #define _GNU_SOURCE
 #include "backup/backup.h"
 
@@ -20,7 +20,7 @@
 #include "base/feature_level.h"
 #include "os/file_posix.h"
 
-/* The rest of the file header is zero. */
+/* The bytes of a backup's header that hold fields. The rest of the header is zero. */
 #define HEAD_USED_BYTES 32U
 
 #define TRAILER_BYTES_MAX (TN_BACKUP_ALIGNMENT + TN_BACKUP_END_BYTES)
@@ -33,10 +33,9 @@ bool tn__backup_check_begin(struct tn__backup_check *check)
     return check->digest != NULL && EVP_DigestInit_ex(check->digest, EVP_sha256(), NULL) == 1;
 }
 
-/*
- * The last bytes are held in `end`, and are hashed when they leave it. An OpenSSL error here shows
- * later as a digest mismatch.
- */
+/* Add bytes to the running SHA-256. The newest bytes may be the file's trailer, so they are held in
+ * `check->end`, and are hashed only when later bytes push them out. An OpenSSL error here shows
+ * later as a digest mismatch. */
 void tn__backup_check_add(struct tn__backup_check *check, struct tn__span bytes)
 {
     if (bytes.count == 0) {
@@ -191,7 +190,7 @@ static int fail_to_read(struct tn__backup_reader *reader)
     return reader->error;
 }
 
-/* Append more input to the unconsumed bytes. At the end of the file, verify it. */
+/* Append more input to the unconsumed bytes. At the end of the file, verify the file's digest. */
 static void read_more(struct tn__backup_reader *reader)
 {
     memmove(reader->bytes, reader->bytes + reader->first, reader->count);
@@ -218,7 +217,8 @@ static bool has_more(const struct tn__backup_reader *reader)
     return reader->error == TN_OK && !reader->is_at_end;
 }
 
-/* Read the header from the current file offset, and advance to the state. */
+/* Read the backup's header at the current file offset, and advance to the store's state after
+ * it. */
 static int read_head(struct tn__backup_reader *reader)
 {
     tn__backup_check_end(&reader->check);
@@ -375,7 +375,8 @@ int tn__backup_open_unchecked(struct tn__backup_reader *reader, const char *path
     return take_path(reader, path, progress, why, why_size);
 }
 
-/* The store gets the last bytes of the state only after the whole file was verified. */
+/* Read callback for tn__kv_load(). It returns the last bytes of the store's state only after the
+ * whole file was verified. */
 static int read_state(void *context, void *bytes, size_t capacity, size_t *count)
 {
     struct tn__backup_reader *reader = context;
@@ -440,7 +441,7 @@ int tn__backup_load(struct tn__backup_reader *reader, struct tn__kv *kv)
     const struct tn__kv_source source = {.context = reader, .read = read_state};
     int error = tn__kv_load(kv, &source);
     tn__kv_forget_members(kv);
-    while (has_more(reader)) { /* after a load error, the digest shows whether it is damage */
+    while (has_more(reader)) { /* read to the end: the digest shows if a load error is damage */
         reader->count = 0;
         read_more(reader);
     }

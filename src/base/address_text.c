@@ -21,7 +21,7 @@ static int refuse(const char *text, const char *reason, char *why, size_t why_si
     return TN_ERROR_INVALID;
 }
 
-/* The port after the last colon, or -1. */
+/* Parse the digits of a port. Returns -1 unless they are a number from 0 to 65535. */
 static int32_t port_parse(const char *digits)
 {
     size_t length = strlen(digits);

@@ -15,14 +15,14 @@ struct tn__address {
     uint16_t port_number;
 };
 
-/* Take `text` apart. On failure `why` names the text and what is wrong with it.
- * Errors: TN_ERROR_INVALID. */
+/* Parse "HOST:PORT". On failure `why` quotes the text and states what is wrong with it. Errors:
+ * TN_ERROR_INVALID. */
 int tn__address_parse(struct tn__address *address, const char *text, char *why, size_t why_size);
 
-/* The size of a text with several addresses. */
+/* The buffer size for a list of several addresses as text. */
 #define TN_ADDRESS_LIST_BYTES (4 * (TN_ADDRESS_BYTES_MAX + 1))
 
-/* How an address begins. */
+/* The URL scheme at the start of an address, such as "https://". */
 enum tn__scheme {
     TN_SCHEME_NONE = 0,
     TN_SCHEME_HTTP,
@@ -36,12 +36,13 @@ enum tn__scheme tn__address_scheme(const char *text);
 /* The text without "http://" or "https://". */
 const char *tn__address_cut_scheme(const char *text);
 
-/* Take the first address of a list with commas, and move `list` behind it. It may begin with
- * "http://" or "https://". False: the list is empty, or begins with no "HOST:PORT". */
+/* Parse the first address of a comma-separated list, and advance `*list` past it. The address may
+ * begin with "http://" or "https://". False: the list is empty, or its first item is not
+ * "HOST:PORT". */
 bool tn__address_next(const char **list, struct tn__address *address, enum tn__scheme *scheme);
 
-/* Append the addresses of `more`, without their schemes, to the addresses of one member. False:
- * some did not fit. */
+/* Append the addresses of `more`, without their schemes, to `list`, the comma-separated addresses
+ * of one member. False: some did not fit. */
 bool tn__address_append(char list[TN_ADDRESS_BYTES_MAX + 1], const char *more);
 
 /* Is it the address of a unix socket: "unix://PATH", or "unixs://PATH" with TLS? */

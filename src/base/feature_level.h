@@ -13,37 +13,41 @@
 #define TN_WRITTEN_LATER                                                                           \
     "was written by a later version of this program: use that version, or a newer one"
 
-/* Likewise, about a directory that is not converted (convert/convert.h). */
+/* Message text to follow the name of a data directory in an old format that has not been converted
+ * (convert/convert.h). */
 #define TN_WRITTEN_EARLIER                                                                         \
     "was written by an earlier version of this program. Start its node once, which converts a "    \
     "directory of release c710730"
 
-/* The formats of release afc5a8d9, which announces neither a level nor its version to peers. */
+/* The lowest feature level: the formats of release afc5a8d9, which announces neither a level nor
+ * its version to peers. */
 #define TN_FEATURE_LEVEL_FIRST 1U
 #define TN_RELEASE_FIRST_LEVEL "0.1.0"
 
-/* Directories and envelopes of release c710730, once they are converted. */
+/* The feature level assigned to data directories and log entries converted from release c710730. */
 #define TN_FEATURE_CONVERTED 2U
 
-/* The node file, each frame and each checkpoint state their level. */
+/* From this feature level on, the node's metadata file, each frame and each checkpoint record the
+ * level that they were written at. */
 #define TN_FEATURE_LEVELS 2U
 
-/* Commands of the store mark the enum values that their proposer does not know (protobuf.h). */
+/* From this level on, a store command marks the protobuf enum values that the proposing member does
+ * not know (protobuf.h). */
 #define TN_FEATURE_MARKED_VALUES 2U
 
 /* At its size limit, the deduplication table evicts cached results instead of client sessions. */
 #define TN_FEATURE_DROPPED_RESULTS 2U
 
-/* A group with no registered client accepts once-only (deduplication) ids chosen by the program. */
+/* From this level on, a replicated group with no registered client session accepts deduplication
+ * ids that the program chooses. */
 #define TN_FEATURE_CHOSEN_IDS 2U
 
-/* A checkpoint may lack the state of machines that store it themselves. */
+/* From this level on, a checkpoint may omit the state machines that persist their own state. */
 #define TN_FEATURE_TRUNCATION 2U
 
-/*
- * The roster (member list) has its second part. A learner can be kept from automatic promotion, and
- * a membership change is acknowledged only when it is complete.
- */
+/* From this level on, the stored member list (roster) has its second part, with more fields. A
+ * learner can be kept from automatic promotion, and a membership change is acknowledged only when
+ * it is complete. */
 #define TN_FEATURE_MEMBER_ORDERS 2U
 
 /* The configured member list need not include members that join later (replica/old_lists.h). */
@@ -61,25 +65,29 @@
 /* The Snapshot RPC sends etcd's file format, and the store can import such a file. */
 #define TN_FEATURE_SNAPSHOTS 2U
 
-/* Members that start on etcd's data directories compare them (start/takeover.h). */
+/* From this level on, members that start on etcd's data directories compare their contents before
+ * they take the data over (start/takeover.h). */
 #define TN_FEATURE_TAKEOVER 2U
 
 /* Range results in a transaction that can write may have any size. */
 #define TN_FEATURE_LONG_ANSWERS 2U
 
-/* A group records its window and its mode, and its members compare them (replica/settings.h). */
+/* From this level on, a replicated group records its settings (window of slots in flight, and
+ * mode), and its members compare them (replica/settings.h). */
 #define TN_FEATURE_GROUP_SETTINGS 3U
 
-/* A member that lags in execution lets another one become the leader (replica/lag.h). */
+/* From this level on, a member that lags in applying the log lets another member become the leader
+ * (replica/lag.h). */
 #define TN_FEATURE_LAG_QUERIES 3U
 
-/* A checkpoint has the last slot of each machine, and the slots whose values were skipped. */
+/* From this level on, a checkpoint records the last log slot of each state machine, and the slots
+ * whose values were skipped. */
 #define TN_FEATURE_CHECKPOINT_SLOTS 3U
 
 /* A member may have several addresses in the roster. */
 #define TN_FEATURE_ADDRESS_LISTS 3U
 
-/* Members report their troubles to each other (replica/health.h). */
+/* From this level on, members report their health problems to each other (replica/health.h). */
 #define TN_FEATURE_HEALTH 3U
 
 #endif

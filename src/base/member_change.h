@@ -1,5 +1,5 @@
 /*
- * A change of the members that an operator or a program waits for. The replica proposes it again
+ * A membership change that an operator or a program waits for. The replica proposes it again
  * until it is decided or its deadline has come (replica/replica_changes.c).
  *
  *   PENDING --> DECIDED --> DONE      a removed member is gone, a promoted one votes (G6)
@@ -14,22 +14,26 @@
 
 #include <tenure/types.h>
 
-/* What a learner is to become. */
+/* The role that a learner is to get once it has caught up. */
 enum tn__calling {
-    TN_CALLING_OWN = 0, /* it has joined by itself: a voter, but the second one only with a third */
-    TN_CALLING_VOTER,   /* an operator has added it: it is wanted */
-    TN_CALLING_LEARNER, /* an operator has added it as a learner: it is held */
-    TN_CALLING_UNKNOWN, /* not known yet, so it is not ready */
+    /* It joined without an operator, and becomes a voter. A second voter is promoted only together
+     * with a third. */
+    TN_CALLING_OWN = 0,
+    TN_CALLING_VOTER,   /* an operator added it as a voter: it is to be promoted */
+    TN_CALLING_LEARNER, /* an operator added it as a learner: no automatic promotion */
+    TN_CALLING_UNKNOWN, /* not known yet, so the learner is not ready for promotion */
 };
 
 enum tn__order_kind { TN_ORDER_REMOVE = 1, TN_ORDER_PROMOTE, TN_ORDER_MOVE };
 
-/* A change that is answered when it is over (G6). */
+/* A requested membership change. The requester gets its response when the change is complete
+ * (G6). */
 struct tn__members_order {
     enum tn__order_kind kind;
     tn_node_id member;
-    const char *address;  /* MOVE */
-    uint32_t proposed_in; /* the version from which it was last proposed; 0 at the first question */
+    const char *address; /* TN_ORDER_MOVE: the member's new address */
+    /* The version of the member list on which the change was last proposed. 0: not proposed yet. */
+    uint32_t proposed_in;
 };
 
 enum tn__change_state {
@@ -42,26 +46,33 @@ enum tn__change_state {
 
 struct tn__member_change {
     struct tn__members_order order;
-    /* G6, as etcd's calls need it: it is refused unless it is the next change, and is PENDING until
-     * it is DONE. Needs TN_FEATURE_MEMBER_ORDERS. Without this, the order must be a removal. */
+    /* True for etcd's membership calls (G6): the change is refused unless it can be the next one,
+     * and stays PENDING until it is DONE. Needs TN_FEATURE_MEMBER_ORDERS. If false, `order` must be
+     * a removal. */
     bool is_strict;
-    uint32_t version; /* not strict: it is refused if the roster has another one; 0: any */
+    /* Unless `is_strict`: the change is refused if the member list has another version. 0: any
+     * version. */
+    uint32_t version;
     tn_time deadline;
-    /* `state` has changed since the change was begun. This may begin and cancel changes. */
+    /* Called when `state` has changed, after the change was begun. It may begin and cancel
+     * changes. */
     void (*report)(struct tn__member_change *change, tn_time now);
 
-    /* The replica's. */
+    /* Only the replica writes the fields below. */
     enum tn__change_state state;
     enum tn__change_state reported;
-    /* FAILED: TN_ERROR_TIMEOUT (it may still happen), TN_ERROR_REMOVED (this node has left),
-     * TN_ERROR_CLOSED, or a refusal of tn__replica_obey() or tn__replica_remove_member(). */
+    /* In state FAILED: TN_ERROR_TIMEOUT (the change may still happen), TN_ERROR_REMOVED (this node
+     * has left), TN_ERROR_CLOSED, or an error of tn__replica_obey() or
+     * tn__replica_remove_member(). */
     int error;
     struct tn__member_change *next;
 };
 
 struct tn__member_changes {
-    struct tn__member_change *first; /* those that are not over, or not reported yet */
-    int end; /* TN_ERROR_REMOVED or TN_ERROR_CLOSED: the world has ended all changes; else 0 */
+    struct tn__member_change *first; /* changes in progress, or whose end is not reported yet */
+    /* TN_ERROR_REMOVED or TN_ERROR_CLOSED once the runtime or simulator has ended all changes; else
+     * 0. */
+    int end;
 };
 
 #endif

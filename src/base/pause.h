@@ -15,16 +15,14 @@
 
 #define TN_PAUSE_GRACE_NS (2 * TN_SECOND)
 
-/* All zero at first. */
+/* A time span in which the event loop did not run. All zero until a pause is recorded. */
 struct tn__pause {
     tn_time begun_at;
     tn_time ended_at;
 };
 
-/*
- * Record that the loop did not run between these times. A shorter pause replaces the recorded one
- * only when that no longer excuses any wait.
- */
+/* Record that the event loop did not run between these times. A shorter pause replaces the recorded
+ * one only after the recorded one has stopped explaining slow disk writes. */
 static inline void tn__pause_note(struct tn__pause *pause, tn_time begun_at, tn_time ended_at)
 {
     tn_time former_ns = pause->ended_at - pause->begun_at;
@@ -35,7 +33,8 @@ static inline void tn__pause_note(struct tn__pause *pause, tn_time begun_at, tn_
     }
 }
 
-/* Until when the pause excuses a wait that began at `since`; 0: the pause ended before the wait. */
+/* The time until which a disk wait that began at `since` is blamed on the event loop's pause, and
+ * not on the disk. 0: the pause ended before the wait began. */
 static inline tn_time tn__pause_explains_until(const struct tn__pause *pause, tn_time since)
 {
     if (pause->ended_at <= since) {

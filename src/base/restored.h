@@ -1,5 +1,6 @@
-/* What a data directory was restored from. The node file has this statement until the directory
- * serves for the first time, and the members of a list compare it (start/census.h).
+/* Identifies the backup that a data directory was restored from. The node's metadata file keeps
+ * this record until the member first serves. The configured members compare their records at
+ * bootstrap (start/census.h).
  *
  *   offset  bytes  field (little-endian)
  *        0     16  backup
@@ -16,14 +17,16 @@
 
 #define TN_RESTORED_BYTES 32U
 
-/* In a HELLO, this revision stands for a directory of `tenure init` that has never served. */
+/* In the peer handshake (HELLO), this value of `revision` marks a data directory that `tenure init`
+ * has created and that has never served. */
 #define TN_RESTORED_FOUNDED UINT64_MAX
 
-/* All zero: the directory is empty, or has served. */
+/* The backup that a data directory was restored from. All zero: the directory is empty, or its
+ * member has already served. */
 struct tn__restored {
     uint8_t backup[16]; /* the beginning of the backup's SHA-256 */
     uint64_t revision;  /* of the restored store, at least 1 */
-    uint64_t ceiling;   /* that the restore has computed (G4) */
+    uint64_t ceiling;   /* the ballot ceiling that the restore has computed (G4) */
 };
 
 static inline bool tn__is_restored(const struct tn__restored *restored)

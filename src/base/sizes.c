@@ -6,7 +6,7 @@
 
 #include "base/text.h"
 
-/* A growing struct inside another one, or an array of them. */
+/* A nested struct that may grow between library versions, or an array of such structs. */
 struct shape_part {
     enum tn__struct id;
     uint32_t count; /* 0 ends the list */
@@ -14,8 +14,10 @@ struct shape_part {
 };
 
 struct struct_shape {
-    size_t first_end; /* current end of the last field of version 0.1.0; 0: a newer struct */
-    const struct shape_part *parts; /* by rising offset; NULL: none */
+    /* The offset, in the current layout, at which the last field of version 0.1.0 ends. 0: that
+     * version lacks the struct. */
+    size_t first_end;
+    const struct shape_part *parts; /* nested growing structs, by rising offset; NULL: none */
 };
 
 #define SHAPE_FIELD(outer, field) (((struct outer *)0)->field)
@@ -34,10 +36,8 @@ static const size_t own_struct_bytes[] = {TN__STRUCTS(SHAPE_BYTES)};
 static const char *const struct_names[] = {TN__STRUCTS(SHAPE_NAME)};
 static const struct tn_size own_sizes[] = {TN__STRUCTS(TN_SIZE) TN_SIZES_END};
 
-/*
- * Each struct with its last field in version 0.1.0. A new field needs no change here, unless it is
- * itself a growing struct: then add it as a part.
- */
+/* Each public struct that may grow, with its last field in version 0.1.0. A new field needs no
+ * change here, unless it is itself a struct that may grow: then add it with SHAPE_PART. */
 /* NOLINTBEGIN(bugprone-sizeof-expression): some of these fields are pointers */
 static const struct struct_shape struct_shapes[sizeof(struct_names) / sizeof(struct_names[0])] = {
     SHAPE(tn_lease_view, name),
@@ -80,7 +80,8 @@ static const struct struct_shape struct_shapes[sizeof(struct_names) / sizeof(str
 };
 /* NOLINTEND(bugprone-sizeof-expression) */
 
-/* The size in version 0.1.0: the end of that version's last field, minus nested structs' growth. */
+/* A struct's size in version 0.1.0: the end of that version's last field, minus what nested structs
+ * have grown since. */
 static size_t first_struct_bytes(enum tn__struct id)
 {
     const struct struct_shape *shape = &struct_shapes[id];
@@ -103,7 +104,7 @@ size_t tn__sizes_bytes(const struct tn_size *sizes, enum tn__struct id)
     return sizes->id != 0 ? sizes->bytes : 0;
 }
 
-/* Bytes of one side of a conversion, and the sizes of that side. */
+/* The source or the target of a layout conversion: its bytes, and the struct sizes that it uses. */
 struct sized_bytes {
     const struct tn_size *sizes;
     uint8_t *at;
@@ -119,10 +120,8 @@ static struct sized_bytes cut_front(struct sized_bytes *rest, size_t count)
     return front;
 }
 
-/*
- * Copy fields, and pad `to` with zeros. Returns the bitwise OR of the bytes that did not fit. No
- * branch depends on them, because an output struct may be uninitialized.
- */
+/* Copy fields, and pad `to` with zeros. Returns the bitwise OR of the bytes that did not fit. No
+ * branch depends on those bytes, because an output struct may be uninitialized. */
 static unsigned convert_fields(struct sized_bytes to, struct sized_bytes from)
 {
     size_t common = to.count < from.count ? to.count : from.count;
@@ -135,8 +134,8 @@ static unsigned convert_fields(struct sized_bytes to, struct sized_bytes from)
     return lost;
 }
 
-/* Convert `count` structs from the front of `from` to the front of `to`. The fields between two
- * parts have the same length on both sides. */
+/* Convert `count` structs from the front of `from` to the front of `to`. The plain fields between
+ * two nested structs have the same length in both layouts. Returns nonzero if data did not fit. */
 static unsigned convert_structs(enum tn__struct id, uint32_t count, struct sized_bytes *to,
                                 struct sized_bytes *from)
 {

@@ -32,11 +32,11 @@ TN_NODE_FUNCTIONS(TN__OWN_FUNCTION, TN__OWN_FUNCTION)
 TN_GROUP_FUNCTIONS(TN__OWN_FUNCTION, TN__OWN_FUNCTION)
 #undef TN__OWN_FUNCTION
 
-/* A struct of a program, or an array of them, and the same in the library's layout. */
+/* A struct or array that the program has passed, together with its copy in the library's layout. */
 struct tn__sized {
     const struct tn_size *sizes;
-    void *given; /* the program's; may be NULL */
-    void *own;   /* the library's: `given` itself if that is NULL or has the same layout */
+    void *given; /* in the program's layout; may be NULL */
+    void *own; /* in the library's layout; equals `given` if that is NULL or needs no conversion */
     enum tn__struct id;
     uint32_t count;
     bool is_whole; /* false: `given` has a nonzero field that the library lacks */
@@ -52,7 +52,8 @@ size_t tn__sizes_bytes(const struct tn_size *sizes, enum tn__struct id);
 struct tn__sized tn__sized_take(const struct tn_size *sizes, enum tn__struct id, const void *given,
                                 uint32_t count, void *room);
 
-/* The same for one struct, with a buffer that lives until the end of the enclosing block. */
+/* tn__sized_take() for one struct, with a buffer that lives until the end of the enclosing
+ * block. */
 #define TN__SIZED(sizes, name, given)                                                              \
     tn__sized_take(sizes, TN__STRUCT_##name, given, 1, &(struct name){0})
 

@@ -24,9 +24,9 @@ struct tn__standing_voters {
 struct tn__standing {
     uint64_t run;        /* this member's restart counter */
     uint64_t executed;   /* the last executed slot */
-    uint64_t committed;  /* no state machine has seen a later slot, unless `is_loading` */
+    uint64_t committed;  /* state machines have seen no later slot, unless `is_loading` */
     uint64_t version;    /* this member's term as leader (S1); 0: it is not the leader */
-    uint64_t level_slot; /* the slot that raised `level`; 0: it came from a checkpoint */
+    uint64_t level_slot; /* the log slot that raised `level`; 0: a checkpoint set the level */
     uint32_t level;      /* the feature level of the executed state */
     uint32_t loads;      /* incremented when the state machines start loading a checkpoint (K2) */
     bool is_loading;

@@ -1,4 +1,4 @@
-/* Signals to the process group of a guarded command: see cmd_guard_group.h. */
+/* Signals to the process group of the command that runs under a lock: see cmd_guard_group.h. */
 #define _GNU_SOURCE
 #include "cmd/cmd_guard_group.h"
 
@@ -98,6 +98,7 @@ void tn__guard_group_signal(const struct tn__guard_group *group, int number)
     if (group->is_shared) {
         signal_shared(group, number);
     }
-    /* A command in a shared group may have made its own one, as timeout(1) and shells do. */
+    /* Signal the command's own process group. A command that was started in the tool's group may
+     * have created one too, as timeout(1) and shells do. */
     (void)kill(-group->command, number);
 }

@@ -10,14 +10,15 @@
 
 struct tn__guard_group {
     pid_t guardian;
-    pid_t command;    /* not reaped yet */
+    pid_t command;    /* the command's process, which must not have been reaped yet */
     bool is_shared;   /* the command was started in `tool_group` */
-    pid_t tool_group; /* 0 if its leader is outside the PID namespace */
+    pid_t tool_group; /* the tool's process group; 0 if its leader is outside the PID namespace */
 };
 
-/* Send a signal to the command's group. Of a shared group, only the guardian's descendants get it:
- * the script and the rest of the pipeline do not. That search of /proc is not atomic, so it can
- * miss a process that is forked meanwhile. The guardian's search for orphans finds that one. */
+/* Send a signal to the command's process group. If the command shares the tool's group, only
+ * descendants of the guardian (the command's supervisor process) get it, and not the calling script
+ * or the rest of its pipeline. The search of /proc is not atomic, so it can miss a process that is
+ * forked meanwhile. The guardian's search for orphans finds that one. */
 void tn__guard_group_signal(const struct tn__guard_group *group, int number);
 
 /* The parent of a process. 0: the process is gone, or its parent is outside the PID namespace. */

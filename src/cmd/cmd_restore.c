@@ -25,7 +25,8 @@
 
 /* ---- The store ------------------------------------------------------------------------------- */
 
-/* The store can't go on without a block. The next try removes what this one has begun to write. */
+/* The store cannot handle a failed allocation, so exit. The next restore removes the files that
+ * this one has begun to write. */
 static void *allocate(void *context, void *block, size_t bytes)
 {
     void *made = tn__node_memory.allocate(context, block, bytes);
@@ -47,7 +48,7 @@ static tn_time now(void *context)
     return tn__clock_now();
 }
 
-/* One thread uses the store. */
+/* The store's lock and change callbacks are empty, because only one thread uses the store. */
 static void do_nothing(void *context)
 {
     (void)context;
@@ -74,7 +75,7 @@ struct tn__recovery_ceiling tn__restore_raise(uint64_t known)
     return tn__recovery_ceiling(known, (uint64_t)date.tv_sec * TN_SECOND + (uint64_t)date.tv_nsec);
 }
 
-/* G4: the member of this directory goes on alone, as a new cluster. */
+/* Make this directory's member the only member of a new cluster, with a random cluster id (G4). */
 int tn__restore_alone(struct tn__node_file *file, const struct tn__restored *from)
 {
     uint8_t cluster_id[16];
@@ -87,7 +88,8 @@ int tn__restore_state(const struct tn__node_record *record, uint64_t slot,
 {
     const struct tn__roster *members = &record->members;
     int32_t place = tn__roster_find(members, (tn_node_id)record->node);
-    /* A member that has left has no place. The state is the same for each member. */
+    /* A removed member has no member index, so use the first member's. The resulting state is the
+     * same for each member. */
     struct tn_log_options log = {
         .self = (uint16_t)(place >= 0 ? place : __builtin_ctz(tn__roster_members(members))),
         .group = TN_STORE_GROUP,
@@ -100,7 +102,8 @@ int tn__restore_state(const struct tn__node_record *record, uint64_t slot,
     if (error == TN_OK) {
         tn__system_state_init(state, &tn__node_memory, &log, TN_ONCE_CLIENTS_MAX);
         state->slot = slot;
-        /* The first leader comes after this one, so the term that clients see never falls. */
+        /* Record a leader whose term is `slot`. The first elected leader gets a higher term, so the
+         * term that clients see never falls. */
         state->leader = (struct tn__leader_record){
             .node = slot > 0 ? members->ids[__builtin_ctz(members->voters)] : 0, .version = slot};
     }
@@ -125,8 +128,9 @@ static int write_parts(struct tn_checkpoint *to, const struct tn__system_state *
     return error == TN_OK ? tn__checkpoint_finish(to) : error;
 }
 
-/* The slot has the number of the revision. So it is above 1, which a member that joins may have
- * from elsewhere, and the term that clients of etcd's API see does not fall either. */
+/* Write the store as a checkpoint whose log slot is the store's revision, and at least 2. A joining
+ * member may have slot 1 from elsewhere, so the checkpoint must be above it. Using the revision
+ * also keeps the term that etcd clients see from falling. */
 static int write_checkpoint(const struct tn__node_file *file, struct tn__kv *kv)
 {
     struct tn__kv_status status;
@@ -151,7 +155,7 @@ static int write_checkpoint(const struct tn__node_file *file, struct tn__kv *kv)
     return error;
 }
 
-/* All of the new directory, at `path`. */
+/* Create the complete new data directory at `path`: the node's metadata file and the checkpoint. */
 static int make_directory(const struct tn__restore *restore, const char *path, struct tn__kv *kv,
                           char *why, size_t why_size)
 {
@@ -175,15 +179,16 @@ static int make_directory(const struct tn__restore *restore, const char *path, s
     return error;
 }
 
-/* ---- Its place ------------------------------------------------------------------------------- */
+/* ---- Moving the directory into place --------------------------------------------------------- */
 
 struct names {
     int directory;
-    const char *unfinished; /* names below it are removed; NULL: names are only looked at */
+    const char *unfinished; /* not used */
     bool is_used;
 };
 
-/* Files of other programs may stay. */
+/* Set `is_used` if this directory entry is a data file of tenure. Files of other programs may
+ * stay. */
 static bool look_at(void *visitor, const char *name)
 {
     struct names *names = visitor;

@@ -27,11 +27,9 @@ static void note(struct tn__facts *facts, enum tn__fact fact, bool holds, const 
     }
 }
 
-/*
- * Report the restart wait of each lease table. The store needs only the last table, which elects
- * its leader. Another table counts as in use while this node has names in it, so that lock clients
- * can see why they wait.
- */
+/* Report each lease table that is in its restart wait, during which this node does not vote. The
+ * store needs only the last table, which elects its leader. Another table counts as in use while
+ * this node has lease names in it, so that lock clients can see why they wait. */
 static void gather_waits(const struct tn__api *api, const struct tn_lease_status *lease,
                          tn_time now, struct tn__facts *facts)
 {
@@ -85,7 +83,8 @@ static bool has_had_leader(const struct tn__etcd_store *store)
     return leader.node != 0;
 }
 
-/* A voter passes the probes while its store opens for the first time, because requests wait. */
+/* Collect the health conditions of the key-value store. A voter passes the probes while its store
+ * opens for the first time, because client requests wait for the opening instead of failing. */
 static void gather_store(struct tn__api *api, tn_time now, struct tn__facts *facts)
 {
     struct tn__etcd_store *store = api->store;
@@ -107,11 +106,9 @@ static void gather_store(struct tn__api *api, tn_time now, struct tn__facts *fac
          "this member does not know yet how much time the leases of keys have left");
 }
 
-/*
- * In a rolling restart, operators stop the next member when this one is ready. So a member that is
- * meant to vote is ready only when it does: in the roster, and on the store's log if that is in
- * use.
- */
+/* In a rolling restart, operators stop the next member when this one is ready. So a member that is
+ * meant to vote is ready only when it is a voter in the member list and, if the store is in use,
+ * votes on the store's log. */
 static void gather_vote(const struct tn__api *api, struct tn__facts *facts)
 {
     const struct tn_node *node = api->node;
@@ -313,7 +310,7 @@ bool tn__api_is_probe(const struct tn__http_target *target)
            tn__http_target_is_below(target, "/readyz");
 }
 
-/* 0: the path names no check. */
+/* The probes (enum tn__probe) that the request's path selects. 0: the path names no known check. */
 static uint32_t probes_of(const struct tn__http_target *target)
 {
     if (tn__http_target_is(target, "/health")) {
@@ -334,7 +331,8 @@ static uint32_t probes_of(const struct tn__http_target *target)
     return tn__http_target_is(target, "/readyz") ? TN_PROBE_READYZ : 0;
 }
 
-/* As in etcd, an unknown name excludes nothing: it may be a check of another version. */
+/* The checks that the query parameter `exclude` names. As in etcd, an unknown name is ignored,
+ * because it may be a check of another version. */
 static uint32_t excluded_by(const struct tn__http_target *target)
 {
     uint32_t excluded = 0;

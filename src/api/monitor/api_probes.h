@@ -18,15 +18,16 @@ struct tn__api_probes {
     bool announces;                  /* tn__api_announce() has not written its lines yet */
 };
 
-/* Collect the current health conditions. Never sets TN_FACT_NO_READ, which needs a read. */
+/* Collect the node's current health conditions. TN_FACT_NO_READ is never set here, because it takes
+ * a linearizable read to find out. */
 void tn__api_facts(struct tn__api *api, struct tn__facts *facts);
 
-/* The field `health` of /v1/status. */
+/* Build the field `health` of the response to /v1/status. */
 struct json_t *tn__api_json_health(const struct tn__facts *facts);
 
-/* Is the path that of a probe, or of one of its checks? */
+/* Is the request for /health, /livez or /readyz, or for a single check below the last two? */
 bool tn__api_is_probe(const struct tn__http_target *target);
-/* Serve a request for such a path. */
+/* Serve a request for a health endpoint (see tn__api_is_probe()). */
 void tn__api_probe(struct tn__api_call *call);
 
 /*
@@ -41,10 +42,9 @@ void tn__api_probes_look(struct tn__api *api, tn_time now);
  */
 int tn__api_announce(struct tn_node *node);
 
-/*
- * A member that has never used its store passes the probes, and the first request opens the store.
- * Should a request from `begun_at` keep waiting for that and for the first election?
- */
+/* A member that has never used its store passes the probes, and the first request opens the store.
+ * tn__api_awaits_first_leader() returns true if a request that arrived at `begun_at` should keep
+ * waiting for the store to open and to elect its first leader. */
 #define TN_API_FIRST_ELECTION_NS (3 * TN_SECOND) /* added to the usual wait for a leader */
 bool tn__api_awaits_first_leader(struct tn__api *api, tn_time begun_at);
 

@@ -21,9 +21,10 @@ enum exchange_state {
 struct tn__exchange {
     struct tn__http2_stream stream;
     struct tn__grpc *grpc;
-    struct tn__connection *inner; /* NULL: it has ended */
-    struct tn__exchange *next;    /* the next exchange on the same carrier */
-    struct tn__exchange **link;   /* what points to this one */
+    /* Virtual connection that serves the request; NULL: it has ended. */
+    struct tn__connection *inner;
+    struct tn__exchange *next;  /* the next exchange on the same HTTP/2 connection */
+    struct tn__exchange **link; /* the list pointer that points to this exchange */
     int32_t id;
     enum exchange_state state;
     struct tn__buffer out;
@@ -96,7 +97,7 @@ void tn__exchange_free(struct tn__exchange *exchange)
 
 /* ---- The request ----------------------------------------------------------------------------- */
 
-/* The request, if it is in this state and was not answered yet; else NULL. */
+/* Return the stream's request if its parser is in `state` and no response has begun; else NULL. */
 static struct tn__http_request *request_in(const struct tn__exchange *exchange,
                                            enum tn__http_state state)
 {
@@ -106,7 +107,7 @@ static struct tn__http_request *request_in(const struct tn__exchange *exchange,
     return is_read ? &inner->request : NULL;
 }
 
-/* Schedule the inner connection once its request is complete or has failed. */
+/* Schedule the stream's virtual connection (`inner`) once its request is complete or has failed. */
 static void queue_if_over(const struct tn__exchange *exchange)
 {
     if (request_in(exchange, TN__HTTP_STATE_DONE) != NULL ||
@@ -130,7 +131,7 @@ void tn__exchange_end_head(struct tn__exchange *exchange, bool has_body)
         tn__http_request_end_head(request, has_body);
     }
     if (request_in(exchange, TN__HTTP_STATE_BODY) != NULL) {
-        /* On failure it responds, or resets the stream. */
+        /* On failure, tn__api_prepare_body() itself sends a response or resets the stream. */
         (void)tn__api_prepare_body(exchange->inner);
     }
     queue_if_over(exchange);
@@ -196,7 +197,7 @@ static ssize_t on_room(nghttp2_session *session, int32_t id, uint8_t *bytes, siz
     size_t left = tn__exchange_unsent(exchange);
     size_t length = left < room ? left : room;
     if (exchange->state == EXCHANGE_OVER) {
-        return NGHTTP2_ERR_DEFERRED; /* the reset follows */
+        return NGHTTP2_ERR_DEFERRED; /* RST_STREAM is sent instead of more data */
     }
     if (length > 0) {
         memcpy(bytes, exchange->out.bytes + exchange->out_at, length);
@@ -208,7 +209,7 @@ static ssize_t on_room(nghttp2_session *session, int32_t id, uint8_t *bytes, siz
         exchange->state = EXCHANGE_IDLE;
         return NGHTTP2_ERR_DEFERRED;
     } else if (length == left) {
-        tn__api_touch(inner); /* so that its buffer use is accounted again */
+        tn__api_touch(inner); /* so that the memory of its output buffer is counted again */
         tn__api_queue(inner);
     }
     return (ssize_t)length;
@@ -223,7 +224,7 @@ static nghttp2_nv header_of(const char *name, size_t name_length, const char *va
 /* Convert an HTTP/1.1 response head. nghttp2 copies the headers and lowercases their names. */
 void tn__exchange_write_head(struct tn__exchange *exchange, const char *head, size_t length)
 {
-    static const char closes[] = "Connection:"; /* HTTP/2 forbids it */
+    static const char closes[] = "Connection:"; /* HTTP/2 forbids this header */
     if (exchange->state != EXCHANGE_REQUESTED) {
         return;
     }

@@ -50,7 +50,7 @@ void tn__exchange_feed(struct tn__exchange *exchange, const uint8_t *bytes, size
 /* The client has finished its request. */
 void tn__exchange_end_request(struct tn__exchange *exchange);
 
-/* Call when the stream or its carrier has closed. */
+/* Free the exchange. Call this when its stream or its HTTP/2 connection has closed. */
 void tn__exchange_free(struct tn__exchange *exchange);
 
 /* ---- For the inner connection: as the functions of net/stream.h ------------------------------ */
@@ -63,10 +63,11 @@ void tn__exchange_flush(struct tn__exchange *exchange);
 size_t tn__exchange_unsent(const struct tn__exchange *exchange);
 uint64_t tn__exchange_sent(const struct tn__exchange *exchange);
 
-/* Reset the stream. The inner connection ends when the reset is sent. */
+/* Reset the HTTP/2 stream. The virtual connection that serves it ends when the reset is sent. */
 void tn__exchange_cut(struct tn__exchange *exchange);
 
-/* Call when the inner connection ends. */
+/* Call when the virtual (inner) connection that serves the stream ends. An incomplete response
+ * resets the stream. */
 void tn__exchange_leave(struct tn__exchange *exchange);
 
 #endif

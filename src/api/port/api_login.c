@@ -1,13 +1,14 @@
 /*
  * Authenticates and authorizes a request outside etcd's API.
  *
- * Only the service can check a user, and it may have to wait for the store. So the request starts a
- * service call that has its required right, its token and its certificate, and no messages.
+ * Only the etcd service can check a user, and it may have to wait for the store. So the request
+ * starts a service call without messages, which carries the required permission, the token and the
+ * certificate's user.
  *
  *     READING --tn__api_check_user()--> ETCD --granted--> AUTHORIZED --its turn--> tn__api_serve()
  *                                         '----refused--> the error is the answer
  *
- * The request is then served from the connection's queue, outside the service's event.
+ * The request is then served from the connection's queue, not inside the service's callback.
  */
 #define _GNU_SOURCE
 #include <stdlib.h>
@@ -57,7 +58,7 @@ static void refuse(struct tn__etcd_call *call, uint32_t code, const char *messag
                      "client's rights: ask another member");
     } else if (changes_cluster &&
                !tn__replica_has_quorum(tn__node_replica_of(connection->api->node))) {
-        tn__api_fail(connection, TN_API_ERROR_CONFLICT, NULL, /* fails for any user */
+        tn__api_fail(connection, TN_API_ERROR_CONFLICT, NULL, /* fails whatever the user is */
                      "no quorum: too many of the members are not connected: start them first");
     } else {
         tn__api_fail(connection, TN_API_ERROR_NO_QUORUM, NULL,

@@ -10,7 +10,7 @@
 /* ---- The options of a node ------------------------------------------------------------------- */
 
 struct node_options {
-    struct tn_node_options own; /* it points to arrays in the library's layout */
+    struct tn_node_options own; /* the options and their arrays, in the library's struct layout */
     struct tn__sized whole, members, tables;
     struct tn_node_member members_buffer[TN_MEMBERS_MAX];
     struct tn_node_table tables_buffer[TN_TABLES_MAX];
@@ -54,11 +54,9 @@ int tn_node_open_sized(const struct tn_size *sizes, struct tn_node **node,
     return error != TN_OK ? error : tn__own_node_open(node, &taken.own, why, why_size);
 }
 
-/*
- * Set `array->given` to the array that is returned to the program for `parsed`. That is the
- * program's own array unless flags have replaced it. Otherwise it is a copy in `*kept`, valid until
- * the next call.
- */
+/* Set `array->given` to the array that the program gets back after flag parsing has produced
+ * `parsed`. If no flag has replaced the array, that is the program's own. Otherwise it is a copy in
+ * the program's struct layout, held in `*kept` until the next call. */
 static int give_array(struct tn__sized *array, const void *parsed, uint32_t count, void **kept)
 {
     if (parsed == array->own) {
@@ -85,7 +83,8 @@ static int give_node_options(struct node_options *taken)
     return error != TN_OK ? error : tn__sized_give(&taken->whole) ? TN_OK : TN_ERROR_INVALID;
 }
 
-/* An option that is newer than the program's headers must stay zero unless its flag is given. */
+/* The parser must leave an option that the program's headers lack at zero unless its flag is given,
+ * because a nonzero value cannot be copied back and makes this function fail. */
 int tn_node_options_parse_sized(const struct tn_size *sizes, struct tn_node_options *options,
                                 int *argc, char **argv, char *why, size_t why_size)
 {

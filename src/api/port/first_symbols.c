@@ -1,5 +1,6 @@
-/* The symbols that programs of version 0.1.0 call, where the headers now have inline functions.
- * tenure/sizes.h defines them: each calls its tn_f_sized() with the sizes of that version. */
+/* The exported symbols that programs of version 0.1.0 call in place of the headers' inline
+ * functions. tenure/sizes.h defines them: each calls its tn_f_sized() with the struct sizes of that
+ * version. */
 #define TN_FIRST_SYMBOLS
 #include <tenure/tenure.h>
 

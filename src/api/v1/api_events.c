@@ -25,7 +25,8 @@ static json_t *event_of(enum tn__node_event_kind kind, const struct tn__node_eve
     return shown;
 }
 
-/* The kind with the newest event of all. TN_NODE_EVENT_KINDS_END: all rings are empty. */
+/* Return the kind whose ring buffer has the newest event. TN_NODE_EVENT_KINDS_END: all are
+ * empty. */
 static enum tn__node_event_kind
 find_newest(const struct tn__node_event_ring rings[TN_NODE_EVENT_KINDS_END])
 {

@@ -34,7 +34,7 @@
 
 #define TN_HINT_KEPT_NS (5 * TN_SECOND)
 #define TN_HINT_TEXT_BYTES 64U
-#define TN_HINT_HOLDERS_MAX 256U /* more than one page of locks */
+#define TN_HINT_HOLDERS_MAX 256U /* cached lock holders; more than one page of the list of locks */
 
 enum tn__hint_kind {
     TN_HINT_QUERY_LAG = 256,
@@ -66,10 +66,10 @@ struct tn__api_hints {
 
 struct tn__api;
 
-/* Is this peer message a hint query or reply? */
+/* Is this peer message a query or reply about a lock's holder or a member's lag (a hint)? */
 bool tn__hints_mean(struct tn__span note);
 
-/* Reply to a query, or cache a reply. False: the message is malformed. */
+/* Handle a peer's hint message: reply to a query, or cache a reply. False: it is malformed. */
 bool tn__hints_take(struct tn__api *api, tn_node_id from, struct tn__span note, tn_time now);
 
 /*

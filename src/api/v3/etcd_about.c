@@ -1,4 +1,4 @@
-/* What the routes beside /v3 tell of etcd's server: its version and its alarms. */
+/* The etcd server's version and alarms, for the HTTP routes outside /v3. */
 #define _GNU_SOURCE
 #include "api/port/api.h"
 #include "api/v3/etcd_host.h"
@@ -31,7 +31,7 @@ void tn__etcd_version(struct tn__api_call *call)
                      "this node does not serve etcd's API");
         return;
     }
-    if (call->api->store != NULL) { /* else the node is no member yet */
+    if (call->api->store != NULL) { /* NULL: the node is not a member yet */
         tn__etcd_store_want(call->api->store);
     }
     tn__api_answer_text(call->connection, 200, "application/json", text, sizeof(text) - 1);

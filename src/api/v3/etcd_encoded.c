@@ -13,10 +13,9 @@
 /* The cache is dropped before an append once the buffer has reached this size. */
 #define KEPT_BYTES (2U << 20)
 
-/*
- * A cache entry. A transaction can change a key twice, so the value's address is part of the
- * change's identity. The key is compared too, because a checkpoint load may reuse that address.
- */
+/* The cache entry of one watch event. A transaction can change a key twice in one revision, so the
+ * value's address is part of the event's identity. The key is compared too, because loading a
+ * checkpoint may reuse that address. */
 struct tn__etcd_encoding {
     int64_t revision; /* 0: the entry is empty */
     uintptr_t value_at;

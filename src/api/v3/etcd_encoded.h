@@ -14,7 +14,7 @@
 
 struct tn__etcd_encoding;
 
-/* The cache for one codec (gRPC or JSON). Starts zeroed. */
+/* The cache of encoded watch events for one codec (gRPC or JSON). Starts zeroed. */
 struct tn__etcd_encoded {
     struct tn__etcd_encoding *table; /* NULL: the cache is empty */
     struct tn__buffer bytes;
@@ -24,10 +24,8 @@ struct tn__etcd_encoded {
 /* Append an event to the buffer. False: there is no memory. */
 typedef bool tn__etcd_encode(const struct tn__etcd_event *event, struct tn__buffer *buffer);
 
-/*
- * Get the encoded bytes of an event that points into the store. They are valid until the next call.
- * False: out of memory.
- */
+/* Get the encoded bytes of a watch event from the cache, or call `encode` on a miss. The event must
+ * point into the store's memory. The bytes are valid until the next call. False: out of memory. */
 bool tn__etcd_encoded_event(struct tn__etcd_encoded *encoded, const struct tn__etcd_event *event,
                             tn__etcd_encode *encode, struct tn__span *bytes);
 

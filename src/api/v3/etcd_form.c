@@ -6,16 +6,17 @@
 #include "http/grpc.h"
 #include "os/clock.h"
 
-/* A buffer with more memory than this gives it back when it is empty. */
+/* An emptied buffer frees its memory if its capacity is above this size. */
 #define KEPT_BYTES (64U << 10)
 
-/* A call may always have so much in `out`. */
+/* A call may always buffer this many bytes of output, even if its client is over its share. */
 #define SHORT_BYTES 2048U
 
-/* Calls of one ring that get a turn at once. */
+/* The most calls that tn__etcd_share_room() wakes at once from one list of calls that wait for
+ * output capacity. */
 #define WOKEN_MAX 8U
 
-/* ---- Room ------------------------------------------------------------------------------------ */
+/* ---- Output backpressure --------------------------------------------------------------------- */
 
 static struct tn__etcd_port_call *port_of(struct tn__etcd_call *call)
 {
@@ -66,7 +67,7 @@ bool tn__etcd_admit(struct tn__etcd_call *call)
 
 void tn__etcd_refuse_unread(struct tn__etcd_call *call)
 {
-    if (call->command != 0) { /* no client repeats a command after this code */
+    if (call->command != 0) { /* a write: no client retries after gRPC code 2 (Unknown) */
         tn__etcd_refuse(call, 2,
                         "the request was executed, but its answer is dropped: this client leaves "
                         "its share of 128 MiB of answers unread");
@@ -118,7 +119,7 @@ void tn__etcd_share_room(struct tn__api *api)
         for (uint32_t woken = 0; woken < WOKEN_MAX && api->roomless[i] != NULL; woken++) {
             struct tn__etcd_port_call *port = api->roomless[i];
             if (!has_share(port->connection)) {
-                api->roomless[i] = port->ring_next; /* it may be of another client */
+                api->roomless[i] = port->ring_next; /* the next call may be another client's */
                 break;
             }
             leave_ring(port);
@@ -127,10 +128,10 @@ void tn__etcd_share_room(struct tn__api *api)
             has_woken = true;
         }
     }
-    api->may_have_room = has_woken; /* they may leave some of it */
+    api->may_have_room = has_woken; /* the woken calls may not use all free capacity */
 }
 
-/* ---- Steps ----------------------------------------------------------------------------------- */
+/* ---- Yielding to other calls ----------------------------------------------------------------- */
 
 void tn__etcd_yield(struct tn__etcd_call *call)
 {
@@ -143,7 +144,8 @@ void tn__etcd_yield(struct tn__etcd_call *call)
     }
 }
 
-/* The list is short, as each call in it has cost a step of this turn. */
+/* Remove the call from api->yielded. That list is short, because each call in it has done a whole
+ * step of a long read in this iteration of the event loop. */
 static void leave_yielded(struct tn__etcd_port_call *port)
 {
     struct tn__etcd_port_call **link = &port->connection->api->yielded;

@@ -1,17 +1,18 @@
-/* What the two forms of a call share: its connection, and its output.
+/* What the two transports (*forms*) of an etcd API call share: its connection, and its output.
  *
  *   etcd_http.c     calls as JSON over HTTP/1.1
  *   etcd_grpc.c     calls as protobuf over gRPC (etcd_grpc.h), on connections of etcd_http2.c
  *
- * Room. What the calls of a client have in `out` counts against its share of
- * TN_API_ANSWER_BLOCKS_MAX: it has room while it holds fewer blocks than are free. A call with room
- * is *admitted* until its client takes a byte, and may write any length meanwhile. So a share is
- * overdrawn by one answer at most. Short messages need no room.
+ * Room (backpressure). The unsent output (`out`) of a client's calls counts against its share of
+ * TN_API_ANSWER_BLOCKS_MAX. The client has room while it holds fewer blocks than are free. A call
+ * with room is *admitted*: it may write any length until its client reads a byte. So a share is
+ * exceeded by one response at most. Short messages need no room.
  *
- * Without room, a family that can write later waits in api->roomless (tn__etcd_await_room()). The
- * long message of another family is refused.
+ * Without room, a handler that can write later waits in api->roomless (tn__etcd_await_room()). A
+ * long message of any other handler is refused.
  *
- * Steps. A call that has taken a whole step of a read waits in api->yielded until the turn ends. */
+ * Yielding. A call that has done a whole step of a long read waits in api->yielded until the
+ * iteration of the event loop ends. */
 #ifndef TN_API_ETCD_FORM_H
 #define TN_API_ETCD_FORM_H
 
@@ -22,18 +23,21 @@
 #include "api/port/api.h"
 #include "api/v3/etcd_host.h"
 
-/* A call of a client of the port. The struct of each form begins with this one. */
+/* An etcd API call on a client connection. Each transport's own call struct begins with this
+ * one. */
 struct tn__etcd_port_call {
-    struct tn__etcd_call call;             /* the first member */
-    struct tn__connection *connection;     /* NULL: the answer is GONE */
-    struct tn__etcd_port_call *next;       /* of the same connection */
-    struct tn__etcd_port_call **listed_at; /* what points to this one in that list */
-    size_t counted_bytes;                  /* of `out`, in connection->answer_bytes */
+    struct tn__etcd_call call;             /* must be the first field */
+    struct tn__connection *connection;     /* NULL: the call is detached from it (answer GONE) */
+    struct tn__etcd_port_call *next;       /* the next call of the same connection */
+    struct tn__etcd_port_call **listed_at; /* the list pointer that points to this call */
+    size_t counted_bytes;                  /* bytes of `out` included in connection->answer_bytes */
     bool is_admitted;
-    struct tn__etcd_port_call *ring_next; /* in api->roomless; NULL: it does not wait */
+    /* The next call that waits for output capacity (api->roomless). NULL: this call does not
+     * wait. */
+    struct tn__etcd_port_call *ring_next;
     struct tn__etcd_port_call *ring_before;
-    struct tn__etcd_port_call *yielded_next; /* in api->yielded */
-    bool has_yielded;                        /* it is in that list */
+    struct tn__etcd_port_call *yielded_next; /* the next call in api->yielded */
+    bool has_yielded;                        /* this call is in api->yielded */
 };
 
 static inline struct tn__connection *tn__etcd_connection(const struct tn__etcd_call *call)
@@ -41,53 +45,60 @@ static inline struct tn__connection *tn__etcd_connection(const struct tn__etcd_c
     return ((const struct tn__etcd_port_call *)(const void *)call)->connection;
 }
 
-/* Begin a zeroed call. The form's `free` ends it. */
+/* Initialize a zeroed call, and link it to the connection. The transport's `free` callback ends
+ * it. */
 void tn__etcd_call_init(struct tn__etcd_port_call *port, const struct tn__etcd_form *form,
                         struct tn__connection *connection);
 
-/* For the form's `leave`: the connection goes on without the call. */
+/* Detach the call from its connection, which stays open. For the transport's `leave` callback. */
 void tn__etcd_unlink(struct tn__etcd_port_call *port);
 
-/* The client waits so long, as gRPC writes it: "500m". Another text has no effect. */
+/* Set the call's deadline from a timeout in gRPC's format, such as "500m". Invalid text is
+ * ignored. */
 void tn__etcd_call_limit(struct tn__etcd_call *call, struct tn__span timeout);
 
-/* tn__service_refuse() with an error of etcd. */
+/* Reject the call with the gRPC code and message of an etcd error, through tn__service_refuse(). */
 void tn__etcd_reject(struct tn__etcd_call *call, enum tn__etcd_error error);
 
-/* Has the family more for an empty `out`, and may it write that in this turn? */
+/* Can the call's handler write more output? True if it has more, the buffer `out` is empty, and the
+ * call has not yielded in this iteration of the event loop. */
 bool tn__etcd_may_make_more(const struct tn__etcd_call *call);
 
-/* If so, let the family add to `out`. That may free the call. */
+/* Let the call's handler add output to `out`, if tn__etcd_may_make_more(). This may free the
+ * call. */
 void tn__etcd_make_more(struct tn__etcd_call *call);
 
-/* For the host's `yield`. */
+/* Defer the call's further output to the next iteration of the event loop (the host's `yield`). */
 void tn__etcd_yield(struct tn__etcd_call *call);
 
-/* The form's `await_room`. */
+/* The transport's `await_room` callback: may the call buffer `bytes` more output? If not, the call
+ * waits until output capacity is free. */
 bool tn__etcd_form_await_room(struct tn__etcd_call *call, size_t bytes);
 
-/* May the call's `out` grow to so many bytes? */
+/* May the call's output buffer `out` grow to `bytes`, given its client's share of unsent output? */
 bool tn__etcd_has_room(const struct tn__etcd_call *call, size_t bytes);
 
-/* The form has added to `out`. False: there is no room for that, and the form must take it out. */
+/* Count what the transport has appended to `out` against the client's share of unsent output.
+ * False: the share is used up, and the transport must remove those bytes again. */
 bool tn__etcd_admit(struct tn__etcd_call *call);
 
-/* Refuse the call, as its message was not admitted. */
+/* Fail a call whose response was dropped because its client leaves too much output unread. */
 void tn__etcd_refuse_unread(struct tn__etcd_call *call);
 
-/* Empty a buffer. It keeps a little memory. */
+/* Empty a buffer. Its memory is kept for reuse only if it is small. */
 void tn__etcd_empty(struct tn__buffer *buffer);
 
-/* The client got so many bytes of `out`. */
+/* Record that `bytes` more bytes of the call's output buffer `out` were sent to the client. */
 void tn__etcd_taken(struct tn__etcd_call *call, size_t bytes);
 
-/* The connection takes over the answer, and goes on without the call. Returns the connection.
- * Outside an event of the service, this frees the call. */
+/* Detach the call from its connection, and return the connection, on which the caller writes the
+ * response. The call is freed at once, unless the service is in the middle of handling an event. */
 struct tn__connection *tn__etcd_leave(struct tn__etcd_call *call);
 
 /* ---- etcd_http.c ----------------------------------------------------------------------------- */
 
-/* A NEW call for the request. NULL: there is no memory, which is answered. */
+/* Create a call, in state NEW, for an HTTP request. NULL: out of memory; the error response is
+ * sent. */
 struct tn__etcd_call *tn__etcd_http_call(struct tn__api_call *request,
                                          const struct tn__etcd_route *route);
 

@@ -1,4 +1,4 @@
-/* The store's life, and its opener: see etcd_host.h. */
+/* Creating, opening and freeing a node's key-value store: see etcd_host.h. */
 #define _GNU_SOURCE
 #include "api/v3/etcd_host.h"
 
@@ -14,10 +14,11 @@
 #include "os/memory.h"
 #include "store/checkpoint.h"
 
-/* An empty file in the data directory: see tn__etcd_store_recover(). */
+/* An empty marker file in the data directory. It makes the next opening of the store raise the
+ * revision: see tn__etcd_store_recover(). */
 #define RECOVERED "recovered"
 
-/* ---- What the machine needs ------------------------------------------------------------------ */
+/* ---- Callbacks of the state machine ---------------------------------------------------------- */
 
 static tn_time now(void *context)
 {
@@ -25,8 +26,8 @@ static tn_time now(void *context)
     return tn__clock_now();
 }
 
-/* A mutex is not fair: a thread that releases it and takes it again at once keeps the others out.
- * A thread that waits holds the gate until it has the mutex, so it goes first. */
+/* A mutex is not fair: a thread that unlocks it and relocks it at once starves the others. So a
+ * waiting thread holds a second mutex, `gate`, until it has `mutex`, and thereby goes first. */
 static void lock_in_turn(void *context)
 {
     struct tn__etcd_store *store = context;
@@ -47,13 +48,14 @@ static void unlock(void *context)
     pthread_mutex_unlock(&((struct tn__etcd_store *)context)->mutex);
 }
 
-/* The loop sets `is_watched`, then looks at the store. The applier changes the store, then reads
- * `is_watched`. So one of them sees the other's change. `is_told` works the same way. */
+/* Notify the event loop that the store has changed. The loop sets `is_watched`, then reads the
+ * store. The applier thread changes the store, then reads `is_watched`. So one of them sees the
+ * other's change. The loop likewise clears `is_told` before it reads the store. */
 static void on_changed(void *context)
 {
     struct tn__etcd_store *store = context;
     if (atomic_load(&store->is_watched) && !atomic_exchange(&store->is_told, true)) {
-        (void)tn__node_errand(store->node, &store->changed); /* else the node has stopped */
+        (void)tn__node_errand(store->node, &store->changed); /* fails if the node stopped */
     }
 }
 
@@ -61,7 +63,7 @@ static void on_stepped(void *context)
 {
     struct tn__etcd_store *store = context;
     atomic_fetch_add_explicit(&store->steps, 1, memory_order_relaxed);
-    if (store->group != NULL) { /* else the store is loaded at its opening */
+    if (store->group != NULL) { /* NULL while the group opens and loads the store */
         tn__node_group_stepped(store->group);
     }
 }
@@ -72,11 +74,11 @@ static void on_leader(struct tn_group *group, const struct tn_leader_change *cha
     (void)group;
     atomic_fetch_add(&store->leaders_count, change->is_made != 0 ? 1 : 0);
     if (change->is_made != 0 && !atomic_exchange(&store->is_led_told, true)) {
-        (void)tn__node_errand(store->node, &store->led); /* else the node has stopped */
+        (void)tn__node_errand(store->node, &store->led); /* fails if the node stopped */
     }
 }
 
-/* ---- On the loop ----------------------------------------------------------------------------- */
+/* ---- On the event loop ----------------------------------------------------------------------- */
 
 static void tell_change(struct tn__errand *errand)
 {
@@ -95,7 +97,7 @@ static void tell_open(struct tn__errand *errand)
 
 void tn__etcd_store_report_open(struct tn__etcd_store *store)
 {
-    atomic_store(&store->leaders_count, 0); /* those before were of the log of earlier starts */
+    atomic_store(&store->leaders_count, 0); /* earlier leader changes came from log replay */
     tn__node_opener_add(store->node, &store->finishing);
     tn__node_members_publish(store->node);
 }
@@ -116,7 +118,7 @@ static void tell_awaited(struct tn__errand *errand)
     tn__node_group_await(store->node, TN_STORE_GROUP, atomic_load(&store->is_watched));
 }
 
-/* ---- The opener ------------------------------------------------------------------------------ */
+/* ---- On the thread that opens groups --------------------------------------------------------- */
 
 static int open_group(struct tn__etcd_store *store)
 {
@@ -143,7 +145,7 @@ static int directory_of(const struct tn__etcd_store *store)
     return (int)tn__node_file_of(store->node)->directory;
 }
 
-/* False: the opener is to try it again. */
+/* Open the store's replicated group. False: that failed, and the opener thread retries later. */
 static bool try_to_open(void *context)
 {
     struct tn__etcd_store *store = context;
@@ -158,11 +160,12 @@ static bool try_to_open(void *context)
     if (open_group(store) != 0) {
         return false;
     }
-    (void)tn__node_errand(store->node, &store->opened); /* else the node has stopped */
+    (void)tn__node_errand(store->node, &store->opened); /* fails if the node stopped */
     return true;
 }
 
-/* The service has raised the revision, if that was needed. */
+/* Last step of opening the store: remove the recovery marker file, and start scheduled backups.
+ * After a recovery, the service has already raised the revision. */
 static bool end_opening(void *context)
 {
     struct tn__etcd_store *store = context;
@@ -183,9 +186,10 @@ void tn__etcd_store_want(struct tn__etcd_store *store)
     }
 }
 
-/* ---- Life ------------------------------------------------------------------------------------ */
+/* ---- Creation and teardown ------------------------------------------------------------------- */
 
-/* A log from before may have commands of the store. `tenure restore` leaves a checkpoint alone. */
+/* May the data directory hold data of the store? An existing WAL may have its commands, and `tenure
+ * restore` leaves only a checkpoint, without a WAL. */
 static bool has_data(const struct tn__node_file *node_file)
 {
     char name[TN_CHECKPOINT_NAME_BYTES];
@@ -215,7 +219,8 @@ struct tn__etcd_store *tn__etcd_store_new(struct tn__api *api)
     pthread_mutex_init(&store->gate, NULL);
     store->host = (struct tn__kv_host){
         .context = store,
-        .memory = &tn__memory_certain, /* a member that leaves out a command would differ */
+        /* Allocation must not fail: a member that skipped a command would diverge. */
+        .memory = &tn__memory_certain,
         .now = now,
         .lock = tn__etcd_store_hold,
         .unlock = unlock,

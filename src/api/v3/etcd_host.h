@@ -1,18 +1,18 @@
 /* The key-value store of a node that serves etcd's API: the host of the service (service.h). It has
  * a group of the replicated log, whose only state machine is kv/kv.h. Nothing here knows HTTP.
  *
- *   etcd_host.c      the store's life, and the events that come from other threads
- *   etcd_host_table.c  what the service asks of its host
+ *   etcd_host.c      creation, opening and teardown, and notifications from other threads
+ *   etcd_host_table.c  the callbacks through which the service uses the node
  *
  * The group is opened when it is needed for the first time: a client asks for the store, another
- * member has it open, or this node has a log from before. So a node that only grants locks has no
- * log on its disk.
+ * member has it open, or this node has a log from an earlier run. So a node that only grants locks
+ * has no log on its disk.
  *
  *   CLOSED --tn__etcd_store_want()--> OPENING --the service decides (etcd_member.c)--> open
  *
- * Threads. The loop runs the service. The applier executes commands. Both hold `mutex` while they
- * use `kv`. The node's opener opens the group (node/group/node_opener.h).
- * What another thread has for the loop is an errand. */
+ * Threads. The event loop runs the service. The applier thread executes commands. Both hold `mutex`
+ * while they use `kv`. The node's opener thread opens the group (node/group/node_opener.h). Other
+ * threads notify the loop by queueing a task for it (struct tn__errand). */
 #ifndef TN_API_ETCD_HOST_H
 #define TN_API_ETCD_HOST_H
 
@@ -32,7 +32,7 @@
 struct tn__api;
 
 struct tn__etcd_store {
-    struct tn__service service; /* the loop's */
+    struct tn__service service; /* used only on the event loop */
     struct tn_node *node;
     struct tn__api *api;
     struct tn__kv_host host;
@@ -40,35 +40,38 @@ struct tn__etcd_store {
     pthread_mutex_t mutex; /* held while `kv` is used */
     pthread_mutex_t gate;  /* held by a thread that waits for `mutex` */
     struct tn__opener_job opening;
-    struct tn__opener_job finishing; /* when the service has opened the store */
+    struct tn__opener_job finishing; /* runs after the service has opened the store */
     _Atomic bool is_wanted;
-    struct tn_group *group;             /* the opener's; the loop uses it after `opened` */
-    bool was_recovered;                 /* the same */
-    struct tn__backup_schedule backups; /* begun by the opener */
+    /* Set by the opener thread. The event loop uses it only after its task `opened` has run. */
+    struct tn_group *group;
+    /* The recovery marker file existed. Set by the opener thread, and read by the loop after
+     * `opened`. */
+    bool was_recovered;
+    struct tn__backup_schedule backups; /* started by the opener thread */
     struct tn__etcd_quota quota;
     struct tn__shrink shrink;
-    int64_t compacted; /* the store's, at the last look of `shrink` */
-    bool was_corrupt;  /* the store had the alarm CORRUPT at the last look */
+    int64_t compacted; /* the store's compacted revision at the last poll, for `shrink` */
+    bool was_corrupt;  /* the store had the alarm CORRUPT at the last poll */
     struct tn__errand opened;
     struct tn__errand changed;
-    struct tn__errand led;          /* the group has another leader */
-    struct tn__errand awaited;      /* `is_watched` has changed */
-    _Atomic bool is_watched;        /* the loop wants `changed` */
-    _Atomic bool is_told;           /* `changed` is on its way to the loop */
-    _Atomic bool is_led_told;       /* the same of `led` */
-    _Atomic uint64_t leaders_count; /* that the applier has seen, from the opening on */
-    _Atomic uint32_t steps;         /* of long commands */
+    struct tn__errand led;          /* loop task: the group has a new leader */
+    struct tn__errand awaited;      /* loop task: `is_watched` has changed */
+    _Atomic bool is_watched;        /* each change of the store must queue the task `changed` */
+    _Atomic bool is_told;           /* the task `changed` is queued for the event loop */
+    _Atomic bool is_led_told;       /* the task `led` is queued for the event loop */
+    _Atomic uint64_t leaders_count; /* leader changes applied since the store opened */
+    _Atomic uint32_t steps;         /* counts the steps of long commands, to show progress */
 
-    /* Loop. */
-    bool had_log;         /* at the start: the store may have been used before */
-    bool is_awaited_told; /* `awaited` is on its way */
+    /* The fields below are used on the event loop. */
+    bool had_log;         /* the data directory had a WAL or a checkpoint at startup */
+    bool is_awaited_told; /* the task `awaited` is queued for the event loop */
     struct tn__passwords passwords;
     struct tn__etcd_encoded as_protobuf;
     struct tn__etcd_encoded as_json;
     struct tn__etcd_token_uses token_uses;
 };
 
-/* Take `mutex`. `context` is the store. */
+/* Lock the store's `mutex`. `context` is the struct tn__etcd_store. */
 void tn__etcd_store_hold(void *context);
 
 /* The store and the node that serve a call. */
@@ -84,32 +87,38 @@ static inline struct tn_node *tn__etcd_node_of(const struct tn__etcd_call *call)
 
 /* ---- etcd_host.c ----------------------------------------------------------------------------- */
 
-/* Make a store without a group; the loop need not run yet. NULL: no memory. */
+/* Create the store, without opening its replicated group. The event loop need not run yet. NULL:
+ * out of memory. */
 struct tn__etcd_store *tn__etcd_store_new(struct tn__api *api);
-/* The loop runs: open the group if it has data [not loop]. */
+/* Start opening the store's group if it has data on disk. The loop must run [not loop]. */
 void tn__etcd_store_start(struct tn__etcd_store *store);
-/* After the loop has ended. NULL is allowed. */
+/* Free the store, after the event loop has ended. NULL is allowed. */
 void tn__etcd_store_free(struct tn__etcd_store *store);
 
-/* The member of this directory goes on alone, without changes that clients may have seen. When its
- * store is opened next, it raises the revision by TN_KV_RAISED. The node must not run. */
+/* Mark a data directory whose member continues alone after a recovery, and so may lack writes that
+ * clients have seen. The next opening of its store raises the revision by TN_KV_RAISED. The node
+ * must not be running. */
 int tn__etcd_store_recover(tn__file directory);
 
-/* Open the group, if it is not open yet [any]. */
+/* Have the store's replicated group opened in the background, unless that was already requested
+ * [any]. */
 void tn__etcd_store_want(struct tn__etcd_store *store);
 
-/* Once a second: give back the memory of encoded events [loop]. */
+/* Free the caches of encoded watch events. Call this once a second [loop]. */
 void tn__etcd_store_sweep(struct tn__etcd_store *store);
 
-/* The service has opened the store [loop]. */
+/* Call when the service starts serving clients from the store. Schedules the last step of the
+ * opening, which starts scheduled backups [loop]. */
 void tn__etcd_store_report_open(struct tn__etcd_store *store);
 
 /* ---- etcd_host_table.c ----------------------------------------------------------------------- */
 
-/* Its context is the store. */
+/* The callbacks through which the etcd service uses the node. Their context is the
+ * tn__etcd_store. */
 extern const struct tn__service_host tn__etcd_host;
 
-/* What this learner is to become, by the place that MemberAdd has reserved for it [loop]. */
+/* The role that this learner is to get, according to the reservation that etcd's MemberAdd has made
+ * for it [loop]. */
 enum tn__calling tn__etcd_calling(struct tn__etcd_store *store);
 
 #endif

@@ -1,5 +1,5 @@
-/* What the service asks of a node: see struct tn__service_host. All of it runs on the loop, but for
- * the callbacks of attempts. */
+/* The callbacks through which the etcd service uses a node: see struct tn__service_host. All run on
+ * the event loop, except the completion callbacks of proposals and reads. */
 #define _GNU_SOURCE
 #include "api/v3/etcd_host.h"
 
@@ -118,17 +118,18 @@ static void report_alarm(void *context, bool is_raised)
     }
 }
 
-/* ---- Attempts -------------------------------------------------------------------------------- */
+/* ---- Proposals and linearizable reads -------------------------------------------------------- */
 
-/* It takes the outcome from the thread that has it to the loop. */
+/* One proposal or linearizable read in flight. It carries the outcome from the thread that
+ * completes it to the event loop. */
 struct attempt {
-    struct tn__errand errand; /* the first member */
+    struct tn__errand errand; /* must be the first field */
     struct tn_node *node;
     struct tn__etcd_ask *ask;
-    struct tn_proposal *proposal; /* NULL: it is a read, or the group has refused it */
+    struct tn_proposal *proposal; /* NULL: a read, or the group has refused the proposal */
     int error;
     uint64_t slot;
-    tn_time begun_at; /* of a proposal */
+    tn_time begun_at; /* when the proposal was submitted; 0 for a read */
 };
 
 static void give_outcome(struct tn__errand *errand)
@@ -153,16 +154,17 @@ static struct attempt *begin_attempt(const struct tn__etcd_store *store, struct 
     return attempt;
 }
 
-/* [any] */
+/* Pass the outcome of a proposal or read to the event loop [any]. */
 static void end_attempt(struct attempt *attempt, int error)
 {
     attempt->error = error;
     if (!tn__node_errand(attempt->node, &attempt->errand)) {
-        give_outcome(&attempt->errand); /* the node has stopped, and this is the loop */
+        give_outcome(&attempt->errand); /* the node has stopped, so this is the loop's thread */
     }
 }
 
-/* The machine may have put a long result into ask->result by itself. */
+/* Completion callback of a proposal: copy its result to ask->result. The state machine may already
+ * have written a long result there directly. */
 static void on_proposed(void *data, const struct tn_proposal_result *result)
 {
     struct attempt *attempt = data;
@@ -268,7 +270,8 @@ static const struct tn__roster *roster_of(void *context)
     return &tn__node_config_of(node_of(context))->roster;
 }
 
-/* A connection shows which of a member's client URLs can be reached from here. */
+/* Fill in the addresses and connection state of the member with index `place`. The peer connection
+ * shows which of that member's client URLs can be reached from here. */
 static void contact_of(void *context, uint32_t place, struct tn__service_contact *contact)
 {
     const struct tn_node *node = node_of(context);
@@ -337,7 +340,7 @@ static void send_note(void *context, tn_node_id to, struct tn__span note)
 /* ---- Passwords and tokens -------------------------------------------------------------------- */
 
 struct password {
-    struct tn__password_job job; /* the first member */
+    struct tn__password_job job; /* must be the first field */
     struct tn__etcd_call *call;
 };
 
@@ -411,7 +414,8 @@ static bool draw_secret(void *context, uint8_t secret[TN_KV_SECRET_BYTES])
 
 /* ---- Calls ----------------------------------------------------------------------------------- */
 
-/* A look counts as a microsecond: in a large store it misses the cache two or three times. */
+/* Charge the store's work against the event loop's budget. Each unit (`looks_count`) counts as a
+ * microsecond, because in a large store it misses the CPU cache two or three times. */
 static void charge(void *context, uint32_t looks_count)
 {
     const struct tn__etcd_store *store = context;
@@ -437,7 +441,7 @@ static void write_log(void *context, bool is_warning, const char *text)
 /* ---- Backups --------------------------------------------------------------------------------- */
 
 struct sent_backup {
-    struct tn__service_backup shown; /* the first member */
+    struct tn__service_backup shown; /* must be the first field */
     struct tn__backup backup;
     struct tn_node *node;
     uint64_t bytes_made;

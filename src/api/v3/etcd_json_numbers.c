@@ -7,19 +7,19 @@
 #define BEFORE "[null,\""
 #define BEHIND "\"]"
 
-/* An integer of so many characters always fits jansson's. */
+/* An integer with at most this many characters always fits into jansson's json_int_t. */
 #define SHORT_LENGTH_MAX 18
 
-/* Larger than the number of digits in any request. */
+/* Parsing of an exponent stops at this value, which exceeds the number of digits in any request. */
 #define EXPONENT_MAX 1000000000
 
 /* ---- One number ------------------------------------------------------------------------------ */
 
 /* The parts of a number, in JSON's grammar. */
 struct number {
-    const char *digits;     /* the first one */
-    const char *point;      /* behind the integer part */
-    const char *digits_end; /* behind the fraction; `point` if there is none */
+    const char *digits;     /* the first digit */
+    const char *point;      /* just after the integer part */
+    const char *digits_end; /* just after the fraction; equals `point` if there is none */
     const char *end;
     int64_t exponent;
 };
@@ -32,7 +32,7 @@ static const char *skip_digits(const char *at, const char *end)
     return at;
 }
 
-/* False: no number begins at `at`. */
+/* Split the JSON number at `at` into its parts. False: no valid number begins there. */
 static bool cut_number(const char *at, const char *end, struct number *number)
 {
     *number = (struct number){.digits = at < end && *at == '-' ? at + 1 : at};
@@ -72,7 +72,7 @@ static const char *skip_blanks(const char *at, const char *end)
     return at;
 }
 
-/* etcd 3.4 allows blanks around the number. */
+/* Parse a whole number, such as 30, 30.0 or 3e1. As in etcd 3.4, whitespace may surround it. */
 static bool parse_whole(const char *text, const char *end, struct tn__json_whole *whole)
 {
     struct number number;
@@ -113,7 +113,7 @@ bool tn__etcd_json_whole(const json_t *value, struct tn__json_whole *whole)
 
 /* ---- A message ------------------------------------------------------------------------------- */
 
-/* `at` is at the opening quote. */
+/* Return the position after a JSON string. `at` points to its opening quote. */
 static const char *skip_string(const char *at, const char *end)
 {
     for (at++; at < end && *at != '"'; at++) {
@@ -130,9 +130,9 @@ static size_t append(char *to, size_t length, const char *text, size_t count)
     return length + count;
 }
 
-/* Copy the text up to the bracket that closes its first one, with the numbers replaced. Returns the
- * length of the copy. `to` NULL: only measure it. What is not JSON stays so, for jansson to
- * refuse. */
+/* Copy the first JSON object or array of `text`, and replace each long or non-integer number N by
+ * [null,"N"]. Returns the length of the copy. If `to` is NULL, only that length is computed.
+ * Invalid JSON stays invalid, so that jansson rejects it. */
 static size_t replace_numbers(const char *text, const char *end, char *to, size_t *used)
 {
     const char *copied = text;

@@ -11,7 +11,8 @@ static const uint64_t idle_bytes[TN_MEMORY_MEASURES] = {
     [TN_MEMORY_MAPPED] = 448ULL << 20,
 };
 
-/* Hysteresis: warn at the first level, and again only after the store was below the second. */
+/* Warn when the store reaches WARNING_PERCENT of its quota. Warn again only after it has been below
+ * CALM_PERCENT. */
 #define WARNING_PERCENT 80U
 #define CALM_PERCENT 70U
 
@@ -55,7 +56,8 @@ void tn__etcd_quota_report(const struct tn__etcd_quota *quota)
     }
 }
 
-/* Measure memory only above the safe size. If /proc cannot be read, the bound is unchanged. */
+/* Update the store's size bound from the process's memory use. Skipped while the store has no bound
+ * and is at most `safe_bytes`. If /proc cannot be read, the bound is unchanged. */
 static void measure(struct tn__etcd_quota *quota, const struct tn__kv_status *status)
 {
     struct tn__kv_quota *rule = &quota->rule;

@@ -1,4 +1,4 @@
-/* The login of a command. tool.h has tn__tool_login(), which logs in at once. */
+/* Login on demand for a command of `tenure`. To log in at once, use tn__tool_login() in tool.h. */
 #ifndef TN_CMD_TOOL_AUTH_H
 #define TN_CMD_TOOL_AUTH_H
 

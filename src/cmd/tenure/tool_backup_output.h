@@ -23,13 +23,14 @@ struct tn__output {
     const char *name; /* for messages */
     uint64_t bytes;   /* written so far */
     enum { TN_OUTPUT_CLOSED, TN_OUTPUT_FILE, TN_OUTPUT_STREAM } kind;
-    char path[TN_OUTPUT_PATH_BYTES]; /* FILE: with symbolic links resolved */
-    struct tn__backup_file file;     /* FILE */
-    int stream;                      /* STREAM */
-    struct tn__backup_check check;   /* STREAM */
+    char path[TN_OUTPUT_PATH_BYTES]; /* TN_OUTPUT_FILE: its path, with symbolic links resolved */
+    struct tn__backup_file file;     /* only for TN_OUTPUT_FILE */
+    int stream;                      /* only for TN_OUTPUT_STREAM */
+    struct tn__backup_check check;   /* only for TN_OUTPUT_STREAM */
 };
 
-/* "-" is standard output. A terminal is refused. Waits until a named pipe has a reader. */
+/* Open the backup's destination; "-" is standard output. A terminal is refused. For a named pipe,
+ * this waits until it has a reader. */
 int tn__output_open(struct tn__output *output, const struct tn__tool *tool, const char *path);
 
 int tn__output_add(struct tn__output *output, struct tn__span bytes);
@@ -37,10 +38,11 @@ int tn__output_add(struct tn__output *output, struct tn__span bytes);
 /* Verify the complete backup and make it durable. `head` gets the backup's header. */
 int tn__output_finish(struct tn__output *output, struct tn__backup_head *head);
 
-/* Describes what a failure leaves behind, as a sentence without its full stop. */
+/* What a failed backup leaves in the output, as a sentence for error messages, without a full
+ * stop. */
 const char *tn__output_left(const struct tn__output *output);
 
-/* Call this after a failure, too. It removes an unfinished file. */
+/* Close the output, and remove an unfinished file. Call this after a failure, too. */
 void tn__output_close(struct tn__output *output);
 
 /* ---- tool_backup.c --------------------------------------------------------------------------- */
@@ -48,7 +50,7 @@ void tn__output_close(struct tn__output *output);
 struct tn__backup_sink {
     void *context;
     int (*add)(void *context, struct tn__span bytes);
-    const char *left; /* as tn__output_left() */
+    const char *left; /* for error messages: what a failed download leaves behind */
 };
 
 /* Download a backup from a server, or a snapshot if the server is etcd. It is not verified. */

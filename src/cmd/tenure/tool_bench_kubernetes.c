@@ -33,15 +33,15 @@
 
 #define OBJECT_KEY_BYTES 64U
 #define OBJECT_BYTES_MAX 2048U
-#define RUN_NS (180 * TN_SECOND)   /* without --duration */
+#define RUN_NS (180 * TN_SECOND)   /* length of the run if --duration is not given */
 #define PERIOD_NS (60 * TN_SECOND) /* between lists or compactions; at most half the run */
 #define GOAL_NS (50 * TN_MILLISECOND)
 #define PAGE_KEYS 500
-#define WATCHING_COUNT 3U  /* clients, each with a watcher of each kind */
-#define WRITES_MAX 4096U   /* in flight at once */
-#define LOADS_MAX 256U     /* in flight at once during the initial load */
-#define LEASE_EVENTS 1000U /* events that share a lease, as in Kubernetes */
-#define STRIDE 1000003U    /* a prime: the order in which objects are written */
+#define WATCHING_COUNT 3U  /* watching clients; each watches nodes, pods and events */
+#define WRITES_MAX 4096U   /* most writes in flight at once */
+#define LOADS_MAX 256U     /* most writes in flight at once during the initial load */
+#define LEASE_EVENTS 1000U /* Kubernetes event objects that share one lease */
+#define STRIDE 1000003U    /* a prime: the step from one written object's number to the next */
 
 enum kind_name { NODES, PODS, EVENTS, KINDS_END };
 
@@ -58,9 +58,9 @@ static const struct {
 };
 
 struct object {
-    int64_t revision; /* of its last acknowledged write; 0: none */
+    int64_t revision; /* revision of the object's last acknowledged write; 0: none */
     uint32_t version;
-    uint32_t seen[WATCHING_COUNT]; /* the last version, by each client that watches */
+    uint32_t seen[WATCHING_COUNT]; /* the last version that each watching client has seen */
     bool is_written;               /* a write is in flight */
     bool is_unsure;                /* a write has failed, and may have been executed */
 };
@@ -69,7 +69,7 @@ struct kind {
     struct object *objects;
     uint32_t count;
     uint64_t begun;   /* writes started in the current phase: load or measurement */
-    int64_t revision; /* the highest of its objects */
+    int64_t revision; /* the highest revision of these objects */
 };
 
 struct play;
@@ -78,9 +78,11 @@ struct request {
     struct tn__tool_call call;                                /* must be the first field */
     void (*take)(struct play *play, struct request *request); /* handler; NULL: idle */
     enum kind_name kind;
-    uint32_t number;  /* of the object, or of the client that watches */
-    tn_time due;      /* scheduled time; 0: not measured */
-    int64_t revision; /* watcher: the last one seen; list: the one it reads, or 0 at first */
+    uint32_t number; /* index of the object, or of the watching client */
+    tn_time due;     /* scheduled time; 0: not measured */
+    /* For a watcher, the last revision seen. For a list, the revision that it reads, or 0 at
+     * first. */
+    int64_t revision;
     struct request *next_free;
 };
 
@@ -89,17 +91,19 @@ struct play {
     double factor;
     tn_time duration;
     int epoll;
-    struct tn__arena arena;            /* for the messages that one handler decodes */
-    struct tn__tool_grpc *connections; /* for writes at each endpoint, for watchers, for lists */
+    struct tn__arena arena; /* for the messages that one handler decodes */
+    /* Connections: one per endpoint for writes, then one per watching client, then one for
+     * lists. */
+    struct tn__tool_grpc *connections;
     uint32_t connections_count;
     struct kind kinds[KINDS_END];
     struct request writes[WRITES_MAX];
     struct request *free_writes;
-    uint32_t writes_count; /* in flight */
-    int64_t revision;      /* the highest of all writes */
+    uint32_t writes_count; /* writes in flight */
+    int64_t revision;      /* the highest revision of all acknowledged writes */
     struct request watchers[WATCHING_COUNT][KINDS_END];
-    uint32_t watchers_count; /* confirmed by the server */
-    struct request list;     /* `number`: the next pod */
+    uint32_t watchers_count; /* watches whose creation the server has confirmed */
+    struct request list;     /* the paged list of pods; its `number` is the next pod */
     int64_t list_least;      /* the highest written revision when the list started */
     struct request compaction;
     int64_t compactable; /* the revision of one period ago */
@@ -108,10 +112,10 @@ struct play {
     uint32_t lease_uses;
     tn_time start;
     tn_time heard_at;
-    uint64_t periods; /* periods started so far */
+    uint64_t periods; /* list-and-compaction periods started so far */
 
     struct tn__histogram times;
-    uint64_t done; /* writes of the measurement */
+    uint64_t done; /* writes completed in the measured phase */
     uint64_t quick;
     uint64_t failed; /* failed requests of any kind */
     uint64_t events;
@@ -206,7 +210,8 @@ static bool take_response(struct play *play, struct request *request,
 
 /* ---- Writes ---------------------------------------------------------------------------------- */
 
-/* The compare has failed. That is correct only if an earlier write took effect unacknowledged. */
+/* Handle a write whose revision compare has failed. That is correct only if an earlier write to the
+ * key took effect without being acknowledged. */
 static void take_conflict(struct play *play, const struct request *write,
                           const struct tn__etcd_txn_response *response)
 {
@@ -293,7 +298,7 @@ static void take_grant(struct play *play, struct request *grant)
     play->lease_uses = 0;
 }
 
-/* The lease outlasts the run, and ends by itself. */
+/* Request a lease for the event keys. It outlasts the run, and then expires without a revoke. */
 static void begin_grant(struct play *play)
 {
     const struct tn__etcd_lease_grant_request request = {
@@ -439,10 +444,8 @@ static void take_compaction(struct play *play, struct request *compaction)
         take_response(play, compaction, &tn__etcd_compaction_response_type, &response);
 }
 
-/*
- * Start a list, and compact what is older than one period. History that a slower reader still needs
- * is kept, so that it can be verified to the end.
- */
+/* Start listing all pods, and compact the history that is older than one period. Revisions that a
+ * slow watcher or list still needs are kept, so that its results can be verified to the end. */
 static void begin_period(struct play *play, tn_time now)
 {
     int64_t revision =
@@ -629,7 +632,7 @@ static struct play *make_bench_run(struct tn__tool *tool, double factor, tn_time
         double writes = kinds[name].per_second * (double)duration / (double)TN_SECOND;
         kind->count =
             (uint32_t)(name == EVENTS ? writes * factor + 2 : kinds[name].count * factor + 0.5);
-        kind->count += kind->count % STRIDE == 0; /* else STRIDE would not reach all */
+        kind->count += kind->count % STRIDE == 0; /* else steps of STRIDE would skip objects */
         kind->objects = calloc(kind->count, sizeof(*kind->objects));
         if (kind->objects == NULL) {
             give_up(play, "failed", "there is no memory for this --factor and --duration");

@@ -1,4 +1,4 @@
-/* Former commands: see tool_former.h. */
+/* Legacy commands of `tenure`: see tool_former.h. */
 #define _GNU_SOURCE
 #include "cmd/tenure/tool_former.h"
 
@@ -14,14 +14,16 @@
 #include "cmd/tenure/tool_lock.h"
 #include "os/clock.h"
 
-/* Holds a copy of the value that `hold` has set in TENURE_NAME. */
+/* An environment variable with a copy of the lock name that `tenure hold` has set in
+ * TENURE_NAME. */
 #define HELD_NAME "TENURE_LOCK_HOLD"
 
-/* Values of an option's `commands` mask, in a table with one command. */
+/* Values of an option's `commands` mask in the table of one legacy command: the command accepts the
+ * option (KNOWN) or rejects it (UNKNOWN). */
 #define KNOWN 1U
 #define UNKNOWN 2U
 
-/* A server ends a longer wait after this time (docs/api.md). */
+/* The longest time that a server lets one request wait for a lock (docs/api.md). */
 #define WAIT_NS_MAX (86400 * TN_SECOND)
 #define ASK_AGAIN_NS (100 * TN_MILLISECOND)
 
@@ -34,7 +36,8 @@ struct tn__former_command {
     enum tn__tool_command successor;
     const char *options;    /* options from the current table; NULL: all of the successor's */
     struct tn__flag own[2]; /* options that the current table lacks or defines differently */
-    const char *marks;      /* if the name is still in use: options that identify the legacy form */
+    /* If a current command has the same name: the options that identify the legacy command. */
+    const char *marks;
     int (*run)(struct tn__tool *tool);
 };
 
@@ -42,7 +45,7 @@ struct tn__former_command {
 
 static int hold(struct tn__tool *tool)
 {
-    if (isatty(STDERR_FILENO)) { /* cron mails all that a job prints */
+    if (isatty(STDERR_FILENO)) { /* only on a terminal: cron mails all that a job prints */
         tn__cmd_print(stderr, "tenure: tenure hold is now called tenure lock\n");
     }
     if (setenv("TENURE_NAME", tool->name, 1) != 0 || setenv(HELD_NAME, tool->name, 1) != 0) {
@@ -100,7 +103,7 @@ static int show_release(const struct tn__tool *tool, json_t *release)
     return TN_CMD_DONE;
 }
 
-/* One plain request. As tn__tool_call(). */
+/* Send one request to acquire the lock, without renewing it. Returns as tn__tool_call() does. */
 static int request_lock(struct tn__tool *tool, tn_time wait, struct tn__tool_answer *answer,
                         int *status)
 {
@@ -119,7 +122,8 @@ static int request_lock(struct tn__tool *tool, tn_time wait, struct tn__tool_ans
     return tn__tool_call(tool, "POST", "/v1/acquire", body, NULL, answer, status);
 }
 
-/* Scripts get all fields of the server's last answer, also of a refusal. */
+/* `tenure acquire` without --keep: retry until the lock is granted or --wait ends. Scripts get all
+ * fields of the server's last response, even if it is a refusal. */
 static int acquire_once(struct tn__tool *tool)
 {
     const struct timespec pause = {.tv_nsec = ASK_AGAIN_NS};
@@ -252,10 +256,8 @@ static int watch(struct tn__tool *tool)
     return tn__tool_watch_locks(tool, prefix, show_state);
 }
 
-/*
- * `watch NAME` is valid in both syntaxes, and the current meaning wins. On a terminal, print a hint
- * unless the command line is clearly about keys.
- */
+/* `watch NAME` watches keys in the current syntax and a lock in the legacy one, and the current
+ * meaning wins. On a terminal, print a hint unless the command line is clearly about keys. */
 static void hint_at_locks(const struct tn__flags *options)
 {
     if (options->command == &tn__tool_program.commands[TN_TOOL_WATCH] && isatty(STDERR_FILENO) &&
@@ -344,7 +346,8 @@ static bool takes(const struct tn__former_command *command, const struct tn__fla
            (command->options == NULL || is_listed(command->options, option->name, length));
 }
 
-/* The table keeps even the options that the command rejects, because shared code queries them. */
+/* Build the option table of a legacy command. It keeps even the options that the command rejects,
+ * because shared code queries them. */
 static void make_table(struct tn__former *former, const struct tn__former_command *command)
 {
     size_t count = tn__tool_program.options_count;
@@ -366,7 +369,8 @@ static void make_table(struct tn__former *former, const struct tn__former_comman
     former->program.commands_count = 1;
 }
 
-/* The command is the first word that is neither an option nor its value. NULL: not a legacy one. */
+/* Find the legacy command that the command line names: the first word that is neither an option nor
+ * an option's value. NULL: that word is not a legacy command. */
 static const struct tn__former_command *find_command(char **words)
 {
     char **at = words + 1;

@@ -11,22 +11,23 @@
 
 /* The option table of one legacy command. The tool's parsed options point into it. */
 struct tn__former {
-    const struct tn__former_command *command; /* NULL: the current syntax */
+    const struct tn__former_command *command; /* NULL: the command line has the current syntax */
     struct tn__flags_program program;
     struct tn__flag options[TN_FLAGS_MAX];
     char **words; /* a copy of argv, because parsing reorders it */
 };
 
-/* As tn__flags_read() with tn__tool_program, which gets the first `known` words only. */
+/* Parse the first `known` words of the command line with the current syntax, as tn__flags_read()
+ * does. If that fails and the command is a legacy one, parse all words with its legacy options. */
 enum tn__flags_outcome tn__former_read(struct tn__former *former, struct tn__flags *options,
                                        int argc, int known, char **argv);
 
-/* The current command that does the same work and takes the same kind of argument. */
+/* The current command that replaces the parsed legacy one, and takes the same kind of argument. */
 enum tn__tool_command tn__former_successor(const struct tn__former *former);
 
 int tn__former_run(const struct tn__former *former, struct tn__tool *tool);
 
-/* Call it after the last use of the options. */
+/* Free the copy of argv. Call this after the last use of the parsed options. */
 void tn__former_close(struct tn__former *former);
 
 #endif

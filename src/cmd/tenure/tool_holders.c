@@ -1,4 +1,5 @@
-/* The clients of tenure's own locks at all members: see tool_holders.h. */
+/* Collects the holders and waiters of tenure's native locks from all members: see
+ * tool_holders.h. */
 #define _GNU_SOURCE
 #include "cmd/tenure/tool_holders.h"
 
@@ -12,7 +13,8 @@
 #define URL_BYTES 1200
 #define TIMEOUT_PARTS 5
 
-/* The pauses between requests with ask=1 double. An owner without a client never answers. */
+/* Range of the doubling pause between requests with ask=1, which make a member query a lock's owner
+ * node for the holder. An owner node without a holding client never replies. */
 #define PAUSE_NS_MIN (10 * TN_MILLISECOND)
 #define PAUSE_NS_MAX (160 * TN_MILLISECOND)
 
@@ -24,7 +26,8 @@ struct collection {
     json_t *locks;
 };
 
-/* NULL: no answer, or a refusal. */
+/* Send a GET request, and return its JSON body. NULL: no response in time, or a status other than
+ * 200. */
 static json_t *get(struct tn__http *node, const char *url, tn_time wait)
 {
     struct tn__tool_answer answer;
@@ -36,7 +39,8 @@ static json_t *get(struct tn__http *node, const char *url, tn_time wait)
     return NULL;
 }
 
-/* The locks in an answer of /v1/leases, or the one of /v1/who. The caller owns the array. */
+/* Return the locks in a response of /v1/leases, or the single lock of /v1/who, as an array that the
+ * caller owns. */
 static json_t *locks_in(json_t *answer)
 {
     json_t *page = json_object_get(answer, "leases");
@@ -83,7 +87,8 @@ static void collect_answer(struct collection *collection, json_t *answer)
     json_decref(locks);
 }
 
-/* A URL on loopback may lead to another member, or to another cluster. So the name is checked. */
+/* Collect the locks that one member reports. A loopback URL may lead to another member or another
+ * cluster, so the member's name and cluster are checked first. */
 static void collect_member(struct collection *collection, struct tn__http *node)
 {
     tn_time timeout = collection->tool->timeout;
@@ -210,7 +215,7 @@ void tn__holders_ask_owners(struct tn__tool *tool, const char *url, const json_t
         (void)nanosleep(&duration, NULL);
         json_t *again = get(&tool->nodes[tool->current], asking, tool->timeout / TIMEOUT_PARTS);
         if (again == NULL) {
-            return; /* the former answer counts */
+            return; /* keep the previous response */
         }
         json_decref(*answer);
         *answer = again;

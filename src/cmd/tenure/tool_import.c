@@ -23,13 +23,14 @@
 #define IMPORT_PATH "/v3/maintenance/import"
 #define PART_BYTES ((size_t)256 << 10)
 
-/* Follows the source's cluster id in the marker key if the target's users came from that source. */
+/* The target's migration marker key holds the source's cluster id. This suffix is appended to it if
+ * the target's users were copied from that source. */
 #define WITH_USERS " with users"
 
 struct side {
     bool is_protected; /* authentication is on */
     bool is_root;      /* this client may do everything */
-    bool has_users;    /* or roles */
+    bool has_users;    /* users or roles exist */
 };
 
 struct plan {
@@ -60,7 +61,8 @@ static int try(struct tn__tool *tool, const char *path, json_t **json)
         return tn__tool_fail(tool, TN_CMD_FAILED, "unreachable", "%s", node->why);
     }
     if (answer.status == 429 || answer.status == 503 || answer.status == 504) {
-        return tn__tool_store_refused(tool, answer.json); /* transient: a retry may be exact */
+        /* Fail on a transient error, because a later run may be able to make an exact copy. */
+        return tn__tool_store_refused(tool, answer.json);
     }
     *json = answer.status == 200 ? json_incref(answer.json) : NULL;
     json_decref(answer.json);
@@ -92,7 +94,8 @@ static json_t *marker_range(void)
     return tn__tool_range(TN_KV_IMPORT_MARKER, strlen(TN_KV_IMPORT_MARKER), false);
 }
 
-/* `*may_change`: the target is empty, or has the marker of this source. */
+/* Inspect the target cluster. `*may_change` is set if the target is empty, or if its marker key
+ * shows an unfinished migration from this source. */
 static int inspect_target(struct plan *plan, bool *may_change)
 {
     struct tn__tool *to = plan->import->to;
@@ -126,7 +129,8 @@ static int inspect_target(struct plan *plan, bool *may_change)
     return status;
 }
 
-/* Warn of what will be missing, before anything is changed. `obstacle` NULL: the copy is exact. */
+/* Warn of what the copy will lack, or refuse it, before anything is changed. `obstacle` is the
+ * reason why an exact copy is impossible, or NULL if there is none. */
 static int announce(const struct plan *plan, const char *obstacle)
 {
     const struct tn__tool *to = plan->import->to;
@@ -180,7 +184,8 @@ static int add_to_download(void *context, struct tn__span bytes)
                : fail_download(download->tool);
 }
 
-/* The snapshot contains secrets, so it is never written to disk. */
+/* Download the source's snapshot, and load it into `plan->kv`. The snapshot contains secrets, so it
+ * is never written to disk. */
 static int load(struct plan *plan)
 {
     struct tn__tool *from = plan->import->from;
@@ -238,7 +243,7 @@ static int64_t time_left(void *context, int64_t lease)
 
 struct upload {
     uint32_t part;
-    uint32_t checksum; /* of all bytes so far */
+    uint32_t checksum; /* CRC-32C of all bytes of the file so far */
     size_t count;
     uint8_t bytes[PART_BYTES];
 };
@@ -259,7 +264,8 @@ static int send_part(const struct plan *plan, struct upload *upload, json_t *req
     return status;
 }
 
-/* Send all of a file but its last part, which stays in `upload`. */
+/* Upload the loaded store to the target as a snapshot file, in parts. The last part stays in
+ * `upload`, for send_last(). */
 static int send_file(const struct plan *plan, struct upload *upload, bool only_users)
 {
     const struct tn__kv_snapshot_options options = {

@@ -24,7 +24,7 @@ struct tn__import {
 
     bool is_done;     /* false: the target is unchanged, and the caller copies or compares keys */
     int64_t revision; /* of the snapshot */
-    int64_t changes;  /* new revisions at the source since the snapshot, at the last part */
+    int64_t changes;  /* revisions that the source has made between snapshot and last upload */
     uint64_t keys;
     uint64_t leases;
 };
@@ -35,7 +35,8 @@ struct tn__import {
  */
 int tn__import_login(struct tn__tool *from, struct tn__tool *to);
 
-/* Returns the exit status. */
+/* Copy the source's snapshot to the target if that is possible (see `is_done`). Returns the exit
+ * status. */
 int tn__import_run(struct tn__import *import);
 
 #endif

@@ -1,4 +1,4 @@
-/* The queue of a durable lock, from the JSON of a range: see tool_queue.h. */
+/* Builds the queue of a durable lock's keys from the JSON of a range response: see tool_queue.h. */
 #include "cmd/tenure/tool_queue.h"
 
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* who and locks for durable locks: see tool_queue.h.
+/* `tenure who` and `tenure locks` for durable locks (locks kept as keys): see tool_queue.h.
  *
  * The store has no list of locks. So `locks` scans the keys, and reads the queue of each name that
  * has a valid key. */
@@ -62,7 +62,8 @@ static int read_range(const struct search *search, json_t *request, json_t **ans
     return TN_CMD_FAILED;
 }
 
-/* Bytes of a pair as a JSON text. Only if they are not UTF-8, the invalid ones become <XX>. */
+/* Return a pair's key or value as a JSON string. If it is not UTF-8, its invalid bytes become
+ * <XX>. */
 static json_t *text_of(const json_t *pair, const char *field)
 {
     char visible[12 * SHOWN_BYTES_MAX];
@@ -79,7 +80,8 @@ static json_t *text_of(const json_t *pair, const char *field)
     return text;
 }
 
-/* The value of a foreign key is no label, and is left out. */
+/* Describe one key of a lock's queue. A foreign key (one that no lock client has written) gets no
+ * label, because its value is not one. */
 static json_t *describe_client(const struct tn__tool_queue *queue, size_t position)
 {
     const json_t *pair = json_array_get(queue->pairs, position);
@@ -97,7 +99,8 @@ static json_t *describe_client(const struct tn__tool_queue *queue, size_t positi
     return client;
 }
 
-/* Foreign keys are shown only if they are in the way of a client. */
+/* List a lock's holders and waiters. Other (foreign) keys below the lock's name are shown only if a
+ * client is queued after them, and so is blocked by them. */
 static json_t *describe_lock(const char *name, const struct tn__tool_queue *queue)
 {
     size_t count = queue->count;

@@ -1,4 +1,5 @@
-/* unlock for durable locks: see tool_queue.h. Neither form changes a key that is no lock. */
+/* `tenure unlock` for durable locks, by name or by id: see tool_queue.h. Both first check that
+ * their target is a lock, and change nothing otherwise. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -87,7 +88,8 @@ int tn__queue_unlock_name(struct tn__tool *tool)
     return status;
 }
 
-/* `keys`: those of the lease, in base64. */
+/* Is one of the lease's keys the key of a durable lock? `keys` is a JSON array of them, in
+ * base64. */
 static bool has_lock_key(json_t *keys, int64_t lease)
 {
     bool has = false;

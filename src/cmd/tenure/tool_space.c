@@ -1,4 +1,5 @@
-/* compact, alarm, and a part of status: the space that the key-value store takes. */
+/* The commands about the key-value store's size: `tenure compact`, `tenure alarm`, and the store's
+ * lines in `tenure status`. */
 #include <stdio.h>
 #include <string.h>
 
@@ -55,7 +56,8 @@ void tn__tool_show_store(const json_t *node)
 
 /* ---- compact --------------------------------------------------------------------------------- */
 
-/* The read is linearizable, so the revision covers each deletion that has been answered. */
+/* Read the store's current revision. The read is linearizable, so the revision covers each
+ * acknowledged deletion. */
 static int read_revision(struct tn__tool *tool, uint64_t *revision)
 {
     struct tn__tool_answer answer;
@@ -69,7 +71,8 @@ static int read_revision(struct tn__tool *tool, uint64_t *revision)
     return status;
 }
 
-/* A compaction may be repeated, so it goes to one endpoint after the other, as a read does. */
+/* A compaction is safe to repeat, so the request fails over from endpoint to endpoint, like a
+ * read. */
 int tn__tool_compact(struct tn__tool *tool)
 {
     char why[TN_FLAG_WHY_BYTES];

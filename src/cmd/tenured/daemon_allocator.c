@@ -14,14 +14,15 @@
 
 #define C_LIBRARY "libc.so.6"
 
-/* Returns only on failure, with the reason. */
+/* Execute this program again, with the C library first in LD_PRELOAD so that its malloc() is used.
+ * Returns only on failure, with the reason. */
 static const char *execute_with_c_allocator(char **argv)
 {
     const char *others = getenv("LD_PRELOAD");
     if (others != NULL && strncmp(others, C_LIBRARY, strlen(C_LIBRARY)) == 0) {
         return "LD_PRELOAD has no effect"; /* as for a program with file capabilities */
     }
-    char path[PATH_MAX] = ""; /* by its real name, which the process then keeps */
+    char path[PATH_MAX] = ""; /* the executable's real path, so that the process keeps its name */
     char *list;
     if (readlink("/proc/self/exe", path, sizeof(path) - 1) < 0 ||
         asprintf(&list, C_LIBRARY " %s", others != NULL ? others : "") < 0) {

@@ -16,7 +16,7 @@ static const char *get_variable(const char *name)
     return value != NULL && value[0] != '\0' ? value : NULL;
 }
 
-/* The option that has given tenured its directory. */
+/* The name of the option that has set tenured's data directory, for messages. */
 static const char *name_own_option(const struct tn__flags *flags)
 {
     switch (tn__flag_source(flags, "data-dir")) {
@@ -31,7 +31,8 @@ static const char *name_own_option(const struct tn__flags *flags)
     }
 }
 
-/* The directory that etcd would use, and the option that gives it. NULL: it is tenured's. */
+/* Write to `path` the data directory that etcd would use with these options, and return the name of
+ * the option that sets it. NULL: etcd would use the same directory as tenured. */
 static const char *find_directory_of_etcd(const struct tn__flags *flags, char path[TN_PATH_BYTES])
 {
     if (tn__flag_given(flags, "config-file")) {
@@ -70,7 +71,7 @@ bool tn__daemon_check_directory(const struct tn__flags *flags, const char *chose
     const char *option = find_directory_of_etcd(flags, path);
     if (option == NULL || are_same(path, chosen) ||
         tn__directory_inspect(&own, &files, chosen) != TN_OK) {
-        return true; /* the start reports what is wrong with its own directory */
+        return true; /* startup itself reports a problem with `chosen` */
     }
     /* A directory that can't be read may have data. */
     other.has_etcd = tn__directory_inspect(&other, &files, path) != TN_OK || other.has_etcd;

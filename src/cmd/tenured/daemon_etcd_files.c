@@ -69,7 +69,7 @@ static int open_file(struct tn__etcd_file *file, const char *folder, const char 
     return TN_OK;
 }
 
-/* The files of a folder whose names have one ending, in the order of the names. */
+/* The files of a directory that have a given suffix, sorted by name. */
 struct folder {
     struct tn__etcd_file *files;
     struct tn__raft_file *sources;
@@ -119,7 +119,8 @@ static void close_folder(struct folder *folder)
 
 /* ---- The log --------------------------------------------------------------------------------- */
 
-/* `result`: of the call that takes the lock. */
+/* Turn the `result` of flock() or fcntl() on etcd's file `name` into an error code and a
+ * message. */
 static int check_lock(int result, const char *name, struct tn__text *why)
 {
     if (result != 0 && (errno == EAGAIN || errno == EACCES)) {
@@ -153,12 +154,15 @@ static int take_member(void *context, struct tn__span key, struct tn__span value
 {
     struct tn__etcd_files *files = context;
     if (!tn__raft_members_add_stored(&files->members, key, value)) {
-        files->has_too_many = true; /* etcd 3.4 may keep removed ones; it has .snap files */
+        /* Not an error: etcd 3.4 may keep removed members, but its .snap files list the members
+         * too. */
+        files->has_too_many = true;
     }
     return TN_OK;
 }
 
-/* The readers state only what is wrong. */
+/* Write the message for an error in one of etcd's files. The file parsers give only the `reason`,
+ * so add which file it is and, if it is damaged, what to do. */
 static int explain(int error, const char *what, const char *reason, struct tn__text *why)
 {
     if (error != TN_OK) {
@@ -236,7 +240,9 @@ int tn__etcd_files_load(struct tn__etcd_files *files, struct tn__kv *kv,
                         struct tn__takeover_statement *statement, uint64_t *ceiling,
                         struct tn__text *why)
 {
-    static const uint8_t no_secret[TN_KV_SECRET_BYTES]; /* the source's one comes later */
+    /* A placeholder. The secret for auth tokens comes later, from the member whose data is
+     * chosen. */
+    static const uint8_t no_secret[TN_KV_SECRET_BYTES];
     char reason[300];
     struct tn__text text;
     tn__text_init(&text, reason, sizeof(reason));

@@ -1,4 +1,4 @@
-/* The files of a stopped etcd, read for a takeover (start/takeover.h). Nothing is written.
+/* Reads the files of a stopped etcd, to take over its data (start/takeover.h). Nothing is written.
  *
  *   open: lock them, read the log --> load: read the database --> close
  *
@@ -13,34 +13,37 @@
 #include "kv/kv.h"
 
 struct tn__etcd_file {
-    int descriptor; /* below 0: none */
+    int descriptor; /* negative: the file is not open */
     uint64_t bytes;
     char name[256];
     struct tn__text *why;  /* gets the reason when a read fails */
-    _Atomic uint64_t read; /* bytes so far */
+    _Atomic uint64_t read; /* bytes read so far */
 };
 
 struct tn__etcd_files {
     struct tn__etcd_file database;
-    int segment;                     /* the locked one; below 0: none */
-    uint64_t index;                  /* of the last entry that the database has */
-    struct tn__raft_members members; /* of the database */
-    bool has_too_many;               /* of them */
+    int segment;                     /* descriptor of the locked last WAL segment; negative: none */
+    uint64_t index;                  /* Raft index of the last entry applied to the database */
+    struct tn__raft_members members; /* the members that the database lists */
+    bool has_too_many;               /* the database lists more members than `members` can hold */
     struct tn__raft_log log;
 };
 
-/* `wal_dir`: where the log is. Call tn__etcd_files_close() in any case. Errors, with `why`:
- * TN_ERROR_LOCKED, TN_ERROR_DAMAGED, those of the files. */
+/* Lock etcd's files, and read its WAL from `wal_dir`. Call tn__etcd_files_close() even after an
+ * error. Errors, with a message in `why`: TN_ERROR_LOCKED, TN_ERROR_DAMAGED, file system errors. */
 int tn__etcd_files_open(struct tn__etcd_files *files, const char *data_dir, const char *wal_dir,
                         struct tn__text *why);
 
-/* Load the database into `kv`, and fill in the statement but for its name. `ceiling`: of fencing
- * tokens, if the data came from tenure. Errors, with `why`: as tn__kv_snapshot_load(). */
+/* Load etcd's database into `kv`. Fill in `statement`, the summary of this member's data that the
+ * members compare, except for its name. `*ceiling` gets the upper bound of fencing tokens, if the
+ * data came from tenure. Errors, with `why`: as tn__kv_snapshot_load(). */
 int tn__etcd_files_load(struct tn__etcd_files *files, struct tn__kv *kv,
                         struct tn__takeover_statement *statement, uint64_t *ceiling,
                         struct tn__text *why);
 
-/* `keeps_locks`: until the process ends. An etcd that waits for them has not seen the fence. */
+/* Free the log, and close etcd's files. With `keeps_locks` they stay locked until the process ends,
+ * because an etcd that already waits for the locks has missed the file that keeps etcd from
+ * starting. */
 void tn__etcd_files_close(struct tn__etcd_files *files, bool keeps_locks);
 
 #endif

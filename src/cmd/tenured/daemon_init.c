@@ -10,16 +10,18 @@
 
 #include "flags/messages.h"
 
-/* The longest wait for other processes after the server has ended. The reporter needs 2 s. */
+/* The longest wait, in seconds, for other processes after the server has ended. The process that
+ * reports the server's crash to the peers needs 2 s. */
 #define LINGER_S_MAX 3U
 
 /* A shell adds this to the number of the signal that ended a program. */
 #define STATUS_OF_SIGNAL 128
 
-/* The signals in `taken` are blocked. Returns the status to exit with. */
+/* Forward signals to the server, and reap children until they have ended. The signals in `taken`
+ * must be blocked. Returns the status to exit with. */
 static int supervise(pid_t server, const sigset_t *taken)
 {
-    int status = -1; /* while the server runs */
+    int status = -1; /* the server's exit status; -1 while it runs */
     for (;;) {
         int number = sigwaitinfo(taken, NULL);
         if (number == SIGALRM && status >= 0) {

@@ -12,8 +12,8 @@
  * A process that is not process 1 returns at once. Process 1 forks, and only its child returns.
  *
  * Process 1 passes SIGTERM, SIGINT and SIGHUP on to the child, and reaps orphans. After the child
- * has ended, process 1 waits for the reporter. Then it exits with the child's status, or with 128
- * plus the number of the signal that ended the child.
+ * has ended, process 1 waits for the crash reporter process. Then it exits with the child's status,
+ * or with 128 plus the number of the signal that ended the child.
  *
  * Call it before any thread is started. If the fork fails, process 1 logs a warning and returns.
  */

@@ -69,9 +69,8 @@ void tn__daemon_end_on_shortage(void)
     json_set_alloc_funcs(take, free);
     /* This fails if a preloaded library has used OpenSSL, which then keeps its own allocator. */
     (void)CRYPTO_set_mem_functions(take_for_openssl, resize_for_openssl, free_for_openssl);
-    /*
-     * libuv reports most failed allocations. A failed realloc exits here, without relying on errno.
-     */
+    /* libuv returns an error for most failed allocations, so only its realloc is replaced: resize()
+     * exits on failure, without relying on errno. */
     (void)uv_replace_allocator(malloc, resize, calloc, free); /* fails only for a NULL */
     struct sigaction action = {.sa_sigaction = on_abort,
                                .sa_flags = (int)(SA_SIGINFO | SA_RESETHAND)};

@@ -9,7 +9,8 @@
 #ifndef TN_CMD_DAEMON_SHORTAGE_H
 #define TN_CMD_DAEMON_SHORTAGE_H
 
-/* Call it before the first use of these libraries. */
+/* Install the hooks that exit on a resource shortage. Call this before the first use of libuv,
+ * OpenSSL or jansson. */
 void tn__daemon_end_on_shortage(void);
 
 #endif
