@@ -1,4 +1,4 @@
-/* The steps and checks of a conversion. convert.h has their order and the invariants. */
+/* Converts a data directory of an old release. convert.h has the steps' order and invariants. */
 #include "convert/convert.h"
 
 #include <string.h>
@@ -9,11 +9,17 @@
 #include "convert/former_node_file.h"
 #include "store/wal_codec.h"
 
-/* The temporary name of each copy. Both releases treat it as an unfinished segment. */
+/*
+ * Temporary name under which each converted file is written. The old and the current release both
+ * treat a file with this name as an unfinished log segment.
+ */
 static const char copy_name[] = "00000001.new";
 static const char *const node_file_names[2] = {"words.0", "words.1"};
 
-/* Space needed in addition to one segment: the node files grow, and startup creates two more. */
+/*
+ * Disk space that a conversion needs in addition to one log segment: the two node files (the
+ * member's metadata) grow, and startup creates two more.
+ */
 #define CONVERSION_SPARE_BYTES (4ULL * TN_NODE_RECORD_BYTES)
 
 struct conversion {
@@ -28,7 +34,10 @@ struct conversion {
 
 /* ---- Reading and checking -------------------------------------------------------------------- */
 
-/* *size is 0 for a file that is missing or can't be read, as the other copy will do. */
+/*
+ * Read one of the two copies of the node file (the member's metadata). If that copy is missing or
+ * unreadable, *size is 0 and no error is returned, because the other copy is enough.
+ */
 static int read_node_file_copy(const struct conversion *conversion, uint32_t slot,
                                uint8_t bytes[TN_NODE_RECORD_BYTES], uint64_t *size)
 {
@@ -56,8 +65,9 @@ static bool is_one_history(const struct tn__former_record *early,
 }
 
 /*
- * Read the newer of the two intact records. Errors: TN_ERROR_VERSION (the directory belongs to
- * another release), TN_ERROR_DAMAGED, file errors.
+ * Read both copies of the old node file, and keep the newer intact one in conversion->former.
+ * Errors: TN_ERROR_VERSION (the directory belongs to another release), TN_ERROR_DAMAGED, file
+ * errors.
  */
 static int read_former_record(struct conversion *conversion)
 {
@@ -86,7 +96,7 @@ static int read_former_record(struct conversion *conversion)
         has_new = has_new || reading == TN_NODE_FILE_WHOLE;
     }
     if (count == 0) {
-        return TN_ERROR_IO; /* tn__node_file_open() could read one */
+        return TN_ERROR_IO; /* tn__node_file_open() has just read a copy, so this read failed */
     }
     uint32_t late = count == 2 && found[1].sequence > found[0].sequence;
     conversion->former = found[late];
@@ -189,7 +199,10 @@ static int begin_copy(const struct conversion *conversion, tn__file *copy)
                                          TN_FILE_WRITE | TN_FILE_CREATE | TN_FILE_EXCLUSIVE, copy);
 }
 
-/* Durably rename the copy to `name`, or remove it if writing it has failed with `error`. */
+/*
+ * Sync the temporary file `copy` and durably rename it to `name`. If `error` shows that writing the
+ * file has failed, remove it instead.
+ */
 static int end_copy(const struct conversion *conversion, tn__file copy, int error, const char *name)
 {
     const struct tn__file_operations *operations = conversion->files->operations;
@@ -248,7 +261,10 @@ static int replace_node_files(const struct conversion *conversion, bool is_done)
     return error;
 }
 
-/* Also rewrites a segment that is already converted: its rename may not be durable (fault.D8). */
+/*
+ * Replace a log segment by a converted copy. An already converted segment is rewritten too, because
+ * its earlier rename may not be durable (fault.D8).
+ */
 static int replace_segment(struct conversion *conversion, uint64_t number)
 {
     char name[TN_WAL_NAME_BYTES];
@@ -307,7 +323,10 @@ static int lock_and_convert(struct conversion *conversion, const struct tn__memo
     return error;
 }
 
-/* `why` is left unchanged for a directory of another release. */
+/*
+ * Convert the data directory, and describe a failure in `why`. If the directory belongs to a
+ * release other than c710730, `why` is left unchanged.
+ */
 static int convert_directory(const struct tn__node_file_options *options,
                              const struct tn__memory *memory, char *why, size_t why_size)
 {
@@ -332,7 +351,10 @@ static int convert_directory(const struct tn__node_file_options *options,
     return error;
 }
 
-/* A converted member that has never connected to a peer has decided nothing, unless it is alone. */
+/*
+ * May the member list of a converted directory still be replaced? Only if this member has never
+ * connected to a peer and is not the only member, because then it has committed nothing.
+ */
 static bool may_correct_members(const struct tn__node_record *record,
                                 const struct tn__node_file_options *options)
 {
@@ -344,7 +366,10 @@ static bool may_correct_members(const struct tn__node_record *record,
            record->members.count > 1 && record->node == options->node && !has_greeted;
 }
 
-/* Replace the stored member list by the configured one. If not allowed, `why` is left unchanged. */
+/*
+ * Replace the stored member list by the configured one. If may_correct_members() forbids that,
+ * return TN_ERROR_WRONG_CONFIGURATION and leave `why` unchanged.
+ */
 static int correct_members(struct tn__node_file *node_file,
                            const struct tn__node_file_options *options, char *why, size_t why_size)
 {

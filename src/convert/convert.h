@@ -2,13 +2,14 @@
  * Converts a data directory of release c710730 to the current format, at the first start on it.
  *
  * These files know the formats of that release:
- *   former_node_file.h   the node file of format 2
+ *   former_node_file.h   the node file (the member's metadata) of format 2
  *   former_log.h         the segments of its log
  *   former_groups.h      what its groups lack: a slot 1 that names the voters, and checkpoints
  *
- * A converted directory still differs from a new one. replica/log_envelope.h reads its envelopes,
- * and recovery and the replica call former_groups.h for its groups. The formats of later releases
- * are not converted: the normal readers accept each feature level (base/feature_level.h).
+ * A converted directory still differs from a new one. replica/log_envelope.h reads the old headers
+ * (envelopes) of its log entries, and recovery and the replica call former_groups.h for its
+ * consensus groups. The formats of later releases are not converted: the normal readers accept each
+ * feature level (base/feature_level.h).
  *
  *   OLD --read and check all, reserve space--> OLD --mark the node file--> MARKED
  *   MARKED --replace each segment by a converted copy--> MARKED --write the node file--> NEW
@@ -35,9 +36,9 @@
 #include "store/node_file.h"
 
 /*
- * As tn__node_file_open(), but also accepts a directory of c710730. *is_converted: this call has
- * converted the directory, or corrected its member list. Errors: as tn__node_file_open();
- * TN_ERROR_RESERVED (the log has a group whose id is now reserved for tenure).
+ * As tn__node_file_open(), but first converts a data directory of the old release c710730. Sets
+ * *is_converted if this call has converted the directory, or corrected its member list. Errors: as
+ * tn__node_file_open(); TN_ERROR_RESERVED (the log has a group whose id is reserved for tenure).
  */
 int tn__convert_open(struct tn__node_file *node_file, const struct tn__node_file_options *options,
                      const struct tn__memory *memory, bool *is_converted, char *why,

@@ -41,7 +41,10 @@ bool tn__former_group_has_founders(const struct tn__roster *roster, uint32_t key
 
 /* ---- The first slot -------------------------------------------------------------------------- */
 
-/* Undo one step of tn_log_checksum(). The factors are the modular inverses of its factors. */
+/*
+ * Undo one step of tn_log_checksum(): return the checksum before `word` was mixed into `chain`. The
+ * multipliers here are the modular inverses of those in tn_log_checksum().
+ */
 static uint64_t take_from_chain(uint64_t chain, uint64_t word)
 {
     uint64_t z = (chain ^ chain >> 31 ^ chain >> 62) * 0x319642b2d24d8ec3ULL;
@@ -73,7 +76,7 @@ int tn__former_group_find_chain(tn__former_read *get_entry, void *context, uint3
     int error = TN_OK;
     uint64_t slot = found->retained;
     tn_assert(slot > 1);
-    do { /* only a payload shows which release has proposed it */
+    do { /* find the first payload entry: only its header shows which release wrote it */
         error = slot <= found->committed ? get_entry(context, key, slot++, &entry, &bytes)
                                          : TN_ERROR_NOT_FOUND;
     } while (error == TN_OK && entry->value.kind != TN_LOG_VALUE_PAYLOAD);

@@ -23,7 +23,11 @@ enum {
     FORMER_ENTRY_KIND = 8,
     FORMER_ENTRY_FLAGS = 10,
     FORMER_BALLOT_BYTES = 32,
-    FORMER_FLAG = 2, /* in a record: doubtful state; in an entry: a ballot follows */
+    /*
+     * In a record, this flag marks its state as doubtful. In an entry, it means that a ballot
+     * follows the entry.
+     */
+    FORMER_FLAG = 2,
     CONVERTED_FLAG = 1,
 
     FORMER_ENVELOPE_VERSION = 4,
@@ -43,8 +47,9 @@ struct segment_pass {
 /* ---- Records --------------------------------------------------------------------------------- */
 
 /*
- * Set the envelope's version to 0 without changing the payload's digest. A CRC is linear, so four
- * later bytes can compensate. They belong to the proposal number, which only the proposer needed.
+ * Set the version in the payload's header (envelope) to 0 without changing the payload's CRC. A CRC
+ * is linear, so changing four later bytes can compensate. Those bytes belong to the proposal
+ * number, which only the proposer needed.
  */
 static void convert_envelope(uint8_t *payload)
 {
@@ -60,7 +65,10 @@ static uint32_t former_entry_bytes(const uint8_t *entry)
     return TN_WAL_ENTRY_BYTES + (entry[FORMER_ENTRY_FLAGS] != 0 ? FORMER_BALLOT_BYTES : 0);
 }
 
-/* False: the entries do not fit into the record, or were not written by c710730. */
+/*
+ * Convert the entries of one log record in place. Returns false if they do not fit into the record,
+ * or were not written by the old release c710730.
+ */
 static bool convert_entries(uint8_t *record, uint32_t length, uint32_t count)
 {
     uint64_t value = TN_WAL_RECORD_BYTES;
@@ -88,7 +96,10 @@ static bool convert_entries(uint8_t *record, uint32_t length, uint32_t count)
     return value == length;
 }
 
-/* Convert all but the checksum. False: the record was not written by c710730. */
+/*
+ * Convert a log record in place, except for its checksum. Returns false if the record was not
+ * written by the old release c710730.
+ */
 static bool convert_record(struct tn__former_log *log, uint8_t *record, uint32_t length)
 {
     uint32_t count = tn__get_u16(record + FORMER_RECORD_COUNT);
@@ -175,8 +186,10 @@ static bool is_former_batch(const struct segment_pass *pass, const uint8_t *byte
            tn__wal_batch_head_decode(bytes, pass->former_seed, place, TN_WAL_BLOCK_BYTES_MAX, head);
 }
 
-/* Convert the *length bytes that the file has from `offset` on. If they end within a batch, *length
- * ends before that batch, and *needed is the batch's length. */
+/*
+ * Convert in place the *length bytes that were read from the segment at `offset`. If they end
+ * within a batch, *length is reduced to exclude that batch, and *needed is set to its length.
+ */
 static int convert_piece(const struct segment_pass *pass, uint8_t *bytes, uint64_t offset,
                          uint64_t *length, uint64_t *needed)
 {

@@ -7,11 +7,11 @@
  *   flag of an entry with its ballot    2                            1
  *   first slot of a record without      the lowest slot of the log   0
  *     entries
- *   envelope of a payload               version 1, always 40 bytes   level 0, which has 40 bytes
+ *   header (envelope) of a payload      version 1, always 40 bytes   level 0, which has 40 bytes
  *   disk id in header and checksums     the former one               the new one
  *
  * Every byte keeps its offset. Intact data gets new checksums, and the rest is copied. So recovery
- * finds the same end, the same torn tail and the same damage as c710730 would.
+ * finds the same end, the same torn tail and the same damage as the old release would.
  *
  * A payload keeps its length and its digest. So the chained checksums (C3) stay equal on all
  * members, however long each log is, and a value that was only accepted can still be chosen.
@@ -40,13 +40,16 @@ struct tn__former_log {
     uint32_t other_node;    /* another node whose ballot is in the log; 0: none */
 };
 
-/* Advance *number to the next segment; 0: there is none. Errors: as list(). */
+/*
+ * Advance *number to the next segment's number, or set it to 0 if there is none. Errors: those of
+ * listing the directory.
+ */
 int tn__former_log_next(const struct tn__former_log *log, uint64_t *number);
 
 /*
- * Read a segment, and write its converted bytes to `to`; TN_FILE_NONE: only check it. Errors: file
- * errors, TN_ERROR_NO_MEMORY, TN_ERROR_NOT_EMPTY (it belongs to another directory),
- * TN_ERROR_VERSION (it was not written by c710730).
+ * Read a log segment, and write its converted bytes to `to`. If `to` is TN_FILE_NONE, only check
+ * the segment. Errors: file errors, TN_ERROR_NO_MEMORY, TN_ERROR_NOT_EMPTY (it belongs to another
+ * directory), TN_ERROR_VERSION (it was not written by the old release c710730).
  */
 int tn__former_log_convert(struct tn__former_log *log, uint64_t number, tn__file to);
 

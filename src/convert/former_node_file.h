@@ -1,4 +1,5 @@
-/* The node file of c710730: format 2, one record of 512 bytes in words.0 and words.1.
+/* The node file (the member's metadata) of the old release c710730. It has format 2: one record of
+ * 512 bytes, with a copy in each of the files words.0 and words.1.
  *
  *   offset  bytes  field
  *        0     60  as today (store/node_record.h), with the format version 2
@@ -26,7 +27,10 @@ struct tn__former_record {
     uint8_t disk_id[TN_DISK_ID_BYTES];
 };
 
-/* Decode the record of words.`slot`. False: the bytes are not an intact record for that file. */
+/*
+ * Decode the node file words.0 or words.1, as `slot` selects. Returns false if the bytes are not an
+ * intact record for that file.
+ */
 bool tn__former_record_read(struct tn__former_record *record, const uint8_t *bytes, uint64_t size,
                             uint32_t slot);
 
@@ -34,8 +38,9 @@ void tn__former_record_write_marked(uint8_t bytes[TN_FORMER_RECORD_BYTES],
                                     const struct tn__former_record *record, uint32_t slot);
 
 /*
- * Build the record in the current format, with the members and lease table names of this start. It
- * gets a new disk id, so that an unconverted segment is never read as a converted one.
+ * Build the node file's record in the current format, with the members and lease table names from
+ * `options`. It gets a new disk id, so that an unconverted log segment is never read as a converted
+ * one.
  */
 void tn__former_record_convert(const struct tn__former_record *former,
                                const struct tn__node_file_options *options,

@@ -37,9 +37,9 @@
 #define TN_BOLT_ELEMENT_BYTES 16U
 #define TN_BOLT_BUCKET_BYTES 16U
 #define TN_BOLT_IS_BUCKET 1U     /* flag of a leaf's element */
-#define TN_BOLT_PAGE_BYTES 4096U /* of the files that are written here */
+#define TN_BOLT_PAGE_BYTES 4096U /* page size of the files that this writer creates */
 #define TN_BOLT_LEVELS_MAX 32U
-#define TN_BOLT_RECORD_BYTES_MAX (TN_VALUE_BYTES_MAX + 1024U) /* key and value */
+#define TN_BOLT_RECORD_BYTES_MAX (TN_VALUE_BYTES_MAX + 1024U) /* limit for key plus value */
 
 enum tn__bolt_kind { TN_BOLT_BRANCH = 1, TN_BOLT_LEAF = 2, TN_BOLT_META = 4 };
 
@@ -60,7 +60,7 @@ uint64_t tn__bolt_checksum(const uint8_t meta[TN_BOLT_META_END]);
 
 struct tn__bolt_layout {
     uint64_t root;  /* page of the root tree */
-    uint64_t pages; /* in use */
+    uint64_t pages; /* number of pages in use */
 };
 
 /* ---- Reading: bolt_read.c -------------------------------------------------------------------- */
@@ -75,7 +75,7 @@ struct tn__bolt_source {
     int (*read)(void *context, uint64_t at, void *bytes, size_t count);
 };
 
-/* Plain data: it needs no closing. */
+/* An open database file. The reader owns no resources, so it needs no closing. */
 struct tn__bolt_reader {
     struct tn__bolt_source source;
     const struct tn__memory *memory;
@@ -85,13 +85,16 @@ struct tn__bolt_reader {
 };
 
 /*
- * Both meta pages must be valid. etcd would fall back to the other one, whose state may be older.
- * Errors: TN_ERROR_DAMAGED, those of the source.
+ * Open a bbolt file. Both meta pages must be valid, although etcd would fall back to the valid one,
+ * because its state may be older. Errors: TN_ERROR_DAMAGED, those of the source.
  */
 int tn__bolt_open(struct tn__bolt_reader *reader, const struct tn__bolt_source *source,
                   const struct tn__memory *memory, struct tn__text *why);
 
-/* Key and value are valid until `visit` returns. An error from it ends the walk. */
+/*
+ * Callback for each record of a bucket. Key and value are valid until `visit` returns. An error
+ * from `visit` ends the walk.
+ */
 struct tn__bolt_visitor {
     void *context;
     int (*visit)(void *context, struct tn__span key, struct tn__span value);
@@ -108,8 +111,8 @@ int tn__bolt_walk(const struct tn__bolt_reader *reader, const char *bucket,
 /* ---- Writing: bolt_write.c ------------------------------------------------------------------- */
 
 /*
- * The file starts with its layout, which is known only at the end. So the caller adds the same
- * records in two passes. The first pass only counts.
+ * The file starts with its root page number and page count, which are known only at the end. So the
+ * caller adds the same records in two passes. The first pass only counts pages.
  *
  *     begin --> add, add ... --> end_bucket --> ... --> finish
  *
@@ -120,7 +123,7 @@ int tn__bolt_walk(const struct tn__bolt_reader *reader, const char *bucket,
 struct tn__bolt_node {
     struct tn__buffer entries; /* each: u32 key bytes, u32 value bytes, key, value */
     uint32_t count;
-    size_t bytes; /* of its elements, keys and values in the file */
+    size_t bytes; /* size of the node's elements, keys and values in the file */
 };
 
 struct tn__bolt_writer {
@@ -132,17 +135,23 @@ struct tn__bolt_writer {
     struct tn__bolt_node buckets;
 };
 
-/* `layout`: the result of tn__bolt_finish() in the first pass; NULL: this is the first pass. */
+/*
+ * Start a pass over the records. `layout` is NULL in the first pass, which only counts pages. In
+ * the second pass it is the result of the first pass's tn__bolt_finish().
+ */
 void tn__bolt_begin(struct tn__bolt_writer *writer, const struct tn__memory *memory,
                     const struct tn__bolt_layout *layout);
 
-/* Returns a buffer for the value, valid until the next call. The first pass need not fill it. */
+/*
+ * Add a record to the current bucket. Returns a buffer for its value, valid until the next call.
+ * The first pass, which only counts pages, need not fill the buffer.
+ */
 uint8_t *tn__bolt_add(struct tn__bolt_writer *writer, struct tn__span key, size_t value_bytes);
 
 void tn__bolt_end_bucket(struct tn__bolt_writer *writer, const char *name);
 struct tn__bolt_layout tn__bolt_finish(struct tn__bolt_writer *writer);
 
-/* May be called in any state. */
+/* Free the writer's buffers. May be called in any state. */
 void tn__bolt_free(struct tn__bolt_writer *writer);
 
 #endif

@@ -94,7 +94,7 @@ struct bolt_extent {
 
 struct bolt_node {
     struct bolt_extent place;
-    struct tn__span front; /* its first bytes, at least the head */
+    struct tn__span front; /* the node's first bytes, at least the page header */
     uint32_t count;
 };
 
@@ -103,10 +103,11 @@ struct bolt_walk {
     const struct tn__bolt_reader *reader;
     const struct tn__bolt_visitor *visitor; /* NULL: this is the root tree */
     struct tn__span wanted;                 /* root tree: the name of the bucket to find */
-    struct bolt_extent found;               /* location of its value; 0 bytes: not found */
+    /* Location of that bucket's value; 0 bytes: not found. */
+    struct bolt_extent found;
     uint64_t pages_left;
     bool has_key;
-    struct tn__buffer key;  /* of the last record */
+    struct tn__buffer key;  /* key of the last visited record */
     struct tn__buffer rest; /* buffer for bytes beyond a node's first page */
     struct tn__buffer fronts[TN_BOLT_LEVELS_MAX];
 };
@@ -131,7 +132,7 @@ static int read_bolt_extent(const struct bolt_walk *walk, struct bolt_extent pla
     return source->read(source->context, place.at, to->bytes, (size_t)place.bytes);
 }
 
-/* Some bytes of a node, valid until the next call. */
+/* Point *bytes at `count` bytes of the node from `offset` on, valid until the next call. */
 static int read_in_node(struct bolt_walk *walk, const struct bolt_node *node, uint64_t offset,
                         uint64_t count, const uint8_t **bytes)
 {
@@ -158,7 +159,7 @@ static int read_element(struct bolt_walk *walk, const struct bolt_node *node, ui
                         TN_BOLT_ELEMENT_BYTES, element);
 }
 
-/* Remember the key. False: it does not sort after the previous one. */
+/* Store `key` as the last visited key. Returns false if it is not above the previous one. */
 static bool note_bolt_key(struct bolt_walk *walk, struct tn__span key)
 {
     struct tn__span last = {walk->key.bytes, walk->key.length};
@@ -174,7 +175,10 @@ static bool note_bolt_key(struct bolt_walk *walk, struct tn__span key)
     return true;
 }
 
-/* `*end`: on entry the end offset of the previous record, on return that of this one. */
+/*
+ * Check and visit record `index` of a leaf. `*end` is the end offset of the previous record on
+ * entry, and that of this record on return.
+ */
 static int visit_element(struct bolt_walk *walk, const struct bolt_node *node, uint32_t index,
                          uint64_t *end)
 {
@@ -263,7 +267,7 @@ static int walk_page(struct bolt_walk *walk, uint64_t page, uint32_t depth)
 
 /* ---- Buckets --------------------------------------------------------------------------------- */
 
-/* `value`: the location of the bucket's value in the root tree. */
+/* Visit the records of a bucket. `value` is the location of its value in the root tree. */
 static int walk_bucket(struct bolt_walk *walk, struct bolt_extent value)
 {
     struct bolt_node node = {

@@ -14,7 +14,7 @@
 #include "base/bytes.h"
 
 #define BOLT_ENTRY_HEAD_BYTES 8U
-#define BOLT_CHILD_BYTES 8U /* the value of an entry of a branch */
+#define BOLT_CHILD_BYTES 8U /* size of a child's page number, the value of a branch entry */
 
 static size_t bolt_pages(size_t bytes)
 {
@@ -67,7 +67,7 @@ void tn__bolt_begin(struct tn__bolt_writer *writer, const struct tn__memory *mem
 
 struct bolt_entry {
     struct tn__span key;
-    struct tn__span value; /* it follows the key, and the next entry follows it */
+    struct tn__span value; /* stored after the key, and before the next entry */
 };
 
 static struct bolt_entry bolt_entry_at(const uint8_t *at)
@@ -81,7 +81,10 @@ static bool is_bolt_branch(const struct tn__bolt_writer *writer, const struct tn
     return node != &writer->levels[0] && node != &writer->buckets;
 }
 
-/* Returns a buffer for the value. In a branch, the value is written as part of the element. */
+/*
+ * Add an entry to the node, and return a buffer for its value. In a branch, the value (a page
+ * number) is later written as part of bbolt's fixed-size element.
+ */
 static uint8_t *add_bolt_entry(struct tn__bolt_writer *writer, struct tn__bolt_node *node,
                                struct tn__span key, size_t value_bytes)
 {
@@ -181,8 +184,9 @@ static void add_child(struct tn__bolt_writer *writer, uint32_t level, struct tn_
 /* ---- Buckets --------------------------------------------------------------------------------- */
 
 /*
- * A leaf keeps growing while more than an eighth of its pages would be unused. So it ends at the
- * latest with its first record beyond eight pages, and little padding counts against etcd's quota.
+ * Must the leaf be written before `more` bytes are added? A leaf keeps growing while more than an
+ * eighth of its pages would be unused. So it ends at the latest with its first record beyond eight
+ * pages, and little padding counts against etcd's quota.
  */
 static bool is_leaf_full(const struct tn__bolt_node *leaf, size_t more)
 {

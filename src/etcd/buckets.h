@@ -49,11 +49,11 @@ struct tn__bucket_revision {
 
 #define TN_BUCKET_REVISION_BYTES_MAX 18U
 
-/* Returns the key, which lies in `bytes`. */
+/* Encode a revision as a key of etcd's bucket "key". The result points into `bytes`. */
 struct tn__span tn__bucket_revision_write(struct tn__bucket_revision revision,
                                           uint8_t bytes[TN_BUCKET_REVISION_BYTES_MAX]);
 
-/* False: the key is not a revision key. */
+/* Decode a key of etcd's bucket "key". Returns false if it does not encode a revision. */
 bool tn__bucket_revision_read(struct tn__span key, struct tn__bucket_revision *revision);
 
 struct tn__bucket_lease {
@@ -64,7 +64,7 @@ struct tn__bucket_lease {
 
 struct tn__bucket_user {
     struct tn__span name;
-    struct tn__span hash;                 /* of bcrypt */
+    struct tn__span hash;                 /* bcrypt hash of the password */
     TN__ETCD_LIST(struct tn__span) roles; /* etcd needs them sorted */
     struct tn__etcd_user_options *options;
 };

@@ -4,8 +4,8 @@
 #include "base/assert.h"
 
 struct fact_row {
-    uint32_t own;  /* the checks for this condition; excluding one of them ignores it */
-    uint32_t also; /* other probes and checks that it fails */
+    uint32_t own;  /* the checks for this health condition; excluding one of them ignores it */
+    uint32_t also; /* other probes and checks that fail while the condition holds */
 };
 
 #define FAILS_READS (TN_CHECK_SERIALIZABLE_READ | TN_CHECK_LINEARIZABLE_READ)
@@ -134,8 +134,9 @@ const char *tn__probe_fault(const struct tn__facts *facts, uint32_t probes, uint
 void tn__probe_list(const struct tn__facts *facts, uint32_t checks, uint32_t excluded,
                     struct tn__text *text)
 {
-    const char *joining = facts->reasons[TN_FACT_JOINING]; /* it is long, and fails all checks */
-    const char *first = NULL; /* the first check whose line shows that text */
+    /* This reason is long and fails all checks, so it is printed only once. */
+    const char *joining = facts->reasons[TN_FACT_JOINING];
+    const char *first = NULL; /* the first check whose output line shows `joining` */
     for (uint32_t check = 1; check <= TN_PROBE_CHECKS; check <<= 1) {
         const char *fault = tn__probe_fault(facts, check, excluded);
         if ((check & checks & ~excluded) == 0) {

@@ -18,52 +18,58 @@
 
 #include "base/text.h"
 
-/* If several conditions fail a probe, the first one is reported as the reason. */
+/* Health conditions. If several fail a probe, the first in this list is reported as the reason. */
 enum tn__fact {
     TN_FACT_JOINING,     /* the node is not a member yet */
-    TN_FACT_FAILED,      /* node_failure.h */
-    TN_FACT_HALTED,      /* node_group_halt.h */
+    TN_FACT_FAILED,      /* the node has failed: tn__node_failure_of() */
+    TN_FACT_HALTED,      /* a consensus group has halted (node_group_halt.h) */
     TN_FACT_OUT_OF_DATE, /* stale data directory, or removed member (V4, J10) */
     TN_FACT_NO_MAJORITY,
-    TN_FACT_RESTART_WAIT,    /* no votes yet after a restart, in a lease table in use */
-    TN_FACT_IDLE_WAIT,       /* likewise in an unused table, where peers need this vote */
-    TN_FACT_LONE_IDLE_WAIT,  /* likewise on a single node */
-    TN_FACT_NODE_FILE,       /* the node file cannot be written */
-    TN_FACT_CORRUPT,         /* an alarm */
-    TN_FACT_NOSPACE,         /* an alarm */
+    /* The node may not vote yet after a restart, in a lease table that is in use. */
+    TN_FACT_RESTART_WAIT,
+    /* The node may not vote yet in an unused lease table; peers need its vote. */
+    TN_FACT_IDLE_WAIT,
+    TN_FACT_LONE_IDLE_WAIT,  /* a single node may not vote yet in an unused lease table */
+    TN_FACT_NODE_FILE,       /* the member's metadata file cannot be written */
+    TN_FACT_CORRUPT,         /* etcd's CORRUPT alarm is raised */
+    TN_FACT_NOSPACE,         /* etcd's NOSPACE alarm is raised */
     TN_FACT_DISK_FAULT,      /* the disk hangs, or has damage (node_store_fault.h) */
-    TN_FACT_DISK_FULL,       /* W4 */
-    TN_FACT_CATCHING_UP,     /* the store has data that this member has not executed yet */
+    TN_FACT_DISK_FULL,       /* the data directory's disk is full (W4) */
+    TN_FACT_CATCHING_UP,     /* this member has not applied all of the store's log yet */
     TN_FACT_NO_LEADER,       /* the store has lost its leader */
     TN_FACT_NO_LEADER_YET,   /* the store is unused, or in its first election */
-    TN_FACT_NOTHING_COMMITS, /* struct tn__commit_watch */
-    TN_FACT_UNSURE,          /* the ages of the leases are not known yet (Y9) */
+    TN_FACT_NOTHING_COMMITS, /* commits have stalled (struct tn__commit_watch) */
+    TN_FACT_UNSURE,          /* the time since each etcd lease's renewal is unknown (Y9) */
     TN_FACT_NO_READ,         /* a linearizable read has just failed */
     TN_FACT_LACKS_VOTE,      /* the member should vote, but does not yet */
-    TN_FACT_NO_VOTER,        /* it is a learner or a follower, intended or not */
+    TN_FACT_NO_VOTER,        /* this member is a non-voter, whether intended or not */
     TN_FACT_OTHER_CLUSTER,   /* a member of another cluster keeps connecting */
-    TN_FACT_LEADERLESS_LOG,  /* a leased group of the embedding program has no leader */
-    TN_FACT_MEMBER_AWAY,     /* another member is not connected */
-    TN_FACT_MEMBER_TROUBLE,  /* another member has reported a trouble (replica/health.h) */
-    TN_FACT_BACKUP,          /* this member's last scheduled backup has failed */
-    TN_FACT_CERTIFICATE,     /* one of its certificates expires soon */
+    /* A consensus group of the embedding program has no lease-holding leader. */
+    TN_FACT_LEADERLESS_LOG,
+    TN_FACT_MEMBER_AWAY,    /* another member is not connected */
+    TN_FACT_MEMBER_TROUBLE, /* another member has reported a problem (replica/health.h) */
+    TN_FACT_BACKUP,         /* this member's last scheduled backup has failed */
+    TN_FACT_CERTIFICATE,    /* one of this member's certificates expires soon */
     TN_FACTS_END,
 };
 
 /* A human-readable reason for each condition; NULL: the condition is absent. */
 struct tn__facts {
     const char *reasons[TN_FACTS_END];
-    char away[256]; /* room for the reasons that name members */
+    char away[256]; /* buffers for the reasons that name members */
     char troubled[512];
 };
 
 enum tn__verdict { TN_VERDICT_OK = 0, TN_VERDICT_WARNING, TN_VERDICT_FAILING };
 
-/* The names that the API and the metrics use. */
+/* The names of verdicts and health conditions, as the API and the metrics show them. */
 const char *tn__verdict_name(enum tn__verdict verdict);
 const char *tn__fact_name(enum tn__fact fact);
 
-/* FAILING: the condition fails /readyz or /health. OK: it is normal, and is not shown. */
+/*
+ * The severity of a health condition. It is FAILING if the condition fails /readyz or /health, OK
+ * if the condition is normal and is not shown, and otherwise WARNING.
+ */
 enum tn__verdict tn__fact_verdict(enum tn__fact fact);
 
 /* The worst verdict of the present conditions. */
@@ -84,14 +90,14 @@ enum tn__probe {
     TN_CHECK_SERIALIZABLE_READ = 1 << 8,
     TN_CHECK_LINEARIZABLE_READ = 1 << 9,
     TN_CHECK_NON_LEARNER = 1 << 10, /* not part of /readyz: a learner may be permanent */
-    TN_ALARM_CORRUPT = 1 << 11,     /* these two can only be excluded */
+    TN_ALARM_CORRUPT = 1 << 11,     /* the two alarm bits are used only to exclude an alarm */
     TN_ALARM_NOSPACE = 1 << 12,
     TN_PROBE_LIVEZ = 1 << 13,
     TN_PROBE_HEALTH = 1 << 14,
     TN_PROBE_OWN_HEALTH = 1 << 15, /* /health?serializable=true */
     TN_PROBE_GRPC = 1 << 16,
     TN_PROBE_ERRORS = 1 << 17,    /* the list `errors` of maintenance/status */
-    TN_PROBE_NOT_READY = 1 << 18, /* the field of /v1/status */
+    TN_PROBE_NOT_READY = 1 << 18, /* the field `not_ready` of /v1/status */
     TN_PROBE_READYZ = TN_CHECK_NON_LEARNER - 1,
     TN_PROBE_CHECKS = TN_ALARM_CORRUPT - 1,
 };
@@ -99,13 +105,16 @@ enum tn__probe {
 /* The name of a check or an alarm; NULL: `probe` is neither. */
 const char *tn__probe_name(uint32_t probe);
 
-/* Does the condition fail one of `probes`? Not if one of its own checks is `excluded`. */
+/*
+ * Does this health condition fail one of `probes`? The condition is ignored if `excluded` has one
+ * of the checks that exist for it.
+ */
 bool tn__fact_fails(enum tn__fact fact, uint32_t probes, uint32_t excluded);
 
-/* Why one of `probes` fails; NULL: all pass. */
+/* The reason why one of `probes` fails, or NULL if all pass. */
 const char *tn__probe_fault(const struct tn__facts *facts, uint32_t probes, uint32_t excluded);
 
-/* Append a line for each of `checks`, as the components of Kubernetes list theirs. */
+/* Append a line such as "[+]NAME ok" for each of `checks`, as Kubernetes' /readyz does. */
 #define TN_PROBE_LIST_BYTES_MAX 8192U
 void tn__probe_list(const struct tn__facts *facts, uint32_t checks, uint32_t excluded,
                     struct tn__text *text);
@@ -116,14 +125,17 @@ void tn__probe_list(const struct tn__facts *facts, uint32_t checks, uint32_t exc
  * forever, so only slots count that it has accepted between two polls under the same leader.
  */
 struct tn__commit_watch {
-    uint64_t token;     /* the promise's token at the last poll */
+    uint64_t token;     /* token of the promised ballot at the last poll */
     uint64_t proposed;  /* the last proposed slot at the last poll */
     uint64_t committed; /* the last committed slot at the last poll */
     uint64_t awaited;   /* the highest slot that the current leader is known to have proposed */
     tn_time since;      /* start of the stall; 0: nothing is pending */
 };
 
-/* Poll the group, and return the stall's duration. `has_calls`: this member has open proposals. */
+/*
+ * Update `watch` from the log's status, and return how long commits have stalled. `has_calls` is
+ * true if this member has pending proposals.
+ */
 tn_time tn__commit_watch_look(struct tn__commit_watch *watch, const struct tn_log_status *log,
                               bool has_calls, tn_time now);
 

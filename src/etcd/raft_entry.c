@@ -113,7 +113,7 @@ static void read_member_urls(struct tn__raft_member *member, struct tn__span jso
     drop_if_cut(&text);
 }
 
-/* Take the first URL of a list. */
+/* Return the first URL of a comma-separated list, and advance *list past it. */
 static struct tn__span take_peer_url(const char **list)
 {
     struct tn__span url = {(const uint8_t *)*list, 0};
@@ -139,7 +139,10 @@ static bool share_peer_url(const struct tn__raft_member *a, const struct tn__raf
 
 /* ---- Requests -------------------------------------------------------------------------------- */
 
-/* The field that gives a request its kind. Its number is 0 unless there is exactly one. */
+/*
+ * Find the protobuf field that holds the operation of an etcd request (put, txn, ...). The result
+ * has the number 0 unless there is exactly one such field.
+ */
 static struct tn__protobuf_field kind_of_request(struct tn__span request)
 {
     struct tn__raft_fields fields;
@@ -161,7 +164,7 @@ static struct tn__protobuf_field kind_of_request(struct tn__span request)
     return count == 1 ? kind : (struct tn__protobuf_field){0};
 }
 
-/* The member whose attributes have this path of the v2 store; else 0. */
+/* The member ID in the v2 store path /0/members/ID/attributes, or 0 for any other path. */
 static uint64_t member_of_path(struct tn__span path)
 {
     if (!begins_with_text(path, "/0/members/")) {
@@ -190,7 +193,10 @@ static enum tn__raft_effect effect_of_v2(struct tn__span request)
     return begins_with_text(path, "/1/") ? TN_RAFT_WRITES_V2_KEY : TN_RAFT_MAY_WRITE;
 }
 
-/* {1 action: get, activate, deactivate; 3 alarm: none, NOSPACE, CORRUPT} */
+/*
+ * Classify an AlarmRequest. Its field 1 is the action (0 get, 1 activate, 2 deactivate), and its
+ * field 3 is the alarm (0 none, 1 NOSPACE, 2 CORRUPT).
+ */
 static enum tn__raft_effect effect_of_alarm(struct tn__span request)
 {
     struct tn__raft_fields fields;
@@ -203,8 +209,10 @@ static enum tn__raft_effect effect_of_alarm(struct tn__span request)
                                      : TN_RAFT_CLEARS_NOSPACE;
 }
 
-/* A full etcd refuses a transaction with a put in one of its branches, whichever it would take.
- * {2 success, 3 failure}, each of them {2 put}. */
+/*
+ * Under the NOSPACE alarm, etcd refuses a transaction with a put in either branch, whichever would
+ * run. Fields 2 and 3 of a TxnRequest are the branches, and field 2 of an operation is a put.
+ */
 static enum tn__raft_effect effect_of_txn(struct tn__span request)
 {
     struct tn__protobuf_field field;
@@ -240,10 +248,10 @@ enum tn__raft_effect tn__raft_entry_effect(const struct tn__raft_fields *entry)
         return effect_of_txn(kind.bytes);
     case RAFT_ALARM:
         return effect_of_alarm(kind.bytes);
-    case 3:    /* a range */
-    case 11:   /* the remaining times of leases */
+    case 3:    /* a Range request */
+    case 11:   /* LeaseCheckpoint: the remaining TTLs of leases */
     case 1012: /* Authenticate */
-    case 1013: /* these five read users and roles */
+    case 1013: /* this request and the next four read auth settings, users or roles */
     case 1102:
     case 1106:
     case 1107:
@@ -288,8 +296,11 @@ static void remove_raft_member(struct tn__raft_members *members, struct tn__raft
     memmove(member, member + 1, (size_t)(members->at + members->count - member) * sizeof(*member));
 }
 
-/* etcd logs a change before it checks the URLs. It also refuses a learner beyond a limit that is
- * not in its files. So two learners may share a URL here, until one of them is promoted. */
+/*
+ * Does another member have one of `wanted`'s peer URLs? etcd logs a membership change before it
+ * checks that. It also refuses learners beyond a limit that its files do not record. So two
+ * learners may share a URL here, until one of them is promoted.
+ */
 static bool is_peer_url_taken(const struct tn__raft_members *members,
                               const struct tn__raft_member *wanted)
 {
@@ -352,7 +363,7 @@ bool tn__raft_members_execute(struct tn__raft_members *members, const struct tn_
         members, kind.number == RAFT_V2 ? member_of_path(fields.at[3].bytes) : fields.at[1].value);
     if (member != NULL && kind.number == RAFT_V2) {
         read_member_name(member, fields.at[4].bytes);
-    } else if (member != NULL) { /* {1 member, 2 {1 name}} */
+    } else if (member != NULL) { /* field 1 is the member id; field 1 within field 2 is its name */
         (void)tn__raft_fields_read(fields.at[2].bytes, &fields);
         struct tn__span name = fields.at[1].bytes;
         memset(member->name, 0, sizeof(member->name));
@@ -363,7 +374,10 @@ bool tn__raft_members_execute(struct tn__raft_members *members, const struct tn_
     return true;
 }
 
-/* The value of a key of the member in the v2 store. It is JSON again, and lies in `json`. */
+/*
+ * Find /0/members/MEMBER/KEY in the JSON of etcd's v2 store. The value is itself JSON. It is
+ * unescaped into `json` and returned.
+ */
 static struct tn__span read_stored_json(struct tn__span store, uint64_t member, const char *key,
                                         char *json, size_t size)
 {
@@ -381,7 +395,7 @@ static struct tn__span read_stored_json(struct tn__span store, uint64_t member, 
 bool tn__raft_members_load(struct tn__raft_log *log, struct tn__span state, struct tn__span store)
 {
     struct tn__protobuf_field field;
-    while (tn__protobuf_take(&state, &field)) { /* {1 voters, 2 learners} */
+    while (tn__protobuf_take(&state, &field)) { /* ConfState: field 1 is a voter, 2 a learner */
         struct tn__raft_member member = {.id = field.value, .is_learner = field.number == 2};
         if (field.number > 2 || find_raft_member(&log->members, member.id) != NULL) {
             continue;

@@ -13,23 +13,26 @@
 #include "etcd/protobuf.h"
 #include "etcd/raft_log.h"
 
-/* The fields 1 to 4 of a message, by number. A missing one is all zeros. */
+/* The fields 1 to 4 of a protobuf message, by number. A missing field is all zeros. */
 struct tn__raft_fields {
     struct tn__protobuf_field at[5];
 };
 
-/* False: the message is malformed. The fields before the error are set. */
+/* Decode a protobuf message. If it is malformed, return false; the earlier fields are set. */
 bool tn__raft_fields_read(struct tn__span message, struct tn__raft_fields *fields);
 
 enum tn__raft_effect {
     TN_RAFT_HARMLESS,
-    TN_RAFT_NAMES_MEMBER,   /* sets a member's name; harmless, too */
-    TN_RAFT_RAISES_NOSPACE, /* harmless, too: the store raises that alarm by its own quota */
-    TN_RAFT_WRITES_V2_KEY,  /* from here on: not harmless, like any unknown entry */
+    TN_RAFT_NAMES_MEMBER,   /* sets a member's name; harmless, as it changes no data */
+    TN_RAFT_RAISES_NOSPACE, /* harmless: tenure raises that alarm by its own quota */
+    TN_RAFT_WRITES_V2_KEY,  /* this effect and those below may change data or members */
     TN_RAFT_CHANGES_MEMBERS,
     TN_RAFT_NEEDS_SPACE, /* etcd refuses it while the alarm NOSPACE is raised */
     TN_RAFT_CLEARS_NOSPACE,
-    TN_RAFT_CHANGES_CORRUPT, /* the alarm. Clearing it also lets a full etcd write again */
+    /*
+     * Changes the CORRUPT alarm. Clearing that alarm also lets an etcd under NOSPACE write again.
+     */
+    TN_RAFT_CHANGES_CORRUPT,
     TN_RAFT_MAY_WRITE,
 };
 
@@ -40,8 +43,9 @@ bool tn__raft_members_execute(struct tn__raft_members *members,
                               const struct tn__raft_fields *entry);
 
 /*
- * Fill the empty `log->members` from a .snap file, and set `log->has_v2_keys`. `state` is the list
- * of voters and learners. False: there are too many members.
+ * Fill the empty `log->members` from a .snap file, and set `log->has_v2_keys`. `state` lists the
+ * voters and learners, and `store` is the v2 store's JSON. Returns false if there are too many
+ * members.
  */
 bool tn__raft_members_load(struct tn__raft_log *log, struct tn__span state, struct tn__span store);
 

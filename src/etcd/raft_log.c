@@ -29,7 +29,7 @@ enum raft_record {
 /* A buffered membership entry. */
 struct raft_kept {
     uint64_t index;
-    size_t at; /* in `kept_bytes` */
+    size_t at; /* offset in raft_reader.kept_bytes */
     size_t bytes;
 };
 
@@ -43,18 +43,21 @@ struct raft_reader {
     const struct tn__raft_file *file;
     uint64_t at;              /* offset of the current frame */
     uint64_t records;         /* records in this file before that frame */
-    struct tn__buffer window; /* bytes of this file */
+    struct tn__buffer window; /* read buffer: bytes of `file` from `window_at` on */
     uint64_t window_at;
 
     uint32_t sum;
     uint64_t unbroken_from; /* the entries from this index to the last one have no gap */
-    uint64_t full_from;     /* the entry that has raised NOSPACE; 0: none, or it is cleared */
-    bool was_corrupt;       /* then the alarms do not show whether etcd refuses writes */
-    uint64_t v2_index;      /* the last entry that writes a v2 key */
+    uint64_t full_from;     /* index of the entry that raised NOSPACE; 0: no such alarm */
+    /*
+     * An entry has changed the CORRUPT alarm, so NOSPACE does not show whether etcd refuses writes.
+     */
+    bool was_corrupt;
+    uint64_t v2_index;                /* the last entry that writes a v2 key */
     const struct tn__raft_file *snap; /* NULL: no record refers to an existing .snap file */
     uint64_t snap_index;
-    struct tn__buffer runs; /* struct tn__raft_run */
-    struct tn__buffer kept; /* struct raft_kept */
+    struct tn__buffer runs; /* array of struct tn__raft_run */
+    struct tn__buffer kept; /* array of struct raft_kept */
     struct tn__buffer kept_bytes;
 };
 
@@ -74,7 +77,7 @@ static void append_for_raft(const struct raft_reader *reader, struct tn__buffer 
     buffer->length += count;
 }
 
-/* NULL: the buffer is empty. */
+/* The last item of the array in `buffer`, or NULL if it is empty. */
 static void *last_item_of(const struct tn__buffer *buffer, size_t item_bytes)
 {
     return buffer->length == 0 ? NULL : buffer->bytes + buffer->length - item_bytes;
@@ -89,7 +92,7 @@ static void begin_raft_file(struct raft_reader *reader, const struct tn__raft_fi
     reader->window.length = 0;
 }
 
-/* `count` bytes, or fewer at the end of the file. They are valid until the next call. */
+/* Read `count` bytes at offset `at`, or fewer at the file's end. Valid until the next call. */
 static int view_raft_file(struct raft_reader *reader, uint64_t at, uint64_t count,
                           struct tn__span *bytes)
 {
@@ -130,7 +133,7 @@ static int expect_only_zeros(struct raft_reader *reader, uint64_t at)
     return TN_OK;
 }
 
-/* `at`: where the bytes lie in the file. */
+/* Is the part of `bytes` in some disk sector all zeros? `at` is their offset in the file. */
 static bool has_empty_sector(struct tn__span bytes, uint64_t at)
 {
     for (size_t i = 0, count; i < bytes.count; i += count) {
@@ -172,8 +175,11 @@ static void add_to_runs(struct raft_reader *reader, struct tn__raft_run one)
     }
 }
 
-/* etcd 3.4 stores its index only with a write. So the alarm and the writes that a full store has
- * refused are above the database's index, although they have changed nothing. */
+/*
+ * Can this Raft entry be lost without losing data? etcd 3.4 stores its applied index only with a
+ * write. So the NOSPACE alarm and the writes refused under it are above the database's index,
+ * although they have changed nothing.
+ */
 static bool is_harmless_entry(struct raft_reader *reader, enum tn__raft_effect effect,
                               uint64_t index)
 {
@@ -201,7 +207,7 @@ static int take_raft_entry(struct raft_reader *reader, const struct tn__raft_fie
     }
     if (index - 1 > log->last_index || index < reader->unbroken_from) {
         reader->unbroken_from = index;
-        reader->full_from = 0; /* the missing entries may have cleared it */
+        reader->full_from = 0; /* the missing entries may have cleared NOSPACE */
     }
     drop_raft_entries(reader, index);
     log->last_index = index;
@@ -316,7 +322,8 @@ static int take_raft_frame(struct raft_reader *reader, uint64_t head)
         record.at[field.number] = field;
     }
     if (reader->file == reader->files->segments && reader->records == 0) {
-        reader->sum = (uint32_t)record.at[2].value; /* etcd deletes old segments */
+        /* The first CRC is trusted: it covers segments that etcd may have deleted. */
+        reader->sum = (uint32_t)record.at[2].value;
     }
     struct tn__span data = record.at[3].bytes;
     uint32_t sum = data.count == 0 ? reader->sum : tn__crc32c(reader->sum, data.at, data.count);

@@ -29,7 +29,7 @@ struct tn__raft_file {
     struct tn__bolt_source source;
 };
 
-/* A string is empty if the files lack it, or if it is too long. */
+/* A member of the etcd cluster. A string is empty if etcd's files lack it, or it is too long. */
 struct tn__raft_member {
     uint64_t id;
     bool is_learner;      /* etcd may have rejected this learner, because of its learner limit */
@@ -42,7 +42,7 @@ struct tn__raft_members {
     struct tn__raft_member at[TN_RAFT_MEMBERS_MAX]; /* by ascending id */
 };
 
-/* Add a pair of the database's bucket "members". False: there are too many members. */
+/* Add the member from one record of etcd's bucket "members". False: there are too many members. */
 bool tn__raft_members_add_stored(struct tn__raft_members *members, struct tn__span key,
                                  struct tn__span json);
 
@@ -51,35 +51,44 @@ struct tn__raft_files {
     size_t segments_count;
     const struct tn__raft_file *snaps; /* all that end in ".snap"; one of them is read */
     size_t snaps_count;
-    /* Those of the database. They count if no .snap file reaches the log's first entry: releases
-     * after etcd 3.7 write none. NULL: it has none. */
+    /*
+     * The members that etcd's database lists, or NULL. They are used if no .snap file reaches the
+     * log's first entry: releases after etcd 3.7 write no .snap files.
+     */
     const struct tn__raft_members *stored;
 };
 
 /* Consecutive entries with the same term and the same `is_harmless`. */
 struct tn__raft_run {
-    uint64_t first; /* index */
+    uint64_t first; /* Raft index of the first entry */
     uint64_t last;
     uint64_t term;
-    bool is_harmless; /* they change no key, lease, user or voter, and no alarm but for NOSPACE */
+    bool is_harmless; /* the entries change no key, lease, user, voter or alarm but NOSPACE */
 };
 
 struct tn__raft_log {
     uint64_t member;
     uint64_t cluster;
-    uint64_t term;       /* the highest */
+    uint64_t term;       /* the highest Raft term in the log */
     uint64_t snapshot;   /* index of the highest snapshot record */
-    uint64_t last_index; /* of the last entry; 0: there is none */
+    uint64_t last_index; /* index of the last entry; 0: there is none */
     bool is_torn;
-    bool has_v2_keys;                /* or had some since its last snapshot */
-    struct tn__raft_members members; /* after the last entry; none if it has just joined */
-    struct tn__raft_run *runs;       /* by ascending index; gaps end at or below `snapshot` */
+    bool has_v2_keys; /* etcd has v2 keys, or had some since its last snapshot */
+    /* Membership after the last entry; empty if this member has just joined. */
+    struct tn__raft_members members;
+    /*
+     * The entries that the database may lack, by ascending index. Any gap between them ends at or
+     * below `snapshot`.
+     */
+    struct tn__raft_run *runs;
     size_t runs_count;
 };
 
-/* Read the files. `above`: the last entry that the database has; `log->runs` gets the later ones.
- * After an error `log` needs no freeing. Errors: TN_ERROR_DAMAGED with the reason in `why`, those
- * of a source. */
+/*
+ * Read etcd's WAL and .snap files. `above` is the index of the last entry that the database has;
+ * `log->runs` describes the later entries. After an error `log` needs no freeing. Errors:
+ * TN_ERROR_DAMAGED with the reason in `why`, those of reading a file.
+ */
 int tn__raft_log_read(const struct tn__raft_files *files, uint64_t above,
                       const struct tn__memory *memory, struct tn__raft_log *log,
                       struct tn__text *why);

@@ -38,7 +38,10 @@ static uint32_t count_edits(const char *word, size_t word_bytes, const char *nam
     return edits[word_bytes][name_bytes];
 }
 
-/* A name is similar within one edit (two for a longer word), or if one is a prefix of the other. */
+/*
+ * Store `name` in `nearest` if it is the most similar one to `word` so far. Similar means within
+ * one edit (two for a word of over 4 bytes), or that one is a prefix of the other.
+ */
 static void consider(struct nearest *nearest, const char *word, const char *name)
 {
     size_t word_bytes = strlen(word);

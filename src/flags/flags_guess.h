@@ -4,7 +4,7 @@
 
 #include "flags/flags.h"
 
-/* ". Did you mean NAME?", to append to an error message. "": no name is similar. */
+/* The text ". Did you mean NAME?", to append to an error message. Empty if no name is similar. */
 struct tn__flags_guess {
     char text[128];
 };
@@ -12,7 +12,10 @@ struct tn__flags_guess {
 struct tn__flags_guess tn__flags_guess_command(const struct tn__flags_program *program,
                                                const char *word);
 
-/* `word` has no dashes before it. `command` may be NULL. */
+/*
+ * Suggest an option for the unknown `word`, which is given without its leading dashes. If `command`
+ * is not NULL, only that command's options are considered.
+ */
 struct tn__flags_guess tn__flags_guess_option(const struct tn__flags_program *program,
                                               const struct tn__flags_command *command,
                                               const char *word);

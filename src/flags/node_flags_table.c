@@ -1,4 +1,4 @@
-/* The table of a node's flags: its own, then those of tenured, then those of etcd 3.4 to 3.6.
+/* The table of command-line flags: those of every node, of tenured, and of etcd 3.4 to 3.6.
  *
  * An option of etcd that tenured does not have is accepted if it only tunes etcd. It is refused if
  * a user would rely on its effect, such as a limit on who may connect. */
@@ -16,7 +16,7 @@
     }
 #define ETCD_UNUSED(of_kind, of_name, ...)                                                         \
     ETCD_FLAG(of_kind, of_name, __VA_ARGS__, .unused = true, .optional = true)
-/* An unused option that etcd 3.6 knows with and without "experimental-". */
+/* An option that tenured ignores, and that etcd 3.6 knows with and without "experimental-". */
 #define ETCD_RENAMED(of_kind, of_name, why)                                                        \
     ETCD_UNUSED(of_kind, of_name, why), ETCD_UNUSED(of_kind, "experimental-" of_name, why)
 #define ETCD_REFUSED(of_kind, of_name, of_fallback, ...)                                           \
@@ -99,7 +99,7 @@ static const struct tn__flag option_table[] = {
             .argument = "text|json", .fallback = "text", .choices = "text|json|console"),
     TN_FLAG(CHOICE, "log-level", "error, warning, info or debug", .argument = "LEVEL",
             .fallback = "info", .choices = "error|warning|warn|info|debug|panic|fatal"),
-    /* From here on they belong to tenured alone: see SHARED_COUNT. */
+    /* Only tenured has the options from here on, not programs that embed a node (SHARED_COUNT). */
     TN_FLAG(TEXT, "want",
             "this member itself tries to own that lock of\nthe first table; may be repeated",
             .argument = "LOCK", .repeats = true),
@@ -320,7 +320,7 @@ static const struct tn__flag option_table[] = {
 };
 #define FLAGS_COUNT (sizeof(option_table) / sizeof(option_table[0]))
 
-/* The options before --want, which embedding programs have, too. */
+/* Number of options before --want in option_table. Programs that embed a node have these, too. */
 #define SHARED_COUNT 30
 
 const struct tn__flags_program tn__daemon_program = {

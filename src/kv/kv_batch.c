@@ -3,7 +3,10 @@
 
 #include "base/assert.h"
 
-/* A batch ends when its extra memory is more than this, and more than half of the store's. */
+/*
+ * A batch of keys is inserted into the key tree once its temporary memory exceeds both this size
+ * and half of the store's size.
+ */
 #define EXTRA_BYTES_MIN ((uint64_t)1 << 20)
 
 /* The sort compares at most this many 8-byte words of a key, not counting common prefixes. */
@@ -17,7 +20,7 @@ struct batch_entry {
     struct tn__kv_key *key;
 };
 
-/* A stable merge sort. `spare` has room for half of the entries. */
+/* Stable merge sort by `word`. `spare` is scratch space for half of the entries. */
 static void sort_by_word(struct batch_entry *entries, size_t count, struct batch_entry *spare)
 {
     size_t half = count / 2;

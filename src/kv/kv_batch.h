@@ -10,17 +10,17 @@
 
 #include "kv/kv_store.h"
 
-/* Set `store`, and zero the rest. */
+/* Keys that wait for insertion into the key tree. To initialize, set `store` and zero the rest. */
 struct tn__kv_batch {
     struct tn__kv_store *store;
-    struct tn__buffer entries; /* one for each loose key */
-    uint64_t extra_bytes;      /* upper bound on the memory that inserting them frees */
+    struct tn__buffer entries; /* one entry for each key that is not in the tree yet */
+    uint64_t extra_bytes;      /* upper bound on the memory that inserting these keys frees */
 };
 
 void tn__kv_batch_add(struct tn__kv_batch *batch, struct tn__span key, struct tn__kv_change change,
                       struct tn__span value);
 
-/* Insert the remaining loose keys. Only then may the store be used or freed. */
+/* Insert the batch's remaining keys into the tree. Only then may the store be used or freed. */
 void tn__kv_batch_end(struct tn__kv_batch *batch);
 
 #endif

@@ -12,7 +12,10 @@ struct indexed_bid {
     uint8_t bytes[]; /* NAME/, then the create_revision in big-endian */
 };
 
-/* The sort key. The length comes first, so no longer name sorts between two bids of one name. */
+/*
+ * The sort key of a bid (the key NAME/LEASE of a lock's holder or waiter). The length is compared
+ * first, so no longer name sorts between two bids of one name.
+ */
 struct tn__kv_place tn__kv_bid_place(const void *item)
 {
     const struct indexed_bid *bid = item;
@@ -43,7 +46,10 @@ static void free_bid(const struct tn__kv_store *store, struct indexed_bid *bid)
 
 /* ---- Changes --------------------------------------------------------------------------------- */
 
-/* Build the index item for a version. NULL: it is not a bid. Most keys fail at their last byte. */
+/*
+ * Build the index item for a version of a lock key (bid). Returns NULL unless the key is NAME/LEASE
+ * with its own lease id in hexadecimal. Most other keys differ already in their last byte.
+ */
 static struct indexed_bid *make_bid(const struct tn__kv_store *store,
                                     const struct tn__kv_version *version)
 {
@@ -73,7 +79,8 @@ void tn__kv_bids_add(struct tn__kv_store *store, const struct tn__kv_version *ve
         return;
     }
     if (tn__kv_tree_find(&store->bids, tn__kv_bid_place(bid)) != NULL) {
-        free_bid(store, bid); /* inv.K10: one transaction has created two bids */
+        /* One transaction has created two keys of this lock: index one (inv.K10). */
+        free_bid(store, bid);
         return;
     }
     tn__kv_tree_insert_missed(&store->bids, bid);
@@ -97,7 +104,7 @@ void tn__kv_bids_remove(struct tn__kv_store *store, const struct tn__kv_version 
 
 /* ---- Searches -------------------------------------------------------------------------------- */
 
-/* Does it ask for one key with the prefix NAME/, by create_revision? */
+/* Does the request ask for one key with the prefix NAME/, sorted by create_revision? */
 static bool is_bid_query(const struct tn__etcd_range_request *request)
 {
     struct tn__span name = request->key;
@@ -110,7 +117,10 @@ static bool is_bid_query(const struct tn__etcd_range_request *request)
            memcmp(name.at, end.at, name.count - 1) == 0;
 }
 
-/* Count the live items from `first` up to `place`. UINT64_MAX: one changed after `revision`. */
+/*
+ * Count the tree's live items from `first` up to `place`, and add the work done to *looks. Returns
+ * UINT64_MAX if one of the items has changed after `revision`.
+ */
 static uint64_t count_before(const struct tn__kv_tree *tree, const struct tn__kv_walk *first,
                              struct tn__kv_place place, int64_t revision, uint64_t *looks)
 {
@@ -124,8 +134,8 @@ static uint64_t count_before(const struct tn__kv_tree *tree, const struct tn__kv
 }
 
 /*
- * Find the requested bid. False: the index lacks some of the range's found->count keys. `probe` has
- * the name and revision 0.
+ * Find the requested lock key (bid) in the index. Returns false if the index lacks some of the
+ * range's found->count keys. `probe` is a search key with the lock's name and revision 0.
  */
 static bool select_bid(const struct tn__kv_tree *bids, const struct tn__etcd_range_request *request,
                        struct indexed_bid *probe, struct tn__kv_found_bid *found)

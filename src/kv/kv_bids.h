@@ -20,20 +20,24 @@
 
 struct tn__kv_place tn__kv_bid_place(const void *item);
 
-/* Call when a version becomes, or stops being, the latest of its key. It need not be a bid. */
+/*
+ * Update the index of lock keys when a version becomes, or stops being, the latest of its key.
+ * Versions of other keys are ignored.
+ */
 void tn__kv_bids_add(struct tn__kv_store *store, const struct tn__kv_version *version);
 void tn__kv_bids_remove(struct tn__kv_store *store, const struct tn__kv_version *version);
 
 struct tn__kv_found_bid {
     const struct tn__kv_version *version; /* NULL: no key matches */
     uint64_t count;                       /* keys in the range */
-    uint64_t matches;                     /* those that pass max_create_revision */
+    uint64_t matches;                     /* keys in the range that pass max_create_revision */
     uint64_t looks;                       /* units of work; also set if the index cannot answer */
 };
 
 /*
- * Answer a range request from the index. False: it is not such a query, the range has keys that are
- * not bids, or keys have changed after `revision`.
+ * Answer a range request from the index of lock keys (NAME/LEASE). Returns false if the request is
+ * not for one key under NAME/ by create_revision, if the range has other keys, or if keys have
+ * changed after `revision`.
  */
 bool tn__kv_bids_find(const struct tn__kv_store *store,
                       const struct tn__etcd_range_request *request, int64_t revision,

@@ -10,14 +10,17 @@
 #include "kv/kv_range.h"
 #include "kv/kv_snapshot_internal.h"
 
-/* The key of a part: the marker, a zero byte, and the number. */
+/* Size of the key of an uploaded part: TN_KV_IMPORT_MARKER, a zero byte, and the part's number. */
 #define PART_KEY_BYTES (sizeof(TN_KV_IMPORT_MARKER) + 8)
 
-/* The uploaded file, while its last part executes. The pin keeps the parts, which never change. */
+/*
+ * The uploaded database file, while the command with its last part executes. `pin` keeps compaction
+ * from freeing the parts, which never change.
+ */
 struct imported {
     const struct tn__kv_host *host;
     const struct tn__kv_import *request;
-    struct tn__span *parts; /* request->part + 1 */
+    struct tn__span *parts; /* array of request->part + 1 parts */
     struct tn__kv_pin pin;
 };
 
@@ -28,7 +31,7 @@ static struct tn__span key_of_part(uint32_t part, uint8_t bytes[PART_KEY_BYTES])
     return (struct tn__span){bytes, PART_KEY_BYTES};
 }
 
-/* Add a version at the current revision. `version` 0: a tombstone. */
+/* Add a version of `key` at the current revision. If `version` is 0, it is a tombstone. */
 static void add_at_present(struct tn__kv_store *store, struct tn__span key, int64_t version,
                            struct tn__span value)
 {
@@ -44,7 +47,10 @@ static void add_at_present(struct tn__kv_store *store, struct tn__span key, int6
 
 /* ---- The file -------------------------------------------------------------------------------- */
 
-/* Empty: the part is missing. So is a compacted one, as members free those at different times. */
+/*
+ * The bytes of an uploaded part, or an empty span if it is missing. A compacted part counts as
+ * missing, because members free compacted data at different times.
+ */
 static struct tn__span find_part(const struct tn__kv_store *store, uint32_t part)
 {
     uint8_t bytes[PART_KEY_BYTES];
@@ -59,7 +65,10 @@ static struct tn__span find_part(const struct tn__kv_store *store, uint32_t part
     return (struct tn__span){key->last->value, key->last->value_count};
 }
 
-/* NULL: a part is missing, or has another length than the first one. */
+/*
+ * List all parts of the uploaded file. Returns NULL if an earlier part is missing, or has another
+ * length than the first one.
+ */
 static struct tn__span *find_parts(const struct tn__kv_store *store,
                                    const struct tn__kv_import *request, struct tn__arena *arena)
 {
@@ -96,7 +105,10 @@ static int read_parts(void *context, uint64_t at, void *bytes, size_t count)
     return TN_OK;
 }
 
-/* Runs without the lock. Error texts are dropped: the sender has validated the same file. */
+/*
+ * Load the uploaded file into the new `store`, without the store's lock. Error texts are dropped,
+ * because the sender has validated the same file.
+ */
 static bool read_imported(const struct tn__kv *kv, struct imported *imported,
                           struct tn__kv_store *store)
 {
@@ -122,7 +134,10 @@ static bool read_imported(const struct tn__kv *kv, struct imported *imported,
 
 /* ---- The new state --------------------------------------------------------------------------- */
 
-/* Carry over what an import keeps. Only commands change those fields, so this needs no lock. */
+/*
+ * Copy the state that survives an import from the old store to the new one. Only commands change
+ * those fields, so this needs no lock.
+ */
 static void take_from_former(struct tn__kv_store *store, const struct tn__kv_store *former,
                              const struct tn__kv_import *request)
 {
@@ -154,13 +169,13 @@ static bool finish_import(struct tn__kv *kv, const struct tn__kv_import *request
     tn__kv_pin(former, &imported.pin, former->compacted);
     kv->host.unlock(kv->host.context);
     struct tn__kv_store *store = tn__kv_store_new(kv->host.memory);
-    /* So that an expiry in flight matches no new lease. */
+    /* Keep counting lease renewals, so that an expiry command in flight matches no new lease. */
     store->renewals_count = former->renewals_count;
     store->slot = former->slot;
     bool is_read = read_imported(kv, &imported, store);
     kv->host.lock(kv->host.context);
     tn__kv_unpin(former, &imported.pin);
-    if (is_read) { /* the command ends in the new state */
+    if (is_read) { /* the running command finishes in the new store */
         store->command = former->command;
         former->command.state = TN_KV_IDLE;
     }

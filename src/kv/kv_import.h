@@ -29,13 +29,15 @@ struct tn__kv_import {
     uint32_t checksum;      /* CRC-32C of the whole file */
     bool keeps_users;       /* the store keeps its own users and roles */
     struct tn__span marker; /* value of the marker key in the new state; empty: no marker */
-    struct tn__span secret; /* TN_KV_SECRET_BYTES for tokens; the server sets it */
+    struct tn__span secret; /* TN_KV_SECRET_BYTES that sign auth tokens; set by the server */
 };
 
 extern const struct tn__etcd_type tn__kv_import_type;
 
-/* Execute the command, with the lock. The last part releases the lock while it builds the state.
- * Errors: NOT_EMPTY, IMPORT_DAMAGED. */
+/*
+ * Execute the import command for one part of the file. The caller holds the store's lock, which is
+ * released while the last part builds the new state. Errors: NOT_EMPTY, IMPORT_DAMAGED.
+ */
 enum tn__etcd_error tn__kv_import(struct tn__kv *kv, const struct tn__kv_import *request,
                                   struct tn__arena *arena,
                                   struct tn__etcd_header_response *response);

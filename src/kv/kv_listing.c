@@ -1,5 +1,5 @@
 /*
- * See kv_listing.h. The items are collected in a tree, which sorts them. The states:
+ * See kv_listing.h. A tree collects and sorts the items. The state GIVES then returns them:
  *
  *     LEASES -----------------------> GIVES
  *     KEYS ---> CHANGES ------------> GIVES
@@ -7,9 +7,9 @@
  * KEYS finds the keys that have the lease both now and at the start of the listing. A key that has
  * lost the lease meanwhile is in the journal, so CHANGES finds it.
  *
- * Leases have no history. LEASES skips those whose `renewal` number is from after the start. Before
- * a command revokes or renumbers a lease that the listing has not reached, it adds it to the
- * listing.
+ * Leases have no history. LEASES skips those that were granted or renewed after the start. Before a
+ * command revokes or renews a lease that the listing has not reached, the command adds that lease
+ * to the listing.
  */
 #include "kv/kv_listing.h"
 
@@ -26,19 +26,21 @@ enum listing_state { LISTS_LEASES, LISTS_KEYS, LISTS_CHANGES, LISTING_GIVES };
 struct tn__kv_listing {
     const struct tn__kv_host *host;
     struct tn__kv_store *store;
-    struct tn__kv_pin pin; /* at the revision of the start */
+    struct tn__kv_pin pin; /* protects the listing's start revision from compaction */
     int64_t lease;
     bool is_by_id; /* false: leases are sorted by expiry time */
     enum listing_state state;
     struct tn__kv_listing *next; /* in store->listings */
     uint64_t renewals_count;     /* store->renewals_count at the start */
-    int64_t next_lease;          /* LEASES: the first one of the next step */
-    struct tn__span next_key;    /* KEYS: the next step's first key; the pin keeps it */
-    uint64_t changes_first;      /* journal positions that CHANGES has still to scan */
+    int64_t next_lease;          /* LISTS_LEASES: id of the next step's first lease */
+    struct tn__span next_key;    /* LISTS_KEYS: next step's first key; `pin` keeps it valid */
+    /* Range of the change journal that LISTS_CHANGES has still to scan. */
+    uint64_t changes_first;
     uint64_t changes_end;
-    struct tn__arena arena;   /* has each struct tn__kv_listed_lease */
-    struct tn__kv_tree items; /* those leases, or struct tn__kv_key */
-    struct tn__kv_walk walk;  /* GIVES: the next item */
+    struct tn__arena arena; /* allocates each struct tn__kv_listed_lease */
+    /* The sorted result: struct tn__kv_listed_lease or struct tn__kv_key. */
+    struct tn__kv_tree items;
+    struct tn__kv_walk walk; /* LISTING_GIVES: iterator at the next item to return */
     uint64_t given_count;
 };
 
@@ -129,7 +131,7 @@ static uint32_t gather_leases(struct tn__kv_listing *listing, uint32_t looks_max
     return looks;
 }
 
-/* Add the key if this version had the lease at the start of the listing. */
+/* Add the version's key if the version was attached to the listed lease at the listing's start. */
 static void list_key_of(struct tn__kv_listing *listing, const struct tn__kv_version *version)
 {
     if (version != NULL && version->mod_revision <= listing->pin.revision &&

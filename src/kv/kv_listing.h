@@ -19,35 +19,42 @@ struct tn__kv_listed {
     size_t bytes; /* approximate size */
 };
 
-/* `lease` 0: list all leases. */
+/* Start listing the keys attached to `lease`, or all leases if `lease` is 0. */
 struct tn__kv_listing *tn__kv_listing_begin(struct tn__kv *kv, int64_t lease);
 
-/* Collect up to `looks_max` items. Returns true if more remain: then no part is available yet. */
+/*
+ * Collect up to `looks_max` more items. Returns true if more remain. Call tn__kv_listing_next()
+ * only after it has returned false.
+ */
 bool tn__kv_listing_gather(struct tn__kv_listing *listing, uint32_t looks_max);
 
 /*
- * Get the next part: up to `items_max` items and `bytes_max` bytes, but at least one item if any is
- * left. False: this was the last part, and the next call starts again with the first.
+ * Get the listing's next part: up to `items_max` items and `bytes_max` bytes, but at least one item
+ * if any is left. Returns false after the last part. The next call then starts again with the
+ * first.
  */
 bool tn__kv_listing_next(struct tn__kv_listing *listing, uint32_t items_max, size_t bytes_max,
                          struct tn__arena *arena, struct tn__kv_listed *part);
 
-/* It takes the lock by itself, and frees the items without it. */
+/* Free the listing. Call it without the store's lock, which it takes only to unlink the listing. */
 void tn__kv_listing_free(struct tn__kv_listing *listing);
 
-/* ---- All leases, for a copy ------------------------------------------------------------------ */
+/* ---- All leases, for a copy of the store ----------------------------------------------------- */
 
 /* A lease, as it was when the listing began. */
 struct tn__kv_listed_lease {
     int64_t id;
     int64_t ttl;
     uint64_t renewal;
-    uint64_t order; /* sort key: its expiry time or its id */
+    uint64_t order; /* sort key: the lease's expiry time or its id */
 };
 
 struct tn__kv_listing *tn__kv_listing_begin_copy(struct tn__kv *kv);
 
-/* Replaces tn__kv_listing_next(). NULL: the end, and the next call starts again with the first. */
+/*
+ * Return the listing's next lease; use it instead of tn__kv_listing_next(). Returns NULL at the
+ * end. The next call then starts again with the first lease.
+ */
 const struct tn__kv_listed_lease *tn__kv_listing_next_lease(struct tn__kv_listing *listing);
 
 #endif

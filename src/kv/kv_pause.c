@@ -49,7 +49,10 @@ static void list_detached(struct tn__kv_store *store)
     }
 }
 
-/* Hide the incomplete revision from readers, or restore it. */
+/*
+ * Swap the store's totals with the saved ones. On a pause this hides the half-applied revision from
+ * readers, and on resuming it restores that revision.
+ */
 static void exchange_totals(struct tn__kv_store *store)
 {
     struct tn__kv_totals other = store->command.other;
@@ -99,7 +102,10 @@ void tn__kv_step(struct tn__kv_store *store, uint64_t looks)
 
 /* ---- The keys of a lease --------------------------------------------------------------------- */
 
-/* Skip keys that the incomplete revision has changed: `detached` has those that had the lease. */
+/*
+ * Set walk->kept to the next key attached to the lease. Keys that the half-applied revision has
+ * changed are skipped: walk->detached has those of them that had the lease before.
+ */
 static void find_kept(struct tn__kv_lease_walk *walk)
 {
     const struct tn__kv_key *key;

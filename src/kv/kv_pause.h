@@ -36,30 +36,39 @@
 #include "kv/kv.h"
 #include "kv/kv_store.h"
 
-/* Units of work between two pauses: some tens of microseconds. */
+/*
+ * Units of work after which a long command briefly releases the store's lock for readers. They take
+ * some tens of microseconds.
+ */
 #define TN_KV_STEP_LOOKS 256U
 
-/* The host's limit on the work of one step, or `usual` if it sets none. */
+/* The work limit for one step under the store's lock: host->step_looks_max, or `usual` if 0. */
 static inline uint32_t tn__kv_step_looks(const struct tn__kv_host *host, uint32_t usual)
 {
     return host->step_looks_max != 0 ? host->step_looks_max : usual;
 }
 
-/* Take the lock for the next step of long work: by host->lock_in_turn, or else by host->lock. */
+/*
+ * Take the store's lock for the next step of a long operation. Uses host->lock_in_turn if it is
+ * set, and otherwise host->lock.
+ */
 void tn__kv_lock_in_turn(const struct tn__kv_host *host);
 
-/* Report the command's progress to the host. Call it without the lock. */
+/* Report a long command's progress through host->stepped. Call it without the store's lock. */
 void tn__kv_report_step(const struct tn__kv_host *host);
 
-/* The first takes the lock and returns the store. The second releases the lock. */
+/* tn__kv_begin_command() locks the store and returns it. tn__kv_end_command() unlocks it. */
 struct tn__kv_store *tn__kv_begin_command(struct tn__kv *kv);
 void tn__kv_end_command(struct tn__kv_store *store);
 
-/* Release the lock. False: the caller is a reader, which keeps the lock and must not resume. */
+/*
+ * Pause the running command, and release the store's lock. Returns false if the caller is a reader
+ * and not a command. A reader keeps the lock, and must not call tn__kv_resume().
+ */
 bool tn__kv_pause(struct tn__kv_store *store);
 void tn__kv_resume(struct tn__kv_store *store);
 
-/* Count `looks` units of work. After a full step's work, a command pauses and resumes. */
+/* Count `looks` units of work. At the limit of a step, a command releases and retakes the lock. */
 void tn__kv_step(struct tn__kv_store *store, uint64_t looks);
 
 /* Iterates in key order over the keys that a lease has at the last complete revision. */
@@ -72,7 +81,7 @@ struct tn__kv_lease_walk {
     const struct tn__kv_key *lost; /* the next key of `detached` */
 };
 
-/* Begin with the first key that is not before `from`. */
+/* Start iterating over the lease's keys, at the first key that is not before `from`. */
 void tn__kv_lease_walk_begin(const struct tn__kv_store *store, int64_t lease, struct tn__span from,
                              struct tn__kv_lease_walk *walk);
 const struct tn__kv_key *tn__kv_lease_walk_next(struct tn__kv_lease_walk *walk); /* NULL: the end */

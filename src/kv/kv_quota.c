@@ -5,7 +5,10 @@
 
 #define MEMORY_PER_BYTE 3U
 
-/* Even if the estimate leaves no memory, the store gets 1/LEAST_PART of the limit. */
+/*
+ * The store may always use 1/LEAST_PART of the memory limit, even if an empty member is estimated
+ * to need all of it.
+ */
 #define LEAST_PART 16U
 
 /* Memory that deleting a key adds: a tombstone and its journal entry. */
@@ -35,7 +38,7 @@ void tn__kv_quota_measured(struct tn__kv_quota *quota, const struct tn__kv_statu
                            uint64_t used_bytes)
 {
     uint64_t spare = tn__larger(quota->limit_bytes / SPARE_PART, SPARE_BYTES_MIN);
-    /* Deleting all keys must fit. */
+    /* Include the memory for the tombstones that deleting all keys would add. */
     uint64_t need = used_bytes + status->keys_count * DELETION_BYTES;
     if (need + spare <= quota->limit_bytes) {
         quota->bound_bytes = TN_KV_NO_BOUND;

@@ -10,7 +10,7 @@
  * members with more memory, or in an earlier run. Then the member measures its memory use:
  *
  *   no bound --memory is short--> bound = the store's size then --memory is not short--> no bound
- *                                   '--shorter still: the same again, if that is lower
+ *                                   '--shorter still: bound = the store's size, if that is lower
  *
  * The bound limits the store's size and not memory use, because an allocator may keep memory that
  * the store has freed. It is never below the safe size.
@@ -32,15 +32,21 @@ struct tn__kv_quota {
     uint64_t limit_bytes; /* the memory limit */
     uint64_t safe_bytes;
     uint64_t quota_bytes; /* the configured quota, or the default */
-    uint64_t bound_bytes; /* TN_KV_NO_BOUND: memory is not short */
-    uint64_t need_bytes;  /* the memory that was needed when the bound was set */
+    uint64_t bound_bytes; /* size limit while memory is short; otherwise TN_KV_NO_BOUND */
+    uint64_t need_bytes;  /* the memory that was needed when `bound_bytes` was set */
 };
 
-/* `idle_bytes`: the memory that an empty member needs. `given_bytes`: the quota; 0: the default. */
+/*
+ * Compute the store's quota from the memory limit. `idle_bytes` is the memory that an empty member
+ * needs. `given_bytes` is the configured quota, or 0 for the default.
+ */
 struct tn__kv_quota tn__kv_quota_of(uint64_t limit_bytes, uint64_t idle_bytes,
                                     uint64_t given_bytes);
 
-/* Update the bound from the process's current memory use. */
+/*
+ * Update quota->bound_bytes, the store's size limit while memory is short, from the process's
+ * current memory use.
+ */
 void tn__kv_quota_measured(struct tn__kv_quota *quota, const struct tn__kv_status *status,
                            uint64_t used_bytes);
 

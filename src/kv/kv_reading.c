@@ -1,6 +1,6 @@
 /*
- * See kv_reading.h. Each compare and each range is a scan. Until the compares are evaluated, the
- * pin keeps all revisions that were readable at the start.
+ * Reads a response in steps: see kv_reading.h. Each compare and each range is a scan. Until the
+ * compares are evaluated, compaction frees no revision that was readable at the start.
  */
 #include "kv/kv_reading.h"
 
@@ -15,19 +15,20 @@
 struct tn__kv_reading {
     struct tn__kv_store *store;
     struct tn__kv_pin pin;
-    struct tn__arena *arena; /* holds the pieces and the transaction responses */
-    struct tn__arena own;    /* for a command: that arena, which also holds this struct */
-    int64_t present;         /* the store's revision at the start, or after the command */
-    int64_t lowest;          /* the lowest revision that a range reads */
+    struct tn__arena *arena; /* holds each struct tn__kv_piece and transaction response */
+    /* For an executed command, `arena` points here; it also holds this struct. */
+    struct tn__arena own;
+    int64_t present; /* the store's revision at the start, or after the command */
+    int64_t lowest;  /* the lowest revision that a range reads */
     bool is_corrupt;
     bool is_decided;
     struct tn__etcd_txn_request request;
     struct tn__etcd_request_op op;
     struct tn__etcd_response_op answer;
     struct tn__kv_piece first;
-    struct tn__kv_piece *at;  /* the next piece to evaluate or read */
-    struct tn__kv_scan *scan; /* scan for its compare or range; NULL: not started */
-    uint64_t given_count;     /* its previous values that were returned so far */
+    struct tn__kv_piece *at;  /* the next operation to evaluate or read */
+    struct tn__kv_scan *scan; /* scan for the compare or range of `at`; NULL: not started */
+    uint64_t given_count;     /* previous values (prev_kvs) of `at` returned so far */
 
     /* Valid while the compares of `at` are evaluated. */
     size_t held_count;                      /* compares that were true so far */
@@ -45,7 +46,10 @@ static void end_piece_scan(struct tn__kv_reading *reading)
 
 /* ---- Evaluating compares --------------------------------------------------------------------- */
 
-/* The operations of the branch become the next pieces. */
+/*
+ * Choose the transaction's success or failure branch, and queue its operations as the next pieces
+ * of the response.
+ */
 static void take_branch(struct tn__kv_reading *reading, bool succeeded)
 {
     struct tn__kv_piece *outer = reading->at;
@@ -76,7 +80,10 @@ static void take_branch(struct tn__kv_reading *reading, bool succeeded)
     reading->at = outer->next;
 }
 
-/* Run one step of a compare, which must be true for each key in its range. False: it has failed. */
+/*
+ * Run one step of a compare, which must hold for each key in its range. Returns false if it does
+ * not hold.
+ */
 static bool go_on_comparing(struct tn__kv_reading *reading, const struct tn__etcd_compare *compare,
                             uint32_t looks_max, struct tn__arena *arena)
 {
@@ -148,7 +155,10 @@ static void give_range(struct tn__kv_reading *reading, uint32_t looks_max, size_
     piece->answer->response_range = part;
 }
 
-/* The previous version for the piece's change number `at`; NULL: the key did not exist. */
+/*
+ * The version that change number `at` of the current operation has replaced, or NULL if the key did
+ * not exist.
+ */
 static const struct tn__kv_version *replaced_by(const struct tn__kv_reading *reading, uint64_t at)
 {
     const struct tn__kv_version *before =
@@ -289,7 +299,10 @@ struct command_progress {
     const struct tn__kv_changed *changed;
 };
 
-/* Record the response of the executed piece at `at`, and advance past it and its nested pieces. */
+/*
+ * Record the result `done` of the executed operation reading->at. Then advance past that operation
+ * and those nested in it.
+ */
 static void take_executed(struct tn__kv_reading *reading, struct command_progress *progress,
                           const struct tn__etcd_response_op *done)
 {
@@ -325,7 +338,7 @@ static void take_executed(struct tn__kv_reading *reading, struct command_progres
     reading->at = piece->next;
 }
 
-/* The request of the command, in the reading's own memory. */
+/* Copy the executed command's request into `arena`, and decode it. */
 static struct tn__etcd_request_op copy_request(struct tn__arena *arena,
                                                const struct tn__kv_executed *executed)
 {
@@ -348,8 +361,9 @@ static struct tn__etcd_request_op copy_request(struct tn__arena *arena,
 }
 
 /*
- * What the command could read is not freed until a later command compacts it. So the pieces are
- * built without the lock, and the pin is taken last.
+ * Prepare to read an executed command's response in steps. The versions that the command could read
+ * stay until a later command compacts them. So this function takes the store's lock only at its
+ * end, to pin them.
  */
 struct tn__kv_reading *tn__kv_reading_of(struct tn__kv *kv, const struct tn__kv_executed *executed)
 {

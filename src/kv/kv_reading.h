@@ -25,23 +25,28 @@ struct tn__kv_changed;
 
 /* One transaction or operation in the response. */
 struct tn__kv_piece {
-    struct tn__kv_piece *next;  /* NULL: it is the last one */
+    struct tn__kv_piece *next;  /* next in the response; NULL: this is the last one */
     struct tn__kv_piece *outer; /* the enclosing transaction; NULL: the top level */
     uint32_t depth;             /* nesting depth */
     const struct tn__etcd_request_op *op;
-    /* For an operation, the part that the last step has read. Only its first part has a header. */
+    /*
+     * The part of this operation's response that the last step has read. Only the first part has a
+     * response header.
+     */
     struct tn__etcd_response_op *answer;
     size_t bytes; /* free for the caller's use; initially 0 */
 
     /* Private to kv_reading.c. */
     int64_t revision;                     /* the store's revision after the operation */
     const struct tn__kv_changed *changed; /* key ranges that earlier operations have changed */
-    uint64_t place;                       /* journal position of its first change */
+    /* Position of the operation's first change in the store's journal. */
+    uint64_t place;
     uint64_t changes_count;
 };
 
 /*
- * The result of one step. If it starts at the first piece and `is_end`, it is the whole response.
+ * The consecutive operations of a response that one step has read. They are the whole response if
+ * `first` is the response's first piece and `is_end` is set.
  */
 struct tn__kv_stretch {
     struct tn__kv_piece *first; /* NULL: the step has only evaluated compares */
@@ -52,16 +57,18 @@ struct tn__kv_stretch {
 };
 
 /*
- * Preconditions: tn__kv_check() has accepted the request, and tn__kv_only_reads() is true. The
- * request and the arena must stay valid until tn__kv_reading_end().
+ * Start reading the response to a read-only transaction. Preconditions: tn__kv_check() has accepted
+ * the request, and tn__kv_only_reads() is true. The request and the arena must stay valid until
+ * tn__kv_reading_end().
  */
 struct tn__kv_reading *tn__kv_reading_begin(struct tn__kv *kv,
                                             const struct tn__etcd_txn_request *request,
                                             struct tn__arena *arena);
 
 /*
- * Run one step, with the limits of tn__kv_scan_next(). The results are in `arena`, and point into
- * the store. Errors, after which no step may follow: CORRUPT, COMPACTED, FUTURE_REVISION.
+ * Read the next part of the response. `looks_max` and `bytes_max` limit the work and the size, as
+ * in tn__kv_scan_next(). The results are in `arena`, and point into the store. Errors, after which
+ * no step may follow: CORRUPT, COMPACTED, FUTURE_REVISION.
  */
 enum tn__etcd_error tn__kv_reading_next(struct tn__kv_reading *reading, uint32_t looks_max,
                                         size_t bytes_max, struct tn__arena *arena,

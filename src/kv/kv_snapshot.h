@@ -17,7 +17,7 @@
 #include "kv/kv.h"
 
 #define TN_KV_BUCKET "tenure"
-#define TN_KV_BUCKET_CEILING "ceiling" /* a number */
+#define TN_KV_BUCKET_CEILING "ceiling" /* its value is an upper bound on all fencing tokens */
 #define TN_KV_BUCKET_SALT "salt"
 
 /* ---- Writing: kv_snapshot_write.c ------------------------------------------------------------ */
@@ -25,12 +25,13 @@
 struct tn__kv_snapshot; /* Opaque. */
 
 struct tn__kv_snapshot_options {
-    uint64_t ceiling; /* all fencing tokens so far are below it (F1) */
-    uint8_t salt[16]; /* random, so that the token secret of a restore cannot be guessed */
+    uint64_t ceiling; /* all fencing tokens issued so far are below this number (F1) */
+    uint8_t salt[16]; /* random, so that a restore's auth token secret cannot be guessed */
     bool only_users;  /* write an otherwise empty store with these users and roles */
     /*
-     * Returns a lease's remaining seconds. It is called twice per lease, with the lock, and must
-     * return the same value both times. NULL: each lease starts again with its full TTL.
+     * Returns a lease's remaining seconds. It is called twice per lease, under the store's lock,
+     * and must return the same value both times. If it is NULL, each lease restarts with its full
+     * TTL.
      */
     int64_t (*time_left)(void *context, int64_t lease);
     void *context;
@@ -41,12 +42,12 @@ struct tn__kv_snapshot *tn__kv_snapshot_begin(struct tn__kv *kv,
                                               const struct tn__kv_snapshot_options *options);
 
 /*
- * Run one short step. `bytes` gets the next bytes of the file, valid until the next call. Many
- * steps return none. False: the file is complete.
+ * Produce the snapshot in one more short step. `bytes` gets the next bytes of the file, valid until
+ * the next call. Many steps return none. Returns false when the file is complete.
  */
 bool tn__kv_snapshot_next(struct tn__kv_snapshot *snapshot, struct tn__span *bytes);
 
-/* The length of the file. It is known once a step has given bytes. */
+/* The length of the snapshot file. It is known once tn__kv_snapshot_next() has returned bytes. */
 uint64_t tn__kv_snapshot_bytes(const struct tn__kv_snapshot *snapshot);
 
 void tn__kv_snapshot_end(struct tn__kv_snapshot *snapshot);
@@ -54,8 +55,9 @@ void tn__kv_snapshot_end(struct tn__kv_snapshot *snapshot);
 /* ---- Reading: kv_snapshot_read.c ------------------------------------------------------------- */
 
 struct tn__kv_snapshot_found {
-    uint64_t ceiling; /* a lower bound only; 0: the file has none */
-    uint64_t orphans; /* keys whose lease is missing: they stay, as in etcd, and have no lease */
+    uint64_t ceiling; /* the file's bound on fencing tokens, which may be too low; 0: none */
+    /* Number of keys whose lease is missing. They stay, as in etcd, without a lease. */
+    uint64_t orphans;
 };
 
 /*
@@ -70,16 +72,16 @@ int tn__kv_snapshot_load(struct tn__kv *kv, const struct tn__bolt_source *source
 
 /* ---- Comparing: kv_snapshot_compare.c -------------------------------------------------------- */
 
-/* These are for a store that has only loaded a file, and that one thread uses. */
+/* The functions below are for a store that has only loaded a file, and that one thread uses. */
 
 struct tn__kv_snapshot_hashes {
     uint64_t keys;  /* hash of the live keys; compactions do not change it */
-    uint64_t state; /* if equal, the stores can be replicas in one cluster */
+    uint64_t state; /* if two stores have the same hash, they can be replicas in one cluster */
 };
 
 struct tn__kv_snapshot_hashes tn__kv_snapshot_hashes(const struct tn__kv *kv);
 
-/* Replace the token secret. The result equals that of a load with this secret. */
+/* Replace the secret that signs auth tokens, as if the file had been loaded with this secret. */
 void tn__kv_snapshot_set_secret(struct tn__kv *kv, const uint8_t secret[TN_KV_SECRET_BYTES]);
 
 #endif

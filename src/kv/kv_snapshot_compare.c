@@ -32,7 +32,10 @@ static uint64_t hash_live_keys(const struct tn__kv_store *store)
     return hash;
 }
 
-/* The journal's hash covers each record of the file, including leftovers of a compaction. */
+/*
+ * The state hash includes the hash of the change journal. That covers each key record of the loaded
+ * file, including records that an unfinished compaction has left.
+ */
 struct tn__kv_snapshot_hashes tn__kv_snapshot_hashes(const struct tn__kv *kv)
 {
     const struct tn__kv_store *store = kv->store;
@@ -57,8 +60,10 @@ void tn__kv_snapshot_set_secret(struct tn__kv *kv, const uint8_t secret[TN_KV_SE
 {
     struct tn__kv_auth *auth = &kv->store->auth;
     if (auth->state.enabled) {
-        memcpy((uint8_t *)auth->state.secret.at, secret, TN_KV_SECRET_BYTES); /* in auth->bytes */
-        int error = tn__kv_auth_load(auth, auth->bytes); /* to update their hash */
+        /* The secret lies in auth->bytes. */
+        memcpy((uint8_t *)auth->state.secret.at, secret, TN_KV_SECRET_BYTES);
+        /* Reload, to update the hash of auth->bytes. */
+        int error = tn__kv_auth_load(auth, auth->bytes);
         tn_assert(error == TN_OK);
     }
 }

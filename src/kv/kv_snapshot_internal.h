@@ -25,7 +25,7 @@ int tn__kv_snapshot_fill(const struct tn__kv_host *host, struct tn__kv_store *st
 
 /* ---- kv_snapshot_users.c --------------------------------------------------------------------- */
 
-/* Errors: as tn__kv_snapshot_load(). */
+/* Load users, roles and auth settings from the file. Errors: as tn__kv_snapshot_load(). */
 int tn__kv_snapshot_users(struct tn__kv_auth *auth, const struct tn__bolt_reader *file,
                           const uint8_t secret[TN_KV_SECRET_BYTES]);
 

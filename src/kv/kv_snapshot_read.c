@@ -1,9 +1,9 @@
 /*
  * Loads a store from etcd's database file: see kv_snapshot.h.
  *
- * The records of the bucket "key" are in revision order, so they become the journal. etcd may not
- * have finished its last compaction. The store's own garbage collection does that, record by
- * record.
+ * The records of the bucket "key" are in revision order, so they become the store's change journal.
+ * If etcd has not finished its last compaction, the store's own garbage collection finishes it,
+ * record by record.
  */
 #include "kv/kv_snapshot_internal.h"
 

@@ -16,11 +16,11 @@
 
 struct gathering {
     const struct tn__bolt_reader *file;
-    struct tn__arena arena; /* what the state points to */
+    struct tn__arena arena; /* holds the memory that `state` points to */
     struct tn__buffer users;
     struct tn__buffer roles;
     struct tn__kv_auth_state state;
-    size_t bytes; /* of the records so far */
+    size_t bytes; /* total size of the records read so far */
 };
 
 static int refuse_size(const struct gathering *gathering)
@@ -72,7 +72,10 @@ static struct tn__kv_place place_of_span(const void *span)
     return tn__kv_key_place(*(const struct tn__span *)span);
 }
 
-/* A copy of a list, sorted by the span at an offset of each item. Equal ones keep their order. */
+/*
+ * Return a copy of `items`, sorted by the struct tn__span at `offset` in each item. Equal items
+ * keep their order.
+ */
 static void *sorted_by(struct tn__arena *arena, void *items, size_t count, size_t item_bytes,
                        size_t offset)
 {
@@ -132,7 +135,7 @@ static int gather_role(void *context, struct tn__span key, struct tn__span value
     return TN_OK;
 }
 
-/* Precondition: all roles are loaded. */
+/* Load one record of etcd's bucket of users. Precondition: all roles are loaded. */
 static int gather_user(void *context, struct tn__span key, struct tn__span value)
 {
     struct gathering *gathering = context;
@@ -151,7 +154,8 @@ static int gather_user(void *context, struct tn__span key, struct tn__span value
         return TN_ERROR_TOO_LARGE;
     }
     bool has_password = read.options == NULL || !read.options->no_password;
-    state->changes = state->changes > 0 ? state->changes : 1; /* `since` is never 0 */
+    /* user.since, set below, must not be 0. */
+    state->changes = state->changes > 0 ? state->changes : 1;
     struct tn__kv_user user = {
         .name = read.name,
         .hash = has_password ? read.hash : (struct tn__span){0},
@@ -196,7 +200,8 @@ static int take_gathered(struct gathering *gathering, struct tn__kv_auth *auth,
 {
     struct tn__kv_auth_state *state = &gathering->state;
     const struct tn__kv_user *root = tn__kv_auth_user(state, tn__kv_root);
-    if (state->enabled && (root == NULL || !tn__kv_has_role(root, tn__kv_root))) { /* inv.K6 */
+    /* With authentication on, the user root must have the role root (inv.K6). */
+    if (state->enabled && (root == NULL || !tn__kv_has_role(root, tn__kv_root))) {
         return tn__kv_snapshot_refuse(gathering->file, TN_BUCKET_USERS,
                                       "no user root with the role root, but authentication is on");
     }

@@ -20,7 +20,7 @@
 #include "kv/kv_pause.h"
 #include "kv/kv_range.h"
 
-/* Limits of one step. */
+/* Limits on the records and bytes that one step writes while it holds the store's lock. */
 #define SNAPSHOT_STEP_RECORDS 512U
 #define SNAPSHOT_STEP_BYTES ((size_t)32 << 10)
 
@@ -33,15 +33,15 @@ enum snapshot_state { SNAPSHOT_SORTS, SNAPSHOT_COUNTS, SNAPSHOT_WRITES, SNAPSHOT
 
 struct snapshot_alarm {
     size_t count;
-    uint8_t bytes[SNAPSHOT_ALARM_BYTES_MAX]; /* its message, which is the key of its record */
+    uint8_t bytes[SNAPSHOT_ALARM_BYTES_MAX]; /* the alarm as protobuf: the key of its record */
 };
 
-/* The position within a pass. */
+/* The position within one of the two passes (counting, writing) over the file's buckets. */
 struct snapshot_pass {
     uint32_t bucket;
     uint64_t done;                   /* journal changes written so far to the key bucket */
-    struct tn__kv_walk old;          /* the next of the old keys */
-    struct tn__bucket_revision last; /* of the last record */
+    struct tn__kv_walk old;          /* iterator over the versions older than the journal */
+    struct tn__bucket_revision last; /* revision key of the last record written */
 };
 
 struct tn__kv_snapshot {
@@ -50,7 +50,7 @@ struct tn__kv_snapshot {
     struct tn__kv_snapshot_options options;
     struct tn__kv_pin pin;
     int64_t compacted;
-    uint64_t changes_first; /* journal positions */
+    uint64_t changes_first; /* range of the store's change journal to write */
     uint64_t changes_end;
     struct tn__kv_auth auth;
     struct tn__kv_listing *leases; /* NULL: the file has only users */
@@ -58,11 +58,11 @@ struct tn__kv_snapshot {
     struct snapshot_alarm alarms[TN_KV_ALARMS_MAX]; /* sorted */
 
     enum snapshot_state state;
-    struct tn__buffer next_key;          /* SORTS: the next key to visit */
-    struct tn__kv_version *next_version; /* of that key; NULL: its last one */
-    struct tn__kv_tree old;              /* the versions from before the journal, by revision */
+    struct tn__buffer next_key;          /* SNAPSHOT_SORTS: the next key to visit */
+    struct tn__kv_version *next_version; /* next version of `next_key`; NULL: its latest one */
+    struct tn__kv_tree old;              /* versions older than the journal, by revision */
     struct snapshot_pass pass;
-    struct tn__bolt_layout layout; /* from WRITES on */
+    struct tn__bolt_layout layout; /* valid from the state SNAPSHOT_WRITES on */
     struct tn__bolt_writer writer;
     size_t given; /* bytes of writer.out that were returned */
 };
@@ -231,7 +231,7 @@ static bool save_users(struct tn__kv_snapshot *snapshot)
     return false;
 }
 
-/* NULL: there is none. */
+/* The next version to write, in revision order, or NULL after the last one. */
 static const struct tn__kv_version *next_to_save(struct tn__kv_snapshot *snapshot)
 {
     struct snapshot_pass *pass = &snapshot->pass;
@@ -291,7 +291,8 @@ static bool save_leases(struct tn__kv_snapshot *snapshot)
 }
 
 /*
- * A reader derives the revision from the last record, or from the compacted one if that is higher.
+ * Write the compacted revision. The current revision is not stored: a reader takes that of the last
+ * key record, or the compacted revision if that is higher.
  */
 static bool save_meta(struct tn__kv_snapshot *snapshot)
 {
@@ -316,7 +317,10 @@ static bool save_own(struct tn__kv_snapshot *snapshot)
 
 /* ---- The passes ------------------------------------------------------------------------------ */
 
-/* Write one step. False: all buckets are done. etcd also expects the empty ones (NULL here). */
+/*
+ * Write the next records of the current bucket. Returns false when all buckets are done. Buckets
+ * without a `save` function stay empty, but etcd expects them to exist.
+ */
 static bool save_some(struct tn__kv_snapshot *snapshot)
 {
     static const struct {
@@ -354,7 +358,7 @@ static void step_snapshot(struct tn__kv_snapshot *snapshot)
             begin_pass(snapshot, SNAPSHOT_COUNTS);
         }
     } else if (save_some(snapshot)) {
-        /* The pass goes on. */
+        /* More records remain in this pass over the buckets. */
     } else if (snapshot->state == SNAPSHOT_COUNTS) {
         snapshot->layout = tn__bolt_finish(&snapshot->writer);
         begin_pass(snapshot, SNAPSHOT_WRITES);

@@ -30,8 +30,10 @@ bool tn__lease_refusals_count(const struct tn__lease_turn *turn, const struct tn
     return true;
 }
 
-/* Has this node been connected to the proposer of `ballot` since before that attempt? Then it gets
- * an announcement if the attempt wins. */
+/*
+ * Has this node been connected to the proposer of `ballot` since before it began that attempt to
+ * acquire the lease? If so, the proposer announces itself to this node if it wins.
+ */
 static bool gets_announcement(const struct tn_lease *lease, uint32_t table, struct tn_ballot ballot)
 {
     for (uint32_t i = 0; i < lease->members_count; i++) {
@@ -63,8 +65,11 @@ bool tn__lease_refusals_confirm(const struct tn__lease_turn *turn, uint32_t tabl
            tn__quorum_reached(refusals->members & voters, voters);
 }
 
-/* Where owners inform the learners, a vote alone is not enough: it may belong to an attempt in
- * flight, which a Prepare would outbid. */
+/*
+ * Does another node seem to own this lease? In a table whose owners announce themselves, only an
+ * announcement counts. This node's own vote may belong to an attempt in flight, which a new Prepare
+ * would preempt.
+ */
 static bool expects_other_owner(const struct tn__lease_turn *turn, uint32_t table, uint32_t slot)
 {
     const struct tn__lease_table *names = tn__lease_table_at(turn->lease, table);
@@ -76,7 +81,10 @@ static bool expects_other_owner(const struct tn__lease_turn *turn, uint32_t tabl
            tn_ballot_node(acceptor->accepted) != tn__lease_self(turn->lease);
 }
 
-/* J3: a member that does not vote makes no attempts. The announcement is all that it can know. */
+/*
+ * Fail the acquire with the lease's announced owner as the holder. A non-voting member makes no
+ * attempts to acquire a lease (J3), so the owner's announcement is all that it can know.
+ */
 static void report_announced(struct tn__lease_turn *turn, uint32_t table, uint32_t slot)
 {
     const struct tn__lease_learner *learner =
@@ -101,7 +109,8 @@ bool tn__lease_refusals_probe(struct tn__lease_turn *turn, uint32_t table,
         report_announced(turn, table, contender->name);
         return false;
     }
-    contender->stand_back_until = 0; /* H1: the successor has had its head start */
+    /* End the back-off after a hand-over: the successor has had its head start (H1). */
+    contender->stand_back_until = 0;
     contender->refusals.is_due = contender->proposer.phase != TN__LEASE_IDLE;
     if (contender->refusals.is_due == 0) {
         tn__lease_attempt_wait(turn, table, contender, turn->now);

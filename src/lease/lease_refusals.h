@@ -14,22 +14,29 @@
 
 #include "lease/lease_machine.h"
 
-/* The lease that an owner has announced, if it may not have expired; else none (L1). */
+/*
+ * The ballot of the lease that its owner has announced to this node (L1). Returns the empty ballot
+ * if there is none, or if that lease has surely expired.
+ */
 struct tn_ballot tn__lease_announced(const struct tn__lease_turn *turn, uint32_t table,
                                      uint32_t slot);
 
-/* Count a reply from the event's sender. False: it carries no lease, or is for another attempt. */
+/*
+ * Count the lease that a member reports in its reply to this node's attempt to acquire it. Returns
+ * false if the reply carries no lease, or is for another attempt.
+ */
 bool tn__lease_refusals_count(const struct tn__lease_turn *turn, const struct tn_message *answer,
                               struct tn__lease_contender *contender);
 
-/* Is the holder of contender->refusals.lease a confirmed owner? */
+/* Do the rejections so far confirm that the proposer of contender->refusals.lease is the owner? */
 bool tn__lease_refusals_confirm(const struct tn__lease_turn *turn, uint32_t table,
                                 const struct tn__lease_contender *contender);
 
 /*
- * A non-blocking acquire fails only with a confirmed owner. If this node expects another owner,
- * schedule an attempt to confirm it, and return true. The attempt starts now, or when the one in
- * flight has failed without a confirmation. A non-voter reports the announced owner instead.
+ * A non-blocking acquire fails only when another owner of the lease is confirmed. If this node
+ * expects such an owner, schedule an attempt whose rejections confirm it, and return true. The
+ * attempt starts now, or when the one in flight has failed without a confirmation. A non-voter
+ * reports the announced owner instead.
  */
 bool tn__lease_refusals_probe(struct tn__lease_turn *turn, uint32_t table,
                               struct tn__lease_contender *contender);

@@ -7,8 +7,9 @@
 #include "lease/lease_machine.h"
 
 /*
- * The acceptor's hold time (D_A) or restart wait (D_Q) for a proposer with another lease time (Q1).
- * `own` is the configured value, whose safety margin is kept.
+ * How long an acceptor must hold a lease (D_A), or not vote after a restart (D_Q), if the proposer
+ * uses the lease time `proposer_ns` (Q1). `own` is the configured duration, whose safety margin is
+ * kept.
  */
 static tn_time outlasting(const struct tn_lease *lease, const struct tn__lease_table *table,
                           tn_time own, tn_time proposer_ns)
@@ -42,8 +43,9 @@ void tn__lease_use_time(struct tn_lease *lease, uint32_t index, tn_time proposer
     struct tn__lease_table *table = tn__lease_table_at(lease, index);
     const struct tn_lease_table_options *asked = &table->asked;
     struct tn_lease_table_options *used = &table->options;
-    if (lease->writes != 0) { /* else no attempt has begun (F1) */
-        table->horizon = now + tn__lease_table_attempt_ns(table, now); /* Q4 */
+    if (lease->writes != 0) { /* no attempt begins before the first write of the node file (F1) */
+        /* The deadlines of this node's attempts never decrease (Q4). */
+        table->horizon = now + tn__lease_table_attempt_ns(table, now);
     }
     used->proposer_ns = proposer_ns;
     used->acceptor_ns = outlasting(lease, table, asked->acceptor_ns, proposer_ns);

@@ -7,8 +7,10 @@
  *
  * Q1  Prepare and Accept carry the lease time that the proposer relies on. The acceptor holds the
  *     lease for that time according to T2, plus the margin of its own options.
- * Q2  The acceptor's restart wait is raised first, durably, and lowered last (restart_wait.h).
- * Q3  A report (J5) carries the reporter's restart wait, and J6 waits for the longest one.
+ * Q2  The acceptor's restart wait (its time without votes after a restart) is durably raised before
+ *     it accepts a longer lease, and lowered only after that lease has expired (restart_wait.h).
+ * Q3  A member's report of a membership change (J5) carries its restart wait. The next change (J6)
+ *     waits for the longest one.
  * Q4  The deadlines of a node's attempts never decrease, so no owner loses time that it was
  *     granted. A node takes over no lock (H4) that lasts longer than its own lease time.
  *
@@ -20,16 +22,19 @@
 
 #include <tenure/lease.h>
 
-/* Send lease times in messages from now on (Q1, Q3). Call it before the first step. */
+/*
+ * Make this node's messages carry lease times (Q1, Q3). Call it before the lease state machine's
+ * first step.
+ */
 void tn__lease_name_times(struct tn_lease *lease);
 
 /*
- * Use this lease time in the table `index` from now on. Renewal and retry intervals scale in
- * proportion. Precondition: tn__lease_name_times() was called, and there is a node file.
+ * Use the lease time `proposer_ns` in the lease table `index`. Renewal and retry intervals scale in
+ * proportion. Precondition: tn__lease_name_times() was called, and the node has a data directory.
  */
 void tn__lease_use_time(struct tn_lease *lease, uint32_t index, tn_time proposer_ns, tn_time now);
 
-/* A table's options as configured, and as currently in use. */
+/* A lease table's options as configured (tn__lease_asked), and as in use (tn__lease_used). */
 const struct tn_lease_table_options *tn__lease_asked(const struct tn_lease *lease, uint32_t table);
 const struct tn_lease_table_options *tn__lease_used(const struct tn_lease *lease, uint32_t table);
 

@@ -22,7 +22,11 @@ static struct tn_message *send_hint(struct tn__lease_turn *turn, uint32_t table,
     return tn__lease_send(turn, table, slot, kind, to, ballot);
 }
 
-/* The hint is dropped if the step's output is full. The next attempt has the same effect. */
+/*
+ * Send the members `to` a hint (a Prepare with attempt number 0) that this node waits for the
+ * lease. The hint is dropped if the output buffer is full: the next real Prepare has the same
+ * effect.
+ */
 static void announce_to(struct tn__lease_turn *turn, uint32_t table,
                         const struct tn__lease_contender *contender, tn_member_set to)
 {
@@ -50,8 +54,9 @@ bool tn__lease_turns_is_second(const struct tn__lease_turn *turn, uint32_t table
     const struct tn__lease_table *names = tn__lease_table_at(turn->lease, table);
     const struct tn__lease_name *name = tn__lease_table_name(names, contender->name);
     struct tn_ballot promised = name->acceptor.promised;
-    bool is_attempt = promised.restart_word != UINT64_MAX && /* A3: it is not released */
-                      tn_ballot_compare(promised, turn->lease->floor) > 0; /* F2 */
+    bool is_attempt = promised.restart_word != UINT64_MAX && /* A3: the ballot is not released */
+                      /* The promise is above the minimum that a restart sets (F2). */
+                      tn_ballot_compare(promised, turn->lease->floor) > 0;
     bool is_recent =
         turn->now + names->options.acceptor_ns < name->kept_until + names->options.back_off_ns;
     return contender->turn == TN_TURN_WAIT && tn_ballot_is_none(contender->heir_of) && is_attempt &&
@@ -69,8 +74,8 @@ void tn__lease_turns_withdraw(struct tn__lease_turn *turn, uint32_t table,
 }
 
 /*
- * The member to which this node has handed the lease has released it. This node need not hold back
- * its attempts any longer, unless a third member is next.
+ * Handle a Release from the member to which this node has handed the lease. This node may compete
+ * for the lease again at once, unless the Release names a third member as the successor.
  */
 static void end_stand_back(const struct tn__lease_turn *turn, const struct tn_message *release,
                            struct tn__lease_contender *contender)
@@ -115,8 +120,9 @@ void tn__lease_turns_note(struct tn__lease_turn *turn, const struct tn_message *
 }
 
 /*
- * The index of the waiting voter with the best priority. A tie goes to the first one after this
- * node. Returns this node's own index if none waits.
+ * The member index of the waiting voter with the best priority, which is at least as good as
+ * `priority`. A tie goes to the first one after this node. Returns this node's own index if none
+ * waits.
  */
 static uint32_t next_in_turn(const struct tn_lease *lease,
                              const struct tn__lease_contender *contender, uint8_t priority)

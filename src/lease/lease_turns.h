@@ -1,8 +1,8 @@
 /*
  * Fairness: members that wait for the same lease get it in round-robin order (H5 in docs/lease.md).
  *
- * A Prepare shows that its sender wants the name, and with which priority. Each contender keeps
- * these senders, whether it owns the name or not, so the next owner knows them too:
+ * A Prepare shows that its sender wants the lease, and with which priority. Each contender (a node
+ * that wants or owns the lease) records these senders, so the next owner knows them too:
  *
  *                          Prepare of m
  *     m does not wait  ------------------>  m waits
@@ -27,31 +27,38 @@
 
 #include "lease/lease_machine.h"
 
-/* Is this message a hint? It must not be given to the acceptor. */
+/*
+ * Is this a hint: a Prepare or Release with attempt number 0, which only reports that its sender
+ * starts or stops waiting for the lease? A hint must not be given to the acceptor.
+ */
 bool tn__lease_turns_is_hint(const struct tn_message *message);
 
-/* Update the set of waiting members for a Prepare, Accept or Release of the event's sender. */
+/* Update the set of members that wait for a lease, on a received Prepare, Accept or Release. */
 void tn__lease_turns_note(struct tn__lease_turn *turn, const struct tn_message *message,
                           uint32_t slot);
 
-/* If the contender waits for its turn, send a hint to the other members. */
+/* If this node waits for its turn to own the lease, report that to the other members. */
 void tn__lease_turns_announce(struct tn__lease_turn *turn, uint32_t table,
                               const struct tn__lease_contender *contender);
 
 /*
- * Does the contender wait for its turn, and has this node just promised another member's attempt? A
- * Prepare would preempt that attempt, whose votes could then block the lease for a lease time.
+ * Does this node wait for its turn to own the lease, and has it just promised another member's
+ * ballot? Its own Prepare would preempt that member, whose votes could then block the lease for a
+ * lease time.
  */
 bool tn__lease_turns_is_second(const struct tn__lease_turn *turn, uint32_t table,
                                const struct tn__lease_contender *contender);
 
-/* The contender stops waiting: inform the other members, if no other Release will do that. */
+/*
+ * Report to the other members that this node stops waiting for the lease, unless another Release
+ * will do that.
+ */
 void tn__lease_turns_withdraw(struct tn__lease_turn *turn, uint32_t table,
                               const struct tn__lease_contender *contender);
 
 /*
- * If the contender owns the lease and another member with `priority` or a better one waits, hand
- * the lease over to it, as tn__lease_give_up() does. Returns true in that case.
+ * If this node owns the lease and another member with `priority` or a better one waits, hand the
+ * lease over to that member, as tn__lease_give_up() does. Returns true in that case.
  */
 bool tn__lease_turns_pass(struct tn__lease_turn *turn, uint32_t table,
                           struct tn__lease_contender *contender, uint8_t priority,

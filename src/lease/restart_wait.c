@@ -1,4 +1,4 @@
-/* The rule of restart_wait.h. */
+/* How long an acceptor must not vote after a restart: see restart_wait.h. */
 #include "lease/restart_wait.h"
 
 #include "base/assert.h"
@@ -46,7 +46,8 @@ bool tn__restart_wait_fall(struct tn__restart_wait *wait, tn_time now)
         return false;
     }
     wait->named = wait->least;
-    wait->durable = tn__smaller(wait->durable, wait->least); /* the write may persist at any time */
+    /* The record with the lower wait may reach the disk at any time. */
+    wait->durable = tn__smaller(wait->durable, wait->least);
     return true;
 }
 
@@ -73,5 +74,6 @@ void tn__restart_wait_failed(struct tn__restart_wait *wait, uint64_t write)
 
 void tn__restart_wait_check(const struct tn__restart_wait *wait)
 {
-    tn_assert(wait->least <= wait->named && wait->durable <= wait->named); /* 1 */
+    /* Invariant 1 of restart_wait.h. */
+    tn_assert(wait->least <= wait->named && wait->durable <= wait->named);
 }

@@ -3,7 +3,7 @@
  * the leases that it has forgotten expire (A4, T3). It is stored in the node file.
  *
  * Members may use different lease times for a while (lease_times.h). So an acceptor does not rely
- * on its own: each Accept carries the time that its proposer relies on.
+ * on its own lease time: each Accept carries the time that its proposer relies on.
  *
  *   a longer lease is requested --> NAMED: new records have the longer wait --> DURABLE: accept it
  *   the last such lease has expired --> new records have the node's own wait again
@@ -25,32 +25,37 @@
 #include <tenure/types.h>
 
 struct tn__restart_wait {
-    tn_time least;   /* the wait that this node's own lease times need */
-    tn_time named;   /* the wait in new records; no accepted lease lasts longer */
+    tn_time least;   /* the wait after a restart that this node's own lease times need */
+    tn_time named;   /* the wait in new node file records; no accepted lease lasts longer */
     tn_time durable; /* every record that a restart may find has at least this wait */
     tn_time until;   /* `named` is not lowered before this time */
-    uint64_t write;  /* the first record with `named` that has not failed; 0: none */
+    /* Number of the first record with `named` whose write has not failed; 0: none. */
+    uint64_t write;
 };
 
-/* Initialize at startup. `former`: the wait in the node file. No votes before wait->until. */
+/*
+ * Initialize at startup. `former` is the restart wait stored on disk, and `least` is the one that
+ * this node's lease times need. The acceptor must not vote before wait->until.
+ */
 void tn__restart_wait_init(struct tn__restart_wait *wait, tn_time former, tn_time least,
                            tn_time now);
 
-/* Set the wait that this node's own lease times need. */
+/* Set the restart wait (time without votes after a restart) that this node's lease times need. */
 void tn__restart_wait_need(struct tn__restart_wait *wait, tn_time least, tn_time now);
 
 /*
- * May a lease that needs this wait be accepted (Q2)? If not and wait->write is 0, write a record.
+ * May the acceptor accept a lease that needs the restart wait `needed`? Only if a wait that long is
+ * on disk (Q2). If not, and wait->write is 0, the caller must write the node file.
  */
 bool tn__restart_wait_covers(struct tn__restart_wait *wait, tn_time needed, tn_time now);
 
-/* When the wait can be lowered; TN_TIME_NEVER: it is already at its minimum. */
+/* When the stored restart wait can be lowered, or TN_TIME_NEVER if it is at its minimum. */
 tn_time tn__restart_wait_falls_at(const struct tn__restart_wait *wait);
 
-/* Lower the wait if that is due. True: the caller must write a record. */
+/* Lower the restart wait if that is due. If true is returned, the caller writes the node file. */
 bool tn__restart_wait_fall(struct tn__restart_wait *wait, tn_time now);
 
-/* Call when building the record with this number. Returns the wait to store in it. */
+/* Call when building the node file's record number `write`. Returns the restart wait to store. */
 tn_time tn__restart_wait_record(struct tn__restart_wait *wait, uint64_t write);
 
 void tn__restart_wait_written(struct tn__restart_wait *wait, uint64_t write);

@@ -34,7 +34,7 @@ size_t tn__durable_name_bytes(const char *key, size_t key_bytes)
     return end > 0 ? end - 1 : 0;
 }
 
-/* The N of a suffix that begins with "/limitN". 0: there is none, or it is too large. */
+/* Parse N from a key suffix that begins with "/limitN". Returns 0 if N is missing or too large. */
 static uint32_t durable_limit_in(const char *suffix, size_t bytes)
 {
     size_t at = strlen(DURABLE_LIMIT_PREFIX);
@@ -84,17 +84,18 @@ struct tn__durable_decision tn__durable_decide(const struct tn__durable_mode *qu
 {
     const struct tn__durable_mode own = queue[position];
     struct tn__durable_decision decision = {.verdict = TN_DURABLE_HOLDS};
-    if (durable_is_exclusive(own)) { /* rule 1 */
+    if (durable_is_exclusive(own)) { /* rule 1: a writer must be first in the queue */
         return position == 0 ? decision
                              : (struct tn__durable_decision){TN_DURABLE_WAITS, position - 1};
     }
-    if (own.kind == TN_DURABLE_LIMITED && position >= own.limit) { /* rule 3 */
+    /* Rule 3: `limit` or more keys are ahead of this client. */
+    if (own.kind == TN_DURABLE_LIMITED && position >= own.limit) {
         decision = (struct tn__durable_decision){TN_DURABLE_WAITS, TN_DURABLE_ANY_KEY};
     }
     for (size_t i = 0; i < position; i++) {
-        if (durable_is_exclusive(queue[i])) { /* rules 2 and 3 */
+        if (durable_is_exclusive(queue[i])) { /* rules 2 and 3: wait for an earlier writer */
             decision = (struct tn__durable_decision){TN_DURABLE_WAITS, i};
-        } else if (queue[i].limit != own.limit) { /* rule 4 */
+        } else if (queue[i].limit != own.limit) { /* rule 4: an earlier key has another limit */
             return (struct tn__durable_decision){TN_DURABLE_REFUSED, i};
         }
     }

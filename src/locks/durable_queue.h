@@ -33,7 +33,9 @@
 
 #define TN_DURABLE_LIMIT_MAX UINT32_MAX
 
-/* As `blocker`: the deletion of any earlier key admits the client. */
+/*
+ * Value of tn__durable_decision.blocker: the client gets the lock when any earlier key is deleted.
+ */
 #define TN_DURABLE_ANY_KEY SIZE_MAX
 
 enum tn__durable_kind {
@@ -62,13 +64,16 @@ struct tn__durable_decision {
 size_t tn__durable_suffix(char suffix[TN_DURABLE_SUFFIX_BYTES], struct tn__durable_mode mode,
                           int64_t lease);
 
-/* The length of the name of the only lock that this key can belong to: the bytes before its last
- * slash. 0: there is none. */
+/*
+ * The length of the lock name in `key`, which is the part before its last slash. Returns 0 if the
+ * key has no such part.
+ */
 size_t tn__durable_name_bytes(const char *key, size_t key_bytes);
 
 /*
- * Classify a key with this lease, for the lock that its first `name_bytes` bytes name. The key of
- * NAME/PART is foreign to NAME, and so is a key that does not contain its own lease id.
+ * Classify a key that is attached to `lease`, for the lock that its first `name_bytes` bytes name.
+ * A key of the lock NAME/PART is TN_DURABLE_FOREIGN (not a client's key) for the lock NAME. So is a
+ * key that does not contain its own lease id.
  */
 struct tn__durable_mode tn__durable_parse(const char *key, size_t key_bytes, size_t name_bytes,
                                           int64_t lease);

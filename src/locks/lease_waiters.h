@@ -6,7 +6,7 @@
 
 #include "locks/lease_clients.h"
 
-/* The texts are borrowed until the next call that changes the clients. */
+/* A client that waits for a lock. The strings are valid until the set of clients changes. */
 struct tn__lease_waiter {
     const char *label;
     const char *address;
@@ -14,7 +14,7 @@ struct tn__lease_waiter {
     uint8_t address_bytes;
 };
 
-/* Fill in the first waiters of a name, in the order of their queue. Returns how many. */
+/* List up to `capacity` clients that wait for the lock `name`, in queue order. Returns how many. */
 uint32_t tn__lease_waiters(const struct tn__lease_clients *clients, uint8_t table, const char *name,
                            uint32_t name_bytes, struct tn__lease_waiter *waiters,
                            uint32_t capacity);

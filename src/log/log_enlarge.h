@@ -1,5 +1,6 @@
 /*
- * Grows a log machine for a larger window (slots in flight) than its options gave (G7).
+ * Grows a log machine (struct tn_log, the Multi-Paxos state) for a larger window of slots in flight
+ * than its options gave (G7).
  *
  * A log machine's ring buffers are allocated once, for the window of its options. If the log
  * records a larger window, the machine stays safe: it proposes and accepts no slot beyond its
@@ -11,7 +12,10 @@
 
 #include <tenure/log.h>
 
-/* Raise `retain_slots` of completed options, if it is too small for this window. */
+/*
+ * Double options->retain_slots until it is at least twice `window_slots`, the limit on slots in
+ * flight. The options must have their defaults filled in.
+ */
 static inline void tn__log_options_fit_window(struct tn_log_options *options, uint32_t window_slots)
 {
     while (options->retain_slots < 2 * window_slots) {
@@ -19,11 +23,17 @@ static inline void tn__log_options_fit_window(struct tn_log_options *options, ui
     }
 }
 
-/* How many bytes the machine needs for the window of its log; 0: it has enough. */
+/*
+ * The size in bytes that `log` needs for the window (slots in flight) that its replicated log
+ * records. Returns 0 if it is large enough.
+ */
 size_t tn__log_enlarged_size(const struct tn_log *log);
 
-/* Copy the machine to `memory`, between two steps. The memory has that size, is all zero, and is
- * aligned to 64 bytes. The copy takes over all references, and the caller frees `former`. */
+/*
+ * Copy `former` to `memory`, between two protocol steps. The memory has tn__log_enlarged_size()
+ * bytes, is all zero, and is aligned to 64 bytes. The copy takes over all references, and the
+ * caller frees `former`.
+ */
 struct tn_log *tn__log_enlarge(void *memory, const struct tn_log *former);
 
 #endif

@@ -1,4 +1,7 @@
-/* See log_outrun.h. A vote is sent only once its slot is durable (V2), so it proves a good disk. */
+/*
+ * See log_outrun.h. A member acknowledges a slot only once it is durable (V2), so an
+ * acknowledgement proves that the member's disk works.
+ */
 #include "log/log_outrun.h"
 
 #include "base/assert.h"

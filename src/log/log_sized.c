@@ -1,4 +1,7 @@
-/* The functions of tenure/log.h whose structs may grow. base/sizes.h converts the structs. */
+/*
+ * The functions of tenure/log.h whose structs may grow in later releases. base/sizes.h converts
+ * between the caller's version of a struct and the library's.
+ */
 #include "base/assert.h"
 #include "base/sizes.h"
 
@@ -14,7 +17,10 @@ int tn_log_options_complete_sized(const struct tn_size *sizes, struct tn_log_opt
     return error;
 }
 
-/* The program's struct cannot hold the defaults of newer options, so fill them in again. */
+/*
+ * Return the options in the library's layout. A program built with an older header has a smaller
+ * struct that cannot hold the defaults of newer options, so fill those in again.
+ */
 static const struct tn_log_options *log_options_of(struct tn__sized sized)
 {
     if (sized.own != sized.given) {

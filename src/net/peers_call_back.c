@@ -3,7 +3,7 @@
  *
  *   this member                                  the process at the address
  *   HELLO, with TN_HELLO_NEWCOMER as receiver -->
- *                                             <-- HELLO of a newcomer: its name and its disk id
+ *                                             <-- HELLO of a joining node: its name and disk id
  *                                             <-- or a REFUSAL, if it is a member
  *
  * The connection ends after the reply. It does not authenticate: a joining node with the cluster
@@ -21,7 +21,10 @@
 
 #include "base/assert.h"
 
-/* 10 s: a joining node retries within TN_PEERS_BACK_OFF_MS_MAX. */
+/*
+ * How long the result of connecting back to a joining node is cached: 10 s. The joining node
+ * retries within TN_PEERS_BACK_OFF_MS_MAX.
+ */
 #define KEPT_TICKS 20U
 
 /* ---- One call -------------------------------------------------------------------------------- */
@@ -88,7 +91,7 @@ static size_t on_bytes(void *owner, const uint8_t *bytes, size_t length)
 static void on_close(void *owner, int error, const char *why)
 {
     struct call_back *call = owner;
-    (void)error; /* `why` states it */
+    (void)error; /* `why` describes the error */
     call->stream = NULL;
     note_failure(call, why);
 }
@@ -131,7 +134,7 @@ const struct tn__hello_found *tn__peers_call_back(struct tn__peers *peers, const
         unused = call->address[0] == '\0' ? call : unused;
     }
     if (unused == NULL) {
-        return &not_yet; /* an entry is free after KEPT_TICKS */
+        return &not_yet; /* all entries are in use; one becomes free after KEPT_TICKS */
     }
     *unused = (struct call_back){.peers = peers, .found = not_yet};
     snprintf(unused->address, sizeof(unused->address), "%s", address);

@@ -1,4 +1,4 @@
-/* The messages about members that are not connected, and their levels (base/lasting.h).
+/* Logs messages about members that are not connected, and chooses their level (base/lasting.h).
  *
  * An outage begins when a member's connection is lost, or when this node starts. It ends when a
  * connection has lasted TN_PEERS_SETTLED_TICKS, so one that breaks again and again is one outage.
@@ -43,7 +43,10 @@ void tn__peer_trouble(struct peer *peer, enum tn_member_state state, int error, 
 void tn__peer_bulk_trouble(struct peer *peer, enum tn_member_state state, int error,
                            const char *why)
 {
-    /* A member that stops may close this connection first. The other one is reported. */
+    /*
+     * A member that stops may close this replication connection before its main connection. The
+     * loss of the main connection is logged separately.
+     */
     bool is_expected = is_transient(state, error) && peer->bulk_outage_ticks < LASTING_TICKS;
     if (!peer->bulk_told) {
         peer->bulk_told = !is_expected;

@@ -97,7 +97,8 @@ void tn__port_leave(struct tn__ports *ports, const struct tn__port *port, int fi
     int duplicate = kept != NULL ? fcntl(file, F_DUPFD_CLOEXEC, 0) : -1;
     if (duplicate < 0) {
         free(kept);
-        remove_file(port); /* before the close: later it may be the next process's file */
+        /* Remove it before the close: afterwards the path may belong to another process. */
+        remove_file(port);
         return;
     }
     *kept = (struct tn__kept_port){.next = ports->first, .port = *port, .file = duplicate};

@@ -24,10 +24,10 @@
 struct tn__port {
     struct sockaddr_storage address; /* unused bytes are zero */
     bool is_ipv6_only;
-    uintptr_t service; /* tag that a listener shares with its successors */
+    uintptr_t service; /* tag shared by a listener and the listeners that replace it */
 };
 
-/* Zeroed, it is empty. */
+/* Listening sockets kept open between one listener and the next. A zeroed struct is empty. */
 struct tn__ports {
     struct tn__kept_port *first;
 };
@@ -38,14 +38,19 @@ struct tn__ports {
  */
 int tn__port_open(struct tn__ports *ports, const struct tn__port *port);
 
-/* The caller is about to close `file`. Keep a duplicate. If `ports` is NULL or that fails, remove
- * the file of a unix socket instead. */
+/*
+ * Keep a duplicate of the listening socket `file` in `ports`, before the caller closes it. If
+ * `ports` is NULL or duplicating fails, unlink the path of a unix socket instead.
+ */
 void tn__port_leave(struct tn__ports *ports, const struct tn__port *port, int file);
 
-/* Close the kept sockets of one service. False: there were none. `ports` may be NULL. */
+/*
+ * Close the sockets in `ports` that have the tag `service`. Returns false if there were none.
+ * `ports` may be NULL.
+ */
 bool tn__ports_close_service(struct tn__ports *ports, uintptr_t service);
 
-/* Close all sockets that are kept. */
+/* Close all listening sockets that `ports` keeps open. */
 void tn__ports_close(struct tn__ports *ports);
 
 #endif

@@ -103,8 +103,10 @@ static int load_lists(struct tn__tls_context *context, const char *file, char *w
                                   why_size);
 }
 
-/* OpenSSL's name of a cipher suite; "(NONE)": it has no such suite. Go, and so etcd, knows some
- * suites without the hash at the end of their names. */
+/*
+ * Translate a cipher suite's standard name to OpenSSL's, or "(NONE)" if it is unknown. Go, and so
+ * etcd, also accepts some names without their suffix _SHA256.
+ */
 static const char *cipher_name(const char *name)
 {
     char whole[SUITE_BYTES + 8];
@@ -185,10 +187,10 @@ static int context_load(struct tn__tls_context *context, const struct tn__tls_fi
     if (SSL_CTX_check_private_key(ssl) != 1) {
         return refuse_file("key", files->key_file, NULL, why, why_size);
     }
-    /* Group access is not reported: it is how services share a key. */
+    /* Warn only if all users can access the key file. Services share a key by group access. */
     struct stat key;
     context->key_is_open = stat(files->key_file, &key) == 0 && (key.st_mode & S_IRWXO) != 0;
-    /* Lets a client choose, of several certificates, one that this side accepts. */
+    /* Send the CA names, so that a client with several certificates can choose an accepted one. */
     if (files->ca_file != NULL) {
         SSL_CTX_set_client_CA_list(ssl, SSL_load_client_CA_file(files->ca_file));
     }
@@ -317,7 +319,7 @@ bool tn__tls_context_remark(const struct tn__tls_context *context,
                      files->crl_file);
     }
     if (remark.length > 0) {
-        text[remark.length - 1] = '\0'; /* the last space */
+        text[remark.length - 1] = '\0'; /* remove the trailing space */
     }
     return remark.length > 0;
 }

@@ -17,8 +17,11 @@ void tn__tls_add_date(struct tn__text *text, const ASN1_TIME *time)
     tn__text_add(text, "%s", is_valid ? date : "an unreadable date");
 }
 
-/* Report the certificate of the chain that is out of date. A CA comes first, because a new
- * certificate from an expired CA would not help. The names are last: the text may be cut. */
+/*
+ * Describe the chain's certificate that has expired or is not valid yet. CAs are checked first,
+ * because a new certificate from an expired CA would not help. The certificate's names come last,
+ * because the text may be truncated.
+ */
 static bool add_chain(struct tn__text *text, const STACK_OF(X509) * chain, const char *owner)
 {
     for (int depth = sk_X509_num(chain) - 1; depth >= 0; depth--) {
@@ -41,7 +44,7 @@ static bool add_chain(struct tn__text *text, const STACK_OF(X509) * chain, const
     return false;
 }
 
-/* Only the chain is needed, so a fault must not stop OpenSSL from building it. */
+/* Verify callback that accepts every certificate, so that OpenSSL builds the whole chain. */
 static int accept_all(int accepted, X509_STORE_CTX *chain)
 {
     (void)accepted;
@@ -75,7 +78,10 @@ bool tn__tls_add_dates(struct tn__text *text, const SSL *session, int reason,
     if (verdict == X509_V_ERR_CERT_HAS_EXPIRED || verdict == X509_V_ERR_CERT_NOT_YET_VALID) {
         return add_chain(text, SSL_get0_verified_chain(session), owners->other);
     }
-    /* Go sends "bad certificate" for both faults, and OpenSSL for one that is not valid yet. */
+    /*
+     * Go sends the alert "bad certificate" for a certificate that has expired or is not valid yet.
+     * OpenSSL sends it for one that is not valid yet.
+     */
     bool is_expired = reason == SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED;
     if (!is_expired && reason != SSL_R_SSLV3_ALERT_BAD_CERTIFICATE &&
         reason != SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN) {

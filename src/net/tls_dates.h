@@ -16,17 +16,23 @@ struct tn__tls_owners {
     const char *other;
 };
 
-/* Add a time as "2030-01-31 12:00:00 UTC". */
+/* Append `time` to `text`, in the format "2030-01-31 12:00:00 UTC". */
 void tn__tls_add_date(struct tn__text *text, const ASN1_TIME *time);
 
-/* If the certificate of `context` or one of its CAs is out of date, add that and return true. */
+/*
+ * If the certificate of `context` or of one of its CAs has expired or is not valid yet, describe
+ * that in `text` and return true.
+ */
 bool tn__tls_add_own_dates(struct tn__text *text, SSL_CTX *context, const char *owner);
 
-/* If dates explain the failure of `session`, add that and return true. `reason` is OpenSSL's. */
+/*
+ * If `session` has failed because of a certificate's validity dates, describe that in `text` and
+ * return true. `reason` is OpenSSL's reason code for the failure.
+ */
 bool tn__tls_add_dates(struct tn__text *text, const SSL *session, int reason,
                        const struct tn__tls_owners *owners);
 
-/* Messages call the other side of this context's sessions a client instead of a peer. */
+/* Make error messages call the other side of this context's sessions a client, not a peer. */
 void tn__tls_context_serve_clients(struct tn__tls_context *context);
 
 /* Has this session failed because of a certificate's dates? */

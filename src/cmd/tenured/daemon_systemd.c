@@ -16,7 +16,10 @@
 #include "flags/messages.h"
 #include "node/node_health.h"
 
-/* The watchdog checks this often, or four times within WatchdogSec= if that is shorter. */
+/*
+ * Longest interval between two checks by the watchdog thread, in microseconds. The interval is a
+ * quarter of systemd's WatchdogSec= if that is shorter.
+ */
 #define CHECK_US_MAX 1000000ULL
 
 static struct sockaddr_un address;
@@ -56,7 +59,7 @@ static void notify(const char *text)
     if (has_systemd() && file < 0) {
         file = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     }
-    if (file >= 0) { /* systemd acts on a missing message by itself */
+    if (file >= 0) { /* a failed send is ignored: systemd has its own timeouts */
         (void)sendto(file, text, strlen(text), MSG_NOSIGNAL, (const struct sockaddr *)&address,
                      address_bytes);
     }

@@ -7,15 +7,20 @@
 
 #include <tenure/node.h>
 
-/* The start is over (Type=notify). `waits_for` is what `systemctl status` shows; "": nothing. */
+/*
+ * Report to systemd that startup is complete (Type=notify). `waits_for` is the status text that
+ * `systemctl status` shows, and may be empty.
+ */
 void tn__systemd_notify_started(const char *waits_for);
 
-/* Start the thread that serves WatchdogSec=. It keeps systemd content unless the watched node's
- * loop hangs. So neither a long start nor a stalled disk ends the process. False: the error is
- * logged. */
+/*
+ * Start the thread that sends systemd's watchdog keep-alives (WatchdogSec=). It stops sending only
+ * if the watched node's event loop hangs, so neither a long start nor a stalled disk ends the
+ * process. Returns false, and logs the error, if the thread can't be started.
+ */
 bool tn__systemd_start_watchdog(void);
 
-/* Watch this node; NULL: none, which must be called before the node is closed. */
+/* Set the node whose event loop the watchdog checks. Call with NULL before closing that node. */
 void tn__systemd_watch(struct tn_node *node);
 
 #endif

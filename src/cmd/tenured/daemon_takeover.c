@@ -17,18 +17,32 @@
 #include "start/directory.h"
 #include "start/fence.h"
 
-/* The reasons why a member is not connected may take turns. So only one is logged in this time. */
+/*
+ * Minimum time between log messages that differ only in why a member is not connected. That reason
+ * may alternate from one attempt to the next.
+ */
 #define REASON_MS 5000U
 
-/* A member that refuses ends. The others need its statement, to refuse for the same reason. */
+/*
+ * How long a member keeps its connections before it exits after refusing the takeover. The other
+ * members need its statement (a summary of its etcd files) to refuse for the same reason.
+ */
 #define LINGER_MS 1000U
 
-/* The loop fills it in and sets `state`. Then the worker owns it, until it clears `state`. */
+/*
+ * A file operation for the worker thread. The event loop fills in the job and sets `state`. The
+ * worker then owns the job until it clears `state`.
+ */
 struct job {
-    enum tn__takeover_state state;           /* under the worker's mutex; 0: none */
-    struct tn__takeover_statement statement; /* READING: the result; PREPARING: the source's */
-    struct tn__fence fence;                  /* PREPARING, as is `keeps` */
-    bool keeps;
+    enum tn__takeover_state state; /* guarded by the worker's mutex; 0: no job */
+    /*
+     * Summary of a voter's etcd files. In READING it is the job's result. In PREPARING it is that
+     * of the source, the voter with the newest database.
+     */
+    struct tn__takeover_statement statement;
+    /* For PREPARING: the contents of the file that will keep etcd from starting. */
+    struct tn__fence fence;
+    bool keeps; /* for PREPARING: this member keeps its data, as it equals the newest */
     int error;
 };
 
@@ -42,17 +56,17 @@ struct run {
     struct tn__hello hello;
     struct tn__peers_member voters[TN_MEMBERS_MAX];
     char logged[700];
-    size_t logged_own;  /* bytes of it without the reason of a connection */
-    uint64_t logged_ms; /* lobby.waited_ms then */
+    size_t logged_own;  /* length of `logged` without the connection error at its end */
+    uint64_t logged_ms; /* lobby.waited_ms when `logged` was written to the log */
 
     struct tn__worker worker;
     uv_async_t finished;
-    bool is_busy; /* the loop has given a job, and not taken its result */
+    bool is_busy; /* the worker has a job whose result the event loop has not collected */
     struct job job;
-    struct tn__text *why; /* the worker writes it during a job */
+    struct tn__text *why; /* error message; the worker writes it during a job */
     struct tn__etcd_files files;
-    struct tn__kv *kv; /* the worker's */
-    uint64_t ceiling;  /* the worker's */
+    struct tn__kv *kv; /* etcd's data, loaded; only the worker uses it */
+    uint64_t ceiling;  /* upper bound on that data's fencing tokens; only the worker uses it */
 };
 
 /* ---- The worker ------------------------------------------------------------------------------ */
@@ -116,7 +130,10 @@ static int do_job(struct run *run, enum tn__takeover_state state)
     return error;
 }
 
-/* The thread that has filled the store frees it, so the node can use that memory at once. */
+/*
+ * The worker thread. It both fills and frees the key-value store, so that the node can reuse that
+ * memory at once.
+ */
 static void *work(void *argument)
 {
     struct run *run = argument;
@@ -241,7 +258,7 @@ static void send_message(struct run *run)
     tn__peers_flush(run->lobby.peers, 0);
 }
 
-/* The same words go to the probes and, when they are news, to the log. */
+/* Describe the takeover's progress in `text`, for the health probes. Log it if it has changed. */
 static void report(struct run *run, struct tn__text *text)
 {
     tn__text_add(text, "takeover from etcd: ");
@@ -295,7 +312,7 @@ static bool on_turn(void *owner, struct tn__text *waits_for)
 
 /* ---- The beginning --------------------------------------------------------------------------- */
 
-/* Errors: TN_ERROR_CONFLICT. */
+/* Add a voting etcd member to the takeover. Errors: TN_ERROR_CONFLICT (too many voters). */
 static int add_voter(struct run *run, const struct tn__raft_member *member,
                      struct tn__takeover_options *options)
 {
@@ -314,7 +331,7 @@ static int add_voter(struct run *run, const struct tn__raft_member *member,
     return TN_OK;
 }
 
-/* The voters are those of etcd's log. Errors: TN_ERROR_CONFLICT. */
+/* Fill `options` with the voting members that etcd's Raft log lists. Errors: TN_ERROR_CONFLICT. */
 static int find_voters(struct run *run, struct tn__takeover_options *options)
 {
     const struct tn__raft_log *log = &run->files.log;
@@ -376,7 +393,8 @@ static int wait_in_lobby(struct run *run)
         return TN_ERROR_IO;
     }
     run->finished.data = run;
-    uv_unref((uv_handle_t *)&run->finished); /* it outlasts the wait */
+    /* This handle stays open after tn__lobby_wait() returns. */
+    uv_unref((uv_handle_t *)&run->finished);
     int error = tn__worker_start(&run->worker, work, run);
     error = error == TN_OK ? tn__lobby_wait(&run->lobby, &wait, run->why) : error;
     tn__worker_stop(&run->worker);
@@ -388,7 +406,10 @@ static int wait_in_lobby(struct run *run)
     return error == TN_OK ? run->job.error : error;
 }
 
-/* A list of all voters lets the node check their addresses now, while nothing is fenced. */
+/*
+ * Configure the node with all voters as its members. This checks their addresses while etcd can
+ * still be started on this directory.
+ */
 static int list_voters(struct run *run, struct tn_node *node)
 {
     const struct tn__takeover_options *voters = &run->takeover.options;
@@ -440,7 +461,7 @@ static int take_directory(struct run *run, struct tn_node *node)
     const char *path = run->options->data_dir;
     char wal_dir[TN_PATH_BYTES];
     if (faccessat((int)run->directory, TN_NODE_FILE_FENCE, F_OK, 0) == 0) {
-        return do_job(run, TN_TAKEOVER_MOVING); /* a crash has cut that state */
+        return do_job(run, TN_TAKEOVER_MOVING); /* resume a takeover that a crash interrupted */
     }
     snprintf(wal_dir, sizeof(wal_dir), "%s%s",
              run->opening->wal_dir != NULL ? run->opening->wal_dir : path,

@@ -1,8 +1,9 @@
 /*
- * Carries out the state TAKE_OVER of a start (start/start.h, start/takeover.h).
+ * Takes over the data directory of a stopped etcd member: the startup state TAKE_OVER
+ * (start/start.h, start/takeover.h).
  *
- * The caller's thread runs the startup listener (node/node_lobby.h), and owns the takeover. A
- * worker does the job of each state that needs files, so probes and other members get answers
+ * The caller's thread runs the startup listener (node/node_lobby.h), and the takeover's state
+ * machine. A worker thread does the file I/O, so that health probes and other members get answers
  * meanwhile.
  */
 #ifndef TN_CMD_DAEMON_TAKEOVER_H
@@ -10,8 +11,11 @@
 
 #include "node/node_start.h"
 
-/* For struct tn__node_opening. Errors, with `why`: TN_ERROR_CONFLICT (the takeover is refused),
- * those of etcd's files and of tn__node_configure(). */
+/*
+ * Take over etcd's data directory; a callback for struct tn__node_opening. Errors, described in
+ * `why`: TN_ERROR_CONFLICT (the takeover is refused), those of reading etcd's files, and those of
+ * tn__node_configure().
+ */
 int tn__daemon_take_over(struct tn__node_opening *opening, struct tn_node *node,
                          const struct tn_node_options *options, struct tn__text *why);
 
