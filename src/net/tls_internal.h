@@ -1,6 +1,6 @@
 /* The inside of tls.h, for these files only:
  *
- *   tls_context.c      the files of one side, read and replaced
+ *   tls_context.c      loads and reloads the certificate files of one port
  *   tls_trust.c        which certificates are accepted
  *   tls_names.c        the names in a certificate
  *   tls_dates.c        messages about certificates that are out of date

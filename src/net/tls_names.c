@@ -12,7 +12,7 @@
 #include "base/text.h"
 #include "net/tls_trust.h"
 
-/* The longest subject name: that of a DNS name. */
+/* Size limit of a name taken from a certificate: the maximum length of a DNS name. */
 #define NAME_BYTES_MAX 255
 
 /*
@@ -87,7 +87,7 @@ bool tn__tls_made_out_to(const struct tn__tls *tls, const char *host, const char
     if (certificate == NULL) {
         return false;
     }
-    /* The HELLO of an unknown member may state no address. */
+    /* `host` may be empty, because the handshake of an unknown member may have no address. */
     bool fits = host[0] != '\0' && tn__tls_is_for_host(certificate, host);
     if (!fits && name[0] != '.') {
         unsigned flags = X509_CHECK_FLAG_NO_WILDCARDS | X509_CHECK_FLAG_ALWAYS_CHECK_SUBJECT;

@@ -90,7 +90,8 @@ static SSL *session_of(const X509_STORE_CTX *chain)
     return X509_STORE_CTX_get_ex_data(chain, SSL_get_ex_data_X509_STORE_CTX_idx());
 }
 
-/* Do rules 2 and 3 of tls_trust.h allow what OpenSSL has rejected? */
+/* Would Go accept the host name or key usage that OpenSSL has rejected (rules 2 and 3 of
+ * tls_trust.h)? */
 static bool is_allowed_by_go(const X509_STORE_CTX *chain)
 {
     X509 *certificate = X509_STORE_CTX_get_current_cert(chain);

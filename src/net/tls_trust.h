@@ -14,7 +14,7 @@
 
 #include <openssl/ssl.h>
 
-/* Require a peer certificate, and verify it by the rules above. */
+/* Require a peer certificate, and verify it as leniently as Go does (this file's rules 1 to 3). */
 void tn__tls_trust(SSL_CTX *context);
 
 /* On the connecting side: require a certificate for `host`, an IP address or a name. */

@@ -2,7 +2,7 @@
 #ifndef TN_NODE_NODE_CONFIG_H
 #define TN_NODE_NODE_CONFIG_H
 
-/* The system's headers must show more than plain C17. */
+/* Needed for the POSIX and GNU declarations that the system headers hide in plain C17. */
 #ifndef _GNU_SOURCE
 #define _GNU_SOURCE
 #endif
@@ -11,7 +11,7 @@
 
 struct tn__node_tls_files {
     bool used;
-    char ca_file[1024]; /* "": clients show no certificate */
+    char ca_file[1024]; /* "": no client certificates are required */
     char certificate_file[1024];
     char key_file[1024];
     char crl_file[1024]; /* "": none */
@@ -25,23 +25,23 @@ struct tn__node_config {
     char name[TN_MEMBER_NAME_BYTES_MAX + 1];
     char cluster[TN_NAME_BYTES_MAX + 1];
     uint8_t cluster_id[16];
-    /* The members by place. Of a cluster whose members can change, node_members.c keeps them. */
+    /* The members, by member index. If the membership can change, node_members.c updates them. */
     struct tn__roster roster;
     struct tn__peers_member members[TN_MEMBERS_MAX];
-    tn_node_id ids[TN_MEMBERS_MAX]; /* 0: the place is free */
-    uint32_t members_count;         /* all of them have places below */
+    tn_node_id ids[TN_MEMBERS_MAX]; /* 0: no member has this index */
+    uint32_t members_count;         /* all member indexes are below this number */
     uint32_t self;
-    struct tn__peers_member listed[TN_MEMBERS_MAX]; /* those that this start names */
-    uint32_t listed_count;                          /* 0: it names none */
-    struct tn__peers_member join[TN_MEMBERS_MAX];   /* without names */
+    struct tn__peers_member listed[TN_MEMBERS_MAX]; /* the member list in the options */
+    uint32_t listed_count;                          /* 0: the options have no member list */
+    struct tn__peers_member join[TN_MEMBERS_MAX];   /* addresses to join; the names are empty */
     uint32_t join_count;
     bool follows;
-    char peer_address[TN_ADDRESS_BYTES_MAX +
-                      1]; /* where other members reach this one; "": nowhere */
+    /* The address at which other members reach this one; "": it has none. */
+    char peer_address[TN_ADDRESS_BYTES_MAX + 1];
     uint32_t drift_ppm;
     char table_names[TN_TABLES_MAX][TN_NAME_BYTES_MAX + 1];
-    struct tn_lease_options
-        lease; /* tables completed; what the node file holds is filled in at open */
+    /* The lease tables have their defaults. Values from the node file are filled in at open. */
+    struct tn_lease_options lease;
     uint32_t appliers_count;
     uint64_t log_segment_bytes;
     uint64_t catch_up_bytes_per_second;
@@ -49,13 +49,14 @@ struct tn__node_config {
     bool bootstrap;
     bool diskless;
     char data_dir[1024];
-    char listen_peer[TN_ADDRESS_LIST_BYTES];    /* with commas; "": does not listen */
-    char listen_client[TN_ADDRESS_LIST_BYTES];  /* the same; "": no client API */
-    char listen_metrics[TN_ADDRESS_LIST_BYTES]; /* the same; "": none */
+    char listen_peer[TN_ADDRESS_LIST_BYTES];    /* comma-separated; "": does not listen */
+    char listen_client[TN_ADDRESS_LIST_BYTES];  /* comma-separated; "": no client API */
+    char listen_metrics[TN_ADDRESS_LIST_BYTES]; /* comma-separated; "": no metrics port */
     uint64_t client_connections_max;
-    char client_url[TN_CLIENT_URL_BYTES_MAX + 1]; /* "" until the port is bound, if not given */
-    char cluster_key_file[1024];                  /* "": none */
-    char reporter[1024];                          /* the program; "": none */
+    /* If not configured, "" until the port is bound. */
+    char client_url[TN_CLIENT_URL_BYTES_MAX + 1];
+    char cluster_key_file[1024]; /* "": none */
+    char reporter[1024];         /* program that reports crashes; "": none */
     struct tn__node_tls_files peer_tls;
     struct tn__node_tls_files client_tls;
     char permissions_file[1024]; /* "": every client may do everything */
@@ -65,8 +66,8 @@ struct tn__node_config {
     uint64_t store_bytes_max;
     uint32_t store_request_bytes_max;
     uint32_t store_txn_ops_max;
-    tn_time store_history_ns;         /* 0: no bound by time */
-    uint64_t store_history_revisions; /* 0: no bound by number */
+    tn_time store_history_ns;         /* age limit of the history; 0: none */
+    uint64_t store_history_revisions; /* revision limit of the history; 0: none */
     char backup_dir[1024];            /* "": none */
     tn_time backup_every_ns;
     uint32_t backups_kept;
@@ -79,21 +80,22 @@ struct tn__node_config {
     void *data;
 };
 
-/* Errors: TN_ERROR_INVALID, with the option named in `why`. */
+/* Validate `options` and copy them into `config`. Errors: TN_ERROR_INVALID, with the option named
+ * in `why`. */
 int tn__node_config_take(struct tn__node_config *config, const struct tn_node_options *options,
                          char *why, size_t why_size);
-/* The part of it that sets `peer_tls` and `client_tls`. */
+/* The part of tn__node_config_take() that sets `peer_tls` and `client_tls`. */
 int tn__node_config_take_tls(struct tn__node_config *config, const struct tn_node_options *options,
                              char *why, size_t why_size);
 
 /* The first bytes of the SHA-256 of a cluster's name. False: it can't be computed. */
 bool tn__node_config_digest(const char *cluster, uint8_t cluster_id[16]);
 
-/* The index of a table or member by name; -1: there is none. */
+/* The index of the lease table or the member with this name; -1: there is none. */
 int32_t tn__node_config_table(const struct tn__node_config *config, const char *name);
 int32_t tn__node_config_member(const struct tn__node_config *config, const char *name);
-/* The index of the table, and the length of a lock's name. Errors: TN_ERROR_INVALID,
- * TN_ERROR_NOT_FOUND: there is no such table. */
+/* Validate the names of a lease table and a lock. Sets the table's index and the length of the
+ * lock's name. Errors: TN_ERROR_INVALID, TN_ERROR_NOT_FOUND (there is no such table). */
 int tn__node_config_name(const struct tn__node_config *config, const char *table, const char *name,
                          uint32_t *index, uint32_t *name_bytes);
 

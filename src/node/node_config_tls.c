@@ -1,4 +1,4 @@
-/* The options of TLS for both ports: checked, completed and copied (node_config.c). */
+/* Validates and copies the TLS options of the peer port and the client port, for node_config.c. */
 #include "node/node_internal.h"
 
 #include <stdio.h>
@@ -13,7 +13,7 @@ struct given {
     const char *option; /* for messages */
 };
 
-/* False: it is too long. */
+/* Copy `text`; NULL is copied as "". False: the text does not fit. */
 static bool copy_text(char *copy, size_t copy_size, const char *text)
 {
     return (size_t)snprintf(copy, copy_size, "%s", text != NULL ? text : "") < copy_size;
@@ -27,14 +27,14 @@ static bool name_own_file(char *path, size_t path_size, const char *data_dir,
                             given->is_for_clients ? "client" : "peer", name) < path_size;
 }
 
-/* What is wrong with the files of a port that has TLS; NULL: nothing. */
+/* Validate the certificate options of a port with TLS. Returns an error message; NULL: valid. */
 static const char *find_fault(const struct given *given, const struct tn_node_options *options)
 {
     const struct tn_node_tls *tls = given->tls;
     if (tls->ca_file == NULL && tls->crl_file != NULL) {
         return "a revocation list needs the CA certificate, the certificate and the key";
     }
-    if (given->self_signed_years == 0) { /* clients without certificates are possible */
+    if (given->self_signed_years == 0) { /* the client port needs no CA file */
         return tls->certificate_file != NULL && tls->key_file != NULL &&
                        (tls->ca_file != NULL || given->is_for_clients)
                    ? NULL

@@ -9,7 +9,8 @@
 #include "node/group/group_name.h"
 #include "os/clock.h"
 
-/* `took`: 0, or the time of a slow write. */
+/* Add an event to the ring buffer of its kind. `took`: the duration of a slow write; 0 for other
+ * events. Slow writes of one burst are merged into one event. */
 static void add(struct tn_node *node, enum tn__node_event_kind kind, tn_time now, tn_time took,
                 const char *text)
 {
@@ -59,10 +60,8 @@ void tn__node_event_if_slow(struct tn_node *node, enum tn__node_event_kind kind,
     }
 }
 
-/*
- * Leader changes are taken from the group's lease, which shows them as they happen. The group's log
- * would replay old changes whenever this member starts or catches up.
- */
+/* Leader changes are detected from the group's leader lease, which shows them as they happen. The
+ * group's log would replay old changes whenever this member starts or catches up. */
 void tn__node_events_notice(struct tn_node *node, const struct tn_notice *notice)
 {
     if ((notice->kind != TN_NOTICE_OPENED && notice->kind != TN_NOTICE_LEARNED) ||

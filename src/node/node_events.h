@@ -64,7 +64,8 @@ __attribute__((format(printf, 4, 5))) void tn__node_log_event(struct tn_node *no
 void tn__node_event_if_slow(struct tn_node *node, enum tn__node_event_kind kind, tn_time begun_at,
                             tn_time now);
 
-/* Add an event if the notice shows a leader change. For the store, also log it [loop]. */
+/* Add an event if this lease notification shows that a group has a new leader. For the key-value
+ * store, also log the change [loop]. */
 void tn__node_events_notice(struct tn_node *node, const struct tn_notice *notice);
 
 void tn__node_events_copy(struct tn_node *node, enum tn__node_event_kind kind,

@@ -1,4 +1,4 @@
-/* The parts of a node that its guests may use. See node_front.h. */
+/* The parts of a node that the client API and backups may use. See node_front.h. */
 #define _GNU_SOURCE
 #include "node/node_front.h"
 
@@ -95,9 +95,9 @@ uint64_t tn__node_random(struct tn_node *node)
 
 void tn__node_send_note(struct tn_node *node, tn_node_id to, struct tn__span note)
 {
-    tn__node_turn_begin(node); /* its end gives the frame to the kernel */
+    tn__node_turn_begin(node); /* the end of the loop iteration sends the frame */
     tn__replica_send_note(node->replica, to, note.at, note.count);
-    if (node->turn_ends) { /* that may be over */
+    if (node->turn_ends) { /* this iteration may already have flushed its output */
         tn__peers_flush(node->peers, TN_MEMBERS_MAX);
     }
 }

@@ -9,8 +9,7 @@
 #include "node/node_internal.h"
 #include "node/disk/node_store_fault.h"
 
-/* ---- A failure
- * -------------------------------------------------------------------------------- */
+/* ---- Failure of the node --------------------------------------------------------------------- */
 
 static void report(const struct tn__node_failure *failure)
 {
@@ -43,8 +42,7 @@ int tn__node_watch_failure(struct tn_node *node, tn__node_on_failure *on_failure
     return tn__node_call(node, watch_on_loop, &watcher, true);
 }
 
-/* ---- Alone with --join
- * ------------------------------------------------------------------------ */
+/* ---- Alone with --join ----------------------------------------------------------------------- */
 
 void tn__node_report_alone(const struct tn_node *node, enum tn_level level)
 {
@@ -63,8 +61,7 @@ void tn__node_check_alone(struct tn_node *node, tn_time before, tn_time now)
     }
 }
 
-/* ---- Reports
- * ---------------------------------------------------------------------------------- */
+/* ---- Reports --------------------------------------------------------------------------------- */
 
 static bool expires_soon(const struct tn__tls_context *context)
 {

@@ -2,7 +2,8 @@
  * The feature level and the lease times in the runtime. The replica decides both when all members
  * agree (replica/levels.h; Q5, replica_times.c), and this file applies the decisions. A level:
  *
- *   decided --> the handshake refuses older programs at once; their connections end with the turn
+ *   decided --> the handshake refuses older versions at once; their connections are closed at the
+ *               end of the loop iteration
  *           --> the writer of the node file --> tn__node_level_written()
  *   used    --> other threads read it by tn_node_feature_level()
  */
@@ -49,8 +50,7 @@ uint32_t tn_node_feature_level(const struct tn_node *node)
     return atomic_load(&node->level);
 }
 
-/* ---- Lease times
- * ------------------------------------------------------------------------------ */
+/* ---- Lease times ----------------------------------------------------------------------------- */
 
 void tn__node_times_at_start(const struct tn_node *node, tn_time lease_ns[TN_TABLES_MAX])
 {

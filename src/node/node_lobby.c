@@ -10,7 +10,7 @@
 #include "os/clock.h"
 #include "os/entropy.h"
 
-/* How often the timeouts of the wait and of the client port are checked. */
+/* Interval of the timer that checks the timeouts of the startup wait and of the client port. */
 #define LOOK_MS 250U
 
 /* ---- Default handlers for peer events -------------------------------------------------------- */
@@ -22,7 +22,7 @@ static enum tn__frame_fault on_items(void *owner, uint32_t member, const uint8_t
     (void)member;
     (void)bytes;
     (void)header;
-    return TN_FRAME_FAULT_KIND; /* there are no leases yet */
+    return TN_FRAME_FAULT_KIND; /* a node that is not open accepts no lease messages */
 }
 
 static void on_connected(void *owner, uint32_t member, uint64_t restart_word, uint64_t counter)
@@ -53,7 +53,7 @@ static void on_refused(void *owner, uint32_t member, const struct tn__frame_head
     (void)owner;
     (void)member;
     (void)header;
-    (void)error; /* the peers keep the reason */
+    (void)error; /* the peer's status already records the reason */
 }
 
 static uint64_t counter(void *owner)
@@ -62,7 +62,7 @@ static uint64_t counter(void *owner)
     return 0;
 }
 
-/* The owner reports what the node waits for. */
+/* Discard log messages of the peer connections. The caller reports what the node waits for. */
 static void on_log(void *owner, enum tn_level level, const char *text)
 {
     (void)owner;
@@ -134,12 +134,13 @@ static void on_turn(uv_prepare_t *turn)
     }
 }
 
-/* Open the client port for the duration of this wait. Errors: those of the listener. */
+/* Open the client port while the starting node waits for its peers. Errors: those of the
+ * listener. */
 static int open_clients(struct tn__lobby *lobby, char *why, size_t why_size)
 {
     struct tn_node *node = lobby->node;
     node->waits_for = lobby->waits_for;
-    node->turn_begun = true; /* keeps the API from starting a turn of the unopened node */
+    node->turn_begun = true; /* so the API does not touch the node's own event loop */
     uv_prepare_init(&lobby->loop, &lobby->turn);
     lobby->turn.data = lobby;
     uv_prepare_start(&lobby->turn, on_turn);

@@ -16,17 +16,18 @@
 /* At most this many distinct rejections of other nodes are logged. */
 #define TN_LOBBY_REFUSALS_MAX 8U
 
-/* Must be the first field of its owner's struct. All callbacks get that address. */
+/* The startup listener of a node that is not open yet. It must be the first field of its owner's
+ * struct, because all callbacks get its address as `owner`. */
 struct tn__lobby {
     struct tn_node *node;
-    uv_loop_t loop; /* uv_stop() ends a wait */
+    uv_loop_t loop; /* uv_stop() on it ends tn__lobby_wait() */
     uv_timer_t timer;
     uv_prepare_t turn;
     const struct tn__lobby_wait *wait;
-    struct tn__peers *peers; /* during a wait */
+    struct tn__peers *peers; /* valid only during tn__lobby_wait() */
     struct tn_node_counters counters;
     uint64_t random;
-    uint64_t waited_ms;                       /* total of all waits */
+    uint64_t waited_ms;                       /* total time spent in tn__lobby_wait() */
     uint32_t refusals[TN_LOBBY_REFUSALS_MAX]; /* already logged: CRC-32C of address and reason */
     uint32_t refusals_count;
     char waits_for[900];
@@ -39,22 +40,22 @@ struct tn__lobby_wait {
     const struct tn__peers_member *members;
     uint32_t self;
     const char *listens; /* peer address to listen on; NULL: do not listen */
-    /* Called after each loop iteration, and at the end. It writes what the node waits for.
-     * True: the wait is over. */
+    /* Called after each loop iteration, and once when the loop ends. It describes in `waits_for`
+     * what the node is waiting for. True: tn__lobby_wait() shall return. */
     bool (*on_turn)(void *owner, struct tn__text *waits_for);
-    uint64_t ms_max;    /* timeout for the total of all waits */
+    uint64_t ms_max;    /* timeout, summed over all calls of tn__lobby_wait() */
     uint64_t linger_ms; /* time to flush unsent frames at the end */
 };
 
-/* `lobby` is zeroed. Errors: TN_ERROR_IO. */
+/* Create the startup listener's event loop. `lobby` must be zeroed. Errors: TN_ERROR_IO. */
 int tn__lobby_open(struct tn__lobby *lobby, struct tn_node *node);
 
-/* Run the loop, with new connections. Errors, with `why`: those of the cluster key, the peers and
- * the listeners. */
+/* Open new peer connections, and run the event loop until `wait` is over or times out. Errors, with
+ * `why`: those of reading the cluster key, opening the peers and listening. */
 int tn__lobby_wait(struct tn__lobby *lobby, const struct tn__lobby_wait *wait,
                    struct tn__text *why);
 
-/* Precondition: the owner has called uv_close() for its own handles. */
+/* Close the event loop. Precondition: the caller has called uv_close() for its own handles. */
 void tn__lobby_close(struct tn__lobby *lobby);
 
 #endif

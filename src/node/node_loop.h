@@ -12,10 +12,10 @@
 #endif
 #include <uv.h>
 
-/* As uv_loop_init(). */
+/* Call uv_loop_init() on a temporary thread, and return its result. */
 int tn__loop_init(uv_loop_t *loop);
 
-/* As uv_run() with UV_RUN_DEFAULT. */
+/* Call uv_run() with UV_RUN_DEFAULT on a temporary thread, and wait until it returns. */
 void tn__loop_run(uv_loop_t *loop);
 
 #endif

@@ -20,7 +20,7 @@ struct host {
     struct tn__node_opening *opening;
     struct tn__start start;
     struct tn__start_settings settings;
-    struct tn__peers_member members[TN_MEMBERS_MAX]; /* the targets, and then this node */
+    struct tn__peers_member members[TN_MEMBERS_MAX]; /* the peers to contact, and then this node */
 };
 
 static void log_text(void *context, const char *text)
@@ -50,7 +50,7 @@ static void drop_members(struct tn_node_options *options)
 
 static void add_target(struct tn__start_settings *settings, const struct tn__peers_member *member)
 {
-    if (settings->targets_count + 1 < TN_MEMBERS_MAX) { /* the last place is this node's */
+    if (settings->targets_count + 1 < TN_MEMBERS_MAX) { /* the last member index is for this node */
         struct tn__start_target *target = &settings->targets[settings->targets_count++];
         memcpy(target->name, member->name, sizeof(target->name));
         memcpy(target->addresses, member->addresses, sizeof(target->addresses));
@@ -63,7 +63,7 @@ static void fill_settings(const struct tn_node *node, struct tn__start_settings 
     memset(settings, 0, sizeof(*settings));
     tn__node_greeting_hello(node, &settings->hello);
     memcpy(settings->addresses, config->peer_address, sizeof(settings->addresses));
-    /* A node that does not listen for members is a cluster of one for ever. */
+    /* A single node without a peer port can never get other members, so it bootstraps at once. */
     settings->founds =
         config->bootstrap ||
         (config->members_count == 1 && config->join_count == 0 && config->listen_peer[0] == '\0');
@@ -110,7 +110,7 @@ static int configure(struct host *host, struct tn__text *why)
     }
     int error = apply_options(host, &options, why);
     if (error == TN_OK) {
-        host->lobby.waited_ms = 0; /* a new name of the cluster gets the whole time */
+        host->lobby.waited_ms = 0; /* restart the timeout, as the cluster name may be new */
         fill_settings(host->node, &host->settings);
         tn__start_configured(&host->start, &host->settings);
     }
@@ -133,7 +133,7 @@ static int take_over(struct host *host, struct tn__text *why)
     return error;
 }
 
-/* ---- ASK and OFFER --------------------------------------------------------------------------- */
+/* ---- ASK and OFFER: handshakes with the configured peers ------------------------------------- */
 
 static void on_hello(void *owner, const struct tn__hello_arrival *arrival,
                      struct tn__hello_answer *answer)
@@ -177,7 +177,7 @@ static int ask(struct host *host, struct tn__text *why)
     for (uint32_t i = 0; i < self; i++) {
         int error =
             tn__peers_member_set(&host->members[i], start->settings.targets[i].addresses, NULL, 0);
-        tn_assert(error == TN_OK); /* it was checked with the options */
+        tn_assert(error == TN_OK); /* the address was validated with the options */
         memcpy(host->members[i].name, start->hello.members.names[i], sizeof(host->members[i].name));
     }
     host->members[self] = config->members[config->self];
@@ -188,7 +188,7 @@ static int ask(struct host *host, struct tn__text *why)
         .hello = &start->hello,
         .members = host->members,
         .self = self,
-        .listens = self > 0 ? listens : NULL, /* without a target no node will dial this one */
+        .listens = self > 0 ? listens : NULL, /* with no peers, no node will dial this one */
         .on_turn = on_turn,
         .ms_max = self > 0 ? TN_START_ASK_MS : TN_START_ALONE_MS,
     };

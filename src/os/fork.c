@@ -25,8 +25,8 @@ struct entry {
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static struct entry *entries;
 static bool has_handlers;
-static bool has_pipe; /* false also if no descriptor was free: then the parent does not wait */
-static int done[2];   /* a pipe that reaches EOF when the child has closed the entries */
+static bool has_pipe; /* `done` is open; if pipe2() fails, the parent does not wait for the child */
+static int done[2];   /* a pipe that reaches EOF when the child has closed the descriptors */
 
 static bool is_open(const struct entry *entry)
 {

@@ -13,7 +13,7 @@
  * Allocates nothing and takes no lock, so a signal handler may call it. */
 const char *tn__journal_prefix(int file, enum tn_level level);
 
-/* The same for standard error. */
+/* tn__journal_prefix() for standard error. */
 const char *tn__journal_stderr(enum tn_level level);
 
 #endif

@@ -52,8 +52,8 @@ static uint64_t take_number(FILE *file, const char *label)
 /* ---- Cgroups --------------------------------------------------------------------------------- */
 
 struct hierarchy {
-    const char *type;       /* of its file system */
-    const char *controller; /* name in the controller lists; "": none */
+    const char *type;       /* file system type in mountinfo */
+    const char *controller; /* name of the memory controller; "": cgroup v2 lists none */
     struct {
         const char *name;
         const char *label;
@@ -78,7 +78,7 @@ static bool has_word(char *list, const char *word)
     return false;
 }
 
-/* Lines are "NUMBER:CONTROLLERS:PATH". */
+/* Find the process's cgroup in /proc/self/cgroup, whose lines are "NUMBER:CONTROLLERS:PATH". */
 static bool find_cgroup(const char *root, const struct hierarchy *hierarchy, char path[PATH_MAX])
 {
     char line[PATH_MAX];
@@ -115,7 +115,8 @@ static void unescape(char *path)
     *to = '\0';
 }
 
-/* The lowest limit from a cgroup up to the top of a mount. `below` is its path from there. */
+/* The lowest memory limit of a cgroup and its parents, up to the mount point. `below` is the
+ * cgroup's path relative to the mount point. */
 static uint64_t limit_upwards(const char *root, const struct hierarchy *hierarchy,
                               const char *mounted_at, const char *below)
 {
@@ -135,7 +136,8 @@ static uint64_t limit_upwards(const char *root, const struct hierarchy *hierarch
     return limit;
 }
 
-/* A line is "ID PARENT DEVICE TOP MOUNTED_AT ... - TYPE SOURCE OPTIONS". */
+/* The cgroup's memory limit in the mount that this line of /proc/self/mountinfo describes. The line
+ * is "ID PARENT DEVICE TOP MOUNTED_AT ... - TYPE SOURCE OPTIONS". */
 static uint64_t limit_in_mount(const char *root, const struct hierarchy *hierarchy,
                                const char *cgroup, char *line)
 {

@@ -16,10 +16,10 @@ enum tn__memory_measure {
 
 struct tn__memory_limit {
     uint64_t bytes;
-    const char *source; /* what sets it, for messages */
+    const char *source; /* what imposes the limit, such as "ulimit -v"; for messages */
 };
 
-/* The lowest limit of each measure. Swap does not count. */
+/* Get the process's lowest memory limit for each enum tn__memory_measure. Swap does not count. */
 void tn__memory_limits(struct tn__memory_limit limits[TN_MEMORY_MEASURES]);
 
 /*
@@ -28,7 +28,8 @@ void tn__memory_limits(struct tn__memory_limit limits[TN_MEMORY_MEASURES]);
  */
 uint64_t tn__memory_cgroup_limit(const char *root);
 
-/* Bytes in use now. False: /proc can't be read. */
+/* Get the bytes that the process uses, for each enum tn__memory_measure. False: /proc can't be
+ * read. */
 bool tn__memory_used(uint64_t used[TN_MEMORY_MEASURES]);
 
 #endif

@@ -12,7 +12,8 @@ enum tn__shortage {
     TN_SHORTAGE_THREADS,
 };
 
-/* Write the message to standard error, and exit with status 1 [any thread or signal handler]. */
+/* Report the exhausted resource on standard error, and exit with status 1 [any thread or signal
+ * handler]. */
 _Noreturn void tn__shortage_end(enum tn__shortage shortage);
 
 #endif

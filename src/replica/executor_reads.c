@@ -1,5 +1,6 @@
 /*
- * The executor's reads. They have their own queue, so that they do not wait behind log entries.
+ * Reads that wait until the executor has applied their slot (read index). They have their own
+ * queue, so that they do not wait behind log entries.
  *
  *   loop: spare --> given     executor: given --the slot is executed--> answered
  *           ^                             '--> waiting, by slots ---------^  |

@@ -9,7 +9,7 @@ struct trouble_words {
     char text[56];
 };
 
-/* By the number of the bit. */
+/* The name and description of each health problem, indexed by its bit in enum tn__trouble. */
 static const struct trouble_words trouble_words[] = {
     {"damaged", "has a damaged log"},
     {"halted", "has halted at data of a later version"},

@@ -1,13 +1,13 @@
 /*
- * Troubles: what keeps a member from its work, or needs an operator soon. From
- * TN_FEATURE_HEALTH on, each member reports its own to all others, in a note of 16 bytes:
+ * Health problems (*troubles*) that keep a member from working, or need an operator soon. From
+ * TN_FEATURE_HEALTH on, each member reports its own to all others, in a message of 16 bytes:
  *
  *   offset  bytes  field
  *        0      8  TN_HEALTH_NOTE_KIND
  *        8      8  a set of enum tn__trouble. Unknown bits are ignored
  *
- * Reports may be lost, so the world repeats them. One counts until its connection ends. No
- * protocol depends on them: they only decide what operators are told (etcd/probes.h).
+ * Reports may be lost, so the runtime repeats them. A report is valid until its connection ends. No
+ * protocol depends on reports: they only decide what operators are shown (etcd/probes.h).
  */
 #ifndef TN_REPLICA_HEALTH_H
 #define TN_REPLICA_HEALTH_H
@@ -16,44 +16,46 @@
 
 #include "base/span.h"
 
-/* Above the kinds of service/etcd_note.h and api/v1/api_hints.h. */
+/* The message type of a health report. It is higher than the types of the other messages that
+ * bypass the log (service/etcd_note.h, api/v1/api_hints.h), so that they do not collide. */
 #define TN_HEALTH_NOTE_KIND 512U
 #define TN_HEALTH_NOTE_BYTES 16U
 
-/* The most serious one comes first. */
+/* The health problems of a member, as bits of a set. The most serious one comes first. */
 enum tn__trouble {
     TN_TROUBLE_DAMAGED = 1 << 0,      /* its log is damaged or has failed */
-    TN_TROUBLE_HALTED = 1 << 1,       /* it executes nothing until an upgrade */
-    TN_TROUBLE_DISK_FULL = 1 << 2,    /* it stores nothing */
+    TN_TROUBLE_HALTED = 1 << 1,       /* it applies no entries until it is upgraded */
+    TN_TROUBLE_DISK_FULL = 1 << 2,    /* its disk is full, so it cannot write */
     TN_TROUBLE_DISK_FAULT = 1 << 3,   /* its disk hangs, or a file can't be read or written */
-    TN_TROUBLE_BEHIND = 1 << 4,       /* a log is not open yet, or needs a checkpoint */
-    TN_TROUBLE_RESTART_WAIT = 1 << 5, /* it does not vote on leases yet */
-    TN_TROUBLE_UNKNOWN = 1 << 6,      /* it is connected, and has not reported yet. Never sent */
+    TN_TROUBLE_BEHIND = 1 << 4,       /* a group is not open yet, or needs a snapshot */
+    TN_TROUBLE_RESTART_WAIT = 1 << 5, /* just restarted: it grants no leases yet */
+    TN_TROUBLE_UNKNOWN = 1 << 6,      /* connected, but no report yet; never sent */
     TN_TROUBLE_BACKUP = 1 << 7,       /* its last scheduled backup has failed */
     TN_TROUBLE_CERTIFICATE = 1 << 8,  /* one of its certificates expires soon */
     TN_TROUBLES_END = 1 << 9,
 
-    /* The others can't count on a member with one of these. */
+    /* Mask of the problems with which a member does not count as available for a quorum. */
     TN_TROUBLES_UNFIT = TN_TROUBLE_BACKUP - 1,
 };
 
 struct tn__health {
-    uint32_t of_world;                 /* this member's troubles that only its world can see */
-    tn_member_set have_reported;       /* on their present connections */
-    uint32_t reported[TN_MEMBERS_MAX]; /* by place */
+    uint32_t of_world;                 /* own health problems that only the runtime can detect */
+    tn_member_set have_reported;       /* members that reported on their current connection */
+    uint32_t reported[TN_MEMBERS_MAX]; /* each member's reported problems, by member index */
 };
 
-/* The name of the most serious trouble in a set, as the API gives it; NULL: the set is empty. */
+/* The API's name for the most serious health problem in a set; NULL: the set is empty. */
 const char *tn__trouble_name(uint32_t troubles);
 
-/* The same as the end of a sentence that begins with a member's name. */
+/* Describe the most serious health problem in a set, as words that follow a member's name ("has a
+ * full disk"); NULL: the set is empty. */
 const char *tn__trouble_text(uint32_t troubles);
 
 void tn__health_note_write(uint8_t bytes[TN_HEALTH_NOTE_BYTES], uint32_t troubles);
 
 bool tn__health_is_note(struct tn__span note);
 
-/* Record the report of the member in this place. False: it is malformed. */
+/* Record the health report of the member with index `place`. False: the report is malformed. */
 bool tn__health_take_note(struct tn__health *health, uint32_t place, struct tn__span note);
 
 #endif

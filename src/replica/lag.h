@@ -9,7 +9,8 @@
  *     |      a commit
  *   WATCHED  a check every L / 4
  *     |      a slot that was committed at the previous check is not executed
- *   LATE     each check queries the others. If one that can lead is ahead, its slot is the mark
+ *   LATE     each check queries the others. If one that can lead is ahead, its applied slot
+ *            becomes the target (the *mark*)
  *     |      the mark is not reached within 3 L / 4
  *   LAGS     the member does not campaign, and releases the lease. That ends when it reaches a mark
  *            in time, is no longer late, or has seen no member ahead for L.
@@ -29,7 +30,7 @@
 
 /* Lag detection for one group. Starts zeroed. */
 struct tn__lag {
-    tn_time check_at;  /* time of the next check; 0: IDLE */
+    tn_time check_at;  /* time of the next check; 0: everything is applied, so none is due */
     uint64_t due_slot; /* the last committed slot at the last check */
     uint64_t mark;     /* another member had executed this slot at `marked_at`; 0: none */
     tn_time marked_at;
@@ -39,17 +40,17 @@ struct tn__lag {
     bool lags;
 };
 
-/* Start checking: slots up to `committed` are not executed yet. Precondition: the state is IDLE. */
+/* Start the periodic lag checks, because slots up to `committed` are not all applied yet.
+ * Precondition: no check is scheduled (state IDLE). */
 void tn__lag_watch(struct tn__lag *lag, uint64_t committed, tn_time now, tn_time lease_ns);
 
-/*
- * Run the check that is due at `check_at`. `committed`: the highest commit known at any member.
- * Returns true if the caller must query the other members.
- */
+/* Run the lag check that is due at `check_at`. `committed`: the highest commit known at any member.
+ * Returns true if the caller must query how far the other members have applied. */
 bool tn__lag_check(struct tn__lag *lag, uint64_t executed, uint32_t steps, uint64_t committed,
                    tn_time now, tn_time lease_ns);
 
-/* Handle a reply: a member that can lead has executed `slot`, and this one `executed`. */
+/* Handle a reply to a lag query. `member`, which can lead, has applied the log up to `slot`. This
+ * member has applied it up to `executed`. */
 void tn__lag_record_reply(struct tn__lag *lag, tn_node_id member, uint64_t slot, uint64_t executed,
                           tn_time now);
 

@@ -22,14 +22,14 @@ void tn__levels_connected(struct tn__levels *levels, uint32_t member,
     tn_assert(member < TN_MEMBERS_MAX && program->known >= levels->decided);
     levels->peers[member] = (struct tn__levels_peer){
         .known = program->known, .stored = program->level, .has_disk = program->has_disk};
-    levels->asked_version = 0; /* U2: the peer may have started after the query */
+    levels->asked_version = 0; /* repeat the query: the peer may have started after it (U2) */
     tn__levels_learn(levels, program->level);
 }
 
 void tn__levels_disconnected(struct tn__levels *levels, uint32_t member)
 {
     tn_assert(member < TN_MEMBERS_MAX);
-    levels->peers[member] = (struct tn__levels_peer){0}; /* U1 */
+    levels->peers[member] = (struct tn__levels_peer){0}; /* U1: discard its announcement */
 }
 
 uint32_t tn__levels_next(const struct tn__levels *levels, tn_member_set others)
@@ -72,7 +72,7 @@ void tn__levels_written(struct tn__levels *levels, uint32_t level)
     levels->stored = level > levels->stored ? level : levels->stored;
 }
 
-/* U4: the highest level that is stored, and that each connected program knows. */
+/* The highest feature level that this member has stored and each connected peer supports (U4). */
 static uint32_t usable_level(const struct tn__levels *levels)
 {
     uint32_t level = levels->stored;
@@ -97,14 +97,15 @@ bool tn__levels_take(struct tn__levels *levels, uint32_t level)
 {
     if (level > levels->used) {
         tn__levels_learn(levels, level);
-        tn__levels_use(levels, true); /* this member may forward the frame's contents */
+        tn__levels_use(levels, true); /* do not wait for peers: the frame may be forwarded */
     }
     return level <= levels->used;
 }
 
 void tn__levels_check(const struct tn__levels *levels)
 {
-    tn_assert(levels->used >= TN_FEATURE_LEVEL_FIRST && levels->used <= levels->stored); /* 1 */
+    /* Invariant 1 of levels.h: used <= stored <= decided <= known. */
+    tn_assert(levels->used >= TN_FEATURE_LEVEL_FIRST && levels->used <= levels->stored);
     tn_assert(levels->stored <= levels->decided && levels->decided <= levels->known);
-    tn_assert(levels->used <= usable_level(levels)); /* 2 */
+    tn_assert(levels->used <= usable_level(levels)); /* invariant 2: each peer supports the level */
 }

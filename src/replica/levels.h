@@ -36,9 +36,9 @@
 #include "wire/level_codec.h"
 
 struct tn__levels_peer {
-    uint8_t known; /* the highest level that it supports; 0: not connected */
+    uint8_t known; /* the highest feature level that the peer supports; 0: not connected */
     uint8_t stored;
-    bool has_disk; /* false: it has no cluster log, so no level is proposed */
+    bool has_disk; /* false: the peer has no cluster log, so no feature level is proposed */
 };
 
 struct tn__levels {
@@ -46,33 +46,30 @@ struct tn__levels {
     uint32_t decided;
     uint32_t stored;
     uint32_t used;
-    uint64_t question;      /* the number of the last query (U2) */
-    uint32_t asked_version; /* roster version of that query; 0: the query is void */
+    uint64_t question;      /* sequence number of the last feature level query (U2) */
+    uint32_t asked_version; /* member list version at the last query; 0: the query is void */
     tn_member_set answered;
     struct tn__levels_peer peers[TN_MEMBERS_MAX]; /* by member index */
 };
 
-/* `stored`: the level in the node file. `question`: at least any query number of earlier runs. */
+/* `known`: the highest feature level that this program supports. `stored`: the level in the node
+ * file. `question`: at least as high as any query number that this node used before its restart. */
 void tn__levels_init(struct tn__levels *levels, uint32_t known, uint32_t stored, uint64_t question);
 
-/*
- * Record a peer's announcement (U1). Precondition, which the handshake ensures: the peer supports
- * the decided level, and this program supports the peer's level.
- */
+/* Record the feature levels that a peer has announced in its handshake (U1). Precondition, which
+ * the handshake ensures: the peer supports the decided level, and this program supports the peer's
+ * level. */
 void tn__levels_connected(struct tn__levels *levels, uint32_t member,
                           const struct tn__program *program);
 void tn__levels_disconnected(struct tn__levels *levels, uint32_t member);
 
-/*
- * The highest level that this program and all `others` support, if above the decided one; else 0.
- */
+/* The highest feature level that this program and all `others` support; 0: that level is not above
+ * the decided one. */
 uint32_t tn__levels_next(const struct tn__levels *levels, tn_member_set others);
 
-/*
- * Query the `others` of the roster with this version (U2). Returns the members that must be sent
- * levels->question now. 0: all have replied, so propose tn__levels_next(). Precondition:
- * tn__levels_next() is not 0.
- */
+/* Before a feature level is proposed, all `others` in the member list of this `version` must reply
+ * to a query (U2). Returns the members to which the caller must send levels->question. 0: all have
+ * replied, so propose tn__levels_next(). Precondition: tn__levels_next() is not 0. */
 tn_member_set tn__levels_ask(struct tn__levels *levels, tn_member_set others, uint32_t version);
 
 /* Handle a LEVEL message of a connected member. Precondition: this program supports its level. */
@@ -82,13 +79,15 @@ void tn__levels_hear(struct tn__levels *levels, uint32_t member,
 /* Record that the cluster log has committed this level. Precondition: this program supports it. */
 void tn__levels_learn(struct tn__levels *levels, uint32_t level);
 
-/* Record that the level is durable in the node file (U4). */
+/* Record that the feature level is durable in the node file (U4). */
 void tn__levels_written(struct tn__levels *levels, uint32_t level);
 
-/* Start using the stored level if allowed (U5). `has_waited`: even if a peer has not stored it. */
+/* Start using the stored feature level if allowed (U5). `has_waited`: use it even if a peer has not
+ * stored it yet. */
 void tn__levels_use(struct tn__levels *levels, bool has_waited);
 
-/* May a frame of this level be accepted (U5)? Precondition: this program supports the level. */
+/* May this member accept a frame whose sender uses this feature level (U5)? Precondition: this
+ * program supports the level. */
 bool tn__levels_take(struct tn__levels *levels, uint32_t level);
 
 void tn__levels_check(const struct tn__levels *levels);

@@ -6,7 +6,7 @@
 #include "base/crc32c.h"
 #include "lease/quorum.h"
 
-/* The set of the members that this list names. */
+/* The current members that this configured member list names, as a set of member indexes. */
 static tn_member_set places_named(const struct tn__roster *roster, const struct tn__listed *list)
 {
     tn_member_set named = 0;

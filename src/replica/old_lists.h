@@ -27,20 +27,17 @@
 /* A cluster, as one node knows it. */
 struct tn__lists_view {
     const struct tn__roster *roster;
-    /*
-     * The list that each member last announced, by member index. For a disconnected member it may
-     * be outdated, or unknown (count 0).
-     */
+    /* The configured (bootstrap) member list that each member last announced, by member index. For
+     * a disconnected member it may be outdated, or unknown (count 0). */
     const struct tn__listed *lists;
     tn_member_set connected;
     tn_member_set voters;
 };
 
-/*
- * May the cluster make this change? Not if the change makes a list violate the rule. A list that
- * already violates it is ignored, because refusing would not repair that. The other lists are still
- * checked, since the violating one may have been dropped by its members long ago.
- */
+/* May the cluster make this membership change? Not if the voters outside a configured member list
+ * become a majority while that list can still bootstrap a second cluster. A list that already
+ * violates this rule is ignored, because refusing would not repair that. The other lists are still
+ * checked, since the members of the violating one may have dropped it long ago. */
 bool tn__lists_allow(const struct tn__lists_view *before, const struct tn__lists_view *after);
 
 #endif

@@ -18,15 +18,13 @@ static bool has_all_foundings(const struct tn__replica *replica)
     }
     struct tn_log_status status;
     tn_log_status(group->log, replica->now, &status);
-    /* The executor publishes a group creation, then its slot. So read them in the reverse order. */
+    /* The executor publishes a group creation, then its applied slot. So read the slot first. */
     return tn__executor_executed(group->executor) >= status.committed &&
            atomic_load(&members->cluster_log.foundings) == NULL;
 }
 
-/*
- * Make sure that the log has a state record for the group. Group creations are visited newest
- * first, so an unknown id gets its latest key.
- */
+/* Make sure that the WAL has a state record for the group. The caller visits group creations newest
+ * first, so a group id that the WAL lacks gets the key of its latest creation. */
 static int keep_named_group(struct tn__recovery *recovery, struct tn__wal *wal, uint32_t key)
 {
     uint32_t id = key & TN_GROUP_ID_MAX;

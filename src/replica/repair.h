@@ -18,10 +18,9 @@
 
 #include "replica/replica.h"
 
-/*
- * If the repair is complete, have the writer mark it on disk. Precondition: no job is using the
- * log. Errors: TN_ERROR_NO_MEMORY (nothing is marked; retry later).
- */
+/* If the damaged WAL is completely repaired, have `writer` mark it as repaired on disk.
+ * Precondition: no disk job is using the WAL. Errors: TN_ERROR_NO_MEMORY (nothing is marked; retry
+ * later). */
 int tn__repair_look(const struct tn__replica *replica, struct tn__recovery *recovery,
                     struct tn__wal *wal, struct tn__log_writer *writer);
 

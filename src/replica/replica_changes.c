@@ -1,4 +1,5 @@
-/* The pending changes of the members: see member_change.h. replica_orders.c has their steps. */
+/* Tracks and retries pending membership changes: see member_change.h. replica_orders.c makes each
+ * attempt. */
 #include "replica/replica.h"
 
 #include <tenure/error.h>
@@ -6,7 +7,7 @@
 #include "base/assert.h"
 #include "base/random.h"
 
-/* How soon a pending change is tried again if no roster arrives. */
+/* Retry interval of a pending membership change, unless a new member list arrives earlier. */
 #define RETRY_NS (50 * TN_MILLISECOND)
 
 static bool is_change_over(const struct tn__member_change *change)
@@ -20,7 +21,8 @@ static void end_change(struct tn__member_change *change, int error)
     change->error = error;
 }
 
-/* What follows from the roster alone. */
+/* End the membership change if its outcome is known without a proposal: the member to remove is
+ * gone, or this node was removed or is closing. */
 static void follow_change(const struct tn__replica *replica, struct tn__member_change *change)
 {
     const struct tn__frames_options *options = &replica->frames.options;
@@ -40,8 +42,8 @@ static void follow_change(const struct tn__replica *replica, struct tn__member_c
     }
 }
 
-/* TN_OK: the member is leaving. A refusal must have no effect, so none is given while an earlier
- * proposal can still be decided. */
+/* Try once to remove a member. TN_OK: the member is leaving. A refused removal must have no effect,
+ * so the result is TN_ERROR_BUSY while an earlier proposal of it can still commit. */
 static int step_removal(struct tn__replica *replica, struct tn__member_change *change)
 {
     uint32_t version = replica->members.roster.version;
@@ -121,7 +123,7 @@ void tn__replica_end_changes(struct tn__replica *replica, int error)
     replica->changes.end = error;
 }
 
-/* Each report may change the list, so the search begins again after it. */
+/* A `report` callback may add or cancel changes, so the scan restarts after each callback. */
 bool tn__replica_report_changes(struct tn__replica *replica)
 {
     bool has_reported = false;

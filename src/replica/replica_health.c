@@ -1,4 +1,5 @@
-/* The replica's side of health.h: its own troubles, those of the others, and who may be stopped. */
+/* The replica's part of health.h: it finds this member's health problems, tracks those of the other
+ * members, and decides which member may be stopped safely. */
 #include "replica/replica.h"
 
 #include "base/assert.h"

@@ -19,10 +19,11 @@
 #include "lease/quorum.h"
 #include "replica/replica.h"
 
-/* The interval between two queries. */
+/* The interval between the queries that confirm that all members support a new feature level. */
 #define LEVEL_QUERY_NS (100 * TN_MILLISECOND)
 
-/* The longest wait for other members to store a level, and the retry interval for writing it. */
+/* The longest wait for other members to store a new feature level. Also the retry interval for
+ * writing the level to the node file. */
 #define STORE_NS TN_SECOND
 
 static void send_level_message(struct tn__replica *replica, tn_member_set to,
@@ -48,7 +49,8 @@ static void show_levels(struct tn__replica *replica)
     }
 }
 
-/* Apply the effects of what has changed since `former`. */
+/* Act on the changes of the feature level state since `former`: notify the peers and the
+ * runtime. */
 static void follow_levels(struct tn__replica *replica, const struct tn__levels *former)
 {
     struct tn__levels *levels = &replica->levels;
@@ -111,7 +113,7 @@ enum tn__frame_fault tn__replica_take_level_message(struct tn__replica *replica,
     if (message.kind == TN_LEVEL_MESSAGE_QUESTION) {
         send_level_message(replica, tn__member_bit(member), TN_LEVEL_MESSAGE_ANSWER,
                            message.question);
-        tn__replica_want_cluster_log(replica); /* the proposal follows */
+        tn__replica_want_cluster_log(replica); /* the sender will propose the level there */
     } else if (replica->levels.answered != former.answered &&
                replica->levels.answered == other_members(replica)) {
         tn__replica_look_at_members(replica, replica->now);
@@ -128,7 +130,7 @@ void tn__replica_level_written(struct tn__replica *replica, uint32_t level, tn_t
     follow_levels(replica, &former);
 }
 
-/* Query the members that have not replied, or propose the level once all have (U2). */
+/* Query the members that have not replied yet. Once all have, propose the feature level (U2). */
 static void query_or_propose(struct tn__replica *replica, uint32_t level)
 {
     uint32_t version = replica->members.roster.version;
@@ -157,7 +159,7 @@ void tn__replica_do_levels(struct tn__replica *replica, bool coordinates)
     tn__levels_use(levels, has_waited);
     follow_levels(replica, &former);
     if (levels->used < levels->decided && replica->now >= members->level_until) {
-        show_levels(replica); /* the write has failed, or is slow */
+        show_levels(replica); /* retry: the write of the node file has failed, or is slow */
     } else if (levels->used < levels->decided) {
         tn__replica_look_at_members(replica, members->level_until);
     }

@@ -14,10 +14,12 @@
 #include "lease/quorum.h"
 #include "replica/replica.h"
 
-/* A change that is blocked for less than this gets TN_ERROR_BUSY (retry) instead of a refusal. */
+/* A membership change that will be allowed within this time gets TN_ERROR_BUSY (retry) instead of a
+ * refusal. */
 #define SOON_NS (2 * TN_SECOND)
 
-/* Return the result if it is final. Otherwise propose the next roster. */
+/* `error` and `next` are the result of a membership rule. Return `error` if the rule has refused or
+ * nothing changes. Otherwise propose `next` as the new member list. */
 static int have(struct tn__replica *replica, int error, const struct tn__roster *next)
 {
     bool done = error == TN_OK && next->version == replica->members.roster.version;
@@ -91,7 +93,8 @@ int tn__replica_obey(struct tn__replica *replica, struct tn__members_order *orde
         tn__members_obey(&members->roster, order, &view, may_soon, &next) == TN_OK) {
         return TN_ERROR_BUSY;
     }
-    /* A member promoted without this request is a voter before the groups have applied that. */
+    /* Delay the reply until all groups have applied the new voters, even if the member was promoted
+     * without this request. */
     if (order->kind == TN_ORDER_PROMOTE && error == TN_OK && !members->is_followed) {
         return TN_ERROR_BUSY;
     }
@@ -99,7 +102,8 @@ int tn__replica_obey(struct tn__replica *replica, struct tn__members_order *orde
     if (error == TN_OK && answer == TN_ERROR_BUSY) {
         order->proposed_in = members->roster.version;
     }
-    /* A refusal must have no effect, but our earlier proposal can commit until another one does. */
+    /* A refused change must have no effect. So return TN_ERROR_BUSY while an earlier proposal of it
+     * can still commit, that is, until the member list changes. */
     return answer != TN_OK && order->proposed_in == members->roster.version ? TN_ERROR_BUSY
                                                                             : answer;
 }

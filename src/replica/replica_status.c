@@ -6,7 +6,7 @@
 #include "lease/quorum.h"
 #include "log/log_enlarge.h"
 
-/* The interval between reports of members whose settings differ. */
+/* The interval between repeated reports that a member has other group settings than this one. */
 #define DIFFERENCE_REPORT_NS (60 * TN_SECOND)
 
 /* ---- Messages -------------------------------------------------------------------------------- */
@@ -39,7 +39,7 @@ static void send_status(const struct tn__replica_group *group, enum tn_log_messa
     }
 }
 
-/* Record the sender's settings. False: the message is invalid here. */
+/* Record the group settings that the message carries. False: the message is invalid here. */
 static bool record_peer_settings(struct tn__replica_group *group,
                                  const struct tn_log_message *message)
 {
@@ -77,8 +77,8 @@ void tn__replica_stamp_prepare(const struct tn__replica_group *group,
     }
 }
 
-/* The promise of a member with another table has a token of another lease. So its ABORT must not
- * end the leadership of this one. */
+/* A member that uses another lease table has promised with the fencing token of another leader
+ * lease. So its ABORT must not end this member's leadership. */
 bool tn__replica_admits(struct tn__replica_group *group, struct tn_log_message *message)
 {
     if (message->kind == TN_LOG_PREPARE && message->count != 0 &&
@@ -102,7 +102,8 @@ void tn__replica_watch_lag(struct tn__replica_group *group)
     }
 }
 
-/* A member that has halted is no candidate anyway. */
+/* A member that has halted (stopped applying entries) never counts as lagging, because it cannot
+ * become leader anyway. */
 void tn__replica_check_lag(struct tn__replica_group *group)
 {
     struct tn__replica *replica = group->replica;
@@ -153,10 +154,8 @@ static void report_members(struct tn__replica_group *group, tn_member_set member
     }
 }
 
-/*
- * Switch to the settings that the log's record or a checkpoint has, if they differ from the
- * options.
- */
+/* Switch to the window size and mode that the log or a checkpoint has recorded, if they differ from
+ * the configured ones. */
 static void adopt_settings(struct tn__replica_group *group, const struct tn_log_status *status)
 {
     struct tn__replica *replica = group->replica;
@@ -207,7 +206,7 @@ bool tn__replica_follow_settings(struct tn__replica_group *group, bool coordinat
     struct tn_log_status status;
     tn_log_status(group->log, replica->now, &status);
     adopt_settings(group, &status);
-    tn__replica_watch_lag(group); /* the feature level may have risen while a machine was stuck */
+    tn__replica_watch_lag(group); /* the feature level may have risen to allow lag checks */
     tn__replica_follow(replica, group);
     if (tn__replica_level(replica) < TN_FEATURE_GROUP_SETTINGS || status.voters == 0 ||
         group->id == replica->members.group) { /* the settings of the cluster log are fixed */

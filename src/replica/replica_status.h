@@ -2,7 +2,7 @@
  * The members of a group exchange their status: their settings (settings.h), and how far they have
  * executed (lag.h). For replica*.c only.
  *
- *   a round of the comparison, or a member that is late --> STATUS_QUERY to all others --> STATUS
+ *   settings are compared, or this member applies late --> STATUS_QUERY to all others --> STATUS
  *
  * Both messages have the same fields, and the receiver uses either. They may be lost, and are never
  * stored. A healthy group with recorded settings sends none.
@@ -15,21 +15,23 @@
 /* Handle a STATUS_QUERY or STATUS message. */
 void tn__replica_take_status(struct tn__replica_group *group, const struct tn_log_message *message);
 
-/* Add this member's settings to an outgoing PREPARE (G7). */
+/* Add this member's group settings (window, mode, lease table) to an outgoing PREPARE (G7). */
 void tn__replica_stamp_prepare(const struct tn__replica_group *group,
                                struct tn_log_message *message);
 
-/* May this message reach the log machine (G7)? Also records and strips a PREPARE's settings. */
+/* May this message be passed to Multi-Paxos? Not a PREPARE or ABORT of a member with another lease
+ * table (G7). Also records the group settings in a PREPARE, and removes them from it. */
 bool tn__replica_admits(struct tn__replica_group *group, struct tn_log_message *message);
 
-/* G7: use the recorded settings, compare with the other members, and propose the record when all
- * agree. `coordinates`: this member acts for a free group without a leader. Returns false while the
- * members of the group must not change. */
+/* Adopt the group settings that the log has recorded. If it has none, compare settings with the
+ * other members, and propose them when all agree (G7). `coordinates`: this member proposes if the
+ * group has mode FREE and no leader. Returns false while the group's membership must not change. */
 bool tn__replica_follow_settings(struct tn__replica_group *group, bool coordinates);
 
-/* S4: the executor has work, so begin to check its progress. */
+/* Start the periodic lag checks if committed entries are not applied yet (S4). */
 void tn__replica_watch_lag(struct tn__replica_group *group);
-/* S4: group->lag.check_at has come. */
+/* Check whether this member applies entries too slowly to lead (S4). Call at
+ * group->lag.check_at. */
 void tn__replica_check_lag(struct tn__replica_group *group);
 
 /* replica_members.c: propose a value of this node. No caller waits for the result. */

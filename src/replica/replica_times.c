@@ -1,5 +1,5 @@
 /*
- * Chooses the lease times that this node uses. lease/lease_times.h makes any choice safe.
+ * Chooses the lease durations that this node uses. lease/lease_times.h makes any choice safe.
  *
  * Q5  A node keeps the lease time in its node file until all members are connected and configured
  *     with the same time as this node. Then it switches to that time, and has the runtime store it.

@@ -5,16 +5,15 @@
 #include "replica/replica.h"
 
 enum tn__slot_effect {
-    TN_SLOT_ABSENT = 0, /* it is not committed here, or no longer in the log */
-    TN_SLOT_UNDECIDED,  /* it is committed, and not executed yet */
+    TN_SLOT_ABSENT = 0, /* the slot is not committed on this member, or is compacted */
+    TN_SLOT_UNDECIDED,  /* the slot is committed, but not applied yet */
     TN_SLOT_EXECUTED,
-    TN_SLOT_SKIPPED, /* its value had no effect */
+    TN_SLOT_SKIPPED, /* the slot's value had no effect, as with a repeated request */
 };
 
-/*
- * Precondition: the group is open and has an executor. Even a slot that is reported as present may
- * be missing on disk, if a checkpoint from another member has replaced it.
- */
+/* Get the status of a slot. Precondition: the group is open and has an executor. Even a slot that
+ * is reported as present may be missing on disk, if a snapshot from another member has replaced
+ * it. */
 enum tn__slot_effect tn__replica_slot_effect(const struct tn__replica *replica, uint32_t group,
                                              uint64_t slot);
 

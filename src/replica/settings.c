@@ -6,11 +6,13 @@
 #include "lease/quorum.h"
 #include "log/log_enlarge.h"
 
-/* Encoding: log2 of the window in bits 0 to 3, the mode in bits 4 and 5, and the table above. */
+/* A group's settings as one number: log2 of the window size in bits 0 to 3, the mode in bits 4 and
+ * 5, and the index of the lease table in the higher bits. */
 #define WORD_MODE_SHIFT 4U
 #define WORD_TABLE_SHIFT 6U
 
-/* A connected member that sends nothing for this many full rounds has not opened the group. */
+/* Members exchange their group settings once per round. A connected member that sends none for this
+ * many full rounds is assumed not to have opened the group. */
 #define SILENT_ROUNDS 2U
 
 /* ---- Encoding -------------------------------------------------------------------------------- */
@@ -106,10 +108,8 @@ bool tn__comparison_may_change(const struct tn__comparison *comparison, tn_membe
 
 /* ---- Opening a group ------------------------------------------------------------------------- */
 
-/*
- * The first committed settings record, or else the last accepted one, on which all members had
- * agreed. NULL: there is none.
- */
+/* Find the log entry that records the group's settings: the first committed one, or else the last
+ * accepted one, on which all members had agreed. NULL: there is none. */
 static const struct tn_log_entry *find_record(const struct tn__recovery_group *found)
 {
     const struct tn_log_entry *record = NULL;
@@ -123,10 +123,9 @@ static const struct tn_log_entry *find_record(const struct tn__recovery_group *f
     return record;
 }
 
-/*
- * Without a record, use the settings of a checkpoint or of an earlier opening by this process.
- * Without those, a promise with a fencing token shows that the group's mode is LEASED.
- */
+/* Find the group's window size and mode. If no log entry records them, use those of a checkpoint or
+ * of an earlier opening by this process. Without those, a Paxos promise with a fencing token shows
+ * that the mode is LEASED. */
 static struct tn__settings find_settings(const struct tn__recovery_group *found,
                                          const struct tn_log_configurations *saved,
                                          const struct tn_log_options *log)
@@ -159,7 +158,7 @@ void tn__settings_recover(const struct tn__recovery_group *found, bool has_check
     if (!has_checkpoint) {
         tn__log_configurations_begin(&state->configurations, log);
     }
-    /* An earlier opening with larger rings may have accepted slots that these would not hold. */
+    /* The group may have run with larger ring buffers before. Size them for all accepted slots. */
     uint64_t committed = tn__larger(found->recovered.committed, state->slot);
     uint64_t accepted = found->highest > committed ? found->highest - committed : 0;
     tn__log_options_fit_window(log,

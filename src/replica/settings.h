@@ -37,17 +37,18 @@ struct tn__settings {
     uint8_t table; /* index of the lease table; it counts only in the mode LEASED */
 };
 
-/* One member's comparison state for one group. Starts zeroed, except for `own`. */
+/* State for comparing this member's settings of one group with those of its peers. Starts zeroed,
+ * except for `own`. */
 struct tn__comparison {
     struct tn__settings own;         /* the settings in use on this member */
     uint16_t stated[TN_MEMBERS_MAX]; /* last received encoded settings, by member index */
     tn_member_set heard;             /* members whose settings arrived in this round */
-    tn_member_set heard_before;      /* the same for the previous round */
+    tn_member_set heard_before;      /* members whose settings arrived in the previous round */
     uint32_t rounds;                 /* rounds started since the group was opened */
-    uint32_t proposed_in;            /* the round in which this member has proposed the record */
-    tn_member_set reported;          /* members that differ, and are reported */
-    tn_time round_at;                /* the next round begins then, if one is needed */
-    tn_time report_at;               /* earliest time to report them again */
+    uint32_t proposed_in;            /* round in which this member last proposed the settings */
+    tn_member_set reported;          /* members whose differing settings were already reported */
+    tn_time round_at;                /* when settings are next exchanged, if that is needed */
+    tn_time report_at;               /* earliest time to report differing members again */
 };
 
 /* Encode the settings as one nonzero number, for messages. */
@@ -55,7 +56,7 @@ uint32_t tn__settings_word(const struct tn__settings *settings);
 /* Decode the settings. False: the number is invalid. */
 bool tn__settings_read(uint32_t word, struct tn__settings *settings);
 
-/* Are the window and the mode equal? */
+/* Do both have the same window size and mode? The lease table is not compared. */
 static inline bool tn__settings_are_equal(const struct tn__settings *a,
                                           const struct tn__settings *b)
 {
@@ -68,7 +69,8 @@ bool tn__comparison_record(struct tn__comparison *comparison, uint32_t member, u
 /* Forget the settings at this member index: the member was removed or replaced. */
 void tn__comparison_forget(struct tn__comparison *comparison, uint32_t member);
 
-/* Start a round if it is due. True: send this member's settings now. */
+/* Start the next round of the settings exchange if it is due. True: the caller must send this
+ * member's settings to the others. */
 bool tn__comparison_begin_round(struct tn__comparison *comparison, tn_time now);
 
 /* The members whose received settings are still valid. */
@@ -77,22 +79,20 @@ static inline tn_member_set tn__comparison_stated(const struct tn__comparison *c
     return comparison->heard | comparison->heard_before;
 }
 
-/* The subsets of those with another window or mode, and with another lease table. */
+/* The members whose received settings differ from this member's: in the window size or the mode
+ * (other_settings), or in the lease table (other_tables). */
 tn_member_set tn__comparison_other_settings(const struct tn__comparison *comparison);
 tn_member_set tn__comparison_other_tables(const struct tn__comparison *comparison);
 
-/*
- * For a group without a record: may the record be proposed, and may the membership change?
- * `others`: all members but this one. `connected`: those of them that could have sent settings.
- */
+/* For a group whose log has not recorded its settings yet: may the settings be proposed
+ * (may_record), and may the membership change (may_change)? `others`: all members but this one.
+ * `connected`: those of them that could have sent their settings. */
 bool tn__comparison_may_record(const struct tn__comparison *comparison, tn_member_set others);
 bool tn__comparison_may_change(const struct tn__comparison *comparison, tn_member_set connected);
 
-/*
- * When a group is opened, replace the window and the mode in the completed options `log` by the
- * group's stored ones, if known. `state` comes from the checkpoint. Without a checkpoint it is that
- * of an empty log, and is corrected, too.
- */
+/* When a group is opened, replace the window size and the mode in the options `log` by the group's
+ * stored ones, if known. `log` must have its defaults filled in. `state` comes from the checkpoint.
+ * Without a checkpoint, `state` is that of an empty log, and gets the stored settings, too. */
 void tn__settings_recover(const struct tn__recovery_group *found, bool has_checkpoint,
                           struct tn__system_state *state, struct tn_log_options *log);
 

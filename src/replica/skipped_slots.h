@@ -1,6 +1,6 @@
 /*
- * The slots whose values had no effect (K4): repeated requests, and those that were refused for
- * their once-only id or their leader.
+ * The slots whose values had no effect (K4): repeated requests, and requests refused because
+ * of their deduplication (once-only) id or because they required another leader.
  *
  * The log has such a value like any other. Only the execution shows that it is skipped, and the log
  * before a checkpoint is never executed again. So each member keeps these slots for as long as it
@@ -18,22 +18,23 @@
 
 #include "base/buffer.h"
 
-/* All zero: an empty set. The functions get the same `memory` each time. */
+/* The set of log slots whose values had no effect. All zero: an empty set. Pass the same allocator
+ * `memory` to all functions. */
 struct tn__skipped_slots {
     uint64_t *slots;
     size_t count;
     size_t capacity;
-    uint64_t complete_from; /* earlier skipped slots may be missing */
-    uint64_t shown_from;    /* `complete_from` of the checkpoint that the start has loaded */
+    uint64_t complete_from; /* the set may lack skipped slots below this one */
+    uint64_t shown_from;    /* `complete_from` at startup; readers see no earlier slots */
 };
 
 void tn__skipped_slots_free(struct tn__skipped_slots *skipped, const struct tn__memory *memory);
 
-/* Get memory for `more` further slots. False: there is none. */
+/* Reserve capacity for `more` further slots. False: out of memory. */
 bool tn__skipped_slots_reserve(struct tn__skipped_slots *skipped, const struct tn__memory *memory,
                                size_t more);
 
-/* Add a slot above all others. Its memory was reserved. */
+/* Add a slot that is higher than all in the set. Call tn__skipped_slots_reserve() first. */
 void tn__skipped_slots_add(struct tn__skipped_slots *skipped, uint64_t slot);
 
 bool tn__skipped_slots_have(const struct tn__skipped_slots *skipped, uint64_t slot);
@@ -48,8 +49,9 @@ bool tn__skipped_slots_copy(struct tn__skipped_slots *copy, const struct tn__ski
 /* Write the set as the current part of a checkpoint. Errors: as tn_checkpoint_write(). */
 int tn__skipped_slots_save(const struct tn__skipped_slots *skipped, struct tn_checkpoint *to);
 
-/* Read such a part into an empty set. Errors: as tn_checkpoint_read(); TN_ERROR_NO_MEMORY;
- * TN_ERROR_MALFORMED (the slots do not rise, or are above that of the checkpoint). */
+/* Load what tn__skipped_slots_save() wrote into an empty set. Errors: as tn_checkpoint_read();
+ * TN_ERROR_NO_MEMORY; TN_ERROR_MALFORMED (the slots are not ascending, or exceed the checkpoint's
+ * slot). */
 int tn__skipped_slots_load(struct tn__skipped_slots *skipped, const struct tn__memory *memory,
                            struct tn_checkpoint *from);
 

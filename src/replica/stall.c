@@ -3,10 +3,8 @@
 
 #include "base/assert.h"
 
-/*
- * A disk counts as stalled after this many lease durations. The third one is left for the checks
- * and the leadership transfer.
- */
+/* A disk counts as stalled when no write has completed for this many leader lease durations. The
+ * checks and the leadership transfer take one more lease duration. */
 #define STALL_LEASES 2U
 #define STALL_CHECKS_PER_LEASE 4U
 

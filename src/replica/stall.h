@@ -28,16 +28,16 @@
 
 enum tn__stall_verdict {
     TN_STALL_NONE = 0,     /* the disk works, as far as is known */
-    TN_STALL_LEADS_ON,     /* it hangs, but no other member would be a better leader */
-    TN_STALL_HANDS_OVER,   /* it hangs, so transfer the leadership */
-    TN_STALL_STANDS_ASIDE, /* it hangs, so this member does not campaign */
+    TN_STALL_LEADS_ON,     /* the disk hangs, but no other member would be a better leader */
+    TN_STALL_HANDS_OVER,   /* the disk hangs, so transfer the leadership */
+    TN_STALL_STANDS_ASIDE, /* the disk hangs, so this member does not campaign */
 };
 
 /* Stall detection for one group. Starts zeroed. */
 struct tn__stall {
-    tn_time since;     /* start of the current wait; valid while a write is in flight */
-    tn_time last_ns;   /* duration of the previous wait */
-    tn_time outrun_at; /* others were first seen ahead in this wait; 0: not yet */
+    tn_time since;     /* start of the wait for the disk; valid while a write is in flight */
+    tn_time last_ns;   /* how long the previous wait for the disk took */
+    tn_time outrun_at; /* when a majority was first seen ahead of this disk; 0: not in this wait */
     uint32_t verdict;  /* the last enum tn__stall_verdict reported during this wait */
 };
 
@@ -53,12 +53,14 @@ static inline void tn__stall_end(struct tn__stall *stall, tn_time now)
     *stall = (struct tn__stall){.since = now, .last_ns = now - stall->since};
 }
 
-/* The functions below require a write in flight. */
+/* tn__stall_next_look() and tn__stall_look() require that a disk write is in flight. */
 
-/* The time of the next stall check; TN_TIME_NEVER: the wait is still too short to need one. */
+/* The time of the next check for a stalled disk; TN_TIME_NEVER: the write has not been in flight
+ * long enough to need one. */
 tn_time tn__stall_next_look(const struct tn__stall *stall, tn_time now, tn_time lease_ns);
 
-/* Check for a stall. `is_outrun`: this member leads, and a majority is ahead of its disk. */
+/* Check for a stalled disk. `is_outrun`: this member leads, and a majority of other voters has
+ * written entries that its own disk has not. */
 enum tn__stall_verdict tn__stall_look(struct tn__stall *stall, tn_time now, tn_time lease_ns,
                                       bool leads, bool is_outrun);
 

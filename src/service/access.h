@@ -25,7 +25,8 @@
 
 #include <stdbool.h>
 
-/* The strictest right is 0, so that an omission opens no route. */
+/* The right that a route of the client API requires. The strictest one is 0, so that a route that
+ * omits its right is not left open. */
 enum tn__right {
     TN_RIGHT_ROOT_WRITE = 0, /* compact or import the store; change members by etcd's API */
     TN_RIGHT_USERS,          /* change users and roles, turn authentication on and off */
@@ -35,26 +36,26 @@ enum tn__right {
     TN_RIGHT_WRITE,          /* change keys and their leases */
     TN_RIGHT_LOCK,           /* acquire and renew a lock */
     TN_RIGHT_READ,
-    TN_RIGHT_PUBLIC, /* the probes, and what a client needs to log in */
+    TN_RIGHT_PUBLIC, /* health probes, and the calls that a client needs to log in */
 };
 
 /* What the member's options allow one client. All zero: they restrict nothing. */
 struct tn__access_policy {
     bool requires_login;
-    bool has_file; /* there is a permission file; else the following are false */
+    bool has_file; /* there is a permission file; if not, the fields below are false */
     bool is_listed;
-    bool may_lock; /* the name in this request */
+    bool may_lock; /* the client may use the lock that this request names */
     bool may_write;
     bool may_operate;
 };
 
 /* The result of authenticating the client. */
 enum tn__access_user {
-    TN_USER_UNCHECKED = 0, /* the store was not asked yet */
+    TN_USER_UNCHECKED = 0, /* the user was not looked up in the store yet */
     TN_USER_AUTH_OFF,      /* authentication is off, or the node has no store */
     TN_USER_ANONYMOUS,
-    TN_USER_STALE,   /* its token predates a password change, or its user is deleted */
-    TN_USER_UNKNOWN, /* its certificate has a name that no user has */
+    TN_USER_STALE,   /* the token predates a password change, or its user is deleted */
+    TN_USER_UNKNOWN, /* the name in the client's certificate matches no user */
     TN_USER_ORDINARY,
     TN_USER_ROOT,
 };
@@ -63,7 +64,7 @@ enum tn__access_verdict {
     TN_ACCESS_NOT_IN_FILE = 0, /* the permission file does not give the right */
     TN_ACCESS_NO_LOGIN,
     TN_ACCESS_STALE_LOGIN,
-    TN_ACCESS_AUTH_OFF, /* a login is required, and none is possible */
+    TN_ACCESS_AUTH_OFF, /* a login is required, but authentication is off */
     TN_ACCESS_NOT_ROOT,
     TN_ACCESS_CHECK_USER, /* only for TN_USER_UNCHECKED: the verdict depends on the user */
     TN_ACCESS_GRANTED,

@@ -1,12 +1,12 @@
 /* The members of the cluster in etcd's API: listed, added, changed and removed.
  *
- * New members join by themselves (docs/members.md). So MemberAdd only reserves a place, which is
- * listed until a member with its address has joined. Clients know the place by an id, and the
- * member keeps this id for ever. Other members have ids made from the cluster's id and their own.
- * Both kinds are the same at all members.
+ * New members join by themselves (docs/members.md). So MemberAdd only stores a reservation, which
+ * is listed until a member with its address has joined. The reservation has an etcd member id,
+ * which that member keeps for ever. The etcd ids of other members are derived from the cluster's id
+ * and their node id. All members report the same ids.
  *
- * A removal, a promotion and a new address are answered when the replica reports that they are
- * facts (G6, base/member_change.h). */
+ * A removal, a promotion and a new address are answered when the replica reports that they have
+ * taken effect (G6, base/member_change.h). */
 #include "service/etcd_internal.h"
 
 #include <string.h>
@@ -20,7 +20,8 @@
 #define CODE_FAILED_PRECONDITION 9U
 #define CODE_UNIMPLEMENTED 12U
 
-/* A single member may have no port for others. Clients rely on a URL, so it has etcd's default. */
+/* The peer URL that is listed for a single member without a peer port. Clients expect a URL, so
+ * this is etcd's default. */
 #define NO_PEER_URL "http://localhost:2380"
 
 /* ---- Members --------------------------------------------------------------------------------- */
@@ -45,13 +46,15 @@ static uint32_t level_of(const struct tn__etcd_call *call)
     return facts.level;
 }
 
-/* Does the cluster answer changes when they are over? Else it has the rules of release afc5a8d9. */
+/* Does the cluster's feature level allow answering a membership change only when it is complete? If
+ * not, the rules of release afc5a8d9 apply. */
 static bool takes_orders(const struct tn__etcd_call *call)
 {
     return level_of(call) >= TN_FEATURE_MEMBER_ORDERS;
 }
 
-/* One URL for each address of a list. The roster has no schemes, so all get that of this member. */
+/* Set one peer URL for each of the comma-separated addresses. The member list stores no URL
+ * schemes, so all URLs get the scheme that this member uses. */
 static void fill_peer_urls(struct tn__etcd_call *call, const char *addresses, bool has_tls,
                            struct tn__etcd_member *member)
 {
@@ -79,13 +82,14 @@ static void fill_peer_urls(struct tn__etcd_call *call, const char *addresses, bo
 struct members {
     struct tn__etcd_header header;
     struct tn__etcd_member list[2 * TN_MEMBERS_MAX];
-    int32_t places[2 * TN_MEMBERS_MAX]; /* in the roster; -1: a reserved one without a member */
-    char addresses[2 * TN_MEMBERS_MAX][TN_ADDRESS_BYTES_MAX + 1]; /* with commas */
+    int32_t places[2 * TN_MEMBERS_MAX]; /* member index; -1: an unused reservation */
+    char addresses[2 * TN_MEMBERS_MAX][TN_ADDRESS_BYTES_MAX + 1]; /* comma-separated */
     uint32_t count;
     bool has_tls;
 };
 
-/* A member that leaves is listed until it can be stopped. With the lock. */
+/* Append the member with index `place` to the list. A member that is being removed is listed until
+ * it can be stopped. The caller holds the store's lock. */
 static void list_member(struct tn__etcd_call *call, uint32_t place, bool lists_leavers,
                         struct members *members)
 {
@@ -112,7 +116,8 @@ static void list_member(struct tn__etcd_call *call, uint32_t place, bool lists_l
     }
 }
 
-/* With the lock. */
+/* Append a reservation of MemberAdd to the list, as a member that has not started yet. The caller
+ * holds the store's lock. */
 static void list_seat(struct tn__etcd_call *call, const struct tn__kv_reservation *seat,
                       struct members *members)
 {
@@ -125,7 +130,7 @@ static void list_seat(struct tn__etcd_call *call, const struct tn__kv_reservatio
     fill_peer_urls(call, addresses, members->has_tls, member);
 }
 
-/* The members, and then the reserved places. */
+/* List the members, and then the reservations of MemberAdd that no member has used yet. */
 static void list_members(struct tn__etcd_call *call, struct members *members)
 {
     const struct tn__roster *roster = TN__HOST(call->service, roster);
@@ -185,7 +190,7 @@ void tn__etcd_member_list(struct tn__etcd_call *call)
 
 /* ---- Changes of the members ------------------------------------------------------------------ */
 
-/* Can the members change? If not, the call is answered. */
+/* Can this cluster's membership change? If not, the call is answered with an error. */
 static bool may_change(struct tn__etcd_call *call)
 {
     bool can_change = TN__HOST(call->service, roster)->version != 0;
@@ -195,7 +200,7 @@ static bool may_change(struct tn__etcd_call *call)
     return can_change;
 }
 
-/* The address in a URL; NULL: it has none. `text` gets the URL. */
+/* Copy the URL into `text`, and return its "HOST:PORT" part; NULL: the URL is invalid. */
 static const char *read_url(struct tn__span url, char text[TN_ADDRESS_BYTES_MAX + 1])
 {
     struct tn__address parsed;
@@ -208,7 +213,8 @@ static const char *read_url(struct tn__span url, char text[TN_ADDRESS_BYTES_MAX 
     return address != text && tn__address_parse(&parsed, address, NULL, 0) == 0 ? address : NULL;
 }
 
-/* The addresses in a list of URLs, with commas. False: one is wrong, or they don't fit. */
+/* Join the addresses of the URLs with commas. False: there is no URL, one is invalid, or the
+ * addresses do not fit. */
 static bool join_urls(const struct tn__span *urls, size_t count,
                       char addresses[TN_ADDRESS_BYTES_MAX + 1])
 {
@@ -224,7 +230,7 @@ static bool join_urls(const struct tn__span *urls, size_t count,
     return count > 0;
 }
 
-/* Take the addresses of a request. False: they are invalid, which is answered. */
+/* Parse a request's peer URLs into seat->address. False: the call was answered with an error. */
 static bool take_urls(struct tn__etcd_call *call, const struct tn__span *urls, size_t count,
                       struct tn__kv_reservation *seat)
 {
@@ -250,7 +256,7 @@ static bool take_urls(struct tn__etcd_call *call, const struct tn__span *urls, s
     return seat->address.at != NULL;
 }
 
-/* Has a listed member one of these addresses? They are terminated. */
+/* Does the member have one of these peer addresses? `addresses` must be NUL-terminated. */
 static bool has_any_of(const struct tn__etcd_member *member, struct tn__span addresses)
 {
     for (size_t i = 0; i < member->peer_urls.count; i++) {
@@ -262,7 +268,7 @@ static bool has_any_of(const struct tn__etcd_member *member, struct tn__span add
     return false;
 }
 
-/* Has a member or a reserved place one of these addresses, but for the one with this id? */
+/* Is one of these addresses used by a member or reservation other than the one with this id? */
 static bool is_taken(struct tn__etcd_call *call, uint64_t id, struct tn__span addresses)
 {
     struct members members;
@@ -311,16 +317,17 @@ void tn__etcd_member_add(struct tn__etcd_call *call)
     }
 }
 
-/* ---- Orders ---------------------------------------------------------------------------------- */
+/* ---- Removing, updating and promoting a member ----------------------------------------------- */
 
 struct order {
     struct tn__member_change change; /* must be the first field */
     struct tn__etcd_call *call;
-    int32_t place;                  /* of the member at first; -1: the id names a reserved place */
-    struct tn__kv_reservation seat; /* its address, and whether it is a learner */
+    int32_t place; /* member index when the call began; -1: the id names a reservation */
+    struct tn__kv_reservation seat; /* the member's address, and whether it is a learner */
 };
 
-/* Make call->detail the order for this id. NULL: there can be none, which is answered. */
+/* Find the member or reservation with this etcd id, and prepare a membership change for it in
+ * call->detail. NULL: the call was answered with an error. */
 static struct order *find_member(struct tn__etcd_call *call, uint64_t id)
 {
     if (!may_change(call)) {
@@ -345,14 +352,15 @@ static struct order *find_member(struct tn__etcd_call *call, uint64_t id)
     return NULL;
 }
 
-/* Clients of etcd try again after LEARNER_BEHIND and UNHEALTHY. */
+/* Map the error of a membership change to etcd's error. Clients of etcd retry after LEARNER_BEHIND
+ * and UNHEALTHY. */
 static enum tn__etcd_error error_of_order(const struct order *order, int error)
 {
     switch (error) {
     case TN_ERROR_TIMEOUT:
         return TN_ETCD_ERROR_TIMEOUT;
     case TN_ERROR_CLOSED:
-    case TN_ERROR_REMOVED: /* what this member has proposed may still be decided */
+    case TN_ERROR_REMOVED: /* a change that was already proposed may still commit */
         return order->change.order.proposed_in != 0 ? TN_ETCD_ERROR_TIMEOUT
                                                     : TN_ETCD_ERROR_UNHEALTHY;
     case TN_ERROR_LAST_VOTER:
@@ -385,7 +393,8 @@ static void cancel_change(struct tn__etcd_call *call)
     TN__HOST_WITH(call->service, cancel_change, &((struct order *)call->detail)->change);
 }
 
-/* This is an event of the service. */
+/* The replica calls this when the state of a membership change has changed. The call comes from
+ * outside the service, so it needs tn__etcd_event_begin() and tn__etcd_event_end(). */
 static void report_change(struct tn__member_change *change, tn_time now)
 {
     struct tn__etcd_call *call = ((struct order *)(void *)change)->call;
@@ -428,8 +437,8 @@ void tn__etcd_member_remove(struct tn__etcd_call *call)
     }
 }
 
-/* At the first feature level this only checks the request: a member states its address by itself
- * when it starts. */
+/* MemberUpdate. At feature level 1 it only validates the request, because a member announces its
+ * own address when it starts. */
 void tn__etcd_member_update(struct tn__etcd_call *call)
 {
     const struct tn__etcd_member_update_request *request = call->request;
@@ -442,7 +451,7 @@ void tn__etcd_member_update(struct tn__etcd_call *call)
         tn__etcd_fail(call, TN_ETCD_ERROR_URLS_EXIST);
     } else if (!takes_orders(call) || tn__span_compare(seat.address, order->seat.address) == 0) {
         answer_members(call);
-    } else if (order->place < 0) { /* its id is made from the address */
+    } else if (order->place < 0) { /* a reservation's id is derived from its address */
         tn__etcd_refuse(call, CODE_FAILED_PRECONDITION,
                         "this member has not started yet: remove it, and add it with the new URL");
     } else {
@@ -451,8 +460,8 @@ void tn__etcd_member_update(struct tn__etcd_call *call)
     }
 }
 
-/* At the first feature level a learner becomes a voter by itself. Then this only tells whether it
- * has all data for that. */
+/* MemberPromote. At feature level 1 a learner becomes a voter by itself, so the call only reports
+ * whether the learner has caught up. */
 void tn__etcd_member_promote(struct tn__etcd_call *call)
 {
     const struct tn__etcd_member_id_request *request = call->request;

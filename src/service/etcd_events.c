@@ -5,7 +5,7 @@
 #include "base/numbers.h"
 #include "etcd/protobuf.h"
 
-/* Bytes of events in one part. */
+/* A long watch response is sent in parts. This limits the bytes of events in one part. */
 #define PART_EVENTS_BYTES (48U << 10)
 
 /*
@@ -15,7 +15,8 @@
 #define AROUND_EVENTS_BYTES 64U
 #define AROUND_EVENT_BYTES 6U
 
-/* How long a client may stop reading a response whose revisions are already compacted. */
+/* How long a client may stop reading a long watch response whose revisions are already compacted.
+ * After that its call fails. */
 #define LONG_ANSWER_PAUSE_NS (20 * TN_SECOND)
 
 uint32_t tn__etcd_events_bytes(const struct tn__service *service)
@@ -28,7 +29,8 @@ static size_t response_bytes(const struct tn__etcd_watch_response *response)
     return tn__protobuf_size(&tn__etcd_watch_response_type, response);
 }
 
-/* See `write_events` in struct tn__etcd_form. */
+/* Write a watch response, or a part of one, to the call's transport (gRPC or JSON). For the
+ * parameters see `write_events` in struct tn__etcd_form. */
 static void write_events(struct tn__etcd_call *call, const struct tn__etcd_watch_response *part,
                          uint64_t bytes, bool is_end)
 {
@@ -95,7 +97,8 @@ bool tn__etcd_send_events(struct tn__etcd_call *call, struct tn__etcd_watch_resp
 
 /* ---- Long responses -------------------------------------------------------------------------- */
 
-/* False: the part does not fit into the client's send buffer. */
+/* Send the next part of a long watch response. False: it does not fit into the client's send
+ * buffer. */
 static bool send_part(struct tn__etcd_call *call, struct tn__etcd_long_answer *answer,
                       struct tn__etcd_watch_response *part)
 {

@@ -18,7 +18,7 @@
 
 #include "service/etcd_internal.h"
 
-/* Approximate upper bound on the size of a message without events. */
+/* Approximate upper bound on the size of a watch response without events. */
 #define TN_ETCD_NOTICE_BYTES 256U
 
 struct tn__etcd_long_answer {
@@ -27,30 +27,31 @@ struct tn__etcd_long_answer {
     int64_t watch_id;
     bool takes_fragments;
     bool is_measured;
-    bool has_begun;        /* a part was written */
+    bool has_begun;        /* the first part of the response was written */
     uint64_t events_count; /* events that were counted and are not written yet */
     uint64_t bytes;        /* protobuf size of the whole message, as far as it is measured */
     tn_time stepped_at;
 };
 
-/* Bytes of events in one part. A response with twice as many counts as long. */
+/* The limit on the bytes of events in one part of a watch response. A response with twice as many
+ * bytes counts as long, and is sent in parts. */
 uint32_t tn__etcd_events_bytes(const struct tn__service *service);
 
-/* Write a short response, in fragments if needed. False: the client's send buffer is full. */
+/* Write a short watch response at once, in fragments if needed. False: the client's send buffer is
+ * full. */
 bool tn__etcd_send_events(struct tn__etcd_call *call, struct tn__etcd_watch_response *response,
                           bool takes_fragments);
 
-/*
- * Run one step of a long response [with the lock]. The caller has set `events`, `header`,
- * `watch_id` and `takes_fragments`. The last step ends the response. False: the next part does not
- * fit into the client's send buffer.
- */
+/* Measure or send the next part of a long watch response [with the store's lock]. The caller has
+ * set `events`, `header`, `watch_id` and `takes_fragments` in `answer`. The call that sends the
+ * last part ends the response. False: the next part does not fit into the client's send buffer. */
 bool tn__etcd_go_on_long(struct tn__etcd_call *call, struct tn__etcd_long_answer *answer);
 
-/* Called once a second. Ends the call if its client stops reading and so pins compacted history. */
+/* Called once a second. Fails the watch call if its client has stopped reading a long response,
+ * which keeps compacted history in memory. */
 void tn__etcd_tick_long(struct tn__etcd_call *call, struct tn__etcd_long_answer *answer);
 
-/* Free the long response, if there is one [with the lock]. */
+/* Free the long watch response, if one is in progress [with the store's lock]. */
 void tn__etcd_end_long(struct tn__etcd_long_answer *answer);
 
 #endif

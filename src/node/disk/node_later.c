@@ -11,7 +11,8 @@
 
 struct search {
     struct tn__checkpoint_place place;
-    char found[TN_WHY_BYTES_MAX + 1]; /* message about the file of a newer version */
+    /* Error message that names the file that a newer version wrote. */
+    char found[TN_WHY_BYTES_MAX + 1];
     bool is_later;
 };
 

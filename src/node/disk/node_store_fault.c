@@ -19,7 +19,8 @@ static bool is_replaceable(const struct tn_node *node)
     return node->config.roster.version != 0 && !tn__replica_is_alone(node->replica);
 }
 
-/* Has this member lost a promise in an open group, so that it never votes there again (V4)? */
+/* May log damage have erased a Paxos promise of this member in an open group? Then the member never
+ * votes in that group again (V4). */
 static bool has_lost_a_promise(const struct tn_node *node)
 {
     const struct tn__replica *replica = node->replica;
@@ -43,7 +44,7 @@ static bool has_lost_a_promise(const struct tn_node *node)
 void tn__store_look_for_lost_promise(struct tn__store *store)
 {
     const struct tn_node *node = store->groups->node;
-    /* For a single node, the advice was already logged at startup. */
+    /* A single-node cluster has already logged its advice about the damaged log at startup. */
     if (store->lost_promise_told || tn__replica_is_alone(node->replica) ||
         !has_lost_a_promise(node)) {
         return;
@@ -153,18 +154,16 @@ static void report_hang(struct tn__store *store, uint32_t key, enum tn__stall_ve
     }
 }
 
-/*
- * The replica reports each stall verdict only once. So one that a process pause may explain is kept
- * for a later check. A leadership transfer is logged at once, because other disks were seen to be
- * faster.
- */
+/* If a pause of the process may explain the disk stall, the report is saved for a later check,
+ * because the replica reports each stall verdict only once. A leadership transfer is logged at
+ * once, because the disks of other members were seen to be faster. */
 void tn__store_stalled(void *context, uint32_t key, enum tn__stall_verdict verdict,
                        tn_time waits_ns, tn_node_id successor)
 {
     struct tn_node *node = context;
     struct tn__store *store = &node->groups->store;
     tn_time now = node->replica->now;
-    /* The loop's own pause check runs later. */
+    /* Detect a process pause here, because the event loop's own check runs only later. */
     tn__pause_note(&node->pause, node->turn_began_at, now);
     if (store->hangs || verdict == TN_STALL_HANDS_OVER ||
         now >= tn__pause_explains_until(&node->pause, now - waits_ns)) {

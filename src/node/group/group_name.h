@@ -8,7 +8,7 @@ struct tn__group_name {
     char text[32];
 };
 
-/* "the store", "the log of members", or "group 7". */
+/* The group's name for messages: "the store", "the log of members", or "group 7". */
 struct tn__group_name tn__group_name(uint32_t group);
 
 #endif

@@ -9,7 +9,9 @@
 void tn__group_use_settings(struct tn_group *group, const struct tn__settings *wanted,
                             const struct tn__settings *kept);
 
-/* The replica's callbacks world.differs and world.enlarge. `context` is the node. */
+/* Callbacks of the replica; `context` is the node. world.differs logs that the group's settings
+ * differ from those of `member` (0: the stored ones). world.enlarge moves the group's log machine
+ * into a larger block of memory. */
 void tn__group_differs(void *context, uint32_t key, tn_node_id member,
                        const struct tn__settings *own, const struct tn__settings *other);
 struct tn_log *tn__group_enlarge(void *context, uint32_t key, size_t bytes);

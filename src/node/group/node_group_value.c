@@ -1,4 +1,4 @@
-/* tn_group_value(): a program reads the log as its machines saw it (K4).
+/* tn_group_value(): a program reads a log entry as its state machines saw it (K4).
  *
  *   loop: is the slot here, and was it skipped? --> its value from memory, or from the store
  *   a value that may be skipped and is not executed yet --> ask the loop again, a moment later */
@@ -118,7 +118,7 @@ static int show_value(struct value_query *query, void *bytes, size_t capacity, s
     *count = 0;
     *machine = TN_MACHINE_NONE;
     if (lead == 0 || query->effect == TN_SLOT_SKIPPED) {
-        return TN_OK; /* no machine has seen it */
+        return TN_OK; /* the entry was passed to no state machine */
     }
     *machine = envelope.machine;
     *count = value->bytes - lead;

@@ -8,7 +8,7 @@
 #ifndef TN_NODE_GROUP_NODE_OPENER_H
 #define TN_NODE_GROUP_NODE_OPENER_H
 
-/* The system's headers must show more than plain C17. */
+/* Needed for the POSIX and GNU declarations that the system headers hide in plain C17. */
 #ifndef _GNU_SOURCE
 #define _GNU_SOURCE
 #endif
@@ -19,12 +19,13 @@
 
 struct tn_node;
 
-/* Zeroed but for `run` and `context`. It must last until the opener has stopped. */
+/* A job for the thread that opens groups. The caller sets `run` and `context`, and zeroes the rest.
+ * The struct must stay valid until that thread has stopped. */
 struct tn__opener_job {
-    bool (*run)(void *context); /* false: it has logged why, and is to be tried again */
+    bool (*run)(void *context); /* false: the job failed, logged why, and will be retried */
     void *context;
     enum { TN_JOB_IDLE = 0, TN_JOB_QUEUED, TN_JOB_DONE } state;
-    tn_time due; /* by tn__clock_awake(); 0: it was not tried yet */
+    tn_time due; /* time of the next try, by tn__clock_awake(); 0: not tried yet */
     struct tn__opener_job *next;
 };
 
@@ -33,13 +34,13 @@ struct tn__node_opener {
     struct tn__opener_job *first;
 };
 
-/* Errors: TN_ERROR_NO_MEMORY. */
+/* Start the thread that opens the built-in groups. Errors: TN_ERROR_NO_MEMORY. */
 int tn__node_opener_start(struct tn_node *node);
 
-/* Have the job run, unless it was added before [any]. */
+/* Queue the job for the opener thread. A job that was added before is ignored [any]. */
 void tn__node_opener_add(struct tn_node *node, struct tn__opener_job *job);
 
-/* Jobs that were not tried yet run first. */
+/* Stop the opener thread. Before it ends, it runs the jobs that it has not tried yet. */
 void tn__node_opener_stop(struct tn_node *node);
 
 #endif

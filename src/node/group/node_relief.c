@@ -9,7 +9,8 @@
 #include "os/memory.h"
 #include "os/thread.h"
 
-/* The watchdog's poll interval. A run delays other groups for at most twice as long. */
+/* The poll interval of the watchdog, which replaces an applier thread that is stuck in one group. A
+ * slow state machine delays other groups for at most twice this time. */
 #define LOOK_NS (5 * TN_MILLISECOND)
 
 void tn__relief_sleep(sem_t *semaphore, tn_time wait_ns)
@@ -24,10 +25,8 @@ void tn__relief_sleep(sem_t *semaphore, tn_time wait_ns)
 
 /* ---- The executing thread -------------------------------------------------------------------- */
 
-/*
- * The leader clears `asleep`, then reads `dozes`. The watchdog sets `dozes`, then reads `asleep`.
- * So one of them sees the other's value.
- */
+/* The executing thread clears `asleep`, then reads `dozes`. The watchdog sets `dozes`, then reads
+ * `asleep`. So one of them sees the other's value. */
 void tn__relief_wake(struct tn__relief *relief)
 {
     if (atomic_load(&relief->dozes) && atomic_exchange(&relief->dozes, false)) {
@@ -64,7 +63,8 @@ static void sleep_while_idle(struct tn__relief *relief)
     atomic_store(&relief->dozes, false);
 }
 
-/* The watchdog's loop. True: this thread has become the leader. False: the node stops. */
+/* The watchdog's loop. True: this thread has replaced the slow executing thread. False: the node
+ * stops. */
 static bool watch(struct tn__relief *relief)
 {
     uint64_t seen = 0;
@@ -87,9 +87,8 @@ static bool watch(struct tn__relief *relief)
 
 static void *run_spare(void *argument);
 
-/*
- * Request a new watchdog. If no thread can start, the next one to hand back its group takes over.
- */
+/* Have a spare thread become the watchdog, and start one if none is spare. If no thread can start,
+ * the next thread that finishes its slow group becomes the watchdog. */
 static int request_watchdog(struct tn__relief *relief)
 {
     int error = TN_OK;
@@ -148,7 +147,7 @@ int tn__relief_start(struct tn__relief *relief, const struct tn__relief_options 
 {
     *relief = (struct tn__relief){.options = *options};
     tn__crew_init(&relief->crew);
-    (void)sem_init(&relief->look, 0, 0); /* these hold no resources on Linux */
+    (void)sem_init(&relief->look, 0, 0); /* semaphores hold no resources on Linux */
     (void)sem_init(&relief->watchdog_wanted, 0, 0);
     int error = tn__crew_start(&relief->crew, run_first_leader, relief);
     return error == TN_OK && !options->is_off ? request_watchdog(relief) : error;

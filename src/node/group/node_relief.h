@@ -37,22 +37,23 @@ struct tn_node;
 struct tn__relief_options {
     const struct tn_node *node;
     void *context;
-    bool is_off; /* no watchdog: one thread always leads */
-    /*
-     * The leader's main loop. Returns at shutdown, or when the thread was replaced and has handed
-     * its group back. `relieves`: the previous leader is still in a run.
-     */
+    bool is_off; /* no watchdog: the executing thread is never replaced */
+    /* The main loop of the executing thread. Returns at shutdown, or when the thread was replaced
+     * and has finished its slow group. `relieves`: the previous thread is still executing a
+     * group. */
     void (*lead)(void *context, bool relieves);
-    bool (*others_wait)(void *context); /* do other groups wait for the current run? */
-    const _Atomic bool *asleep;         /* the leader has no work */
+    bool (*others_wait)(void *context); /* do other groups wait for the executing thread? */
+    const _Atomic bool *asleep;         /* the executing thread has no work */
 };
 
 struct tn__relief {
     struct tn__relief_options options;
     struct tn__crew crew;
-    uint64_t tickets;       /* runs so far; only the leader uses it */
-    _Atomic uint64_t run;   /* 2 * the ticket, + 1 if the group is known to be slow; 0: no run */
-    _Atomic uint64_t begun; /* the latest ticket */
+    /* Counts the executions (runs) of groups; only the executing thread uses it. */
+    uint64_t tickets;
+    /* 2 * the current execution's number, + 1 if its group is known to be slow; 0: none. */
+    _Atomic uint64_t run;
+    _Atomic uint64_t begun; /* sequence number of the latest execution of a group */
     _Atomic bool dozes;     /* the watchdog sleeps, or is about to, until `look` is posted */
     _Atomic bool stop;
     _Atomic int spares; /* idle threads, minus open requests for a watchdog */
@@ -66,13 +67,16 @@ int tn__relief_start(struct tn__relief *relief, const struct tn__relief_options 
 /* Wait until all threads have ended. Precondition: `lead` was signalled to return. */
 void tn__relief_stop(struct tn__relief *relief);
 
-/* Wake the watchdog. The leader calls it after clearing `asleep`, before it runs groups. */
+/* Wake the watchdog. The executing thread calls this after it clears `asleep`, before it runs
+ * groups. */
 void tn__relief_wake(struct tn__relief *relief);
 
-/* The leader begins a run. Returns what tn__relief_end_run() needs. */
+/* The executing thread calls this before it runs a group. Pass the result to
+ * tn__relief_end_run(). */
 uint64_t tn__relief_begin_run(struct tn__relief *relief, bool is_slow);
 
-/* False: the thread was replaced during the run, and is no longer the leader. */
+/* Call after running a group. False: the watchdog has replaced this thread meanwhile, and has taken
+ * over the other groups. */
 bool tn__relief_end_run(struct tn__relief *relief, uint64_t run);
 
 /* Sleep until the semaphore is posted, or for at most `wait_ns`. */

@@ -11,7 +11,8 @@
 #define LOST_PART 8U
 #define LOST_BYTES_MIN (4U << 20)
 
-/* Number of releases. The interval starts at a second and doubles, so the last is after 15 s. */
+/* How often free memory is returned to the OS after the state has shrunk. The interval starts at a
+ * second and doubles, so the last time is after 15 s. */
 #define TIMES 5U
 
 #define EAGER_NS (TN_SECOND / 2)

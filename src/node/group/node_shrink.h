@@ -12,18 +12,19 @@
 
 #include <tenure/group.h>
 
-/* All zero at first. */
+/* Schedules the return of memory to the OS after a group's state has shrunk. Starts zeroed. */
 struct tn__shrink {
     uint64_t bytes_most; /* peak size since the state last shrank */
-    uint32_t times_left; /* remaining releases of memory */
-    tn_time next_at;     /* time of the next release */
+    uint32_t times_left; /* how many more times memory will be returned to the OS */
+    tn_time next_at;     /* when memory is next returned to the OS */
     tn_time eager_until;
 };
 
 /* Report the approximate size of an open group's state. Call this at least once a second. */
 void tn__shrink_look(struct tn__shrink *shrink, struct tn_group *group, uint64_t bytes);
 
-/* The state is about to free memory. Call tn__shrink_look() next. */
+/* Call when the state machine is about to free memory, so that the allocator returns pages to the
+ * OS eagerly. Call tn__shrink_look() next. */
 void tn__shrink_expect(struct tn__shrink *shrink, tn_time now);
 
 #endif
