@@ -3,13 +3,13 @@
 
 #include "base/assert.h"
 
-/* A follower with this many pending events becomes BEHIND. */
+/* A subscriber with this many unread events becomes BEHIND: it scans the journal by itself. */
 #define FOLLOWER_EVENTS_MAX 1000U
 
 /* Retry delay when another thread has the store's lock. */
 #define FEED_PAUSE_NS (1 * TN_MILLISECOND)
 
-/* ---- Followers ------------------------------------------------------------------------------- */
+/* ---- Subscribers ----------------------------------------------------------------------------- */
 
 static bool is_indexed(enum tn__etcd_following state)
 {
@@ -139,7 +139,10 @@ void tn__etcd_take_news(struct tn__service *service, struct tn__etcd_follower *f
 
 /* ---- Steps ----------------------------------------------------------------------------------- */
 
-/* A jump invalidates journal positions. A follower without pending events was up to date before. */
+/*
+ * The feed's cursor has skipped revisions, so the subscriber's journal positions are invalid. It
+ * becomes BEHIND if it may have missed an event. Without pending events it was up to date before.
+ */
 static void notify_of_jump(struct tn__etcd_feed *feed, struct tn__etcd_follower *follower)
 {
     struct tn__kv_watcher *watcher = &follower->watcher;
@@ -174,8 +177,8 @@ static void begin_notification(struct tn__etcd_feed *feed, enum tn__etcd_notific
 }
 
 /*
- * Select the next notification, unless one is in progress. False: there is none. Permission changes
- * come last, because a follower checks its permissions anyway before it reads events.
+ * Select the next notification for the subscribers, unless one is in progress. False: there is
+ * none. Permission changes come last, as a subscriber checks its permissions before each read.
  */
 static bool select_notification(struct tn__service *service, struct tn__kv_news *news)
 {
@@ -243,7 +246,7 @@ void tn__service_changed(struct tn__service *service, tn_time now)
     tn__etcd_event_end(service);
 }
 
-/* One nanosecond later, so that other events can run between two steps. */
+/* Schedule the feed's next step 1 ns from now, so that other events can run between two steps. */
 void tn__etcd_feed_soon(struct tn__service *service)
 {
     service->feed.step_at = service->now + 1;

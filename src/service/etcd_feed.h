@@ -46,21 +46,21 @@ enum tn__etcd_following {
     TN_ETCD_FOLLOWER_BEHIND,
 };
 
-/* Zeroed at first. */
+/* One subscriber to changes of the store, such as a watcher. Its owner zeroes it before use. */
 struct tn__etcd_follower {
     struct tn__etcd_entry entry; /* must be the first field */
     struct tn__kv_watcher watcher;
     enum tn__etcd_following state;
-    uint32_t events_count; /* events that the cursor has found since it was SYNCED */
+    uint32_t events_count; /* events found for this subscriber since it was last SYNCED */
     /*
-     * Called when the follower leaves SYNCED. It must not change any follower. NULL: `owner` is a
-     * call, and is scheduled to run.
+     * Called when this subscriber gets something to read. It must not change any subscriber. If it
+     * is NULL, `owner` is a client's call, and the feed schedules that call to run instead.
      */
     void (*wake)(struct tn__etcd_follower *follower);
     void *owner;
 };
 
-/* Does the follower have pending events or a pending permission check? */
+/* Does the subscriber have unread events or a pending permission check? */
 static inline bool tn__etcd_has_news(const struct tn__etcd_follower *follower)
 {
     return follower->state == TN_ETCD_FOLLOWER_WOKEN || follower->state == TN_ETCD_FOLLOWER_BEHIND;
@@ -68,19 +68,22 @@ static inline bool tn__etcd_has_news(const struct tn__etcd_follower *follower)
 
 /* ---- With the lock --------------------------------------------------------------------------- */
 
-/* Subscribe, as tn__kv_watch_begin() does. The caller has set `wake` and `owner`. */
+/* Subscribe to the changes of the keys in `request`. The caller has set `wake` and `owner`. */
 void tn__etcd_follow(struct tn__service *service, struct tn__etcd_follower *follower,
                      const struct tn__etcd_watch_create_request *request);
 
-/* Unsubscribe. Does nothing if the follower is OFF. */
+/* Unsubscribe from the store's changes. Does nothing if the subscriber's state is OFF. */
 void tn__etcd_unfollow(struct tn__service *service, struct tn__etcd_follower *follower);
 
-/* Run one step. Returns false while a jump is being dispatched: then no follower may read. */
+/*
+ * Dispatch a bounded number of the store's changes to the subscribers. Returns false while they are
+ * still being notified that the feed has skipped revisions: then none of them may read events.
+ */
 bool tn__etcd_feed_step(struct tn__service *service);
 
 /*
- * Peek at a follower's pending events with tn__kv_watch_next(), after a step that returned true.
- * The follower does not advance: `moved` gets its position after these events.
+ * Peek at a subscriber's unread events. Call it only after tn__etcd_feed_step() has returned true.
+ * The subscriber does not advance: `moved` gets its position after these events.
  */
 enum tn__kv_watch_outcome tn__etcd_find_news(struct tn__service *service,
                                              const struct tn__etcd_follower *follower,
@@ -88,7 +91,7 @@ enum tn__kv_watch_outcome tn__etcd_find_news(struct tn__service *service,
                                              struct tn__kv_watcher *moved,
                                              struct tn__etcd_watch_response *response);
 
-/* Advance the follower past the events that tn__etcd_find_news() has just returned. */
+/* Advance the subscriber past the events that tn__etcd_find_news() has just returned. */
 void tn__etcd_take_news(struct tn__service *service, struct tn__etcd_follower *follower,
                         const struct tn__kv_watcher *moved);
 

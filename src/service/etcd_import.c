@@ -6,7 +6,10 @@
 
 #define IMPORT_UNIMPLEMENTED 12U /* gRPC status code */
 
-/* The usual quota check could mistake the uploaded parts for compacted history. */
+/*
+ * Does this part of an imported database fit in the store's quota? The usual quota check is not
+ * used, because it could mistake the uploaded parts for compacted history.
+ */
 static bool import_fits_quota(struct tn__service *service, const struct tn__kv_import *request)
 {
     struct tn__kv_status status;

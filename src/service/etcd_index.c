@@ -28,7 +28,7 @@ static uint32_t entry_height(const struct tn__etcd_entry *entry)
     return entry != NULL ? entry->height : 0;
 }
 
-/* Compute `height` and `farthest` from the children. */
+/* Recompute the entry's `height` and `farthest` (highest range end in its subtree). */
 static void sum_up_entry(struct tn__etcd_entry *entry)
 {
     entry->height = 1;
@@ -174,8 +174,8 @@ static struct tn__etcd_entry *first_reaching(struct tn__etcd_index *index,
 }
 
 /*
- * Find the next entry that does not end before the key. It contains the key unless it starts after
- * it, and in that case all later entries start after it, too.
+ * Find the next entry whose range does not end before the key. If that range starts after the key,
+ * so do all later ones, and there is no match. Otherwise it contains the key.
  */
 struct tn__etcd_entry *tn__etcd_index_next(struct tn__etcd_index *index,
                                            const struct tn__etcd_entry *after,

@@ -21,10 +21,10 @@ struct tn__etcd_entry {
     struct tn__etcd_entry *parent;
     struct tn__etcd_entry *children[2];
     const struct tn__etcd_entry *farthest; /* the range with the highest end in this subtree */
-    uint32_t height;                       /* 0: it is in no index */
+    uint32_t height;                       /* of this subtree; 0: the entry is in no index */
 };
 
-/* All zero: empty. */
+/* An interval tree of key ranges. A zeroed struct is an empty tree. */
 struct tn__etcd_index {
     struct tn__etcd_entry *root;
     uint64_t visits_count; /* total entries visited, as a measure of work */
@@ -34,8 +34,9 @@ void tn__etcd_index_add(struct tn__etcd_index *index, struct tn__etcd_entry *ent
 void tn__etcd_index_remove(struct tn__etcd_index *index, struct tn__etcd_entry *entry);
 
 /*
- * The first entry after `after` whose range contains `key`; NULL: none. `after` NULL: search from
- * the start. `key` NULL: any entry matches. Insertions and removals keep the order of the others.
+ * Returns the first entry after `after` whose range contains `key`, or NULL. If `after` is NULL,
+ * the search begins at the first entry. If `key` is NULL, any entry matches. Insertions and
+ * removals do not reorder the other entries.
  */
 struct tn__etcd_entry *tn__etcd_index_next(struct tn__etcd_index *index,
                                            const struct tn__etcd_entry *after,

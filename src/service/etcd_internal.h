@@ -4,10 +4,10 @@
 
 #include "service/etcd_call.h"
 
-/* Interval of the periodic check of all calls. */
+/* Interval at which the service checks all client calls for timeouts. */
 #define TN_ETCD_TICK_NS TN_SECOND
 
-/* Output bytes per step of a long response. options.step_looks_max bounds the step's work. */
+/* A long response is produced in steps. This is the default limit for the output of one step. */
 #define TN_ETCD_STEP_BYTES (48U << 10)
 
 static inline size_t tn__etcd_step_bytes(const struct tn__etcd_call *call)
@@ -15,7 +15,7 @@ static inline size_t tn__etcd_step_bytes(const struct tn__etcd_call *call)
     return call->form->step_bytes != 0 ? call->form->step_bytes : TN_ETCD_STEP_BYTES;
 }
 
-/* Invoke a callback of the host. */
+/* Invoke a callback of the service's host, which does its I/O (struct tn__service_host). */
 #define TN__HOST(service, function) (service)->options.host->function((service)->options.context)
 #define TN__HOST_WITH(service, function, ...)                                                      \
     (service)->options.host->function((service)->options.context, __VA_ARGS__)
@@ -29,17 +29,23 @@ static inline void tn__etcd_free(const struct tn__memory *memory, void *block)
 
 /* ---- etcd_store.c ---------------------------------------------------------------------------- */
 
-/* These two bracket each event. Ending the outermost event frees the calls that are OVER. */
+/*
+ * Each entry point of the service calls these first and last. The calls may nest. The outermost
+ * tn__etcd_event_end() frees the finished RPCs (state OVER).
+ */
 void tn__etcd_event_begin(struct tn__service *service, tn_time now);
 void tn__etcd_event_end(struct tn__service *service);
 
 /* Non-blocking tn__etcd_lock(). False: another thread has the lock. */
 bool tn__etcd_try_lock(struct tn__service *service);
 
-/* Initialize an arena for the messages of one step. */
+/* Initialize an arena for the temporary messages that one step of an RPC builds. */
 void tn__etcd_arena_init(const struct tn__service *service, struct tn__arena *arena);
 
-/* The id in etcd's API of a reservation made by MemberAdd. Its member keeps that id. */
+/*
+ * The member id that etcd's API shows for a reservation made by MemberAdd. The member that joins
+ * with the reservation keeps that id.
+ */
 uint64_t tn__etcd_seat_number(const struct tn__service *service,
                               const struct tn__kv_reservation *seat);
 /* The member that has joined with this reservation, or is about to; 0: none. */
@@ -53,15 +59,15 @@ tn_node_id tn__etcd_seat_holder(const struct tn__kv_reservation *seat,
  * means "not executed" is never reported for a command that may still be executed.
  */
 void tn__etcd_propose(struct tn__etcd_ask *ask);
-/* The same for a client's command, with backpressure: it is queued while many are in flight. */
+/* Like tn__etcd_propose(), with backpressure: a client's command waits while many are in flight. */
 void tn__etcd_propose_in_turn(struct tn__etcd_ask *ask);
-/* Remove a queued operation (state WAITS) from the backlog, without calling done(). */
+/* Remove a proposal that is still queued (state WAITS) from the backlog. done() is not called. */
 void tn__etcd_withdraw(struct tn__etcd_ask *ask);
 
-/* Propose in one attempt of at most `timeout`, for maintenance. Client metrics do not count it. */
+/* Propose a maintenance command once, without retries. The client metrics do not count it. */
 void tn__etcd_propose_once(struct tn__etcd_ask *ask, tn_time timeout);
 
-/* A linearizable read in one attempt, for opening the store. */
+/* Start a linearizable read that is not retried. It is used to open the store at startup. */
 void tn__etcd_read_once(struct tn__etcd_ask *ask, tn_time timeout);
 
 /*
@@ -70,29 +76,41 @@ void tn__etcd_read_once(struct tn__etcd_ask *ask, tn_time timeout);
  */
 bool tn__etcd_read(struct tn__etcd_ask *ask);
 
-/* May an operation that began at `begun_at` keep waiting? Without a leader it times out sooner. */
+/*
+ * May a proposal or read that began at `begun_at` keep waiting? Its timeout is shorter while there
+ * is no leader.
+ */
 bool tn__etcd_has_patience(const struct tn__service *service, tn_time begun_at);
 
 /* Cancel the current attempts of all client proposals. The proposals are retried. */
 void tn__etcd_cancel_attempts(struct tn__service *service);
 
-/* Free the operation's buffers. Precondition: it is idle. */
+/* Free the buffers of a proposal or read. Precondition: it is not in flight (state IDLE). */
 void tn__etcd_ask_clear(struct tn__etcd_ask *ask);
 
 /* ---- etcd_member.c --------------------------------------------------------------------------- */
 
-/* Continue opening the store. Called when `try_at` is due. */
+/* Continue opening the store at startup. Called when the timer service->member.try_at is due. */
 void tn__etcd_try_opening(struct tn__service *service);
-/* A lease age query has finished. */
+/*
+ * This member has learned how long ago each lease was renewed. Calls that wait for that at startup
+ * can continue.
+ */
 void tn__etcd_member_surveyed(struct tn__service *service);
 
 /* Check this member's health. Called once a second while the store is open. */
 void tn__etcd_find_fitness(struct tn__service *service);
 
-/* Is this a new member that must not answer writes and linearizable reads yet? */
+/*
+ * Was this member added as a voter, but cannot vote yet? Then it must refuse writes and
+ * linearizable reads.
+ */
 bool tn__etcd_awaits_vote(struct tn__service *service);
 
-/* The error for a call that this member cannot accept or continue; NONE: it can. */
+/*
+ * The error with which this member must refuse or end the call, such as "no leader".
+ * TN_ETCD_ERROR_NONE: the call may proceed.
+ */
 enum tn__etcd_error tn__etcd_obstacle(const struct tn__etcd_call *call, bool is_new);
 
 void tn__etcd_member_check(const struct tn__service *service);
@@ -101,7 +119,7 @@ void tn__etcd_member_check(const struct tn__service *service);
 
 bool tn__etcd_awaits_outcome(const struct tn__etcd_call *call);
 
-/* Suspend a SERVED call for a linearizable read. `state` selects how it continues afterwards. */
+/* Suspend a running call until a linearizable read ends. `state` selects how it then continues. */
 void tn__etcd_await_latest(struct tn__etcd_call *call, enum tn__etcd_state state);
 
 /* Pass an authenticated call to its handler. */
@@ -113,16 +131,16 @@ void tn__etcd_serve_route(struct tn__etcd_call *call);
  */
 bool tn__etcd_resume(struct tn__etcd_call *call);
 
-/* The store has opened: serve the call if it is PARKED. */
+/* Serve the call if it has been waiting for the store to open (state PARKED). */
 void tn__etcd_unpark(struct tn__etcd_call *call);
 
 /* Called once a second: end the call if it has timed out or this member cannot serve it. */
 void tn__etcd_tick(struct tn__etcd_call *call);
 
-/* Run tick() of the call's family, if the call waits for nothing else. */
+/* Run the periodic tick() callback of the call's handler, if the call waits for nothing else. */
 void tn__etcd_tick_family(struct tn__etcd_call *call);
 
-/* Free a call that is OVER. */
+/* Free a finished call (state OVER). */
 void tn__etcd_call_free(struct tn__etcd_call *call);
 
 void tn__etcd_call_check(const struct tn__etcd_call *call);
@@ -149,10 +167,13 @@ void tn__etcd_find_user(struct tn__etcd_call *call);
 /* How long a change of the members or of the leader may take. */
 #define TN_ETCD_CHANGE_NS (7 * TN_SECOND)
 
-/* Both texts as one, terminated, in the call's arena; none if there is no memory. */
+/*
+ * Concatenate `before` and `text` into a NUL-terminated string in the call's arena. Returns an
+ * empty span if there is no memory.
+ */
 struct tn__span tn__etcd_join(struct tn__etcd_call *call, const char *before, const char *text);
 
-/* The id of the voter that etcd's API knows by `number`; 0: there is none. */
+/* The node id of the voter whose member id in etcd's API is `number`; 0: there is none. */
 tn_node_id tn__etcd_find_voter(struct tn__etcd_call *call, uint64_t number);
 
 /* ---- etcd_maintenance.c ---------------------------------------------------------------------- */
@@ -164,7 +185,7 @@ void tn__etcd_wake_leader_waiters(struct tn__service *service);
 
 void tn__etcd_keeper_init(struct tn__service *service);
 
-/* Run the maintenance that is due by `chore_at` and `sweep_at`. */
+/* Run the store's maintenance that is due: periodic tasks, and the freeing of compacted data. */
 void tn__etcd_keeper_timer(struct tn__service *service);
 
 /* ---- etcd_renewals.c ------------------------------------------------------------------------- */
@@ -173,9 +194,15 @@ void tn__etcd_renewals_init(struct tn__service *service);
 void tn__etcd_renewals_end(struct tn__service *service);
 /* Deliver the messages that this member has sent to itself, before the outermost event ends. */
 void tn__etcd_take_own_notes(struct tn__service *service);
-/* Resend pending requests at once, because the store has opened or the leader has changed. */
+/*
+ * Resend pending lease renewals and lease age queries at once, because the store has opened or the
+ * leader has changed.
+ */
 void tn__etcd_renewals_hasten(struct tn__service *service);
-/* Hold back renewal timeouts and lease expiry. Called once a second during a long command. */
+/*
+ * Postpone lease expiry and the timeouts of lease renewals. Called once a second while the store
+ * executes a long command.
+ */
 void tn__etcd_renewals_wait(struct tn__service *service);
 tn_time tn__etcd_renewals_deadline(const struct tn__service *service);
 void tn__etcd_renewals_timer(struct tn__service *service);
@@ -183,20 +210,20 @@ void tn__etcd_renewals_check(const struct tn__service *service);
 
 /* ---- etcd_feed.c ----------------------------------------------------------------------------- */
 
-/* Schedule the feed's next step on the timer. */
+/* Set the timer for the next step of the feed, which dispatches store changes to watchers. */
 void tn__etcd_feed_soon(struct tn__service *service);
 
-/* Once a second. */
+/* Called once a second, so that slow watchers delay compaction by at most about two seconds. */
 void tn__etcd_feed_tick(struct tn__service *service);
 
-/* Run the step that is due by `step_at`. */
+/* Dispatch more store changes to watchers. Called when service->feed.step_at is due. */
 void tn__etcd_feed_timer(struct tn__service *service);
 
 void tn__etcd_feed_check(const struct tn__service *service);
 
 /* ---- etcd_watch.c ---------------------------------------------------------------------------- */
 
-/* Free some watchers of service->left_watches [with the lock]. */
+/* Free some of the watchers of closed watch streams (service->left_watches) [with the lock]. */
 void tn__etcd_drop_watchers(struct tn__service *service);
 
 /* ---- etcd_lists.c ---------------------------------------------------------------------------- */
@@ -210,7 +237,10 @@ void tn__etcd_answer_list(struct tn__etcd_call *call,
 
 /* ---- etcd_txn.c ------------------------------------------------------------------------------ */
 
-/* Respond with call->ask.result.reading. This replaces the call's handler. */
+/*
+ * Respond with a long result of a put, delete or transaction, which is read from the store in steps
+ * (call->ask.result.reading). This replaces the call's handler.
+ */
 void tn__etcd_answer_reading(struct tn__etcd_call *call);
 
 /* ---- Entry points of the RPC handlers -------------------------------------------------------- */

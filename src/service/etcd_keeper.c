@@ -20,20 +20,23 @@
 /* The delay between two maintenance passes. */
 #define KEEPER_PASS_NS (250 * TN_MILLISECOND)
 
-/* The same while the store exceeds its safe size (kv/kv_quota.h) and accepts writes. */
+/*
+ * The shorter delay between maintenance passes while the store exceeds its safe size
+ * (kv/kv_quota.h) and still accepts writes.
+ */
 #define KEEPER_FAST_PASS_NS (25 * TN_MILLISECOND)
 
-/* The delay between two steps of freeing, and before retrying the store's lock. */
+/* The delay between two steps of freeing compacted data, and before retrying the store's lock. */
 #define KEEPER_PAUSE_NS (1 * TN_MILLISECOND)
 
 /* Timeout of a maintenance proposal. */
 #define KEEPER_COMMAND_NS (10 * TN_SECOND)
 
-/* Most leases that one command revokes, and most such commands in one pass. */
+/* Limits of lease expiry: leases revoked by one command, and such commands per maintenance pass. */
 #define EXPIRED_MAX 500U
 #define EXPIRIES_MAX 20U
 
-/* Most compacted changes that one step frees. */
+/* The maximum number of compacted key versions that are freed in one step. */
 #define SWEPT_MAX 256U
 
 /* ---- Tasks: with the lock -------------------------------------------------------------------- */
@@ -46,7 +49,9 @@ static void make_task_command(struct tn__service *service, enum tn__kv_command c
     tn__kv_command(command, request, service->options.memory, bytes);
 }
 
-/* Raise NOSPACE, which stops writes on all members, before this one runs out of memory. */
+/*
+ * Raise the NOSPACE alarm, which stops writes on all members, before this one runs out of memory.
+ */
 static void guard_memory(struct tn__service *service)
 {
     if (!tn__kv_fits_memory(service->kv, service->options.quota->bound_bytes)) {
@@ -110,7 +115,10 @@ static void shorten_history(struct tn__service *service, const struct tn__kv_sta
 
 /* ---- Maintenance passes ---------------------------------------------------------------------- */
 
-/* Runs without the lock, because the host may read files and log messages. */
+/*
+ * Start a maintenance pass: measure memory use, and report a change of the NOSPACE alarm. The store
+ * is not locked, because the host's callbacks may read files and write log messages.
+ */
 static void begin_maintenance_pass(struct tn__service *service, const struct tn__kv_status *status)
 {
     struct tn__etcd_keeper *keeper = &service->keeper;
@@ -127,7 +135,7 @@ static void begin_maintenance_pass(struct tn__service *service, const struct tn_
     }
 }
 
-/* Run the next task, and release the lock. */
+/* Run the next maintenance task, and release the store's lock, which the caller has taken. */
 static void run_keeper_task(struct tn__service *service, const struct tn__kv_status *status)
 {
     struct tn__etcd_keeper *keeper = &service->keeper;
@@ -156,7 +164,7 @@ static void run_keeper_task(struct tn__service *service, const struct tn__kv_sta
     tn__etcd_unlock(service);
 }
 
-/* The next task of a pass runs at once, and the next pass after a delay. */
+/* Schedule the next maintenance task: at once within a pass, or after a delay for a new pass. */
 static void schedule_keeper_task(struct tn__service *service)
 {
     struct tn__etcd_keeper *keeper = &service->keeper;
@@ -197,7 +205,7 @@ static void try_keeper_task(struct tn__service *service)
     }
 }
 
-/* Free some of what was compacted. */
+/* Free the memory of some compacted key versions, and schedule another step if more remain. */
 static void take_sweep_step(struct tn__service *service)
 {
     bool has_more = true;
@@ -223,7 +231,7 @@ void tn__etcd_keeper_init(struct tn__service *service)
 void tn__etcd_keeper_timer(struct tn__service *service)
 {
     struct tn__etcd_keeper *keeper = &service->keeper;
-    if (TN__HOST(service, has_halted)) { /* nothing is to be done until the next start */
+    if (TN__HOST(service, has_halted)) { /* a halted store needs no maintenance */
         keeper->chore_at = TN_TIME_NEVER;
         keeper->sweep_at = TN_TIME_NEVER;
     }

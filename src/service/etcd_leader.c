@@ -7,7 +7,7 @@
 
 #include "base/assert.h"
 
-/* Most bytes of events that an observer reads in one step. */
+/* Limit for the bytes of events that an Observe call of the election API reads in one step. */
 #define OBSERVER_BYTES (48U << 10)
 
 /* ---- The keys of an election or lock --------------------------------------------------------- */
@@ -25,7 +25,7 @@ bool tn__etcd_make_place(struct tn__etcd_call *call, struct tn__span name,
         if (name.count > 0) {
             memcpy(copy, name.at, name.count);
         }
-        copy[name.count] = (uint8_t)('/' + i); /* the range ends at the next character */
+        copy[name.count] = (uint8_t)('/' + i); /* '/' for the start key, '/' + 1 for the end key */
     }
     place->from = (struct tn__span){bytes, name.count + 1};
     place->end = (struct tn__span){bytes + name.count + 1, name.count + 1};
@@ -112,7 +112,7 @@ static void find_leader(struct tn__etcd_call *call)
     tn__etcd_lock(call->service);
     if (!tn__etcd_may_read_place(call, call->detail) ||
         !tn__etcd_search_place(call, call->detail, &arena, &found)) {
-        /* The call has got an error, or the search continues in a later step. */
+        /* The call has failed, or the search for the oldest key continues in a later step. */
     } else if (found.kvs.count > 0) {
         tell_leader(call, &found.kvs.at[0], found.header->revision, true);
     } else {
@@ -158,7 +158,8 @@ static void begin_leader(struct tn__etcd_call *call, struct tn__arena *arena)
     tn_assert(key->length == 0);
     struct tn__etcd_place *place = &observation->place;
     struct tn__etcd_range_response found;
-    tn__etcd_unfollow(call->service, &observation->follower); /* it may point into `key` */
+    /* Its key range may point into `key`. */
+    tn__etcd_unfollow(call->service, &observation->follower);
     if (!tn__etcd_search_place(call, place, arena, &found)) {
         return;
     }
@@ -190,7 +191,7 @@ static void drop_observed(struct observation *observation)
     }
 }
 
-/* Read one step's events. False: the next events were compacted. */
+/* Read the next events of the key that an Observe call watches. False: they were compacted. */
 static bool find_observed(struct tn__service *service, struct observation *observation,
                           struct tn__arena *arena, struct tn__etcd_watch_response *response)
 {
@@ -219,7 +220,7 @@ static bool has_unobserved(const struct observation *observation)
     return observation->events != NULL || tn__etcd_has_news(&observation->follower);
 }
 
-/* Send the leader's new values. Returns true if there may be more to send. */
+/* Send the client the new values of the election leader's key. True: there may be more to send. */
 static bool follow_leader(struct tn__etcd_call *call, struct tn__arena *arena)
 {
     struct observation *observation = call->detail;
@@ -256,7 +257,7 @@ static void go_on_observing(struct tn__etcd_call *call)
     tn__etcd_arena_init(call->service, &arena);
     tn__etcd_lock(call->service);
     if (!tn__etcd_may_read_place(call, &observation->place)) {
-        /* The call has got the permission error. */
+        /* tn__etcd_may_read_place() has already failed the call with a permission error. */
     } else if (observation->key.length == 0) {
         begin_leader(call, &arena);
         call->has_more = call->has_more || tn__etcd_has_news(&observation->follower);

@@ -18,16 +18,20 @@ struct tn__etcd_place {
     struct tn__kv_scan *search; /* NULL: no search is in progress */
 };
 
-/* Set up the range for `name`. False: out of memory, and the call has got that error. */
+/*
+ * Set `place` to the key range of the lock or election `name`. Returns false, and fails the call,
+ * if there is no memory.
+ */
 bool tn__etcd_make_place(struct tn__etcd_call *call, struct tn__span name,
                          struct tn__etcd_place *place);
 
-/* Check read permission [with the lock]. False: denied, and the call has got that error. */
+/* May the caller read the keys of this lock or election [with the lock]? If not, fail the call. */
 bool tn__etcd_may_read_place(struct tn__etcd_call *call, const struct tn__etcd_place *place);
 
 /*
- * Start or continue a search [with the lock]. Returns true when it is complete: then `found` has
- * the key, if any, and the revision. Otherwise the call is scheduled to run again, or has failed.
+ * Start or continue the search in the keys of a lock or election [with the lock]. Returns true when
+ * it is complete: then `found` has the key, if any, and the revision. Otherwise the call is
+ * scheduled to run again, or has failed.
  */
 bool tn__etcd_search_place(struct tn__etcd_call *call, struct tn__etcd_place *place,
                            struct tn__arena *arena, struct tn__etcd_range_response *found);

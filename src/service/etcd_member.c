@@ -12,7 +12,7 @@
  * In a rolling restart, operators often stop the next member as soon as this one responds. So calls
  * wait a moment longer, until the member has learned the ages of its leases (Y8).
  *
- * Operators take a member that answers a linearizable read for a voter, and stop the next one. So
+ * Operators assume that a member votes once it answers a linearizable read, and stop the next. So
  * a member that was added in order to vote refuses such reads, and writes, until its vote counts.
  *
  * Health. Once a second the service checks whether the member is
@@ -27,8 +27,8 @@
  *
  *               a stream with `needs_leader`   a call that watches the store   other calls
  *   LEADERLESS  "no leader"                    ends with `needs_leader`        continue
- *   BEHIND      the same, if it watches        ends                            continue
- *   HALTED      "server stopped"               the same                        the same
+ *   BEHIND      "no leader", if it watches     ends                            continue
+ *   HALTED      "server stopped"               "server stopped"                "server stopped"
  *
  * Proposals and linearizable reads have their own timeouts (etcd_ask.c). These are suspended while
  * the member is *busy* with a long command: it knows a leader, a command has made progress since
@@ -39,17 +39,20 @@
 #include "base/assert.h"
 #include "base/numbers.h"
 
-/* How long an attempt to open waits for a quorum, and the delay after a failed attempt. */
+/* How long an attempt to open the store waits for a quorum, and the delay after a failed one. */
 #define OPENING_NS (5 * TN_SECOND)
 #define OPENING_PAUSE_NS (50 * TN_MILLISECOND)
 
-/* Calls wait this long for the first lease age query once there is a leader. OPENING_NS caps it. */
+/*
+ * At startup, client calls wait up to this long for the member to learn when each lease was last
+ * renewed. The time counts once there is a leader. OPENING_NS caps the whole wait.
+ */
 #define FIRST_AGE_QUERY_NS (500 * TN_MILLISECOND)
 
 /* The member is unhealthy after this many election timeouts without a leader or progress. */
 #define ELECTIONS_MAX 3U
 
-/* Extra time allowed for one slow execution step or disk write. */
+/* Extra time for one slow execution step or disk write, before the member counts as stalled. */
 #define SLOW_COMMAND_NS (2 * TN_SECOND)
 
 static struct tn__service_facts log_status_of(const struct tn__service *service)
@@ -87,7 +90,10 @@ void tn__etcd_member_surveyed(struct tn__service *service)
     }
 }
 
-/* Without a quorum no lease age query can succeed, so calls do not wait for one. */
+/*
+ * Open the store for clients. Their calls first wait until the member has learned when each lease
+ * was last renewed. Without a quorum it cannot learn that, so they do not wait.
+ */
 static void open_for_clients(struct tn__service *service, bool has_majority)
 {
     tn_assert(!service->is_open && service->member.try_at == TN_TIME_NEVER);
@@ -115,8 +121,11 @@ static bool has_own_state(const struct tn__service_facts *facts)
            !facts->needs_checkpoint;
 }
 
-/* After `tenure recover`, clients may know revisions that only the lost members had. The revision
- * is raised above them before the first client is served. Done twice, that does no harm. */
+/*
+ * The linearizable read at startup has ended: retry it, or go on opening the store. After `tenure
+ * recover`, clients may know revisions that only the lost members had, so the revision is first
+ * raised above those. Raising it twice does no harm.
+ */
 static void take_catching_up(struct tn__service *service, bool is_latest)
 {
     struct tn__etcd_own_state *member = &service->member;
@@ -137,7 +146,7 @@ static void on_opening_done(struct tn__etcd_ask *ask, enum tn__etcd_error error)
     tn_assert(ask == &service->member.ask && !service->is_open);
     tn__etcd_ask_clear(ask);
     if (TN__HOST(service, has_halted)) {
-        /* The store stays closed. */
+        /* The store has halted, so it is not opened for clients. */
     } else if (service->member.opening == TN_ETCD_OPENING_READS) {
         take_catching_up(service, error == TN_ETCD_ERROR_NONE);
     } else if (error == TN_ETCD_ERROR_NONE) {
@@ -186,13 +195,14 @@ static void set_busy(struct tn__service *service, bool is_busy)
     if (is_busy) {
         tn__etcd_renewals_wait(service);
     } else if (was_busy) {
-        tn__etcd_cancel_attempts(service); /* retry them with the normal, shorter timeout */
+        /* Retry client proposals with the normal, shorter timeout. */
+        tn__etcd_cancel_attempts(service);
     }
 }
 
 /*
- * A stall is timed from the first check that finds it, because the whole process may have been
- * paused before.
+ * Check this member's health. A stall in executing the log is timed from the first check that finds
+ * it, because the whole process may have been paused before that check.
  */
 void tn__etcd_find_fitness(struct tn__service *service)
 {
@@ -222,8 +232,8 @@ void tn__etcd_find_fitness(struct tn__service *service)
 }
 
 /*
- * A store that has just opened serves reads before its first election has ended. During that time
- * it also accepts new calls that need a leader.
+ * Must a call that requires a leader fail for lack of one? A store that has just opened serves
+ * reads before its first election has ended. During that time it also accepts such calls.
  */
 static bool lacks_leader(const struct tn__service *service, bool is_new)
 {
@@ -234,9 +244,9 @@ static bool lacks_leader(const struct tn__service *service, bool is_new)
 }
 
 /*
- * A call with a proposal in flight waits for its outcome, even if the store has halted. "No leader"
- * guarantees that the call had no effect, so a lock waiter, which has already put its key, gets a
- * timeout instead.
+ * The error, if any, with which this member must end the call. A call with a proposal in flight
+ * waits for its outcome, even if the store has halted. "No leader" guarantees that the call had no
+ * effect, so a lock waiter, which has already put its key, gets a timeout instead.
  */
 enum tn__etcd_error tn__etcd_obstacle(const struct tn__etcd_call *call, bool is_new)
 {

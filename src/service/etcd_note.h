@@ -22,25 +22,25 @@
 #define TN_NOTE_ITEMS_MAX 2048U
 
 enum tn__note_kind {
-    TN_NOTE_RENEW = 1,  /* to the leader (Y1); values: enum tn__note_wish */
-    TN_NOTE_RENEWED,    /* reply; values: seconds, TN_NOTE_MISSING or TN_NOTE_LATER */
-    TN_NOTE_HOLD,       /* leader to voters: record these renewals (Y2) */
+    TN_NOTE_RENEW = 1,  /* member to leader: renew leases (Y1); values: enum tn__note_wish */
+    TN_NOTE_RENEWED,    /* reply to RENEW; values: seconds, TN_NOTE_MISSING or TN_NOTE_LATER */
+    TN_NOTE_HOLD,       /* leader to voters: record these lease renewals in memory (Y2) */
     TN_NOTE_HELD,       /* reply to HOLD, without items */
-    TN_NOTE_ASK_VOTERS, /* new leader to voters: report lease ages (Y7); has a slot */
-    TN_NOTE_ASK_LEADER, /* member to leader: report lease ages (Y8); has a slot */
-    TN_NOTE_AGES,       /* reply to ASK_* (Y5); values: nanoseconds */
-    TN_NOTE_UNSURE,     /* reply instead of AGES: the ages are unknown; no items */
+    TN_NOTE_ASK_VOTERS, /* new leader to voters: how long ago was each lease renewed? (Y7) */
+    TN_NOTE_ASK_LEADER, /* member to leader: how long ago was each lease renewed? (Y8) */
+    TN_NOTE_AGES,       /* reply to ASK_* (Y5); values: nanoseconds since the last renewal */
+    TN_NOTE_UNSURE,     /* reply to ASK_VOTERS: the lease ages are unknown; no items */
     TN_NOTE_BUSY,       /* interim reply to RENEW during a long command (Y11); no items */
     TN_NOTE_KINDS_END,
 };
 
 enum tn__note_wish {
     TN_NOTE_WISH_RENEW = 0, /* renew the lease, and return its TTL */
-    TN_NOTE_WISH_LOOK,      /* only return the remaining time */
+    TN_NOTE_WISH_LOOK,      /* do not renew the lease; only return its remaining time */
 };
 
 #define TN_NOTE_MISSING UINT64_MAX     /* there is no such lease */
-#define TN_NOTE_LATER (UINT64_MAX - 1) /* retry later */
+#define TN_NOTE_LATER (UINT64_MAX - 1) /* the leader cannot answer for this lease yet: retry */
 
 struct tn__note_id {
     uint64_t run;
@@ -57,7 +57,7 @@ struct tn__note {
     enum tn__note_kind kind;
     struct tn__note_id id;
     uint64_t slot;
-    uint32_t count; /* of items */
+    uint32_t count; /* number of items (lease id and value) */
     struct tn__span bytes;
 };
 
@@ -70,7 +70,10 @@ static inline bool tn__note_id_equal(struct tn__note_id one, struct tn__note_id 
 bool tn__note_read(struct tn__span bytes, struct tn__note *note);
 struct tn__note_item tn__note_item(const struct tn__note *note, uint32_t at);
 
-/* Encoding. `memory` must never fail. tn__note_begin() discards the buffer's contents. */
+/*
+ * These functions encode a lease renewal message into a buffer. The allocator `memory` must never
+ * fail. tn__note_begin() discards the buffer's contents.
+ */
 void tn__note_begin(struct tn__buffer *to, const struct tn__memory *memory, enum tn__note_kind kind,
                     struct tn__note_id id, uint64_t slot);
 void tn__note_add(struct tn__buffer *to, const struct tn__memory *memory,

@@ -37,10 +37,10 @@ void tn__etcd_look_at_standing(struct tn__service *service)
     const struct tn__standing former = *standing;
     tn_assert(service->is_held);
     TN__HOST_WITH(service, standing, standing);
-    standing->level =
-        (uint32_t)tn__larger(standing->level, former.level); /* a closed group reports 0 */
+    /* The feature level is reported as 0 while the group is closed. */
+    standing->level = (uint32_t)tn__larger(standing->level, former.level);
     if (!tn__etcd_holds_renewals(service) || standing->is_loading) {
-        standing->version = 0; /* these rules do not treat it as the leader then */
+        standing->version = 0; /* for lease renewals, this member does not count as the leader */
     }
     if (standing->version != former.version || /* Y2 */
         memcmp(&standing->voters, &former.voters, sizeof(former.voters)) != 0) {
@@ -103,7 +103,10 @@ void tn__etcd_send_to_voters(struct tn__service *service, tn_member_set but,
     }
 }
 
-/* The request proves that the cluster has the feature level, even if this member lags. */
+/*
+ * Send a reply without items. The feature level is not checked: the request proves that the cluster
+ * has reached it, even if this member lags.
+ */
 void tn__etcd_answer_note(struct tn__service *service, tn_node_id to, enum tn__note_kind kind,
                           struct tn__note_id id)
 {
@@ -152,8 +155,8 @@ bool tn__service_note(struct tn__service *service, tn_node_id from, struct tn__s
 }
 
 /*
- * The loop terminates: each RENEW and RENEWED pair either answers the clients' requests or leaves
- * them to the timer.
+ * Deliver the messages that this member has sent to itself. The loop ends, because each RENEW with
+ * its reply RENEWED either answers the clients' requests or leaves them to the timer.
  */
 void tn__etcd_take_own_notes(struct tn__service *service)
 {
@@ -181,8 +184,9 @@ void tn__etcd_renewals_hasten(struct tn__service *service)
 }
 
 /*
- * The long command may end just before the next tick. Two ticks leave a client that has timed out
- * one tick to retry, even at a member that has only just become the leader.
+ * Suspend lease expiry for two ticks (seconds) while the store executes a long command. The command
+ * may end just before the next tick. That leaves a client that has timed out one tick to retry,
+ * even at a member that has only just become the leader.
  */
 void tn__etcd_renewals_wait(struct tn__service *service)
 {

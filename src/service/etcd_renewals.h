@@ -32,7 +32,7 @@
 
 #include "service/etcd_internal.h"
 
-/* The interval at which an unanswered request is resent. */
+/* The interval at which a member resends an unanswered lease renewal or lease age query. */
 static inline tn_time tn__etcd_again_ns(const struct tn__service *service)
 {
     return service->options.election_ns / 16;
@@ -40,10 +40,13 @@ static inline tn_time tn__etcd_again_ns(const struct tn__service *service)
 
 /* ---- etcd_renewals.c ------------------------------------------------------------------------- */
 
-/* Refresh the group status, and adapt the age query and the rounds to it [with the lock]. */
+/*
+ * Refresh this member's cached status in the store's group (term, voters, slots), and adapt the
+ * lease age query and the renewals in flight to it [with the lock].
+ */
 void tn__etcd_look_at_standing(struct tn__service *service);
 
-/* Did the feature level allow in-memory renewals at the last refresh? */
+/* Are leases renewed in memory, without log entries? It depends on the cached feature level. */
 bool tn__etcd_holds_renewals(const struct tn__service *service);
 
 struct tn__note_id tn__etcd_new_question(struct tn__service *service);
@@ -51,12 +54,12 @@ struct tn__note_id tn__etcd_new_question(struct tn__service *service);
 /* The holder of the leader lease, or else the last leader in the log, as after a start. 0: none. */
 tn_node_id tn__etcd_likely_leader(const struct tn__service *service);
 
-/* `to` may be this member. If it is 0, the message is dropped. */
+/* Send a lease renewal message. `to` may be this member. If `to` is 0, the message is dropped. */
 void tn__etcd_send_note(struct tn__service *service, tn_node_id to, const struct tn__buffer *note);
 /* Send to all voters except those in the set `but`. */
 void tn__etcd_send_to_voters(struct tn__service *service, tn_member_set but,
                              const struct tn__buffer *note);
-/* Send a reply without items. */
+/* Send a reply that has only a header (no lease items) to the request `id` of member `to`. */
 void tn__etcd_answer_note(struct tn__service *service, tn_node_id to, enum tn__note_kind kind,
                           struct tn__note_id id);
 
@@ -68,9 +71,12 @@ bool tn__etcd_is_majority(const struct tn__service *service, uint32_t count);
 /* ---- etcd_lease.c: without the lock ---------------------------------------------------------- */
 
 void tn__etcd_line_init(struct tn__service *service);
-/* Handle a RENEWED or BUSY message. */
+/* Handle the leader's reply to a batch of lease renewals: a RENEWED or BUSY message. */
 void tn__etcd_take_renewed(struct tn__service *service, const struct tn__note *note);
-/* Resend the batch or send the next one: the timer has fired, or the leader has changed. */
+/*
+ * Resend the batch of lease renewals in flight, or send the next batch. Called when the resend
+ * timer has fired, or the leader has changed.
+ */
 void tn__etcd_line_again(struct tn__service *service);
 void tn__etcd_line_check(const struct tn__service *service);
 
@@ -79,24 +85,33 @@ void tn__etcd_line_check(const struct tn__service *service);
 void tn__etcd_take_renew(struct tn__service *service, tn_node_id from, const struct tn__note *note);
 void tn__etcd_take_hold(struct tn__service *service, tn_node_id from, const struct tn__note *note);
 void tn__etcd_take_held(struct tn__service *service, tn_node_id from, const struct tn__note *note);
-/* Start the waiting rounds whose slots are now executed. */
+/*
+ * On the leader: replicate each waiting batch of lease renewals, if the store has executed all that
+ * was committed when the batch arrived.
+ */
 void tn__etcd_begin_rounds(struct tn__service *service);
 void tn__etcd_drop_rounds(struct tn__service *service);
 
 /* ---- etcd_survey.c: with the lock ------------------------------------------------------------ */
 
 void tn__etcd_age_query_init(struct tn__service *service);
-/* Adapt the age query to a new group status. `former` is the previous status. */
+/*
+ * Start, restart or end the lease age query after this member's status in the group was refreshed.
+ * `former` is the previous status.
+ */
 void tn__etcd_age_query_update(struct tn__service *service, const struct tn__standing *former);
-/* Handle an ASK_VOTERS or ASK_LEADER message. */
+/* Handle another member's query for the time since each lease was renewed (ASK_* message). */
 void tn__etcd_handle_age_query(struct tn__service *service, tn_node_id from,
                                const struct tn__note *note);
-/* Handle an AGES or UNSURE message. */
+/* Handle a reply to this member's lease age query: an AGES or UNSURE message. */
 void tn__etcd_take_ages(struct tn__service *service, tn_node_id from, const struct tn__note *note);
-/* Called when survey.again_at is due. It releases the lock. */
+/* Continue the lease age query when its timer is due. This function releases the store's lock. */
 void tn__etcd_age_query_timer(struct tn__service *service);
 
-/* This member's term as leader, if it has finished its lease age query; else 0. */
+/*
+ * This member's term as leader, once it has learned from the voters when each lease was last
+ * renewed. 0: it has not learned that yet, or is not the leader.
+ */
 uint64_t tn__etcd_surveyed_version(const struct tn__service *service);
 
 #endif

@@ -20,13 +20,18 @@
 #include "base/assert.h"
 #include "base/numbers.h"
 
-/* Interval for polling how far the store has executed. */
+/* While renewals wait for committed entries to be executed, the leader polls at this interval. */
 #define ROUND_POLL_NS (TN_MILLISECOND / 4)
 
-/* After this long without a majority, HOLD goes to all voters. */
+/*
+ * If no majority has acknowledged a batch of lease renewals after this long, the leader also sends
+ * the batch (a HOLD message) to the remaining voters.
+ */
 #define SPREAD_NS (2 * TN_MILLISECOND)
 
-/* If a round waits longer than this for execution, lease expiry is suspended. */
+/*
+ * If renewals wait longer than this for entries to be executed, the leader suspends lease expiry.
+ */
 #define LONG_WAIT_NS (TN_KV_GRACE_NS / 2)
 
 static void drop_round(struct tn__service *service, struct tn__etcd_round *round)
@@ -44,7 +49,10 @@ void tn__etcd_drop_rounds(struct tn__service *service)
     service->renewals.spared = 0;
 }
 
-/* Reply and end the round if a majority has acknowledged it (Y2). Returns true if it has ended. */
+/*
+ * If a majority has acknowledged this batch of lease renewals, reply to the member that sent it and
+ * free the batch (Y2). Returns true in that case.
+ */
 static bool end_if_held(struct tn__service *service, struct tn__etcd_round *round)
 {
     tn_assert(round->state == TN_ETCD_ROUND_HOLDS);
@@ -60,7 +68,10 @@ static bool end_if_held(struct tn__service *service, struct tn__etcd_round *roun
     return true;
 }
 
-/* Handle one item of a RENEW, and return its value for the reply (Y1). */
+/*
+ * Renew or query one lease of a RENEW message (Y1). Returns the value for the reply: seconds,
+ * TN_NOTE_MISSING or TN_NOTE_LATER.
+ */
 static uint64_t serve_renew_item(struct tn__service *service, struct tn__etcd_round *round,
                                  struct tn__note_item wish)
 {
@@ -96,7 +107,10 @@ static void begin_holding(struct tn__service *service, struct tn__etcd_round *ro
     }
 }
 
-/* Once SPREAD_NS has passed, send HOLD to the remaining voters. Returns when to check again. */
+/*
+ * If a batch of renewals has no majority after SPREAD_NS, send it to the voters that were skipped
+ * at first. Returns when to check again.
+ */
 static tn_time spread(struct tn__service *service, struct tn__etcd_round *round)
 {
     tn_time spreads_at = round->came_at + SPREAD_NS;
@@ -126,7 +140,7 @@ void tn__etcd_begin_rounds(struct tn__service *service)
     }
 }
 
-/* The round for the sender of a RENEW. NULL: the sender is no longer a member. */
+/* The leader's state for the lease renewals that member `from` sends. NULL: it is not a member. */
 static struct tn__etcd_round *round_of(struct tn__service *service, tn_node_id from)
 {
     const struct tn__roster *roster = TN__HOST(service, roster);
@@ -167,7 +181,10 @@ void tn__etcd_take_renew(struct tn__service *service, tn_node_id from, const str
     tn__etcd_begin_rounds(service);
 }
 
-/* A leader ignores HOLD: it can only come from a former leader, which must not confirm renewals. */
+/*
+ * Record the lease renewals of a HOLD message, and acknowledge them. A leader ignores the message:
+ * it can only come from a former leader, which must not confirm renewals.
+ */
 void tn__etcd_take_hold(struct tn__service *service, tn_node_id from, const struct tn__note *note)
 {
     if (service->renewals.standing.version != 0) {

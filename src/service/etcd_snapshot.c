@@ -1,13 +1,14 @@
-/* etcd's call Snapshot: a backup (backup/backup.h) as a stream, one piece in each message.
+/* etcd's Snapshot RPC: streams a backup (backup/backup.h), one piece per message.
  *
- * Over gRPC the backup is a snapshot in etcd's format, once no member's program can be too old to
- * restore that. The JSON route keeps tenure's format, which each released `tenure backup` expects.
+ * Over gRPC the backup has etcd's snapshot format, once the feature level shows that all members
+ * can restore that. The JSON route uses tenure's format, which `tenure backup` expects.
  *
- * A piece is made when the client has taken the one before it. So a slow client costs no memory,
- * but what it has not read of the old state stays in the store until it has.
+ * The next piece is made only when the client has taken the previous one. So a slow client needs no
+ * buffer, but the store keeps the old state until the client has read it.
  *
- * The backup has all that was answered before, if there is a leader. Without one it has what this
- * member has, because then a backup may be what saves the data. */
+ * With a leader, the backup contains all writes that were acknowledged before the call. Without a
+ * leader it contains this member's local state, because a backup may then be what saves the
+ * data. */
 #include "service/etcd_internal.h"
 
 #include "base/assert.h"
@@ -36,7 +37,7 @@ static void send_piece(struct tn__etcd_call *call)
     bool goes_on = backup->next(backup, &response.blob);
     if (response.blob.count == 0) {
         tn_assert(goes_on);
-        tn__etcd_queue(call); /* clients expect bytes in each message, so another step comes */
+        tn__etcd_queue(call); /* send no empty message: try again in a later step */
         return;
     }
     call->has_more = goes_on;
@@ -44,7 +45,7 @@ static void send_piece(struct tn__etcd_call *call)
     tn__etcd_header(call->service, &header);
     tn__etcd_unlock(call->service);
     download->bytes_sent += response.blob.count;
-    if (goes_on) { /* at least 1, as clients may stop at 0 */
+    if (goes_on) { /* report at least 1 remaining byte, as clients may stop reading at 0 */
         response.remaining_bytes =
             backup->bytes > download->bytes_sent ? backup->bytes - download->bytes_sent : 1;
     }

@@ -16,19 +16,20 @@
 #include "base/feature_level.h"
 #include "base/numbers.h"
 
-/* The delay between two pages. */
+/* The delay between two requests of a lease age query. Each covers one page of leases. */
 #define PAGE_PAUSE_NS (TN_MILLISECOND / 4)
 
-/* The delay before a page is first resent. */
+/* The delay before an unanswered request for lease ages is first resent. */
 #define FIRST_PAUSE_NS (4 * TN_MILLISECOND)
 
-/* A page waits this many election timeouts for a majority (Y7). */
+/* A new leader waits this many election timeouts for a majority to report lease ages (Y7). */
 #define PAGE_TIMEOUT_ELECTIONS 3U
 
 /* ---- What the member knows ------------------------------------------------------------------- */
 
 /*
- * Count voter changes. A voter replaced at the same index within one configuration counts as two.
+ * The number of voters added or removed between `from` and `to`. A voter that is replaced at the
+ * same member index within one configuration counts as two changes.
  */
 static uint32_t count_changes(const struct tn__standing_voters *from,
                               const struct tn__standing_voters *to)
@@ -41,7 +42,10 @@ static uint32_t count_changes(const struct tn__standing_voters *from,
     return count;
 }
 
-/* Are this member's lease ages reliable? Yes after a query, until the second voter change (Y9). */
+/*
+ * Does this member reliably know when each lease was last renewed? It does after it has finished a
+ * query for that, until the voters have changed twice (Y9).
+ */
 static bool is_sure(const struct tn__service *service)
 {
     const struct tn__etcd_survey *survey = &service->renewals.survey;
@@ -71,7 +75,10 @@ static bool are_same_voters(const struct tn__standing_voters *one,
 
 /* ---- Replying to queries --------------------------------------------------------------------- */
 
-/* Reply to an age query. False: this member has not executed the query's slot yet. */
+/*
+ * Reply to a query for the time since each lease was last renewed. Returns false, and sends
+ * nothing, if this member has not yet executed the log up to the query's slot.
+ */
 static bool answer_age_query(struct tn__service *service, tn_node_id from,
                              const struct tn__note *note)
 {
@@ -98,8 +105,8 @@ static bool answer_age_query(struct tn__service *service, tn_node_id from,
 }
 
 /*
- * A member with no waiting call learns of commits late (C1). So if it lags, it keeps the query and
- * replies after a linearizable read.
+ * Handle another member's query for lease ages. An idle member learns of commits late (C1). So if
+ * this member lags, it saves the query and replies after a linearizable read.
  */
 void tn__etcd_handle_age_query(struct tn__service *service, tn_node_id from,
                                const struct tn__note *note)
@@ -135,9 +142,10 @@ static void finish_age_query(struct tn__service *service)
 }
 
 /*
- * Start a new leader's age query (Y7). A leader from before the feature level needs none, because
- * all renewals were in the log. The query dates from the start of the term, even if the service
- * notices the term later: no former leader knew a lease that was granted since.
+ * A new leader starts to ask the voters when each lease was last renewed (Y7). That is not needed
+ * if its term began before in-memory renewals were enabled, because all renewals were in the log.
+ * The query covers only leases granted before the term began, even if the service notices the term
+ * later: no former leader knew the newer ones.
  */
 static void begin_to_lead(struct tn__service *service)
 {
@@ -163,8 +171,8 @@ void tn__etcd_age_query_update(struct tn__service *service, const struct tn__sta
         if (standing->version != former->version || has_loaded) {
             begin_to_lead(service);
         } else if (has_other_voters && survey->state == TN_ETCD_SURVEY_ASKS_VOTERS) {
-            enter_age_query_state(service,
-                                  TN_ETCD_SURVEY_ASKS_VOTERS); /* keeps renewals made since */
+            /* Restart the query, but keep the renewals made since it first began. */
+            enter_age_query_state(service, TN_ETCD_SURVEY_ASKS_VOTERS);
         } else if (has_other_voters) {
             finish_age_query(service); /* Y9 */
         }
@@ -180,7 +188,10 @@ void tn__etcd_age_query_update(struct tn__service *service, const struct tn__sta
     }
 }
 
-/* The linearizable read has ended. After an error the timer retries it, and the peer resends. */
+/*
+ * The linearizable read that precedes sending or answering a lease age query has ended. After an
+ * error, the timer retries this member's own query, and the other member resends its query.
+ */
 static void on_caught_up(struct tn__etcd_ask *ask, enum tn__etcd_error error)
 {
     struct tn__service *service = ask->service;
@@ -190,7 +201,8 @@ static void on_caught_up(struct tn__etcd_ask *ask, enum tn__etcd_error error)
     if (error == TN_ETCD_ERROR_NONE) {
         tn__etcd_lock(service);
         tn__etcd_look_at_standing(service);
-        if (survey->state == TN_ETCD_SURVEY_CATCHES_UP) { /* Y8: log replay renews no more leases */
+        /* Y8: this member has caught up, so log replay resets no more lease ages. */
+        if (survey->state == TN_ETCD_SURVEY_CATCHES_UP) {
             tn__kv_begin_survey(service->kv, service->renewals.standing.committed);
             enter_age_query_state(service, TN_ETCD_SURVEY_ASKS_LEADER);
         }
@@ -213,7 +225,10 @@ void tn__etcd_age_query_init(struct tn__service *service)
 
 /* ---- Pages ----------------------------------------------------------------------------------- */
 
-/* Merge a reply into the page, which keeps each lease's lowest reported age as of `told_at`. */
+/*
+ * Merge a member's reply into the pending request (`page`), which keeps the lowest reported age of
+ * each lease (time since its last renewal), as of the time `told_at`.
+ */
 static void note_ages(struct tn__service *service, const struct tn__note *ages)
 {
     struct tn__etcd_survey *survey = &service->renewals.survey;
@@ -227,7 +242,10 @@ static void note_ages(struct tn__service *service, const struct tn__note *ages)
     survey->told_at = service->now;
 }
 
-/* Apply the page's ages to the store (Y6). A leader with reliable ages includes its own. */
+/*
+ * Write the lease ages collected for one page of leases to the store (Y6). A leader whose own ages
+ * are reliable counts them as one of the replies.
+ */
 static void end_page(struct tn__service *service)
 {
     struct tn__etcd_survey *survey = &service->renewals.survey;
@@ -249,8 +267,9 @@ static void end_page(struct tn__service *service)
 }
 
 /*
- * End the page if a majority has reported its ages, or if none will (Y7). A voter that replied
- * UNSURE cannot learn the ages before this query ends. Returns true if the page has ended.
+ * Finish the current page of leases if a majority has reported their ages, or if no majority will
+ * (Y7). A voter that replied UNSURE (ages unknown) cannot learn them before this query ends.
+ * Returns true if the page is finished.
  */
 static bool end_page_if_answered(struct tn__service *service)
 {
@@ -270,7 +289,7 @@ static bool end_page_if_answered(struct tn__service *service)
     return true;
 }
 
-/* Build the request for the next page. False: no lease is left. */
+/* Build the request for the ages of the next page of leases. False: no lease is left. */
 static bool begin_page(struct tn__service *service)
 {
     struct tn__etcd_survey *survey = &service->renewals.survey;
@@ -294,7 +313,10 @@ static bool begin_page(struct tn__service *service)
     return true;
 }
 
-/* Send or resend the page. The first retries are quick: a new leader soon ends its own query. */
+/*
+ * Send or resend the request for the ages of one page of leases. The first retries are quick,
+ * because a new leader replies only after its own query, which soon ends.
+ */
 static void send_age_query(struct tn__service *service)
 {
     struct tn__etcd_survey *survey = &service->renewals.survey;

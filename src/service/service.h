@@ -82,8 +82,10 @@ struct tn__etcd_call;
 struct tn__facts;
 struct tn_log_status;
 
-/* What this server states to be. Clients choose their paths and features by it. kubeadm 1.34
- * refuses versions below 3.5.24. */
+/*
+ * The etcd version that this server reports. Clients choose their paths and features by it. kubeadm
+ * 1.34 refuses versions below 3.5.24.
+ */
 #define TN_ETCD_VERSION "3.5.24"
 #define TN_ETCD_CLUSTER_VERSION "3.5"
 
@@ -92,15 +94,15 @@ struct tn_log_status;
 enum tn__etcd_ask_state {
     TN_ETCD_ASK_IDLE = 0,
     TN_ETCD_ASK_READS,
-    TN_ETCD_ASK_REGISTERS, /* the attempt registers a once-only id */
+    TN_ETCD_ASK_REGISTERS, /* registers a client session, which deduplicates retries */
     TN_ETCD_ASK_PROPOSES,
     TN_ETCD_ASK_WAITS, /* queued in service->backlog, before its first attempt */
-    TN_ETCD_ASK_KEEPS, /* maintenance or startup: one attempt, without a once-only id */
+    TN_ETCD_ASK_KEEPS, /* for maintenance or startup: one attempt, not deduplicated */
 };
 
 /*
- * One proposal or linearizable read. During an attempt the host reads `command`, and writes
- * `result` and `attempt`.
+ * One proposal or linearizable read on the store's log, with its retries. During an attempt, the
+ * I/O layer (struct tn__service_host) reads `command`, and writes `result` and `attempt`.
  */
 struct tn__etcd_ask {
     struct tn__service *service;
@@ -109,34 +111,35 @@ struct tn__etcd_ask {
     void (*done)(struct tn__etcd_ask *ask, enum tn__etcd_error error);
     struct tn__buffer command;        /* allocated from options.memory; empty: a read */
     struct tn__kv_long_result result; /* set for a proposal */
-    uint64_t client;                  /* the once-only id, for deduplication; 0: none */
+    uint64_t client;                  /* session id that deduplicates retries; 0: none */
     uint64_t sequence;
     uint64_t leader_version; /* execute only under the leader of this term; 0: any */
-    tn_time begun_at;        /* start of its timeout; some waits move it forward */
+    tn_time begun_at;        /* start of the timeout; some waits reset it */
     bool may_happen;         /* an attempt ended with TN_ERROR_UNKNOWN, so it may still commit */
-    void *attempt;           /* owned by the host */
-    struct tn__etcd_ask *before; /* link in service->proposed or in the backlog */
-    struct tn__etcd_ask *after;  /* likewise; for a read, in service->reads or in its batch */
+    void *attempt;           /* the host's own state for the attempt in flight */
+    struct tn__etcd_ask *before; /* previous in service->proposed or in the backlog */
+    /* Next in that list; for a read, in service->reads or in its batch. */
+    struct tn__etcd_ask *after;
 };
 
 /* ---- The host -------------------------------------------------------------------------------- */
 
-/* How a member is reached, as this one knows it. */
+/* A member's addresses and connection state, as far as the local member knows them. */
 struct tn__service_contact {
-    const char *addresses; /* "HOST:PORT", with commas; valid until the event ends */
-    char client_url[TN_CLIENT_URL_BYTES_MAX + 1]; /* "": not known */
-    bool has_tls;                                 /* at its addresses */
+    const char *addresses; /* comma-separated "HOST:PORT" list; valid until the event ends */
+    char client_url[TN_CLIENT_URL_BYTES_MAX + 1]; /* empty if it is not known */
+    bool has_tls;                                 /* its `addresses` use TLS */
     bool is_connected;
-    bool has_left; /* it is this member, and has been told of its removal */
+    bool has_left; /* it is the local member, and has learned that it was removed */
 };
 
-/* A backup that the host is making. */
+/* A backup of the store in progress, which is read piece by piece. */
 struct tn__service_backup {
-    /* The next piece, which may be empty. False: it was the last one, which is never empty. */
+    /* Get the next piece, which may be empty. Returns false with the last piece, which never is. */
     bool (*next)(struct tn__service_backup *backup, struct tn__span *piece);
-    /* Also before the last piece. */
+    /* Release the backup. This may also be called before the last piece has been read. */
     void (*end)(struct tn__service_backup *backup);
-    uint64_t bytes; /* the expected length of the whole; `next` may correct it */
+    uint64_t bytes; /* the expected size of the whole backup; `next` may correct it */
 };
 
 /* Status of the store's log on this member. All zero while its group is not open. */
@@ -145,10 +148,10 @@ struct tn__service_facts {
     uint64_t committed;    /* the last committed slot */
     uint64_t ahead;        /* the highest slot that another member is known to have committed */
     uint32_t level;        /* the feature level whose commands this member may propose */
-    uint32_t steps;        /* calls of tn__kv_host.stepped; the count wraps */
+    uint32_t steps;        /* progress counter: steps of long commands; it wraps */
     bool has_joined;       /* this member is in the configuration of slot `committed` + 1 */
-    bool awaits_vote;      /* tn__members_awaits_vote() */
-    bool needs_checkpoint; /* the other members have compacted the next slots */
+    bool awaits_vote;      /* this member was added as a voter, but does not vote yet */
+    bool needs_checkpoint; /* the others have compacted the slots that this member needs next */
     bool has_failed;       /* the log has stopped after an error: TN_LOG_STATE_STOPPED */
     bool was_recovered;    /* `tenure recover` has run, and the store was not opened since */
 };
@@ -159,7 +162,7 @@ struct tn__service_facts {
 #define TN_ETCD_CODE_BYTES 32U
 #define TN_ETCD_TOKEN_BYTES_MAX TN__BASE64_LENGTH(TN_ETCD_CODE_BYTES + 16 + TN_KV_USER_BYTES_MAX)
 
-/* An auth token. The host sets and verifies `end` and the signature `code`. */
+/* An auth token. The host's callbacks set and verify the expiry `end` and the signature `code`. */
 struct tn__etcd_token {
     uint64_t end; /* expiry, in seconds since 1970 */
     uint64_t since;
@@ -168,9 +171,11 @@ struct tn__etcd_token {
     uint8_t code[TN_ETCD_CODE_BYTES];
 };
 
-/* The callbacks that the host provides. Each gets options.context. */
+/* The callbacks through which the service does all its I/O. Each gets options.context. */
 struct tn__service_host {
-    /* Open the store's group for a client. Call tn__service_opened() once when it is open. */
+    /*
+     * Open the store's replicated log, as a client needs it. Then call tn__service_opened() once.
+     */
     void (*open)(void *context);
     /* Notification: the store now serves clients. */
     void (*report_open)(void *context);
@@ -196,16 +201,19 @@ struct tn__service_host {
     void (*report_alarm)(void *context, bool is_raised);
 
     /*
-     * Start one attempt that lasts at most `timeout`: propose the command with its once-only id, or
-     * register an id in state REGISTERS. Exactly one tn__service_outcome() follows, in a later
-     * event. Only a host that has stopped may call it synchronously.
+     * Start one attempt that lasts at most `timeout`: propose the command under its session id, or,
+     * in state REGISTERS, register a new session. Exactly one tn__service_outcome() follows, in a
+     * later event. Only a host that has stopped may call that synchronously.
      */
     void (*propose)(void *context, struct tn__etcd_ask *ask, tn_time timeout);
-    /* Cancel the attempt. tn__service_outcome() is still called for it. */
+    /* Cancel a running attempt of `ask`. tn__service_outcome() is still called for it. */
     void (*cancel)(void *context, struct tn__etcd_ask *ask);
     /* Has the store executed all that is committed? False if that is not known at once. */
     bool (*is_current)(void *context);
-    /* As `propose`, for a linearizable read: TN_OK once the store has all commits up to now. */
+    /*
+     * Start a linearizable read. Its outcome is reported as for `propose`: TN_OK once the store has
+     * executed all that was committed before this call.
+     */
     void (*read)(void *context, struct tn__etcd_ask *ask, tn_time timeout);
 
     /* The member that holds an unexpired leader lease, as far as is known here; 0: none. */
@@ -214,17 +222,17 @@ struct tn__service_host {
     bool (*leads)(void *context);
     /* The term of the last leader that the store has seen. Only while the store is open. */
     uint64_t (*term)(void *context);
-    /* The members. Valid until the event ends. */
+    /* Get the cluster's member list. It is valid until the service's current event ends. */
     const struct tn__roster *(*roster)(void *context);
     void (*contact)(void *context, uint32_t place, struct tn__service_contact *contact);
-    /* As tn__replica_begin_change() and tn__replica_cancel_change(). */
+    /* Begin or cancel a membership change: see tn__replica_begin_change(). */
     void (*begin_change)(void *context, struct tn__member_change *change);
     void (*cancel_change)(void *context, struct tn__member_change *change);
-    /* Give the leader lease to `successor`. Errors: those of tn__replica_hand_over(). */
+    /* Transfer leadership to `successor`. Returns the errors of tn__replica_hand_over(). */
     int (*hand_over)(void *context, tn_node_id successor);
     /* Collect the health conditions of this member. */
     void (*health)(void *context, struct tn__facts *facts);
-    /* Get this member's current status in the store's group. */
+    /* Get this member's current term, slots and voters in the store's replicated log. */
     void (*standing)(void *context, struct tn__standing *standing);
     /* Send a message to tn__service_note() of another member. Delivery is not guaranteed. */
     void (*send)(void *context, tn_node_id to, struct tn__span note);
@@ -248,11 +256,14 @@ struct tn__service_host {
     /* Get cryptographically secure random bytes. False: none are available. */
     bool (*draw_secret)(void *context, uint8_t secret[TN_KV_SECRET_BYTES]);
 
-    /* Account for the units of work since `hold` (struct tn__kv_counters). */
+    /* Charge the work done since the store was locked, in the units of struct tn__kv_counters. */
     void (*charge)(void *context, uint32_t looks_count);
     /* Is work budget left in this iteration of the event loop? */
     bool (*has_time)(void *context);
-    /* Defer tn__service_room() for this call to the next iteration of the loop. May be NULL. */
+    /*
+     * Let this call produce more output (tn__service_room) only in the next iteration of the event
+     * loop. This callback may be NULL.
+     */
     void (*yield)(void *context, struct tn__etcd_call *call);
     /* Begin a backup of the present state, in etcd's format or in tenure's. NULL: no memory. */
     struct tn__service_backup *(*begin_backup)(void *context, struct tn__arena *arena,
@@ -270,13 +281,13 @@ struct tn__service_options {
     const struct tn__memory *memory;   /* allocator that never returns NULL */
     const struct tn__memory *heap; /* allocator that may fail: for requests that can be refused */
     const struct tn__kv_quota *quota; /* only host.measure changes it */
-    tn_time history_ns;               /* see kv_history.h */
+    tn_time history_ns;               /* retention for auto-compaction: see kv_history.h */
     uint64_t history_revisions;
     tn_time election_ns;        /* election timeout: the duration of the leader lease */
     tn_time notify_ns;          /* interval of watch progress notifications */
     uint32_t request_bytes_max; /* limit for a command, and for a fragment of watch events */
-    uint32_t step_looks_max;    /* units of work in one step of a read or the feed; 0: 1000 */
-    uint32_t whole_bytes_max;   /* a longer response to a command is sent in steps; 0: 48 KiB */
+    uint32_t step_looks_max;    /* work limit per step of a read or of watch dispatch; 0: 1000 */
+    uint32_t whole_bytes_max;   /* longer responses to writes are sent in steps; 0: 48 KiB */
     uint32_t reads_max;         /* read attempts in flight at a time; 0: 1024 */
 };
 
@@ -287,7 +298,7 @@ struct tn__etcd_line {
     struct tn__etcd_call *first; /* the calls of the batch in flight come first */
     struct tn__etcd_call *last;
     struct tn__buffer request; /* the RENEW message in flight; empty: none */
-    struct tn__etcd_ask ask;   /* used if the batch is proposed as a command */
+    struct tn__etcd_ask ask;   /* used if the renewals go through the log */
     tn_time asked_at;
     tn_time again_at;  /* when to resend the batch, or to send the next one */
     bool has_newcomer; /* a call has arrived while the batch was in flight */
@@ -295,19 +306,20 @@ struct tn__etcd_line {
 
 enum tn__etcd_round_state {
     TN_ETCD_ROUND_FREE = 0,
-    TN_ETCD_ROUND_WAITS, /* waits until `slot` is executed */
+    TN_ETCD_ROUND_WAITS, /* the renewals wait until the store has executed `slot` */
     TN_ETCD_ROUND_HOLDS,
 };
 
-/* The leader's state for replicating one RENEW message (etcd_rounds.c). */
+/* The leader's state for replicating one member's batch of lease renewals (etcd_rounds.c). */
 struct tn__etcd_round {
     enum tn__etcd_round_state state;
     tn_node_id from;
     tn_member_set held;
-    tn_member_set spared; /* voters that get HOLD only if the others are late */
+    tn_member_set spared; /* voters that get the renewals only if the others reply late */
     tn_time came_at;
     uint64_t slot;
-    struct tn__buffer answer; /* the RENEWED reply; in state WAITS it has the values of the RENEW */
+    /* The reply to the sender; in state WAITS it still has the request's values. */
+    struct tn__buffer answer;
     struct tn__buffer hold;
 };
 
@@ -318,44 +330,46 @@ enum tn__etcd_survey_state {
     TN_ETCD_SURVEY_ASKS_VOTERS,
 };
 
-/* The lease age query, by which a member learns how old its leases are (etcd_survey.c). */
+/* The lease age query: a member learns how long ago each lease was renewed (etcd_survey.c). */
 struct tn__etcd_survey {
     enum tn__etcd_survey_state state;
-    bool has_finished; /* a query has finished since the start and the last checkpoint load */
-    struct tn__standing_voters voters; /* the voters when that query finished */
+    /* A lease age query has finished since startup and the last checkpoint load. */
+    bool has_finished;
+    struct tn__standing_voters voters; /* the voters when the last query finished */
     struct tn__etcd_ask ask;           /* the linearizable read by which the member catches up */
     tn_time again_at;
     uint64_t slot;
-    int64_t last_lease; /* the last lease id of the completed pages; 0: none */
-    bool gives_up;      /* no majority has replied, so all remaining ages become 0 */
+    int64_t last_lease; /* the highest lease id whose age the query has settled; 0: none */
+    bool gives_up;      /* no majority has replied, so the remaining leases count as just renewed */
 
-    struct tn__buffer page; /* the ASK_* message in flight; empty: none */
+    struct tn__buffer page; /* the request in flight, for the ages of some leases; empty: none */
     tn_time asked_at;
     tn_time told_at;
     tn_member_set told;
     tn_member_set unsure;
 
-    struct tn__buffer early; /* another member's ASK_* message, deferred until that read ends */
+    /* Another member's query for lease ages. It is answered when the read `ask` has ended. */
+    struct tn__buffer early;
     tn_node_id early_from;
 };
 
 /* State of the in-memory lease renewals (etcd_renewals.h). */
 struct tn__etcd_renewals {
-    struct tn__standing standing; /* the group status at the last refresh */
+    struct tn__standing standing; /* cached term, slots and voters of the store's log */
     uint64_t questions_count;
     struct tn__buffer own; /* a pending message from this member to itself */
     struct tn__etcd_line line;
     struct tn__etcd_survey survey;
     struct tn__etcd_round rounds[TN_MEMBERS_MAX]; /* by the member index of the sender */
-    tn_time rounds_at;                            /* when to poll the waiting rounds */
-    tn_member_set spared;  /* voters that the last round did not need for its majority */
+    tn_time rounds_at;                            /* when to poll the waiting `rounds` */
+    tn_member_set spared;  /* voters not needed for the majority of the last batch of renewals */
     tn_time no_end_before; /* no lease expires before this time, as renewals were delayed */
 };
 
 /* The tasks of one maintenance pass, in their order (etcd_keeper.c). */
 enum tn__etcd_task {
     TN_ETCD_TASK_MEASURE = 0,
-    TN_ETCD_TASK_ALARM, /* skipped unless host.measure has returned true */
+    TN_ETCD_TASK_ALARM, /* raises NOSPACE; runs only if host.measure has returned true */
     TN_ETCD_TASK_LEASES,
     TN_ETCD_TASK_RESERVATIONS,
     TN_ETCD_TASK_HISTORY,
@@ -363,14 +377,14 @@ enum tn__etcd_task {
 
 struct tn__etcd_keeper {
     struct tn__etcd_ask ask;
-    enum tn__etcd_task next_task; /* the next task */
-    uint32_t expiries_count;      /* lease expiry commands in this pass */
+    enum tn__etcd_task next_task; /* the maintenance task that runs next */
+    uint32_t expiries_count;      /* lease expiry commands in this maintenance pass */
     /*
-     * When the next task runs. TN_TIME_NEVER: a proposal is in flight, or the store is closed or
-     * halted.
+     * When the next maintenance task runs. TN_TIME_NEVER: a task's proposal is in flight, or the
+     * store is closed or halted.
      */
     tn_time chore_at;
-    tn_time pause_ns; /* the delay after this pass */
+    tn_time pause_ns; /* the delay between this maintenance pass and the next */
     tn_time sweep_at; /* when to free more compacted data; TN_TIME_NEVER: none is known */
     bool is_full;     /* the alarm NOSPACE, as it was last reported */
     struct tn__kv_history history;
@@ -381,7 +395,7 @@ enum tn__etcd_opening {
     TN_ETCD_OPENING_CLOSED = 0,
     TN_ETCD_OPENING_READS,
     TN_ETCD_OPENING_RAISES,
-    TN_ETCD_OPENING_SURVEYS, /* the store is open, but calls are still parked */
+    TN_ETCD_OPENING_SURVEYS, /* the store is open, but calls wait for the lease age query */
     TN_ETCD_OPENING_OVER,
 };
 
@@ -396,44 +410,44 @@ struct tn__etcd_own_state {
     enum tn__etcd_opening opening;
     struct tn__etcd_ask ask; /* the read or proposal that opens the store */
     tn_time try_at;          /* when to retry opening; TN_TIME_NEVER: not scheduled */
-    tn_time surveys_until;   /* current deadline of the phase SURVEYS */
+    tn_time surveys_until;   /* until when calls wait for the first lease age query */
 
     /* The health check's state. Valid while the store is open. */
     enum tn__etcd_member_health last_health; /* result of the last check */
-    bool serves_latest;   /* `awaits_vote` was false once, and is not checked any more */
-    bool has_had_leader;  /* tn__service_led() was called since the store opened */
-    tn_time led_at;       /* the last check that found a leader */
-    tn_time kept_up_at;   /* the last check that found progress, or nothing to execute */
-    uint64_t lacked_slot; /* next slot to execute, if committed at the last check; else 0 */
-    uint64_t committed;   /* the last committed slot at the last check */
-    uint32_t steps;       /* tn__service_facts.steps at the last check */
-    bool is_busy;         /* a long command was executing at the last check */
+    bool serves_latest;   /* latched once this member is not waiting to become a voter */
+    bool has_had_leader;  /* a new leader was reported since the store opened */
+    tn_time led_at;       /* time of the last health check that found a leader */
+    tn_time kept_up_at;   /* time of the last health check that found progress or no backlog */
+    uint64_t lacked_slot; /* first committed slot not executed at the last health check; 0: none */
+    uint64_t committed;   /* the last committed slot at the last health check */
+    uint32_t steps;       /* progress counter of long commands at the last health check */
+    bool is_busy;         /* a long command was executing at the last health check */
 };
 
-/* The notification that the feed is delivering to its subscribers (etcd_feed.h). */
+/* The kind of notification that is being delivered to watchers and other subscribers. */
 enum tn__etcd_notification {
     TN_ETCD_TELLS_NOTHING = 0,
-    TN_ETCD_TELLS_CHANGE, /* the change at the cursor, to subscribers of its key */
-    TN_ETCD_TELLS_JUMP,   /* the cursor has skipped revisions, to all */
-    TN_ETCD_TELLS_RIGHTS, /* permissions have changed, to all */
+    TN_ETCD_TELLS_CHANGE, /* a key has changed: notify the subscribers of that key */
+    TN_ETCD_TELLS_JUMP,   /* revisions were skipped, as by a checkpoint load: notify all */
+    TN_ETCD_TELLS_RIGHTS, /* permissions have changed: notify all subscribers */
 };
 
 struct tn__etcd_feed {
     struct tn__etcd_index index;
     uint64_t followers_count;
-    uint64_t woken_count; /* followers that are WOKEN or BEHIND */
-    uint64_t looks_count; /* units of work since the start: changes and followers visited */
-    uint64_t told_count;  /* the part of `looks_count` that the feed's own steps have done */
-    tn_time step_at;      /* when the timer runs the next step; TN_TIME_NEVER: none is needed */
+    uint64_t woken_count; /* subscribers with something to read (state WOKEN or BEHIND) */
+    uint64_t looks_count; /* units of work since startup: changes and subscribers visited */
+    uint64_t told_count;  /* the part of `looks_count` done by tn__etcd_feed_step() */
+    tn_time step_at;      /* when to dispatch more changes to subscribers; TN_TIME_NEVER: no need */
 
-    /* Valid while there are followers. */
+    /* The fields below are valid only while there are subscribers, such as watchers. */
     enum tn__etcd_notification telling;
-    struct tn__etcd_entry *next; /* the next follower to notify; NULL: none is left */
-    int64_t seen;                /* the cursor has passed all changes up to this revision */
-    int64_t ticked;              /* `seen` at the last tick */
-    int64_t released;            /* `seen` at the tick before */
-    int64_t jumped_from;         /* JUMP: the first revision that the cursor had not passed */
-    uint32_t rights;             /* tn__kv_rights() at the last notification */
+    struct tn__etcd_entry *next; /* the next subscriber to notify; NULL: none is left */
+    int64_t seen;                /* all changes up to this revision are dispatched */
+    int64_t ticked;              /* `seen` at the last once-a-second tick */
+    int64_t released;            /* `seen` at the tick before the last one */
+    int64_t jumped_from;         /* after revisions were skipped: the first one not dispatched */
+    uint32_t rights;             /* version of the permissions at the last notification */
 };
 
 /* Counts of the watch streams and watchers on this member. */
@@ -445,7 +459,7 @@ struct tn__etcd_watch_count {
 
 struct tn__etcd_watch;
 
-/* An idle once-only id (a client session for deduplication), kept for reuse. */
+/* An idle client session, which deduplicates retried proposals. It is kept for reuse. */
 struct tn__etcd_once {
     uint64_t client;
     uint64_t sequence; /* sequence number of its last request */
@@ -459,7 +473,7 @@ struct tn__etcd_backlog {
     struct tn__etcd_ask *last;
     uint32_t proposed_count; /* number of operations in service->proposed */
     size_t proposed_bytes;   /* total size of their commands */
-    tn_time executed_at;     /* when one of them last succeeded */
+    tn_time executed_at;     /* when a proposal in flight last succeeded */
     bool is_moving;          /* the queue is being drained; prevents re-entry */
 };
 
@@ -471,7 +485,7 @@ struct tn__etcd_reads {
     bool is_moving; /* the queue is being drained; prevents re-entry */
 };
 
-/* Metrics per RPC method, for gRPC and JSON together. */
+/* Array sizes for the metrics per RPC method and gRPC status code. JSON calls count too. */
 #define TN_ETCD_METHODS_MAX 64U
 #define TN_ETCD_CODES_END 17U
 
@@ -489,13 +503,13 @@ struct tn__etcd_method_count {
     tn_time spent;                             /* total duration of the finished calls */
 };
 
-/* Counts of calls by the API version that the client states, such as "3.5". */
+/* Size limits for counting calls by the API version that the client reports, such as "3.5". */
 #define TN_ETCD_VERSIONS_MAX 8U
 #define TN_ETCD_VERSION_BYTES_MAX 15U
 
 struct tn__etcd_version_count {
-    char name[TN_ETCD_VERSION_BYTES_MAX + 1]; /* digits and dots; "": none */
-    uint64_t begun[2];                        /* [1]: streams */
+    char name[TN_ETCD_VERSION_BYTES_MAX + 1]; /* digits and dots, or empty */
+    uint64_t begun[2];                        /* calls begun: [0] unary, [1] streaming */
 };
 
 /* Metrics for the clients of this member, since its start. */
@@ -503,23 +517,26 @@ struct tn__etcd_counters {
     uint64_t failed_commands; /* proposals that failed or timed out */
     uint64_t failed_reads;    /* linearizable reads that failed or timed out */
     uint64_t repeated_reads;  /* retries of linearizable reads */
-    uint64_t events;          /* sent to watchers */
+    uint64_t events;          /* events sent to watchers */
     uint64_t renewed_again;   /* lease renewals without a log entry */
     uint64_t received_bytes;  /* gRPC messages, including their length prefixes */
     uint64_t sent_bytes;
     struct tn__etcd_version_count versions[TN_ETCD_VERSIONS_MAX]; /* [0]: all other versions */
 };
 
-/* The host may read the fields. The transports add their byte counts to `counters`. */
+/*
+ * The state of one member's etcd service. The code that runs it (the host) may read the fields. The
+ * transports add their byte counts to `counters`.
+ */
 struct tn__service {
     struct tn__service_options options;
     struct tn__kv *kv;
     tn_time now;           /* time of the latest event */
     uint32_t events_count; /* nesting depth of the events in progress */
     bool is_held;          /* between tn__etcd_lock() and tn__etcd_unlock() */
-    uint64_t held_looks;   /* tn__kv_looks() when the lock was taken */
+    uint64_t held_looks;   /* the store's work counter when its lock was taken */
     bool is_open;
-    tn_time opened_at; /* valid if it is open */
+    tn_time opened_at; /* when the store opened for clients; valid if `is_open` */
     uint64_t term;     /* the highest term reported to a client; 0: none yet */
 
     struct tn__etcd_ask *proposed; /* client proposals in flight */
@@ -537,9 +554,13 @@ struct tn__service {
     struct tn__etcd_call *calls;          /* all calls, the newest first */
     struct tn__etcd_call *leader_waiters; /* calls that wait for a new leader, by `link` */
     struct tn__etcd_call *over;           /* calls to free at the end of the event */
-    tn_time tick_at;   /* next periodic check of all calls; TN_TIME_NEVER: no call, and not open */
-    tn_time ticked_at; /* when the last such check began */
-    struct tn__etcd_call *unticked; /* the next call to check; NULL: the check is complete */
+    /*
+     * When all calls are next checked for timeouts; TN_TIME_NEVER: there is no call, and the store
+     * is not open.
+     */
+    tn_time tick_at;
+    tn_time ticked_at;              /* when the last periodic check of all calls began */
+    struct tn__etcd_call *unticked; /* next call in the periodic check; NULL: it is complete */
 
     struct tn__etcd_counters counters;
     struct tn__etcd_method_count methods[TN_ETCD_METHODS_MAX]; /* by tn__etcd_route_place() */
@@ -549,20 +570,22 @@ void tn__service_init(struct tn__service *service, const struct tn__service_opti
 /* Free the remaining state. Precondition: all calls and operations have ended. */
 void tn__service_end(struct tn__service *service);
 
-/* Assert the invariants. Not within an event. */
+/* Assert the service's invariants. Call it only between events. */
 void tn__service_check(const struct tn__service *service);
 
 /* ---- Events of a call ------------------------------------------------------------------------ */
 
-/* Each of these may free the call, by form.free. */
+/* Each function of this section may free the call, through its transport's `free` callback. */
 
-/* Register a new call, in state NEW. The caller has zeroed it and set `form`. */
+/* Register a new call, in state NEW. The caller has zeroed it and set its transport (`form`). */
 void tn__service_begin(struct tn__service *service, struct tn__etcd_call *call, tn_time now);
 /* Serve the call. The transport has set its route and token, and has received the request. */
 void tn__service_call(struct tn__etcd_call *call, tn_time now);
 /* The client has sent more messages, or its last one. */
 void tn__service_messages(struct tn__etcd_call *call, tn_time now);
-/* The call can produce more output: it `has_more`, and its buffer `out` is empty. */
+/*
+ * Let the call produce more output. Called when it `has_more` and its send buffer `out` is empty.
+ */
 void tn__service_room(struct tn__etcd_call *call, tn_time now);
 /* The transport rejects the call. `code` is a gRPC status. */
 void tn__service_refuse(struct tn__etcd_call *call, uint32_t code, const char *message,
@@ -572,23 +595,24 @@ void tn__service_stop(struct tn__etcd_call *call, tn_time now);
 /* The client has disconnected, or has received the whole response. */
 void tn__service_gone(struct tn__etcd_call *call, tn_time now);
 /*
- * The outcome of host.hash_password. `succeeded`: the password is right, or `hash` was made. `hash`
- * must stay valid as long as the call.
+ * Report the outcome of host.hash_password. `succeeded`: the password matches, or `hash` was
+ * computed. `hash` must stay valid as long as the call.
  */
 void tn__service_hashed(struct tn__etcd_call *call, bool succeeded, const char *hash, tn_time now);
 
 /* ---- Events of the store --------------------------------------------------------------------- */
 
 /*
- * An attempt has ended. `error` comes from tn_group_propose() or tn_group_read(). With TN_OK,
- * ask->result has the command's result, or `slot` is the newly registered once-only id.
+ * Report that an attempt to propose or read has ended. `error` comes from tn_group_propose() or
+ * tn_group_read(). With TN_OK, ask->result has the command's result, or `slot` is the id of the
+ * newly registered client session.
  */
 void tn__service_outcome(struct tn__etcd_ask *ask, int error, uint64_t slot, tn_time now);
-/* The group is open, so it accepts proposals and reads. */
+/* The store's replicated log is open, so it accepts proposals and reads. */
 void tn__service_opened(struct tn__service *service, tn_time now);
 /* The store has changed. Changes in quick succession may be one event. */
 void tn__service_changed(struct tn__service *service, tn_time now);
-/* The group has a new leader. */
+/* The store's replicated log has a new leader. */
 void tn__service_led(struct tn__service *service, tn_time now);
 /* Deliver a message that another member has sent with host.send. False: it is malformed. */
 bool tn__service_note(struct tn__service *service, tn_node_id from, struct tn__span bytes,
@@ -612,12 +636,16 @@ uint64_t tn__etcd_member_number(const struct tn__service *service, tn_node_id id
 /* Has MemberAdd reserved one of these addresses for a member that has not joined yet? */
 bool tn__service_is_reserved(struct tn__service *service, const char *addresses);
 /*
- * What this learner is to become, by its reservation. `log` is the status of the store's log here.
+ * Is this member, a learner, to become a voter or stay a learner? Its reservation by MemberAdd, if
+ * any, decides. `log` is the status of the store's log on this member.
  */
 enum tn__calling tn__service_calling(struct tn__service *service, uint64_t executed,
                                      const struct tn_log_status *log);
 
-/* Does this member know the ages of the leases? If not, stopping another may prolong them (Y9). */
+/*
+ * Does this member know when each lease was last renewed? If not, stopping another member may
+ * prolong the leases (Y9).
+ */
 bool tn__service_is_sure(const struct tn__service *service);
 /* Can the member stop without interrupting a client's proposal or a peer's lease age query? */
 bool tn__service_may_stop(const struct tn__service *service);

@@ -7,7 +7,7 @@
 
 #define TERM_ENTRIES_MAX 6U
 
-/* tn__history_settle() may be called so often after the last tn__history_run(). */
+/* The logs keep capacity for this many tn__history_settle() calls after the last random term. */
 #define SETTLINGS_MAX 32U
 
 static uint32_t draw_between(uint64_t *random, uint32_t least, uint32_t most)
@@ -24,7 +24,7 @@ static void append(struct tn__etcd_history *history, struct tn__history_log *log
     log->entries[log->last].write = is_write ? ++history->writes_count : 0;
 }
 
-/* The running voter with the most recent log begins a term. */
+/* Elect the running voter with the most up-to-date log, and start its term. Returns its log. */
 static struct tn__history_log *elect(struct tn__etcd_history *history, tn_member_set running)
 {
     struct tn__history_log *best = &history->voters[__builtin_ctz(running)].log;

@@ -1,7 +1,8 @@
-/* An invented etcd cluster: what elections, replication and stops leave in the files of its voters.
+/* A model of an etcd cluster, to test a takeover of its data. It generates what elections,
+ * replication and stops leave in the files of the voters.
  *
- * A log may lack entries, or end with some that were never acknowledged. A database is anywhere
- * behind what is committed. A snapshot record hides the entries below it. */
+ * A log may lack entries, or end with some that were never acknowledged. A database may lag the
+ * commit index by any amount. A snapshot record hides the log entries below it. */
 #ifndef TN_SIM_ETCD_HISTORY_H
 #define TN_SIM_ETCD_HISTORY_H
 
@@ -16,15 +17,15 @@ struct tn__history_log {
     uint32_t last; /* the first entry has index 1 */
     struct {
         uint32_t term;
-        uint32_t write; /* its own number; 0: the entry is harmless */
+        uint32_t write; /* unique id of the write; 0: the entry changes no key */
     } entries[TN_HISTORY_ENTRIES_MAX + 1];
 };
 
 struct tn__history_voter {
     struct tn__history_log log;
-    uint32_t index;    /* of its database */
+    uint32_t index;    /* the last log index that its database has applied */
     uint32_t snapshot; /* index of its snapshot record */
-    uint32_t restored; /* which snapshot its directory was made of */
+    uint32_t restored; /* id of the snapshot from which its data directory was restored */
     bool is_compacting;
 };
 
@@ -32,17 +33,20 @@ struct tn__etcd_history {
     uint32_t count;
     uint32_t term;
     uint32_t writes_count;
-    struct tn__history_log committed; /* its writes are acknowledged */
+    struct tn__history_log committed; /* the committed log: its writes are acknowledged */
     struct tn__history_voter voters[TN_HISTORY_VOTERS_MAX];
 };
 
-/* etcd runs for one term at these voters, and is stopped or killed. A minority changes nothing. */
+/* Simulate one Raft term on the voters in `running`, after which etcd is stopped or killed. Does
+ * nothing unless they are a majority. */
 void tn__history_run(struct tn__etcd_history *history, tn_member_set running, uint64_t *random);
 
-/* What a refusal advises: all run on the same snapshot, write one key, and stop at rest. */
+/* Do what the operator is advised to do after a refused takeover: run all etcd voters from the same
+ * snapshot, write one key, and stop them when all have applied it. */
 void tn__history_settle(struct tn__etcd_history *history);
 
-/* Fill in all but name and secret. */
+/* Fill in what this voter reports about its etcd files in a takeover, except `name` and
+ * `secret`. */
 void tn__history_state(const struct tn__etcd_history *history, uint32_t voter,
                        struct tn__takeover_statement *statement);
 

@@ -1,5 +1,6 @@
-/* An operator who changes the members by etcd's API (options.service.has_operator).
- * faults_members.c decides what is asked, and asks again until the answer has come. */
+/* A simulated operator who changes the membership through etcd's API
+ * (options.service.has_operator). faults_members.c chooses the requests, and repeats each one until
+ * it is answered. */
 #include "base/assert.h"
 #include "sim/faults_internal.h"
 #include "sim/world_internal.h"
@@ -7,7 +8,8 @@
 
 #define DELAY_NS TN_MILLISECOND
 
-/* TN_ERROR_TIMEOUT: it may still take effect. TN_ERROR_HELD: any other refusal. */
+/* Map the end of a membership RPC to an error code. TN_ERROR_TIMEOUT: the change may still take
+ * effect. TN_ERROR_HELD: any refusal that has no code of its own. */
 static int outcome_of(const struct tn__world_parcel *end)
 {
     enum tn__etcd_error error = tn__world_parcel_error(end);
@@ -58,7 +60,8 @@ static int send_request(struct tn__faults *faults, struct tn__cluster_call *call
     return TN_ERROR_BUSY;
 }
 
-/* After a timeout the request is sent again. */
+/* The outcome of the membership RPC, or TN_ERROR_BUSY while it is pending. A timeout is also
+ * reported as TN_ERROR_BUSY, so that the caller sends the request again. */
 static int take_outcome(struct tn__cluster_call *call)
 {
     call->stream = call->outcome == TN_ERROR_BUSY ? call->stream : NULL;

@@ -1,7 +1,7 @@
-/* Rolling changes of the lease time (lease/lease_times.h). An operator restarts the members one by
- * one with the table's lease time, a half of it or a quarter. Sometimes the operator picks a new
- * value before the previous one is rolled out. When fault injection ends, all members are
- * configured with the table's time again. */
+/* Rolling changes of the lease duration (lease/lease_times.h). A simulated operator restarts the
+ * members one by one with the configured duration, a half of it or a quarter. Sometimes the
+ * operator picks a new value before the previous one is rolled out. When fault injection ends, all
+ * members get the full duration again. */
 #include "sim/faults_internal.h"
 
 static void restart_with_time(struct tn__faults *faults, uint32_t process, uint32_t halvings)
@@ -25,7 +25,8 @@ void tn__faults_retime(void *context, uint64_t halvings)
     if (next == faults->nodes_count || tn__faults_below(faults, 4ULL * faults->nodes_count) == 0) {
         halvings = tn__faults_below(faults, 3);
     } else if (!tn__world_is_up(world, faults->nodes_count)) {
-        /* Only while no copy of a node runs, because a copy keeps its own options. */
+        /* Restart only while no clone of a node runs (fault.C9), as a clone keeps its own
+         * options. */
         restart_with_time(faults, next, (uint32_t)halvings);
     }
     tn__faults_wake(faults, tn__faults_span(faults, faults->options.episode_ns / 2),
@@ -36,8 +37,8 @@ void tn__faults_retime_all(struct tn__faults *faults)
 {
     for (uint32_t i = 0; i < faults->nodes_count; i++) {
         const struct tn__world_process *process = &faults->world->processes[i];
-        /* Also restart a member whose change is still pending: it may have missed a reconnection
-         * (HALF_OPEN). */
+        /* Also restart a member whose change of the lease duration is still pending: it may have
+         * missed a reconnection that only its peer saw (fault HALF_OPEN). */
         if (process->halvings != 0 ||
             (process->replica != NULL && process->replica->pending_times != 0)) {
             restart_with_time(faults, i, 0);

@@ -4,7 +4,7 @@
 #include "base/random.h"
 #include "lease/quorum.h"
 
-/* The number of polls per lease time. */
+/* How often per lease duration this checker polls which member leads. */
 #define POLLS_IN_A_LEASE 32U
 
 struct trial {
@@ -28,7 +28,7 @@ static uint32_t find_leader(const struct trial *trial)
     return TN_WORLD_NONE;
 }
 
-/* Whether the process has no slow or failed job left from the time of fault injection. */
+/* Whether the process is free of failed writes and slow jobs left over from fault injection. */
 static bool is_prompt(const struct trial *trial, const struct tn__world_process *process)
 {
     struct tn_lease_status lease;
@@ -40,7 +40,7 @@ static bool is_prompt(const struct trial *trial, const struct tn__world_process 
     return is;
 }
 
-/* The voters, if each of them could lead at feature level 3; else 0. */
+/* The set of voters, if all are healthy enough to lead and have feature level 3; else 0. */
 static tn_member_set find_sound_voters(const struct trial *trial, uint32_t leader)
 {
     const struct tn__world *world = trial->world;
@@ -64,7 +64,8 @@ static void set_stuck(const struct trial *trial, tn_member_set processes)
     }
 }
 
-/* Returns false if the value was not committed: then no machine is stuck on it. */
+/* Propose one command at `process`, for the stuck state machines to block on. Returns false if it
+ * was not committed: then no state machine blocks. */
 static bool commit_at(const struct trial *trial, uint32_t process)
 {
     const struct tn__log_operation operation = {
@@ -95,8 +96,9 @@ static void try_one_stuck(const struct trial *trial, uint32_t leader, uint32_t s
     if (stuck != leader) {
         tn__world_hand_over(world, leader, trial->group, world->processes[stuck].id);
     }
-    /* Until it detects its lag (lag.h), the stuck member can still get the lease. Then one attempt
-     * may fail in a collision, and its votes block the others for the acceptors' time (P5). */
+    /* The member with the stuck state machine can still get the leader lease until it detects its
+     * lag (lag.h). Then one election attempt may fail in a collision, and its votes block the other
+     * members until they expire at the acceptors (P5). */
     tn_time detected = world->now + 3 * times->lease_ns / 2;
     tn_time until = world->now + 2 * times->lease_ns + times->acceptor_ns + times->election_ns;
     while (world->now < detected || find_leader(trial) == TN_WORLD_NONE ||
@@ -148,7 +150,8 @@ void tn__lead_judge_try(struct tn__world *world, struct tn__log_judge *judge,
     uint64_t kind = tn__random_below(&world->random, 3);
     if (kind < 2) {
         try_one_stuck(&trial, leader, kind == 0 ? leader : other);
-    } else if (world->options.varies == 0) { /* else the lease may be on its way by priority (H3) */
+    } else if (world->options.varies == 0) {
+        /* Only with fixed options: otherwise priorities may move the leader lease (H3). */
         try_all_stuck(&trial, leader);
     }
     set_stuck(&trial, 0);

@@ -11,15 +11,17 @@
 #define ENTRANTS_MAX 6U
 #define TURNS_EACH 3U
 
-/* Limits in lease times. Attempts that collide block a name for one lease time. */
+/* Time limits, in lease durations: for the answer to a try-lock, and for a waiter to get the lock.
+ * They are long because colliding attempts block a lock for one lease duration. */
 #define TRY_LEASES 8U
 #define TURN_LEASES 10U
 
-/* Each member gets one turn per round. But the next owner is random until the members know of each
- * other's waiters, and after attempts have collided. */
+/* How often one member may grant a lock while a client at another member waits for it. Members
+ * normally take turns, but the next owner is random until they know of each other's waiters, and
+ * after attempts have collided. */
 #define OVERTAKEN_MAX 8U
 
-/* One client of a trial. */
+/* One simulated client that competes for the lock in a test. */
 struct entrant {
     uint32_t process;
     uint32_t turns; /* locks that it was granted in this trial */
@@ -29,7 +31,8 @@ struct entrant {
     enum tn__client_verdict verdict; /* result of its last request */
     tn_time asked;
     tn_time answered;
-    /* By member: grants there since the last grant at this client's member. */
+    /* For each member: how often it has granted the lock while this client waited. A grant at this
+     * client's own member resets the counts. */
     uint32_t overtaken[TN_MEMBERS_MAX];
 };
 
@@ -42,10 +45,11 @@ struct tn__lock_trials {
     uint32_t voters_count;
     struct entrant entrants[ENTRANTS_MAX];
     uint32_t entrants_count;
-    tn_time won;      /* when a member first won the name in this trial; TN_TIME_NEVER: none has */
+    /* When a member first got the lock's lease in this test; TN_TIME_NEVER: none has. */
+    tn_time won;
     tn_time hold_ns;  /* how long a client holds the lock */
     tn_time think_ns; /* between a release and the next request */
-    bool repeats;     /* the clients release after hold_ns, and ask again */
+    bool repeats;     /* the clients release the lock after hold_ns, and request it again */
 };
 
 typedef bool trial_condition(const struct tn__lock_trials *trials);
@@ -106,14 +110,17 @@ static void end_turn(void *context, uint64_t number)
     }
 }
 
-/* If resend_ns is below a round trip, one stale vote aborts each attempt before the other responses
- * arrive (P5). Until that vote expires, its member misses turns and cannot renew. */
+/* Can attempts to get a lease be aborted early? If resend_ns is below a round trip, one stale vote
+ * aborts each attempt before the other responses arrive (P5). Until that vote expires, the member
+ * concerned misses its turns at the lock and cannot renew. */
 static bool do_attempts_end_early(const struct tn__lock_trials *trials)
 {
     return trials->world->options.lease.tables[0].resend_ns < 3 * trials->options.delay_ns;
 }
 
-/* A member needs a round trip to make its wait known, so the count starts some time after it. */
+/* Check fairness after `process` has granted the lock: count the grant against the clients that
+ * wait at other members. Counting starts a little after a request, because a member needs a round
+ * trip to announce that it waits. */
 static void judge_turn(struct tn__lock_trials *trials, uint32_t process)
 {
     if (do_attempts_end_early(trials)) {
@@ -174,7 +181,8 @@ static bool is_voter(const struct tn__world *world, uint32_t process)
            (status.voters & tn__member_bit(status.self)) != 0;
 }
 
-/* Put the clients at different voters, as far as there are enough. False: no trial can be run. */
+/* Start a test with `count` clients, at different voters as far as there are enough. Returns false
+ * if no voter runs, or a violation has already been found. */
 static bool begin_trial(struct tn__lock_trials *trials, uint32_t count)
 {
     trials->voters_count = 0;
@@ -256,7 +264,8 @@ static void judge_race(struct tn__lock_trials *trials)
         const struct entrant *entrant = &trials->entrants[i];
         winners += entrant->turns;
         excused += entrant->has_lost && do_attempts_end_early(trials);
-        /* A majority grants a lease a moment before its owner has the answers. */
+        /* "Held" may come one message delay before `won`: a majority grants a lease before its
+         * owner gets their replies. */
         if (entrant->verdict == TN__CLIENT_HELD &&
             entrant->answered + trials->options.delay_ns < trials->won) {
             tn__world_object(trials->world, entrant->process, "lock.held",
@@ -318,7 +327,8 @@ void tn__lock_trials_queue(struct tn__lock_trials *trials)
         return;
     }
     if (trials->entrants_count > 2 && draw(trials, 2) == 0) {
-        trials->entrants[1].process = trials->entrants[0].process; /* its queue is never empty */
+        /* Two clients share a member, so that member always has a waiter. */
+        trials->entrants[1].process = trials->entrants[0].process;
     }
     const tn_time holds[] = {options->delay_ns / 8, 4 * options->delay_ns, options->lease_ns / 8};
     trials->hold_ns = holds[draw(trials, 3)];
@@ -337,7 +347,7 @@ void tn__lock_trials_queue(struct tn__lock_trials *trials)
     }
     trials->repeats = false;
     end_trial(trials);
-    run_for(trials, trials->hold_ns + trials->think_ns); /* let their timers fire */
+    run_for(trials, trials->hold_ns + trials->think_ns); /* let the clients' timers fire */
 }
 
 struct tn__lock_trials *tn__lock_trials_new(struct tn__world *world,

@@ -1,8 +1,8 @@
-/* Trials of what locks promise while nothing fails: one winner, turns, and no needless wait.
+/* Tests of the lock guarantees while nothing fails: one winner, fairness, and no needless wait.
  *
- * A trial drives the clients of lock_clients.h on a name that no other client uses, and runs the
- * world until they have their answers. It judges only by these answers, by the notices that open a
- * tenure, and by real time.
+ * A test drives the clients of lock_clients.h on a lock (a *name*) that no other client uses, and
+ * runs the simulation until they have their answers. It uses only these answers, the notices that
+ * a member has acquired the lease, and real time.
  *
  *   lock.winner  several clients try a free name once: exactly one gets it
  *   lock.held    a client is told "held" only if a member has won the name during the trial
@@ -20,18 +20,18 @@
 
 struct tn__lock_trials_options {
     uint64_t seed;
-    tn_time delay_ns; /* the longest time that a frame travels */
-    /* How much sooner another frame may arrive. A trial waits so long after a release, so that no
-     * later frame overtakes it. */
+    tn_time delay_ns; /* the maximum network delay of a message */
+    /* The maximum difference between the delays of two messages. A test waits this long after a
+     * release, so that no later message overtakes the release. */
     tn_time jitter_ns;
     tn_time step_ns;  /* granularity of the clocks */
-    tn_time lease_ns; /* the longest real time for which a vote excludes other members */
+    tn_time lease_ns; /* the longest real time for which a vote for a lease blocks other members */
 };
 
 struct tn__lock_trials; /* Opaque. */
 
-/* Create the trials, which receive the clients' responses from now on. Release the result with
- * free(). */
+/* Create the state of the lock tests, which from then on receives the responses of `clients`.
+ * Release the result with free(). */
 struct tn__lock_trials *tn__lock_trials_new(struct tn__world *world,
                                             struct tn__lock_clients *clients,
                                             const struct tn__lock_trials_options *options);

@@ -21,18 +21,19 @@ const char *const tn__change_words[TN_CHANGES_COUNT] = {
 /* The operator's requests of one kind: removals or promotions. */
 struct judged_requests {
     tn_node_id open;       /* the member that the pending request names; 0: none is pending */
-    uint64_t restart_word; /* identifies the run of the process that serves that request */
+    uint64_t restart_word; /* incarnation id of the process that serves the pending request */
     uint32_t allowed;      /* members whose request has succeeded or has an unknown outcome */
 };
 
 struct tn__members_judge {
     struct tn__world *world;
     const struct tn__log_judge *logs;
-    struct tn__roster roster; /* the newest roster that any process has learned */
+    struct tn__roster roster; /* the newest member list that any process has learned */
     struct judged_requests removals;
     struct judged_requests promotions;
     uint32_t learners; /* the members that were added as learners */
-    /* The id of the last single-member cluster; 0 if the cluster has had over two members since. */
+    /* The id of the only member when the cluster last had just one. 0 if the cluster has had more
+     * than two members since. */
     tn_node_id sole;
 };
 
@@ -95,8 +96,8 @@ static void see_ordered(struct tn__members_judge *judge, const struct tn__sight 
     uint64_t restart_word = judge->world->processes[sight->process].restart_word;
     tn_node_id id = sight->order->member;
     int error = -(int)sight->word;
-    /* The pending request may have taken effect: it was never answered, or its member is no longer
-     * found. */
+    /* The pending removal or promotion may have taken effect if it was never answered, if it timed
+     * out, or if the member that it names is not found. */
     if (requests->open != id || requests->restart_word != restart_word ||
         error == TN_ERROR_NOT_FOUND || error == TN_ERROR_TIMEOUT) {
         requests->allowed |= bit_of(requests->open);
@@ -178,7 +179,7 @@ static void see_members(struct tn__members_judge *judge, const struct tn__sight 
     judge->roster = *roster;
 }
 
-/* ---- Life ------------------------------------------------------------------------------------ */
+/* ---- Lifecycle ------------------------------------------------------------------------------- */
 
 static void see(void *context, const struct tn__sight *sight)
 {

@@ -1,5 +1,5 @@
-/* Checks membership changes in a simulated cluster. It observes rosters and the responses to the
- * operator's requests, and compares them with what the logs have decided (sim/log_judge.h).
+/* Checks membership changes in a simulated cluster. It compares the member lists, and the responses
+ * to the operator's requests, with what the logs have decided (sim/log_judge.h).
  *
  *   G6.removed    once a removal is acknowledged, the member votes on no later slot of any group
  *   G6.promoted   once a promotion is acknowledged, the member has become a voter in each group
@@ -19,8 +19,8 @@ extern const char *const tn__change_words[TN_CHANGES_COUNT];
 
 struct tn__members_judge; /* Opaque; free() it. */
 
-/* Create the judge before the world runs. It observes the world only if the world has membership
- * changes. */
+/* Create the checker of membership changes, before the simulation runs. It observes nothing unless
+ * the simulation has membership changes. */
 struct tn__members_judge *tn__members_judge_new(struct tn__world *world,
                                                 const struct tn__log_judge *logs);
 

@@ -1,10 +1,10 @@
-/* Explains a scenario as a list of steps, each with one sentence and the protocol rule that
- * applies.
+/* Explains a simulator scenario as a list of steps, each with one sentence and the protocol rule
+ * that applies.
  *
- * A step is one command, one round of `settle`, or one instant of `advance` and `run`. During a
- * step, commands and events propose sentences, and the one with the highest weight is kept. A
- * sentence reports what a node has done. If the scenario weakens a rule, the reason in the sentence
- * may be wrong; the judge then reports a violation. */
+ * A step is one command, one round of the command `settle`, or one instant of `advance` and `run`.
+ * During a step, commands and events propose sentences, and the one with the highest weight is
+ * kept. A sentence reports what a node has done. If the scenario weakens a rule, the reason in the
+ * sentence may be wrong. The invariant checker then reports a violation. */
 #include <stdio.h>
 #include <string.h>
 
@@ -331,7 +331,7 @@ static void explain_commit(struct tn__story *story, const struct tn__sight *sigh
 
 /* ---- What happens ---------------------------------------------------------------------------- */
 
-/* A message has arrived, or is lost. */
+/* Propose a sentence for the current step about a message that has arrived or was lost. */
 static void explain_end(struct tn__story *story, const struct tn__world_frame *frame, bool arrived)
 {
     const char *label = tn__sequence_label(story->sequence, frame->arrow - 1);

@@ -1,6 +1,6 @@
-/* A played scenario as JSON, for the playground: its commands, its steps, the violations that the
- * judges found, and the final state of nodes and messages. playground/types.js describes the
- * fields. */
+/* Writes a finished simulator scenario as JSON, for the playground: its commands, its steps, the
+ * invariant violations found, and the final state of nodes and messages. playground/types.js
+ * describes the fields. */
 #include <string.h>
 
 #include "sim/scenario_internal.h"
@@ -202,7 +202,8 @@ static void add_steps(const struct tn__story *story, struct tn__growing_text *js
     ADD("]");
 }
 
-/* A violation belongs to the first step that ended after it, or to the last one. */
+/* Append the invariant violations. Each is attributed to the first step of the scenario that ended
+ * after it, or else to the last step. */
 static void add_objections(const struct tn__story *story, struct tn__growing_text *json)
 {
     add_raw(json, "objections", "[");

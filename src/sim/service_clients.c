@@ -200,7 +200,8 @@ static void take_token(struct tn__service_client *client, const void *response,
     client->needs_login = response == NULL && error != TN_ETCD_ERROR_AUTH_NOT_ENABLED;
 }
 
-/* The ordinary user alternates between its two possible passwords after each failed login. */
+/* Send an Authenticate request. The admin client switches the non-root user's password between "0"
+ * and "1", so that user tries the other one after each failed login. */
 static void log_in(struct tn__service_client *client)
 {
     const char *password = client->step % 2 == 0 ? "0" : "1";
@@ -233,7 +234,7 @@ static void woken(void *context, uint64_t generation)
     }
 }
 
-/* ---- Life ------------------------------------------------------------------------------------ */
+/* ---- Lifecycle ------------------------------------------------------------------------------- */
 
 static void add_clients(struct tn__service_clients *clients, uint32_t count,
                         void (*act)(struct tn__service_client *client))

@@ -27,11 +27,12 @@ typedef void tn__client_done(struct tn__service_client *client, const void *resp
 struct tn__client_session {
     int64_t lease; /* 0: none */
     int64_t ttl;
-    /* Number of the next scheduled renewal; timers with older numbers are ignored. */
+    /* Generation number of the lease renewal timer. Timers with older numbers are ignored. */
     uint64_t renewals;
     uint32_t unanswered;
     const char *name; /* the lock or election that the session waits for or holds; NULL: none */
-    /* `key` is set while the session holds `name`; `rev` is 0 for a lock. */
+    /* `own.key` is set while the session holds the lock or leads the election `name`. `own.rev` is
+     * 0 for a lock. */
     struct tn__etcd_leader_key own;
 };
 
@@ -42,14 +43,14 @@ struct tn__client_watch {
 
 struct tn__service_client {
     struct tn__service_clients *all;
-    /* Runs after the think time, with no call pending. */
+    /* Starts the client's next action. Called after its think time, with no call pending. */
     void (*act)(struct tn__service_client *client);
     uint64_t generation; /* number of the current timer; older timers are ignored */
     uint32_t process;
     const char *token; /* NULL: none */
     bool is_root;
     bool needs_login;
-    bool has_short_think_time; /* use a shorter think time */
+    bool has_short_think_time; /* pause less between calls, as during the admin's setup */
 
     struct tn__world_stream *call; /* the pending call; NULL: none */
     const void *response;          /* the last response message received */
@@ -59,8 +60,8 @@ struct tn__service_client {
 
     struct tn__client_session session;
     struct tn__client_watch watches[TN_CLIENT_WATCHES_MAX];
-    const struct tn__etcd_members_response *members; /* the monitor's last list; NULL: none */
-    /* The admin: index of its next setup request; other clients: count of failed logins. */
+    const struct tn__etcd_members_response *members; /* last member list received; NULL: none */
+    /* For the admin client, the index of its next setup request. For others, the failed logins. */
     uint32_t step;
 };
 
@@ -89,8 +90,8 @@ static inline bool tn__client_one_in(struct tn__service_client *client, uint32_t
 /* A random revision, usually near the latest one. It may be compacted or in the future. */
 int64_t tn__client_revision(struct tn__service_client *client);
 
-/* `lead`, then 4 bytes that no other request has, then `padding` bytes. The result is valid until
- * the world is freed. */
+/* Build a unique byte string: the prefix `lead`, then 4 bytes that no other request has, then
+ * `padding` bytes. The result is valid until the simulation is freed. */
 struct tn__span tn__client_unique(struct tn__service_client *client, struct tn__span lead,
                                   uint32_t padding);
 
@@ -101,8 +102,8 @@ void tn__client_call(struct tn__service_client *client, const char *method, cons
 /* Abandon client->stream, and open a new one. */
 void tn__client_open(struct tn__service_client *client, const char *method,
                      void (*take)(void *client, const struct tn__world_parcel *parcel));
-/* Whether client->stream is open; and whether it is also not half-closed, so the client may
- * send. */
+/* tn__client_has_stream(): is client->stream open? tn__client_may_send(): is it open and not
+ * half-closed? */
 bool tn__client_has_stream(const struct tn__service_client *client);
 bool tn__client_may_send(const struct tn__service_client *client);
 /* Abandon client->stream (`end` NULL), or handle its end. The client may then switch to another
