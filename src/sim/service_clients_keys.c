@@ -28,7 +28,7 @@ static struct tn__span key_at(const struct writer *writer, uint32_t place)
     return tn__span_of(writer->keys[place]);
 }
 
-/* A few of these puts exceed the size limit, or set ignore_lease, which fails if the key is
+/* A random Put request. A few exceed the size limit, or set ignore_lease, which fails if the key is
  * missing. */
 static struct tn__etcd_put_request random_put(const struct writer *writer, uint32_t place)
 {

@@ -12,7 +12,8 @@
  * expiry. */
 #define TOO_LATE_NS_MAX (700 * TN_MILLISECOND)
 
-/* A lock, an election, and an election whose keys need the extra permission. */
+/* The names that sessions compete for: a lock, an election, and an election whose keys need an
+ * extra permission. */
 static const char *const bid_names[] = {"l", "e", "s"};
 
 /* Lock calls without a lease use a separate name, because the server gives them a 60 s lease that

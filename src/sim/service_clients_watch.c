@@ -3,8 +3,8 @@
  * 1. */
 #include "sim/service_clients_internal.h"
 
-/* Pairs of key and range_end. One is rarely written, one is an empty range, and the last one needs
- * the extra permission. */
+/* The key ranges that clients watch, as pairs of key and range_end. One is rarely written, one is
+ * empty, and the last one needs an extra permission. */
 static const char *const watched[][2] = {{"a", "m"}, {"a0", "a8"}, {"a3", ""}, {"b", "c"},
                                          {"b1", ""}, {"c", "b"},   {"s", "t"}};
 #define WATCHED_COUNT (sizeof(watched) / sizeof(watched[0]))
@@ -56,8 +56,8 @@ static struct tn__etcd_watch_create_request random_watch(struct tn__service_clie
     return request;
 }
 
-/* Create a watch that is never resumed. The member either assigns its id, or must refuse it for a
- * duplicate id or a negative revision. */
+/* Create a watch that the client never resumes. The request either lets the server assign the watch
+ * id, or is invalid: it has a duplicate id or a negative revision. */
 static void watch_once(struct tn__service_client *client, const struct tn__client_watch *other)
 {
     struct tn__etcd_watch_create_request request = random_watch(client);

@@ -1,4 +1,5 @@
-/* The judge of the etcd server: tracks calls and how long they wait. service_judge.h has the rules.
+/* The judge (invariant checker) of the simulated etcd server. This file tracks client calls and how
+ * long they wait. service_judge.h has the rules.
  *
  * A periodic check examines all members and open calls every CHECK_INTERVAL_NS. */
 #include "sim/service_judge.h"
@@ -14,8 +15,8 @@
 /* The service checks its calls for timeouts once a second. */
 #define TICK_NS TN_SECOND
 
-/* A call makes up to three proposals or reads. Each times out after this time plus a few election
- * timeouts. */
+/* A client call makes up to three proposals or linearizable reads. Each of them times out after
+ * this time plus a few election timeouts. */
 #define REQUEST_TIMEOUT_NS (5 * TN_SECOND)
 
 #define CODE_DEADLINE_EXCEEDED 4U
@@ -62,7 +63,7 @@ static const struct tn__judged_method methods[] = {
     {"Health/Watch", TN_NEED_NOTHING, tn__judge_health, tn__judge_owes_health},
 };
 
-/* Methods that are not in the table need root. */
+/* Methods that are missing from the table `methods` need the root user. */
 static const struct tn__judged_method other_change = {"a change", TN_NEED_ROOT, tn__judge_change,
                                                       NULL};
 static const struct tn__judged_method other_method = {"a method", TN_NEED_ROOT, NULL, NULL};
@@ -163,8 +164,8 @@ static void judge_error(struct tn__service_judge *judge, const struct tn__judged
     if (is_away && call->sent_at >= tn__time_after(judge->steady_at, 2 * TICK_NS)) {
         CALL_BREAKS("silent", "\"%s\" in a steady cluster", parcel->text);
     }
-    /* With a small deduplication table, the result of an earlier attempt may have been evicted. A
-     * timeout is then correct. */
+    /* If the table that deduplicates retried commands is small, it may have evicted the result of
+     * an earlier attempt. A timeout is then a correct response. */
     bool keeps_results = judge->world->options.once_bytes_max == TN_ONCE_BYTES_MAX;
     if ((is_away || (error == TN_ETCD_ERROR_TIMEOUT && keeps_results)) && has_long_command(judge)) {
         CALL_BREAKS("silent", "\"%s\" while a command takes its steps", parcel->text);
@@ -172,7 +173,8 @@ static void judge_error(struct tn__service_judge *judge, const struct tn__judged
     tn_time timeout = call->stream->options.timeout_ns;
     tn_time step = judge->world->processes[0].clock.granularity;
     bool must_wait = error == TN_ETCD_ERROR_NO_LEADER && !call->stream->options.needs_leader &&
-                     /* Lease calls share their proposals and reads. */
+                     /* Lease calls are exempt, because several of them share one proposal or
+                      * read. */
                      strncmp(call->method->name, "Lease/", 6) != 0;
     timeout =
         must_wait ? tn__etcd_hold(judge->world->options.lease.tables[0].proposer_ns) : timeout;
@@ -196,7 +198,8 @@ static bool has_requests(const struct tn__judged_call *call)
     return call->method->answered == tn__judge_watch || call->method->answered == tn__judge_renewal;
 }
 
-/* Whether the call may end with status OK now. Watch and Observe streams never may. */
+/* Whether the call may end with status OK at this point. A Watch or Observe stream must never end
+ * with OK. */
 static bool is_whole(const struct tn__judged_call *call)
 {
     if (call->method->answered == tn__judge_renewal) {
@@ -247,8 +250,8 @@ static void see_answered(struct tn__service_judge *judge, const struct tn__sight
 
 /* ---- Members --------------------------------------------------------------------------------- */
 
-/* A new leader waits until the former leader's lease expires, and a commit waits for read
- * leases. */
+/* The cluster is not steady for one election timeout plus one command: a new leader waits until the
+ * former leader's lease expires, and a commit waits for read leases. */
 void tn__service_judge_unsettle(struct tn__service_judge *judge)
 {
     tn_time at = judge->world->now + tn__judged_election(judge) + judge->command_ns;
@@ -443,7 +446,7 @@ bool tn__service_judge_is_settled(struct tn__service_judge *judge)
     return is_settled;
 }
 
-/* ---- Life ------------------------------------------------------------------------------------ */
+/* ---- Creation and destruction ---------------------------------------------------------------- */
 
 struct tn__service_judge *tn__service_judge_new(struct tn__world *world, tn_time command_ns)
 {

@@ -92,11 +92,12 @@ void tn__service_judge_free(struct tn__service_judge *judge);
  * The cluster counts as steady soon after the last of them. False: any fault may occur again. */
 void tn__service_judge_calm(struct tn__service_judge *judge, bool is_calm);
 
-/* Call this before a leader hands over. The cluster is not steady for one election timeout and one
- * command. */
+/* Call this before a leader hands over. The judge then expects no timely responses for one election
+ * timeout plus the latency of one command. */
 void tn__service_judge_unsettle(struct tn__service_judge *judge);
 
-/* Whether the cluster is steady and no client waits for a response that is due. */
+/* Whether the cluster is steady (no faults, a stable leader) and no client waits for a response
+ * that is due. */
 bool tn__service_judge_is_settled(struct tn__service_judge *judge);
 
 /* Whether a live lease has a TTL of at most `ttl_max` seconds. */

@@ -1,5 +1,5 @@
-/* The judge of the etcd server: ids of members, status, hashes, backups and moves of the leader.
- * members_judge.h checks the changes of the voters. */
+/* The invariant checker of the simulated etcd server: member ids, status, hashes, backups and
+ * leader transfers. members_judge.h checks the changes of the voters. */
 #include <stdlib.h>
 
 #include <tenure/error.h>
@@ -8,10 +8,11 @@
 #include "kv/kv_snapshot.h"
 #include "sim/service_judge_internal.h"
 
-/* How long the service lets a change of the members or of the leader take. */
+/* The service's timeout for a membership change or a leader transfer. */
 #define CHANGE_NS (7 * TN_SECOND)
 
-/* The value that the first response has given for `key`. The first one sets it. */
+/* Return the first nonzero value that was recorded for `key`. If there is none yet, record
+ * `value`. */
 static uint64_t first_value(struct tn__judged_values *values, uint64_t key, uint64_t value)
 {
     while (values->count <= key) {
@@ -123,7 +124,7 @@ void tn__judge_hash(struct tn__service_judge *judge, struct tn__judged_call *cal
 {
     const struct tn__etcd_hash_kv_response *response = parcel->message;
     if (response == NULL || response->hash_revision <= judge->imported_at) {
-        return; /* the parts of an import change the hash without a new revision */
+        return; /* an import arrives in parts, which change the hash without a new revision */
     }
     uint64_t hash = (uint64_t)response->hash + 1;
     if (first_value(&judge->hashes, (uint64_t)response->hash_revision, hash) != hash) {

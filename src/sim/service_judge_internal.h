@@ -26,11 +26,11 @@ struct tn__judged_state {
     int64_t compacted;
     uint32_t level;
     uint32_t passwords; /* how often the user's password has been set */
-    /* `passwords` plus how often authentication was enabled: each invalidates tokens. */
+    /* `passwords` plus how often authentication was enabled. Both events invalidate tokens. */
     uint32_t logins;
     uint8_t password;
     bool has_auth;
-    bool is_granted; /* the user has the permission for the guarded keys */
+    bool is_granted; /* the test user may access the guarded keys, which need an extra permission */
     bool is_claimed; /* a client's response was matched to this result */
     uint64_t digest; /* hash of the command without its client prefix; 0: no client sent it */
     struct tn__span result;
@@ -40,23 +40,26 @@ struct tn__judged_state {
 struct tn__judged_login {
     struct tn__span token; /* empty: the call is anonymous */
     bool is_root;
-    uint32_t passwords; /* the token is invalid in states with a higher `passwords` */
-    uint32_t logins;    /* the state's `logins` when the login began; the token is no older */
+    uint32_t passwords; /* the token is invalid in model states with a higher `passwords` count */
+    /* The model state's `logins` count when the login began. The token is no older. */
+    uint32_t logins;
 };
 
 /* The permission that a request needs while authentication is enabled. */
 enum tn__judged_need {
     TN_NEED_NOTHING = 0,
     TN_NEED_USER,
-    TN_NEED_KEY,     /* only in the method table: USER or GUARDED, depending on the request's key */
-    TN_NEED_GUARDED, /* the permission for the guarded keys */
+    /* Only in the method table: the request's key decides between TN_NEED_USER and
+     * TN_NEED_GUARDED. */
+    TN_NEED_KEY,
+    TN_NEED_GUARDED, /* the extra permission for keys that start with TN_GUARDED_LETTER */
     TN_NEED_ROOT,
 };
 
 /* A request that a client has sent on a Watch or LeaseKeepAlive stream. */
 struct tn__judged_request {
     const struct tn__world_parcel *parcel;
-    uint32_t from;           /* the newest state when it was sent */
+    uint32_t from;           /* index of the newest model state when the request was sent */
     uint32_t cancels_before; /* for a watch: the number of earlier cancel requests on the stream */
 };
 
@@ -67,21 +70,21 @@ struct tn__judged_call {
     enum tn__judged_need need;
     const void *request; /* the first request message; NULL: none */
     tn_time sent_at;
-    uint32_t from;   /* the oldest state that the response may reflect */
-    uint32_t to;     /* the member's state when it wrote the response being checked */
+    uint32_t from;   /* index of the oldest model state that the response may reflect */
+    uint32_t to;     /* index of the member's state when it wrote the response being checked */
     uint64_t digest; /* hash of the call's command; 0: the request is not itself a command */
     bool is_refused; /* the call was refused, so its command must never be executed */
 
     struct tn__judged_request *requests; /* on a stream: the requests that get one response each */
     uint32_t requests_count;
-    uint32_t answers_count; /* responses to `requests`; for other calls, all responses */
+    uint32_t answers_count; /* the number of responses; on a stream, only those to `requests` */
     struct tn__judged_watcher *watchers; /* defined in service_judge_watch.c */
     uint32_t watchers_count;
     int64_t *cancelled; /* watch ids in the client's cancel requests */
     uint32_t cancelled_count;
     bool wants_progress; /* a progress request is unanswered */
     bool has_wanted_progress;
-    struct tn__buffer parts; /* of a RangeStream or Snapshot response so far */
+    struct tn__buffer parts; /* the bytes of a RangeStream or Snapshot response received so far */
     int64_t observed;        /* Observe: the revision of the last response */
 
     /* How long the call has waited since its last response, while the member was running. */
@@ -96,7 +99,8 @@ struct tn__judged_method {
      * check. */
     void (*answered)(struct tn__service_judge *judge, struct tn__judged_call *call,
                      const struct tn__world_parcel *parcel);
-    /* Whether a member at the newest state has something to send on this call. NULL: always. */
+    /* Whether an up-to-date member has a response to send on this call. If the pointer is NULL, a
+     * response is always due. */
     bool (*owes)(struct tn__service_judge *judge, struct tn__judged_call *call);
 };
 
@@ -104,15 +108,16 @@ struct tn__judged_method {
 struct tn__judged_lease {
     int64_t id;
     int64_t ttl;
-    uint32_t granted;    /* the state in which it was granted */
-    uint32_t ended;      /* the state in which it ended; 0: it is live */
+    uint32_t granted;    /* index of the model state in which the lease was granted */
+    uint32_t ended;      /* index of the model state in which the lease ended; 0: it is live */
     bool has_expired;    /* it ended by expiry, not by revocation */
     tn_time promised_at; /* the lease must last for its TTL from this time */
     tn_time touched_at;  /* when the latest grant or renewal reached a member */
     /* When the last member learned of the grant, and at least one heartbeat after the commit. That
      * member counts the lease's age from then, and a new leader may adopt that age. */
     tn_time learned_by;
-    /* Renewals without a response; they may take effect until the cluster is steady. */
+    /* The number of renewals without a response. They may still take effect until the cluster is
+     * steady (no faults, a stable leader). */
     int32_t unanswered;
 };
 
@@ -133,7 +138,7 @@ struct tn__judged_member {
     tn_time replayed_at;
 };
 
-/* A table from small numbers to values; 0: not known yet. */
+/* A growing array that maps small numbers to values. The value 0 means not known yet. */
 struct tn__judged_values {
     uint64_t *at;
     uint64_t count;
@@ -143,8 +148,9 @@ struct tn__service_judge {
     struct tn__world *world;
     struct tn__kv_model model; /* never compacted, so it has every revision */
     struct tn__judged_state *states;
-    uint32_t last;         /* index of the newest state */
-    tn_time *committed_at; /* by slot: when a member first knew it to be committed */
+    uint32_t last; /* index of the newest state */
+    /* Indexed by log slot: when a member first knew that the slot is committed. */
+    tn_time *committed_at;
     uint64_t slots_count;
     struct tn__judged_call *calls; /* indexed by stream number */
     uint64_t calls_count;
@@ -158,10 +164,10 @@ struct tn__service_judge {
     struct tn__judged_member members[TN_WORLD_NODES_MAX];
     uint64_t *joined_at; /* by member id: the last committed slot when the member was added */
     uint32_t ids_count;
-    struct tn__judged_values numbers; /* by member id: its id in etcd's API */
-    struct tn__judged_values leaders; /* by term: the member id */
-    struct tn__judged_values hashes;  /* by revision: its hash, plus 1 */
-    int64_t imported_at;              /* the last revision to which an import has added a part */
+    struct tn__judged_values numbers; /* maps tenure's member id to the member's id in etcd's API */
+    struct tn__judged_values leaders; /* maps a term to the member id of its leader */
+    struct tn__judged_values hashes;  /* maps a revision to its HashKV hash, plus 1 */
+    int64_t imported_at; /* the last revision at which an import of data has written keys */
 
     tn_time command_ns;
     tn_time calm_at;   /* when fault injection stopped; TN_TIME_NEVER: it is on */
@@ -196,12 +202,13 @@ tn_time tn__judged_election(const struct tn__service_judge *judge);
 /* ---- service_judge_log.c --------------------------------------------------------------------- */
 
 void tn__judge_stored(struct tn__service_judge *judge, const struct tn__sight *sight);
-/* The state after executing this slot. */
+/* The index of the model state after this log slot was executed. */
 uint32_t tn__judged_state_at(const struct tn__service_judge *judge, uint64_t slot);
 /* Record the digest of the command that the call's request becomes, to find it in the log. */
 void tn__judge_command(struct tn__service_judge *judge, struct tn__judged_call *call,
                        enum tn__kv_command command);
-/* Whether `revision` belongs to a state in the call's window. Reports a violation if not. */
+/* Whether `revision` is that of a model state from call->from to call->to. Reports a violation if
+ * not. */
 bool tn__judge_revision(struct tn__service_judge *judge, const struct tn__judged_call *call,
                         int64_t revision);
 /* The key-value pair of `key` at a revision. NULL: the key does not exist. */
@@ -212,7 +219,7 @@ bool tn__judged_has_keys_of(struct tn__service_judge *judge, struct tn__kv *kv, 
 bool tn__judged_are_equal(struct tn__service_judge *judge, const struct tn__etcd_type *type,
                           const void *one, const void *other);
 
-/* ---- Functions of methods -------------------------------------------------------------------- */
+/* ---- Checks of the responses, by method ------------------------------------------------------ */
 
 typedef void tn__judge_answer(struct tn__service_judge *judge, struct tn__judged_call *call,
                               const struct tn__world_parcel *parcel);
@@ -233,23 +240,25 @@ tn__judge_response_due tn__judge_owes_observation, tn__judge_owes_change, tn__ju
 /* Check the member's id in the header of a response, which may be NULL. */
 void tn__judge_member_id(struct tn__service_judge *judge, const struct tn__judged_call *call,
                          const struct tn__etcd_header *header);
-/* Record the leader of the term that this process has executed. */
+/* Record the latest term in this process's applied log, and the leader of that term. */
 void tn__judge_leader_record(struct tn__service_judge *judge, uint32_t process);
 
 /* ---- service_judge_leases.c ------------------------------------------------------------------ */
 
-/* The command of the newest state has granted a lease. */
+/* Record a lease that the most recently executed command has granted. */
 void tn__judge_lease_granted(struct tn__service_judge *judge, int64_t id, int64_t ttl);
-/* A member has learned that these slots are committed, and did not have them before its start. */
+/* Record that a member has learned that the slots `first` to `last` are committed. The member did
+ * not have them before its start. */
 void tn__judge_grants_learned(struct tn__service_judge *judge, uint64_t first, uint64_t last);
 void tn__judge_lease_ended(struct tn__service_judge *judge, int64_t id, bool has_expired);
-/* A client sends a renewal. */
+/* Record a lease renewal that a client sends. */
 void tn__judge_renewal_sent(struct tn__service_judge *judge, struct tn__judged_call *call,
                             const struct tn__world_parcel *parcel);
 /* A LeaseKeepAlive call is still in progress, so its unanswered renewals may take effect now.
  * Advances `touched_at` of their leases. */
 void tn__judge_touches(struct tn__service_judge *judge, const struct tn__judged_call *call);
-/* Check that no lease is overdue (lease.P3). Call this only in a steady cluster. */
+/* Check that no lease is overdue to expire (lease.P3). Call this only while the cluster has no
+ * faults and a stable leader. */
 void tn__judge_late_leases(struct tn__service_judge *judge);
 
 /* ---- service_judge_watch.c ------------------------------------------------------------------- */
@@ -260,7 +269,7 @@ void tn__judge_watchers_free(struct tn__judged_call *call);
 
 /* ---- service_judge_locks.c ------------------------------------------------------------------- */
 
-/* A member has deleted the key of an abandoned Lock or Campaign call. */
+/* Record that a member has deleted the key of a Lock or Campaign call that its client abandoned. */
 void tn__judge_withdrawn(struct tn__service_judge *judge, const struct tn__etcd_pair *pair);
 
 /* ---- service_judge_rights.c ------------------------------------------------------------------ */
@@ -271,11 +280,12 @@ void tn__judge_rights_changed(struct tn__service_judge *judge, uint32_t command,
 struct tn__judged_login tn__judged_login_of(const struct tn__service_judge *judge,
                                             const char *token);
 enum tn__judged_need tn__judged_need_of(struct tn__span key);
-/* Check that one of the states from `from` to `to` gives the call the permission `need`. */
+/* Check that one of the model states `from` to `to` gives the call the permission `need`. */
 void tn__judge_allowed(struct tn__service_judge *judge, const struct tn__judged_call *call,
                        enum tn__judged_need need, uint32_t from, uint32_t to);
 bool tn__judged_is_denial(enum tn__etcd_error error);
-/* Check that a state in the call's window justifies this denial. */
+/* Check that a model state from call->from to call->to justifies this authentication or permission
+ * error. */
 void tn__judge_denied(struct tn__service_judge *judge, const struct tn__judged_call *call,
                       enum tn__etcd_error error);
 

@@ -1,9 +1,9 @@
 /* The judge of the etcd server: leases. A lease ends when any member first knows that the slot
  * which ends it is committed.
  *
- * Below TN_FEATURE_HELD_RENEWALS, renewals go through the log, and the guarantees are weaker. A
- * member that restarts counts the TTL from the start again. A renewal that skips the log relies on
- * TN_KV_GRACE_NS, which two drifting clocks measure. */
+ * Below the feature level TN_FEATURE_HELD_RENEWALS, renewals go through the log, and the guarantees
+ * are weaker. A member that restarts counts the TTL from the start again. A renewal that skips the
+ * log relies on the grace period TN_KV_GRACE_NS, which two drifting clocks measure. */
 #include "base/feature_level.h"
 #include "sim/service_judge_internal.h"
 
@@ -12,7 +12,8 @@
 /* The interval at which the leader checks for expired leases. */
 #define EXPIRY_POLL_NS (250 * TN_MILLISECOND)
 
-/* If no majority knows the ages of the leases, a new leader waits this many election timeouts. */
+/* A new leader asks the members how long ago each lease was renewed. If no majority knows, it waits
+ * this many election timeouts. */
 #define SURVEY_ELECTIONS 5U
 
 #define LEASE_BREAKS(rule, format, ...)                                                            \
@@ -30,8 +31,8 @@ static bool lives_in(const struct tn__judged_lease *lease, uint32_t state)
     return lease->granted <= state && (lease->ended == 0 || state < lease->ended);
 }
 
-/* The newest grant of this id that is live in any state from `from` to `to`. NULL: there is
- * none. */
+/* The newest grant of this lease id that is live in any of the model states `from` to `to`. Returns
+ * NULL if there is none. */
 static struct tn__judged_lease *find_lease(const struct tn__service_judge *judge, int64_t id,
                                            uint32_t from, uint32_t to)
 {
@@ -83,7 +84,7 @@ static void touch_by_earlier_renewals(struct tn__service_judge *judge, int64_t i
     }
 }
 
-/* ---- Not early ------------------------------------------------------------------------------- */
+/* ---- No lease expires early ------------------------------------------------------------------ */
 
 /* The minimum real time for which the lease must last, allowing for clock steps and drift. */
 static tn_time lifetime_min(const struct tn__service_judge *judge,
@@ -154,7 +155,7 @@ void tn__judge_lease_ended(struct tn__service_judge *judge, int64_t id, bool has
         lease->touched_at + tn__judged_election(judge) + judge->command_ns < judge->steady_at;
 }
 
-/* ---- Not late -------------------------------------------------------------------------------- */
+/* ---- No lease expires late ------------------------------------------------------------------- */
 
 /* The latest time at which the leader may have restarted the TTL of all leases. 0: it had no reason
  * to. */
@@ -162,7 +163,9 @@ static tn_time ttls_restarted_at(const struct tn__service_judge *judge)
 {
     const struct tn__world *world = judge->world;
     tn_member_set voters = tn__world_log_status(world, judge->leader, 0).voters;
-    tn_member_set sure = voters; /* voters that have kept their lease ages since faults stopped */
+    /* Voters that have neither restarted nor loaded a checkpoint since faults stopped, and so still
+     * know when each lease was renewed. */
+    tn_member_set sure = voters;
     if (judge->states[judge->last].level < TN_FEATURE_HELD_RENEWALS) {
         const struct tn__judged_member *leader = &judge->members[judge->leader];
         return tn__larger(leader->replaced_at + judge->command_ns, leader->replayed_at);
@@ -247,8 +250,8 @@ bool tn__judge_owes_renewal(struct tn__service_judge *judge, struct tn__judged_c
            call->stream->sent.last->kind == TN_PARCEL_END;
 }
 
-/* The grant that an acknowledged renewal applied to. NULL: none is possible, which is reported, or
- * several are. */
+/* Find the grant of lease `id` that an acknowledged renewal applied to. Returns NULL if several
+ * grants are possible, or if none is. The latter is reported as a violation. */
 static struct tn__judged_lease *renewed(struct tn__service_judge *judge,
                                         const struct tn__judged_call *call, int64_t id,
                                         tn_time sent_at)

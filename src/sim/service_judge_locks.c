@@ -11,8 +11,8 @@ static bool is_below(struct tn__span key, struct tn__span name)
            key.at[name.count] == '/';
 }
 
-/* The oldest key under the call's lock name at this revision. NULL: there is none. The name is the
- * first field of each such request. */
+/* The oldest key under the call's lock name at this revision, or NULL if there is none. The name is
+ * the first field of each lock or election request. */
 static const struct tn__etcd_pair *holder_at(const struct tn__service_judge *judge,
                                              const struct tn__judged_call *call, int64_t revision)
 {
@@ -28,7 +28,7 @@ static const struct tn__etcd_pair *holder_at(const struct tn__service_judge *jud
     return oldest;
 }
 
-/* ---- Bids ------------------------------------------------------------------------------------ */
+/* ---- Lock and Campaign calls ----------------------------------------------------------------- */
 
 static void note_bid(struct tn__service_judge *judge, const struct tn__etcd_pair *pair,
                      bool is_held)
@@ -104,7 +104,8 @@ void tn__judge_bid(struct tn__service_judge *judge, struct tn__judged_call *call
 
 /* ---- Holders --------------------------------------------------------------------------------- */
 
-/* The client's leader key at this revision. NULL: it was deleted, even if it was created again. */
+/* The key-value pair of the client's leader key at this revision. Returns NULL if the key was
+ * deleted, even if it was created again. */
 static const struct tn__etcd_pair *own_pair(const struct tn__service_judge *judge,
                                             const struct tn__etcd_leader_key *leader,
                                             int64_t revision)

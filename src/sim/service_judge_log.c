@@ -1,8 +1,8 @@
 /* The judge of the etcd server: the states of the store, and the responses to writes and reads.
  *
- * A write is found in the log by the digest of its command. Most commands are unique. If several
- * are equal, each response is matched to the oldest unmatched execution in the call's window that
- * has the same result. */
+ * The judge finds a client's write in the log by the hash of its command. Most commands are unique.
+ * If several are equal, each response is matched to the oldest unmatched execution during the call
+ * that has the same result. */
 #include <stdlib.h>
 
 #define XXH_INLINE_ALL
@@ -88,7 +88,7 @@ static void *bare(struct tn__service_judge *judge, const struct tn__etcd_type *t
     return copy;
 }
 
-/* ---- Once ------------------------------------------------------------------------------------ */
+/* ---- At-most-once execution ------------------------------------------------------------------ */
 
 void tn__judge_command(struct tn__service_judge *judge, struct tn__judged_call *call,
                        enum tn__kv_command command)
@@ -265,7 +265,7 @@ void tn__judge_change(struct tn__service_judge *judge, struct tn__judged_call *c
     enum tn__etcd_error error = tn__world_parcel_error(parcel);
     if (call->digest == 0 || error == TN_ETCD_ERROR_TIMEOUT ||
         parcel->code == CODE_DEADLINE_EXCEEDED) {
-        return; /* the outcome is unknown: it may be executed at any time, or never */
+        return; /* the outcome is unknown: the command may be executed at any time, or never */
     }
     const void *response = parcel->code == 0 ? bare(judge, parcel->type, parcel->message) : NULL;
     for (uint32_t i = call->from + 1; i <= call->to; i++) {
@@ -389,7 +389,7 @@ void tn__judge_txn(struct tn__service_judge *judge, struct tn__judged_call *call
     COUNT_SERVED(READ);
 }
 
-/* ---- At rest --------------------------------------------------------------------------------- */
+/* ---- Final comparison of the stores with the model ------------------------------------------- */
 
 bool tn__judged_has_keys_of(struct tn__service_judge *judge, struct tn__kv *kv, int64_t revision)
 {

@@ -1,5 +1,6 @@
-/* The judge of the etcd server: logins and permissions. The clients use only the few users and
- * permissions that service_judge.h describes, so a few fields of each state model them. */
+/* The invariant checker of the simulated etcd server: logins and permissions. The clients use only
+ * the few users and permissions that service_judge.h describes, so a few fields of struct
+ * tn__judged_state model them. */
 #include "base/assert.h"
 #include "sim/service_judge_internal.h"
 
@@ -65,7 +66,9 @@ void tn__judge_login(struct tn__service_judge *judge, struct tn__judged_call *ca
     bool is_root = !is_user(request->name);
     bool was_off = false;
     bool was_wrong = judge->states[call->from].passwords != judge->states[call->to].passwords;
-    uint32_t passwords = 0; /* `passwords` of the last state in which the password was right */
+    /* The count of password changes in the last model state in which the request's password was
+     * right. */
+    uint32_t passwords = 0;
     for (uint32_t i = call->from; i <= call->to; i++) {
         const struct tn__judged_state *state = &judge->states[i];
         bool is_right = request->password.at[0] ==
@@ -126,7 +129,7 @@ void tn__judge_allowed(struct tn__service_judge *judge, const struct tn__judged_
     while (i <= to && !allows(&judge->states[i], &call->login, need)) {
         i++;
     }
-    if (i > to && from <= to) { /* from > to is a violation of "linear", not of "rights" */
+    if (i > to && from <= to) { /* from > to is a stale read, which the rule "linear" reports */
         CALL_BREAKS("rights", "no slot from %" PRIu64 " to %" PRIu64 " allows it",
                     judge->states[from].slot, judge->states[to].slot);
     }
@@ -138,8 +141,9 @@ bool tn__judged_is_denial(enum tn__etcd_error error)
            error == TN_ETCD_ERROR_PERMISSION_DENIED;
 }
 
-/* A call that starts while authentication is disabled is anonymous, even if it has a token. Guarded
- * keys may be attached to a lease, so any request may need the permission for them. */
+/* A call that starts while authentication is disabled is anonymous, even if it has a token. Keys
+ * that need the extra permission may be attached to a lease, so any request may be denied while
+ * that permission is revoked. */
 void tn__judge_denied(struct tn__service_judge *judge, const struct tn__judged_call *call,
                       enum tn__etcd_error error)
 {

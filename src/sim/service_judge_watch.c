@@ -12,10 +12,12 @@
 struct tn__judged_watcher {
     const struct tn__etcd_watch_create_request *request;
     int64_t id;
-    uint32_t cancels_before; /* cancel requests sent before this watch; they refer to another one */
-    int64_t next;            /* `wanted` has the expected events below this revision */
+    /* The number of cancel requests sent before this watch; they do not apply to it. */
+    uint32_t cancels_before;
+    int64_t next; /* `wanted` has the expected events below this revision */
     bool is_over;
-    bool reads_history; /* it started at a past revision, and no response shows that it caught up */
+    /* The watch started at a past revision, and no response shows that it caught up. */
+    bool reads_history;
     tn_time created_at;
     tn_time responded_at;
     struct tn__etcd_event *wanted;
@@ -101,7 +103,7 @@ bool tn__judge_owes_watch(struct tn__service_judge *judge, struct tn__judged_cal
 
 /* ---- Responses ------------------------------------------------------------------------------- */
 
-/* The error whose text ends this cancel_reason, or NONE. */
+/* The etcd error whose text is at the end of this cancel_reason, or TN_ETCD_ERROR_NONE. */
 static enum tn__etcd_error error_of(struct tn__span reason)
 {
     for (uint32_t error = 1; error < TN_ETCD_ERRORS_END; error++) {
@@ -215,7 +217,8 @@ static void take_message(struct tn__service_judge *judge, struct tn__judged_call
         (whole.events.count == 0 && !request->progress_notify)) {
         CALL_BREAKS("watch", "watcher %" PRId64 " has not asked for such a message", watcher->id);
     }
-    if (whole.events.count > 0) { /* a long response may have been started at an earlier state */
+    /* The member may have started a long response at an earlier state of the store. */
+    if (whole.events.count > 0) {
         int64_t revision = whole.events.at[whole.events.count - 1].kv->mod_revision;
         uint32_t from = call->to;
         while (from > 0 && judge->states[from - 1].revision >= revision) {

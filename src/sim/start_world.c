@@ -1,4 +1,4 @@
-/* The operator and the faults of start_world.h. */
+/* The simulation of node starts (start_world.h): the operator's actions and the faults. */
 #include "sim/start_world_internal.h"
 
 #include <stdlib.h>
@@ -12,7 +12,7 @@
 #define FAULTY_STEPS_MAX 1200U
 #define CALM_STEPS_MAX 20000U
 
-/* Of so many steps, one is a fault or an act of the operator. */
+/* On average, one simulation step in this many is a fault or an action of the operator. */
 #define STEPS_PER_FAULT 25U
 
 static uint32_t pick(struct tn__start_world *world, uint32_t count)
@@ -56,7 +56,8 @@ static void run_init(struct tn__start_world *world, struct tn__start_machine *ma
     tn_assert(error == TN_OK);
 }
 
-/* `backup` 0: `tenure recover`. False: the directory is no member's. */
+/* Make the machine's directory a new cluster of one member, restored from `backup`. With `backup`
+ * 0, this simulates `tenure recover`. Returns false if the directory belongs to no member. */
 static bool go_alone(struct tn__start_world *world, struct tn__start_machine *machine,
                      uint8_t backup)
 {
@@ -85,7 +86,7 @@ static void run_restore(struct tn__start_world *world, struct tn__start_machine 
     tn_assert(is_done);
 }
 
-/* One script on all machines. */
+/* Wipe and set up all machines at once, as a deployment script would. */
 static void set_up_all(struct tn__start_world *world)
 {
     uint32_t kind = pick(world, 4);
@@ -126,7 +127,8 @@ static void disturb(struct tn__start_world *world)
         run_restore(world, machine, (uint8_t)(1 + pick(world, 2)));
     } else if (kind == 11 && machine->owned_at != 0) {
         tn_maybe(go_alone(world, machine, 0));
-        machine->owned_at = world->step; /* by a new cluster */
+        /* The directory belongs to a new cluster from this step on. */
+        machine->owned_at = world->step;
     } else if (kind == 12) {
         set_up_all(world);
     } else if (kind > 12 && machine->old_copy != NULL && kind != 13) {
@@ -138,8 +140,8 @@ static void disturb(struct tn__start_world *world)
     }
 }
 
-/* What the manual advises: keep one member's directory, recover it, and empty the others. Without
- * any, found the cluster again. */
+/* Repair the cluster as the manual advises: keep one member's directory, recover it, and empty the
+ * others. If no member is active, found the cluster again. */
 static void repair(struct tn__start_world *world)
 {
     const struct tn__start_machine *kept = NULL;

@@ -1,15 +1,15 @@
 /*
- * A world of its own for starts (start/start.h): three machines with simulated disks, which are all
- * set up with `--join` or all with `--peers`. The start, the node file, the greeting and the rules
- * of membership are the real ones. The cluster log is a model: a member with the newest roster
- * decides the next one while it is connected to a majority of the voters.
+ * A separate simulation of node starts (start/start.h): three machines with simulated disks, which
+ * are all set up with `--join` or all with `--peers`. The start, the node file, the handshake and
+ * the rules of membership are the real code. The cluster log is a model: a member with the newest
+ * roster (member list) decides the next one while it is connected to a majority of the voters.
  *
  * Machines crash, also within a write. Links are cut, and connections break. The operator runs
  * `init` and `restore` on any machine and at any time, recovers, empties disks, and puts old copies
  * back. Then the faults end, and the operator keeps one cluster and empties the other directories.
  *
- *   inv.B1  A new cluster does not begin to serve beside another one that its start could reach.
- *           With a list, it does not while any listed directory is a member's.
+ *   inv.B1  A new cluster does not begin to serve while its start could reach another one.
+ *           With --peers, it does not while any listed directory belongs to a member.
  *   inv.B2  A directory with a node file never opens as an empty one, and a restored one only in a
  *           cluster of its own backup.
  *   inv.B4  No message advises to empty a directory that has served or was restored.
@@ -21,20 +21,22 @@
 
 #include "base/text.h"
 
-/* What has happened, in all runs together. */
+/* Counts of events, summed over all simulation runs. */
 struct tn__start_counts {
     uint64_t founded_by_init;
     uint64_t founded_by_list;
     uint64_t restored;
     uint64_t recovered;
     uint64_t joined;
-    uint64_t duplicates;   /* starts that were refused for another cluster */
+    /* Starts that were refused because a cluster of the same name was running. */
+    uint64_t duplicates;
     uint64_t old_copies;   /* members that were told that their directory is out of date */
-    uint64_t two_clusters; /* greetings between members of different clusters */
-    uint64_t torn_starts;  /* crashes within an operation of a start's disk */
+    uint64_t two_clusters; /* handshakes between members of different clusters */
+    uint64_t torn_starts;  /* crashes during a disk operation of a start */
 };
 
-/* Play one seed. False: `why` gets the invariant that is broken. */
+/* Run the simulation with one seed. Returns false if an invariant is violated; `why` then names
+ * it. */
 bool tn__start_world_run(uint64_t seed, struct tn__start_counts *counts, struct tn__text *why);
 
 #endif

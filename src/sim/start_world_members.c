@@ -1,4 +1,5 @@
-/* The members in start_world.h: their greetings, and the model of their cluster log. */
+/* Running members in the simulation of starts (start_world.h): their handshakes, and the model of
+ * their cluster log. */
 #include "sim/start_world_internal.h"
 
 #include <string.h>
@@ -79,7 +80,8 @@ static struct tn__members_view view_of(const struct tn__start_world *world,
     return view;
 }
 
-/* The cluster, if this member can have a change decided. It learns the newest roster then. */
+/* Return the member's cluster if the member has a quorum to commit a change, else NULL. With a
+ * quorum, the member also learns the newest roster (member list). */
 static struct tn__start_cluster *find_quorum(struct tn__start_world *world,
                                              struct tn__start_machine *member)
 {
@@ -88,7 +90,8 @@ static struct tn__start_cluster *find_quorum(struct tn__start_world *world,
     if (!tn__quorum_reached(view_of(world, member).connected & own->voters, own->voters)) {
         return NULL;
     }
-    /* A majority of old copies goes on from their roster: the manual forbids that. */
+    /* Require a connected member with the newest roster. Otherwise a majority of outdated disk
+     * copies would continue from their old roster, which the manual forbids. */
     bool is_known = false;
     for (uint32_t i = 0; i < TN_START_MACHINES; i++) {
         is_known |= (i == member->index || (member->greeted >> i & 1U) != 0) &&
@@ -168,9 +171,9 @@ void tn__start_world_change(struct tn__start_world *world, struct tn__start_mach
     decide(world, member, cluster, &next);
 }
 
-/* ---- Greetings ------------------------------------------------------------------------------- */
+/* ---- Handshakes ------------------------------------------------------------------------------ */
 
-/* `member` reads the HELLO of `sender`. False: it refuses. */
+/* `member` handles the HELLO of `sender`. Returns false if `member` refuses the handshake. */
 static bool read_hello(struct tn__start_world *world, struct tn__start_machine *member,
                        struct tn__start_machine *sender, uint32_t dialled,
                        struct tn__hello_answer *answer)

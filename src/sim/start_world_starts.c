@@ -1,4 +1,5 @@
-/* The host of tn__start in start_world.h, and the judge of each start. */
+/* Drives struct tn__start on the simulated machines of start_world.h, and checks the invariants of
+ * each start. */
 #include "sim/start_world_internal.h"
 
 #include <string.h>
@@ -10,7 +11,7 @@
 
 #define TARGETS (TN_START_MACHINES - 1)
 
-/* A round lasts long enough for so many connections to each target. */
+/* A round of a start times out only after this many connection attempts to each other machine. */
 #define DIALS_MIN 3U
 
 void tn__start_world_draw(struct tn__start_world *world, void *bytes, size_t count)
@@ -146,8 +147,9 @@ static void judge_opening(struct tn__start_world *world, struct tn__start_machin
         cluster->has_served = true;
         judge_founding(world, machine);
     }
-    /* The founder of a restored cluster opens last, and an empty directory may be the first.
-     * After a torn start, the founder's own directory no longer names its backup. */
+    /* The founder of a restored cluster completes its start last, so the first node to do so may
+     * have an empty directory. After a crash during its start, the founder's own directory may lack
+     * the backup's id. */
     bool is_own = found->is_readable && memcmp(found->record.members.cluster_id, roster->cluster_id,
                                                sizeof(roster->cluster_id)) == 0;
     bool is_new = cluster->backup == 0 && roster->founded > 1 &&
@@ -198,7 +200,7 @@ static void ignore_log(void *context, const char *text)
     tn_maybe(context == NULL || text == NULL);
 }
 
-/* Carry out the states that need no other machine. */
+/* Run the states of the start that need no other machine: INSPECT, CONFIGURE and OPEN. */
 static int run_local_states(struct tn__start_world *world, struct tn__start_machine *machine,
                             struct tn__text *why)
 {
@@ -217,7 +219,8 @@ static int run_local_states(struct tn__start_world *world, struct tn__start_mach
     return error;
 }
 
-/* `error`: of the state that has just ended. As in tenured, the port stays open for a retry. */
+/* Continue the start after a state has ended with the result `error`. As in tenured, the machine
+ * keeps listening if the start is retried. */
 static void go_on(struct tn__start_world *world, struct tn__start_machine *machine, int error,
                   struct tn__text *why)
 {

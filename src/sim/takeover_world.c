@@ -19,16 +19,18 @@
 struct disk {
     struct tn__takeover_record stored;
     bool is_fenced;
-    bool keeps; /* it has a restored directory, with what follows */
+    /* The disk has a directory converted from etcd's data; the next fields describe it. */
+    bool keeps;
     uint8_t plan[TN_TAKEOVER_PLAN_BYTES];
     uint64_t keys_hash;
     uint64_t state_hash;
     uint64_t secret;
 };
 
-/* What one side of a connection will read. */
+/* One direction of a connection: the queue of messages that the receiver will read. */
 struct link {
-    enum { LINK_NONE, LINK_OPEN, LINK_BROKEN } state; /* broken: it has not noticed that yet */
+    /* LINK_BROKEN: the connection is lost, and the receiver has not noticed yet */
+    enum { LINK_NONE, LINK_OPEN, LINK_BROKEN } state;
     uint32_t first;
     uint32_t end;
     size_t counts[LINK_MESSAGES_MAX];
@@ -38,21 +40,23 @@ struct link {
 struct voter {
     struct disk disk;
     enum { PROCESS_DOWN, PROCESS_TAKES_OVER, PROCESS_NODE } process;
-    uint32_t writes; /* of the present job */
-    bool is_late;    /* it has started after another one was done */
+    uint32_t writes; /* disk writes done so far in the current takeover state */
+    bool is_late;    /* this process started after another voter had finished its takeover */
     struct tn__takeover takeover;
     struct tn__hello hello;
     struct link from[VOTERS];
     uint32_t plans_count;
-    uint8_t plans[PLANS_MAX][TN_TAKEOVER_PLAN_BYTES]; /* all that it has ever stored */
+    /* All takeover plans that this voter has ever stored. */
+    uint8_t plans[PLANS_MAX][TN_TAKEOVER_PLAN_BYTES];
 };
 
 struct world {
     uint64_t random;
     uint32_t count;
     struct tn__etcd_history etcd;
-    bool is_settled;   /* etcd's files are as a refusal has advised */
-    bool has_etcd_run; /* since all were started with unfenced directories */
+    bool is_settled; /* the operator has repaired etcd's files, as a refused takeover advised */
+    /* etcd has run since the start, or since the operator last removed the fence files */
+    bool has_etcd_run;
     bool serves;
     struct tn__takeover_counts *counts;
     struct tn__text *why;
@@ -122,7 +126,8 @@ static void send_all(struct world *world, uint32_t self)
     }
 }
 
-/* A new connection replaces one whose end the voter has not noticed. */
+/* Voter `self` accepts a connection with `other`. It replaces any old connection whose loss the
+ * voter has not noticed. */
 static void accept_link(struct world *world, uint32_t self, uint32_t other)
 {
     struct voter *voter = &world->voters[self];
@@ -155,7 +160,8 @@ static void ask_for_census(struct world *world, uint32_t self, uint32_t asking)
            "inv.X2: the census is answered before the end");
 }
 
-/* The next thing that one voter gets from another. */
+/* Deliver the next event from voter `other` to voter `self`: a HELLO, a new connection, a
+ * disconnection or a message. */
 static void receive(struct world *world, uint32_t self, uint32_t other)
 {
     struct voter *voter = &world->voters[self];
@@ -171,14 +177,15 @@ static void receive(struct world *world, uint32_t self, uint32_t other)
         tn__takeover_disconnected(&voter->takeover, other);
     } else if (link->state != LINK_NONE && link->first < link->end) {
         uint32_t at = link->first % LINK_MESSAGES_MAX;
-        link->first += draw(world, 8) != 0; /* else it comes again */
+        /* Sometimes the message stays queued, and is delivered twice. */
+        link->first += draw(world, 8) != 0;
         bool is_valid = tn__takeover_hear(&voter->takeover, other,
                                           (struct tn__span){link->messages[at], link->counts[at]});
         demand(world, is_valid, "inv.X5: a message is not understood");
     }
 }
 
-/* ---- The host's jobs ------------------------------------------------------------------------- */
+/* ---- Disk work of a takeover ----------------------------------------------------------------- */
 
 static void read_files(struct world *world, uint32_t self)
 {
@@ -191,7 +198,7 @@ static void read_files(struct world *world, uint32_t self)
         voter->disk.stored.own != 0 && voter->takeover.state == TN_TAKEOVER_STATED;
 }
 
-/* One write. Returns whether it was the last. */
+/* Do one disk write of the state TN_TAKEOVER_PREPARING. Returns whether it was the last. */
 static bool prepare(struct voter *voter)
 {
     const struct tn__takeover *takeover = &voter->takeover;
@@ -256,7 +263,8 @@ static void follow_refusal(struct world *world)
     world->counts->refusals++;
 }
 
-/* etcd starts where tenured is stopped, unless there is a fence. */
+/* The operator stops tenured and starts etcd on random voters. Voters with a fence file, which
+ * keeps etcd from starting, are skipped. */
 static void go_back_to_etcd(struct world *world)
 {
     tn_member_set running = 0;
@@ -316,7 +324,8 @@ static void work(struct world *world, uint32_t self)
     }
 }
 
-/* The census: all voters run as nodes. */
+/* Models the bootstrap check: the cluster serves once all voters have finished the takeover and run
+ * as nodes. Then check the invariants. */
 static void serve_if_all_are_done(struct world *world)
 {
     const struct disk *founder = NULL;
@@ -342,7 +351,7 @@ static void serve_if_all_are_done(struct world *world)
     }
 }
 
-/* `rarity`: a fault comes once in about so many steps; 0: never. */
+/* Run one simulation step. On average, one step in `rarity` is a fault; 0 means no faults. */
 static void step(struct world *world, uint32_t rarity)
 {
     uint32_t self = draw(world, world->count);
@@ -375,13 +384,14 @@ static void step(struct world *world, uint32_t rarity)
 static void invent_files(struct world *world)
 {
     world->etcd.count = world->count;
-    if (world->count > 1 && draw(world, 16) == 0) { /* one was restored from another snapshot */
+    /* One voter was restored from a different etcd snapshot. */
+    if (world->count > 1 && draw(world, 16) == 0) {
         world->etcd.voters[0].restored = 1;
         return;
     }
     for (uint32_t terms = draw(world, 5); terms > 0; terms--) {
         tn_member_set running = draw(world, 1U << world->count);
-        running |= draw(world, 1U << world->count); /* three in four run */
+        running |= draw(world, 1U << world->count); /* each voter runs with probability 3/4 */
         tn__history_run(&world->etcd, running, &world->random);
     }
 }

@@ -1,9 +1,11 @@
-/* A world of its own for takeovers (start/takeover.h): one to five voters, each with invented
- * files of etcd (etcd_history.h), a disk, and a process.
+/* A separate simulation of takeovers of etcd's data directories (start/takeover.h). Each of one to
+ * five voters has generated etcd files (etcd_history.h), a disk, and a process. A voter is *fenced*
+ * once it has the file that keeps etcd from starting.
  *
- * Processes crash between any two writes. Connections break and lose what they hold, and messages
- * come twice. The operator goes back to etcd, and follows the advice of each refusal. The census is
- * a model: restored members greet the others, and the cluster serves when all are done.
+ * Processes crash between any two writes. Connections break and lose messages, and messages arrive
+ * twice. The operator switches back to etcd, and follows the advice of each refusal. The bootstrap
+ * check is a model: restored members send HELLOs to the others, and the cluster serves when all are
+ * done.
  *
  *   inv.X1  The cluster serves each write that etcd has acknowledged, and no other one.
  *   inv.X2  No member serves before all are fenced, or fences a plan that another never stored.
@@ -15,17 +17,20 @@
 
 #include "base/text.h"
 
-/* What has happened, in all runs together. */
+/* Counts of events, summed over all simulation runs. */
 struct tn__takeover_counts {
     uint64_t crashes;
     uint64_t refusals;
-    uint64_t void_plans;  /* stored ones that a start has found after etcd had written */
-    uint64_t removals;    /* of fences, by the operator */
-    uint64_t late_fences; /* of a member that has started after another one was done */
-    uint64_t copies;      /* members that did not keep their state */
+    /* Stored takeover plans that a restart discarded because etcd had written since. */
+    uint64_t void_plans;
+    uint64_t removals; /* fence files (they keep etcd from starting) that the operator removed */
+    /* Fence files written by a member that started after another had finished. */
+    uint64_t late_fences;
+    uint64_t copies; /* members that copy the store from a peer instead of converting their own */
 };
 
-/* Play one seed. False: `why` gets the invariant that is broken. */
+/* Run the simulation with one seed. Returns false if an invariant is violated; `why` then names
+ * it. */
 bool tn__takeover_world_run(uint64_t seed, struct tn__takeover_counts *counts,
                             struct tn__text *why);
 

@@ -34,8 +34,8 @@ void tn__world_drop_list(struct tn__world *world)
     }
 }
 
-/* Report to the judges that the member with this name may now be removed. Returns its id, or 0 if
- * there is none. */
+/* Report to the invariant checkers that the member with this name may be removed. Returns its id,
+ * or 0 if there is no such member. */
 static tn_node_id dismiss(const struct tn__world_process *process, const char *name)
 {
     const struct tn__roster *roster = tn__world_roster(process->world, process->index);
@@ -129,7 +129,7 @@ int tn__world_obey(struct tn__world *world, uint32_t process, struct tn__members
         return TN_ERROR_VERSION;
     }
     int error = TN__GIVE(node, tn__replica_obey, order);
-    /* A process that crashes during the call gives no answer, but its proposal may have left. */
+    /* A process that crashes during the call gives no answer, but it may have sent its proposal. */
     struct tn__sight sight = {.kind = TN_SIGHT_ORDERED,
                               .order = order,
                               .word = (uint64_t) - (node->is_dying ? TN_ERROR_BUSY : error)};

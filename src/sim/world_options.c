@@ -1,9 +1,9 @@
-/* The options with which a process opens a group.
+/* The options with which a simulated process opens a group (a replicated log).
  *
- * In a world that varies, each opening draws all of them anew, so the members differ from each
- * other and from their earlier runs. The window and the mode are drawn only where the group has to
- * cope with that (G7): in a cluster that was founded at feature level 3, and at a member that has
- * the record. */
+ * If options.varies is set, each opening picks them at random, so the members differ from each
+ * other and from their earlier runs. The log's window and mode vary only where the group must cope
+ * with that (G7): in a cluster that was founded at feature level 3, and at a member that has the
+ * group's recorded settings. */
 #include <stdlib.h>
 
 #include "base/assert.h"

@@ -1,9 +1,9 @@
-/* The host of etcd's server in a simulated process: see world_service.h. A node's host is
- * api/v3/etcd_host.h.
+/* Connects the etcd service to a simulated process: see world_service.h. In a real node,
+ * api/v3/etcd_host.h does this.
  *
- * What the service waits for is an *errand*: an attempt, or the hash of a password. The replica
- * ends an attempt within its own turn. The errand is due then, and the next TN_JOB_SERVE gives its
- * outcome to the service. */
+ * An *errand* is an asynchronous task that the service waits for: one attempt of a proposal or
+ * read, or the hashing of a password. The replica ends an attempt while it handles its own event.
+ * The errand is then due, and the next TN_JOB_SERVE gives its outcome to the service. */
 #include "sim/world_service.h"
 
 #include <stdlib.h>
@@ -15,36 +15,45 @@
 #include "kv/kv_internal.h"
 #include "sim/world_internal.h"
 
-#define ERRAND_NS_MAX (100 * TN_MICROSECOND) /* from another thread to the loop */
+/* The longest simulated delay of a result from another thread to the event loop. */
+#define ERRAND_NS_MAX (100 * TN_MICROSECOND)
 #define HASH_NS_MAX (100 * TN_MILLISECOND)
 
-/* The store is in use, or too many passwords wait, once in so many times. */
+/* One time in this many, simulate a busy resource, such as a locked store or a full queue of
+ * passwords to hash. */
 #define BUSY_ONE_IN 32U
 
-/* Half of the processes have so short steps that a few keys take several, and share their reads. */
+/* A tiny work budget per step, used by half of the processes. With it, even a request for a few
+ * keys takes several steps. Those processes also share linearizable reads between calls. */
 #define SHORT_STEP_LOOKS 4U
-#define SHORT_WHOLE_BYTES 16U /* so each answer of a command that has a pair is read in steps */
+/* A tiny size limit for responses that are built at once. With it, each result that has a key-value
+ * pair is read in steps. */
+#define SHORT_WHOLE_BYTES 16U
 
 struct tn__world_errand {
     struct tn__world_errand *next;
     struct tn__world_service *host;
     void (*end)(struct tn__world_errand *errand);
-    void *waiter;                   /* an ask or a call */
-    struct tn__world_errand **link; /* in the call or read of the replica; NULL: that has ended */
-    struct tn__call *proposal;      /* valid while `link` is */
-    tn_time due;                    /* real time; TN_TIME_NEVER: the replica has it */
+    /* The waiting struct tn__etcd_ask (proposal or read) or tn__etcd_call (password). */
+    void *waiter;
+    /* Points to the `errand` field of the replica's proposal or read; NULL: that has ended. */
+    struct tn__world_errand **link;
+    struct tn__call *proposal; /* valid while `link` is not NULL */
+    /* When the outcome is delivered, in real time; TN_TIME_NEVER: the replica is still working on
+     * it. */
+    tn_time due;
     int error;
     uint64_t slot;
     const char *hash;
 };
 
 struct attempt_call {
-    struct tn__call call;            /* the first member */
-    struct tn__world_errand *errand; /* NULL: the process ends */
+    struct tn__call call;            /* must be the first field */
+    struct tn__world_errand *errand; /* the waiting task; NULL: the process is stopping */
 };
 
 struct attempt_read {
-    struct tn__read read; /* the first member */
+    struct tn__read read; /* must be the first field */
     struct tn__world_errand *errand;
 };
 
@@ -63,7 +72,8 @@ static struct tn__world_group *group_of(void *context)
     return &((struct tn__world_service *)context)->process->groups[0];
 }
 
-/* For an event of the replica. Only then does the job end with a turn. */
+/* Return the replica, to give it an event. The running job then ends with the replica's
+ * end-of-iteration work (tn__sim_turn_end), which it otherwise skips. */
 static struct tn__replica *replica_of(struct tn__world_service *host)
 {
     host->needs_turn = true;
@@ -78,7 +88,7 @@ static void *allocate(void *context, void *block, size_t bytes)
     return tn__sim_memory.allocate(NULL, block, bytes);
 }
 
-/* ---- Errands --------------------------------------------------------------------------------- */
+/* ---- Asynchronous tasks ---------------------------------------------------------------------- */
 
 void tn__sim_service_wake(struct tn__world_service *host, tn_time at)
 {
@@ -109,7 +119,7 @@ static struct tn__world_errand *add_errand(struct tn__world_service *host, void 
     return *last;
 }
 
-/* End the errands that are due by then. Returns when the next one is. */
+/* Complete the asynchronous tasks that are due by `until`. Returns when the next one is due. */
 static tn_time run_errands(struct tn__world_service *host, tn_time until)
 {
     tn_time due = TN_TIME_NEVER;
@@ -127,9 +137,10 @@ static tn_time run_errands(struct tn__world_service *host, tn_time until)
     return due;
 }
 
-/* ---- Attempts -------------------------------------------------------------------------------- */
+/* ---- Proposals and reads --------------------------------------------------------------------- */
 
-/* Those that an event may serve beside its own: calls that wait for the same thing. */
+/* The most client calls that one event of the service may advance: its own call, and those that may
+ * wait for the same thing. */
 static uint32_t count_calls(const struct tn__world_service *host)
 {
     uint32_t count = 0;
@@ -148,7 +159,8 @@ static void give_outcome(struct tn__world_errand *errand)
     tn__sim_service_turned(errand->host, count);
 }
 
-/* In a process that ends, the replica does not get it. */
+/* Create the task that tracks one attempt of a proposal or read. If the process is stopping, the
+ * callers do not pass the attempt to the replica. */
 static struct tn__world_errand *begin_attempt(struct tn__world_service *host,
                                               struct tn__etcd_ask *ask)
 {
@@ -285,7 +297,8 @@ static bool awaits_first_leader(void *context, tn_time begun_at)
     return false;
 }
 
-/* The group is open from the start. */
+/* The service's callbacks `open` and `report_open` have nothing to do: in the simulation the
+ * store's group is open from the start. */
 static void do_nothing(void *context)
 {
     (void)context;
@@ -346,7 +359,8 @@ static void report_alarm(void *context, bool is_raised)
     tn_assert(status.no_space == is_raised);
 }
 
-/* The store's own, but for retries and the observers. */
+/* Execute a command with the store's own state machine, and report it to the observers. During an
+ * injected fault or stall, return TN_EXECUTE_RETRY instead. */
 static int execute(void *data, const struct tn_execution *execution)
 {
     struct tn__world_service *host = ((struct tn__kv *)data)->host.context;
@@ -433,7 +447,8 @@ static bool hash_password(void *context, struct tn__etcd_call *call, struct tn__
     return true;
 }
 
-/* A token is `since`, the beginning of the secret, and the user. */
+/* A simulated auth token is plain text: token->since, the first 8 bytes of the secret, and the user
+ * name, separated by dots. */
 static bool write_token(void *context, struct tn__etcd_token *token,
                         const uint8_t secret[TN_KV_SECRET_BYTES],
                         char text[TN_ETCD_TOKEN_BYTES_MAX + 1])
@@ -525,7 +540,7 @@ static const struct tn__service_host host_table = {
     .log = check_line,
 };
 
-/* ---- The job --------------------------------------------------------------------------------- */
+/* ---- TN_JOB_SERVE: the events of the service ------------------------------------------------- */
 
 void tn__sim_service_run(struct tn__world_service *host)
 {
@@ -564,7 +579,7 @@ void tn__sim_service_run(struct tn__world_service *host)
     }
 }
 
-/* ---- Life ------------------------------------------------------------------------------------ */
+/* ---- Creation and destruction ---------------------------------------------------------------- */
 
 void tn__sim_service_new(struct tn__world_group *group)
 {
@@ -629,7 +644,8 @@ void tn__sim_service_stop(struct tn__world_service *host, bool is_orderly)
             *errand->link = NULL;
         }
         if (errand->link != NULL && errand->proposal != NULL) {
-            errand->proposal->context = NULL; /* the ask ends before the call of the replica */
+            /* The result buffer is freed before the replica's proposal ends. */
+            errand->proposal->context = NULL;
         }
     }
     tn__sim_streams_end(host, is_orderly);
@@ -644,6 +660,6 @@ void tn__sim_service_free(struct tn__world_service *host)
     const struct tn__etcd_watch_count *left = &host->service.watch_count;
     tn_assert(left->streams == 0 && left->watchers == 0 && left->behind == 0);
     tn__kv_free(host->kv);
-    tn_assert(host->blocks == 0); /* what is left had no owner */
+    tn_assert(host->blocks == 0); /* any block that is still allocated has leaked */
     free(host);
 }

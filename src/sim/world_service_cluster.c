@@ -1,5 +1,5 @@
-/* The part of the simulated host (world_service.h) that maintenance and the calls about members
- * need: contacts, changes, hand-overs, health and backups. */
+/* The simulation's callbacks (world_service.h) for etcd's Cluster and Maintenance calls: member
+ * addresses, membership changes, leader transfers, health and backups. */
 #include "sim/world_service.h"
 
 #include "base/assert.h"
@@ -12,7 +12,8 @@ static struct tn__world_process *process_of(void *context)
     return ((struct tn__world_service *)context)->process;
 }
 
-/* For an event of the replica. The job then ends with a turn. */
+/* Return the process, to give its replica an event. The running job then ends with the replica's
+ * end-of-iteration work (tn__sim_turn_end). */
 static struct tn__world_process *enter(void *context)
 {
     ((struct tn__world_service *)context)->needs_turn = true;
@@ -86,9 +87,10 @@ void tn__sim_service_health(void *context, struct tn__facts *facts)
 /* ---- Backups --------------------------------------------------------------------------------- */
 
 struct world_backup {
-    struct tn__service_backup shown; /* the first member */
+    struct tn__service_backup shown; /* must be the first field */
     struct tn__kv *kv;
-    struct tn__kv_copy *copy; /* one of these two */
+    /* tenure's format; exactly one of `copy` and `snapshot` (etcd's) is set */
+    struct tn__kv_copy *copy;
     struct tn__kv_snapshot *snapshot;
 };
 

@@ -1,8 +1,9 @@
 /* The simulated transport between etcd clients and the service, in place of gRPC. See
  * world_service.h.
  *
- * The transport keeps each message that the service writes as a parcel. The call's `out` buffer
- * only counts their bytes, so a slow client causes the same backpressure as in a real node. */
+ * The transport keeps each message that the service writes in a struct tn__world_parcel. The call's
+ * `out` buffer only counts their bytes, so a slow client causes the same backpressure as in a real
+ * node. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -48,7 +49,7 @@ static struct tn__world_process *process_of(const struct tn__world_stream *strea
     return &stream->world->processes[stream->options.process];
 }
 
-/* ---- Parcels --------------------------------------------------------------------------------- */
+/* ---- Messages in transit --------------------------------------------------------------------- */
 
 struct tn__span tn__world_encoded(struct tn__world *world, const struct tn__etcd_type *type,
                                   const void *message)
@@ -90,7 +91,7 @@ static void set_message(struct tn__world_parcel *parcel, const struct tn__etcd_t
     tn_assert(tn__protobuf_read_response(type, bytes.at, bytes.count, arena, parcel->message));
 }
 
-/* Pick a random arrival time for a parcel that is sent now. Parcels stay in order. */
+/* Pick a random arrival time for a message that is sent at this moment. Messages stay in order. */
 static tn_time pick_arrival(struct tn__world_stream *stream, struct tn__world_parcels *parcels)
 {
     struct tn__world *world = stream->world;
@@ -135,7 +136,8 @@ static void break_connection(struct tn__world_stream *stream)
 
 /* ---- From the client to the member ----------------------------------------------------------- */
 
-/* Parcels that are sent at the same time arrive together, apart from the extra delay `after_ns`. */
+/* Send a message or control event of the client. It arrives together with the previous one,
+ * `before`, if both are sent at the same time. `after_ns` is an extra delay. */
 static void send_parcel(struct tn__world_parcel *parcel, const struct tn__world_parcel *before,
                         tn_time after_ns)
 {
@@ -282,8 +284,8 @@ static size_t part_bytes(const struct tn__etcd_range_response *part)
     return tn__protobuf_size(&tn__etcd_range_response_type, part);
 }
 
-/* Append `count` bytes for one part, and return their address. Concatenated protobuf parts decode
- * as the whole message. */
+/* Append `count` bytes for one part of a long response, and return their address. Concatenated
+ * protobuf parts decode as the whole message. */
 static uint8_t *add_part(struct tn__etcd_call *call, size_t count)
 {
     struct tn__buffer *parts = &stream_of(call)->parts;
@@ -338,7 +340,8 @@ static void nest_part(struct tn__etcd_call *call, size_t start, uint32_t number)
     (void)tn__protobuf_write_lead(number, length, parts->bytes + start);
 }
 
-/* When a nested message ends, its actual length is compared with the announced one. */
+/* Append one part of a long transaction response. When a nested message ends, assert that its
+ * actual length is the one that the service announced. */
 static void write_txn_part(struct tn__etcd_call *call, const struct tn__etcd_txn_part *part)
 {
     struct open_message *open = ((struct stream_call *)(void *)call)->open;
@@ -384,7 +387,8 @@ static bool await_room(struct tn__etcd_call *call, size_t bytes)
     return !own->has_backpressure;
 }
 
-/* Nothing to schedule: tn__sim_streams_run() runs after each event anyway. */
+/* The service asks for another step of this call. That needs no scheduling, because
+ * tn__sim_streams_run() runs after each event anyway. */
 static void queue(struct tn__etcd_call *call)
 {
     tn_assert(call->has_more);
@@ -437,7 +441,8 @@ static void begin_call(struct tn__world_service *host, struct tn__world_stream *
     tn__service_call(&own->call, now);
 }
 
-/* Deliver the parcels that have arrived to the service. Returns false if the client has gone. */
+/* Deliver the client's messages that have arrived to the service. Returns false if the client has
+ * gone. */
 static bool take_input(struct tn__world_service *host, struct tn__world_stream *stream)
 {
     const struct tn__world_parcel *first = stream->unseen;

@@ -61,7 +61,8 @@ void tn__sim_on_lease_time(void *context, uint32_t table, tn_time proposer_ns)
     }
     tn_assert(proposer_ns == tn__world_asked(process, table).proposer_ns);
     world->counts.retimed++;
-    /* In a quarter of the cases, simulate a write that comes too late. */
+    /* In a quarter of the cases, skip writing the lease times to the node file. That simulates a
+     * write that comes too late. */
     if (!process->is_dying && tn__sim_random(process) % 4 != 0) {
         tn_maybe(tn__node_file_write_times(&process->node_file, process->replica->lease_ns) == 0);
     }

@@ -6,15 +6,16 @@
 #include "base/assert.h"
 #include "kv/kv_internal.h"
 
-/* A step may exceed its budget by the tree nodes of its last searches and one path through a
- * heap. */
+/* The units of work by which one step of a request may exceed its budget: the tree nodes of its
+ * last searches, and one path through a heap. */
 #define STEP_SLACK_LOOKS 4U
 
-/* A put is never split into steps. It is charged by the size of its value (kv_txn.c). */
+/* A put is never split into steps. It costs one unit of work per this many bytes of its value
+ * (kv_txn.c). */
 #define PUT_BYTES_PER_LOOK 256U
 
-/* The bound is twice the budget, because a list request both collects and returns items in a
- * step. */
+/* Each call may do twice the work budget of a step, because a list request both collects and
+ * returns items in one step. */
 void tn__sim_service_turned(struct tn__world_service *host, uint32_t calls_count)
 {
     uint64_t step = 2 * (uint64_t)host->service.options.step_looks_max + STEP_SLACK_LOOKS;
@@ -46,11 +47,12 @@ void tn__sim_service_release(void *context)
     uint64_t put = host->service.options.request_bytes_max / PUT_BYTES_PER_LOOK;
     tn_assert(host->is_held);
     host->is_held = false;
-    /* A list or a copy both collects and returns items, and a command may start a range at the end
-     * of a step. So the bound is twice the budget. */
+    /* The work under the lock may be twice a step's budget. Listing or copying the store both
+     * collects and returns items, and a command may start a range at the end of a step. */
     tn_assert(work.looks - host->held_work.looks <= 2 * (step + STEP_SLACK_LOOKS) + put);
     tn_assert(work.swept - host->held_work.swept <= step);
     tn_assert(work.told - host->held_work.told <= step + 1);
-    /* A watch stream may use four times the step budget, and its last watcher two times more. */
+    /* A watch stream may do four times a step's work budget, and its last watcher may add twice the
+     * budget. */
     tn_assert(work.followed - host->held_work.followed <= 6 * step + STEP_SLACK_LOOKS);
 }

@@ -5,17 +5,19 @@
 
 #include "base/text.h"
 
-/* Only so many names are tried as folders. A data directory has few files of other programs. */
+/* The search for a nested data directory tries at most this many directory entries. A data
+ * directory has few files of other programs. */
 #define NESTED_TRIES_MAX 256U
 
 struct inspection {
     struct tn__directory *directory;
     const struct tn__files *files;
     const char *path;
-    uint32_t tries; /* to find `nested` */
+    uint32_t tries; /* entries tried so far in the search for a nested data directory */
 };
 
-/* Errors: those of open_directory(). */
+/* Open the directory `path`, or its subdirectory `folder` if that is not NULL. Errors: those of
+ * open_directory(). */
 static int open_folder(const struct tn__files *files, const char *path, const char *folder,
                        tn__file *opened)
 {

@@ -2,46 +2,51 @@
  * Finds out what a data directory holds. It takes no lock and writes nothing, so the result only
  * chooses the next step of a start (start.h). Opening the node file checks everything again.
  *
- * Pure: it accesses files through store/file.h.
+ * Pure: the module accesses files only through store/file.h.
  */
 #ifndef TN_START_DIRECTORY_H
 #define TN_START_DIRECTORY_H
 
 #include "store/node_file.h"
 
-/* Marks a directory of `tenure init` that has found a running cluster of its name. */
+/* The start creates this file in a directory made by `tenure init` when it finds a running cluster
+ * of the same name. Later starts then refuse the directory. */
 #define TN_DIRECTORY_DUPLICATE_FILE "duplicate"
 
 #define TN_PATH_BYTES 4200U
 
-/* All zero: the directory is empty or missing. */
+/* What a data directory holds. All fields are zero if it is empty or missing. */
 struct tn__directory {
-    bool has_etcd;      /* etcd's database, in member/snap */
-    bool has_fence;     /* of a takeover (fence.h) */
-    bool has_prepared;  /* what a restore or a takeover has not moved into place yet */
-    bool has_node_file; /* in any format and condition */
-    bool is_duplicate;  /* TN_DIRECTORY_DUPLICATE_FILE */
-    bool is_readable;   /* `record` is valid */
+    bool has_etcd;  /* the directory has etcd's database, in member/snap */
+    bool has_fence; /* it has the file that keeps etcd from starting after a takeover (fence.h) */
+    bool has_prepared;  /* it has files that a restore or a takeover has not moved into place yet */
+    bool has_node_file; /* it has a node file (a member's identity), in any format, even damaged */
+    bool is_duplicate;  /* it has the file TN_DIRECTORY_DUPLICATE_FILE */
+    bool is_readable;   /* the node file could be read, so `record` is valid */
     struct tn__node_record record;
-    /* Without a node file: a folder in it that is a data directory itself; "": none. */
+    /* The name of a subdirectory that is itself a data directory, or "" if there is none. It is
+     * searched for only if this directory has no member's data. */
     char nested[TN_FILE_NAME_BYTES_MAX + 1];
 };
 
-/* Errors: those of the files. */
+/* Fill in `directory` with what the directory at `path` holds. Errors: those of the file
+ * operations. */
 int tn__directory_inspect(struct tn__directory *directory, const struct tn__files *files,
                           const char *path);
 
-/* Is there a directory at this path, or in this folder of it? `folder` may be NULL. */
+/* Whether the directory `path`/`folder` exists, or `path` itself if `folder` is NULL. */
 bool tn__directory_exists(const struct tn__files *files, const char *path, const char *folder);
 
 enum tn__directory_choice {
-    TN_CHOICE_CLEAR = 0, /* the other directory has no data */
-    TN_CHOICE_IN_USE,    /* both have data, and a member has run on the chosen one: warn */
-    TN_CHOICE_EMPTIER,   /* only the other one has data: refuse */
-    TN_CHOICE_AMBIGUOUS, /* both have data, and the chosen one has only etcd's: refuse */
+    TN_CHOICE_CLEAR = 0, /* the directory that etcd would use has no data */
+    TN_CHOICE_IN_USE, /* both directories have data, and a member has run on the chosen one: warn */
+    TN_CHOICE_EMPTIER, /* only the directory that etcd would use has data: refuse to start */
+    /* Both have data, and the chosen directory has only etcd's files: refuse to start. */
+    TN_CHOICE_AMBIGUOUS,
 };
 
-/* The options choose one directory, and etcd would use another one with the same options. */
+/* Compare the data directory that the options choose with the different one that etcd would use
+ * with the same options. */
 enum tn__directory_choice tn__directory_compare(const struct tn__directory *chosen,
                                                 const struct tn__directory *of_etcd);
 

@@ -48,7 +48,8 @@ static uint64_t read_fence_number(const char **at)
     return number;
 }
 
-/* A text is whole if printing what was read of it gives the same text. */
+/* Parse the text of a fence file. The text is valid only if printing the parsed values gives the
+ * same text again. */
 static bool parse_fence(const char *text, struct tn__fence *fence)
 {
     static const char member[] = "member ";
@@ -111,7 +112,8 @@ int tn__fence_store(const struct tn__files *files, tn__file directory,
 {
     char text[FENCE_BYTES_MAX];
     tn__file file;
-    /* What is prepared must be found whenever the plan is. */
+    /* Sync the directory first, so that the prepared files survive any crash that the plan file
+     * survives. */
     int error = files->operations->sync_directory(files->context, directory);
     if (error == TN_OK) {
         error = files->operations->open(files->context, directory, FENCE_STORED,

@@ -1,9 +1,11 @@
-/* The stored plan of a takeover (start/takeover.h), which becomes its fence.
+/* The file in which a takeover of etcd's data (start/takeover.h) stores its plan. Renaming
+ * ("raising") it makes it the *fence*, which keeps etcd from starting on its old data.
  *
  *   none --store--> proxy.new --raise--> proxy
  *     ^---drop---------'
  *
- * etcd ends at its start if `proxy` lies beside `member`. docs/disk_format.md has the text. */
+ * etcd exits at its start if its directory has both `proxy` and `member`. docs/disk_format.md has
+ * the file's format. */
 #ifndef TN_START_FENCE_H
 #define TN_START_FENCE_H
 
@@ -12,17 +14,19 @@
 
 struct tn__fence {
     struct tn__takeover_record record;
-    uint32_t count; /* of the voters; 0: this one is alone */
+    uint32_t count; /* the number of voters listed below; 0: this member is the only voter */
     char names[TN_MEMBERS_MAX][TN_MEMBER_NAME_BYTES_MAX + 1];
     char addresses[TN_MEMBERS_MAX][TN_ADDRESS_BYTES_MAX + 1];
 };
 
-/* Read the fence, or the stored plan. Errors: TN_ERROR_NOT_FOUND, TN_ERROR_DAMAGED (it is cut
- * short, or another program's), those of the files. */
+/* Read the fence file `proxy` if `is_raised`, else the stored plan `proxy.new`. Errors:
+ * TN_ERROR_NOT_FOUND, TN_ERROR_DAMAGED (the file is truncated, or another program wrote it), and
+ * those of the file operations. */
 int tn__fence_read(const struct tn__files *files, tn__file directory, bool is_raised,
                    struct tn__fence *fence);
 
-/* Each of these is durable when it returns. Errors: those of the files. */
+/* Delete the plan file `proxy.new`, write it, or rename it to `proxy`, which keeps etcd from
+ * starting. Each change is durable on return. Errors: those of the file operations. */
 int tn__fence_drop(const struct tn__files *files, tn__file directory);
 int tn__fence_store(const struct tn__files *files, tn__file directory,
                     const struct tn__fence *fence);

@@ -1,4 +1,4 @@
-/* The states of a start that read and write the data directory. See start.h. */
+/* The states of a node's start that read and write the data directory. See start.h. */
 #include "start/start.h"
 
 #include <string.h>
@@ -14,7 +14,8 @@ void tn__start_init(struct tn__start *start, const struct tn__start_options *opt
     memcpy(start->cluster, options->learned_name, strlen(options->learned_name));
 }
 
-/* Errors: those of the files. */
+/* Open the data directory. With `creates`, create it if it is missing. Errors: those of the file
+ * operations. */
 static int open_data_directory(const struct tn__start *start, bool creates, tn__file *directory)
 {
     const struct tn__files *files = &start->options.files;
@@ -45,7 +46,8 @@ static int refuse_takeover(const struct tn__start *start, const char *reason, st
     return TN_ERROR_CONFLICT;
 }
 
-/* etcd ignores --initial-cluster on a used directory, so only the fence has the right members. */
+/* Read the members from the fence file that the takeover from etcd has left. etcd ignores
+ * --initial-cluster on a used directory, so that option may be out of date. */
 static int follow_fence(struct tn__start *start, bool is_restored, struct tn__text *why)
 {
     tn__file directory;
@@ -81,7 +83,8 @@ static int follow_fence(struct tn__start *start, bool is_restored, struct tn__te
     return error;
 }
 
-/* Read the name file into `start->cluster`, or write that to it. */
+/* Read the file with the cluster's name into `start->cluster`. With `writes`, write
+ * `start->cluster` to that file instead. */
 static int use_name_file(struct tn__start *start, bool writes, struct tn__text *why)
 {
     const struct tn__files *files = &start->options.files;
@@ -99,7 +102,8 @@ static int use_name_file(struct tn__start *start, bool writes, struct tn__text *
     return error;
 }
 
-/* The stored name counts only if the node file has its digest. */
+/* Read the cluster's name from the data directory. The name is ignored unless its hash matches the
+ * one in the node file. */
 static int recall_name(struct tn__start *start, struct tn__text *why)
 {
     uint8_t digest[16];
@@ -118,7 +122,8 @@ static bool has_etcd_log(const struct tn__start_options *options)
                : tn__directory_exists(&options->files, options->path, "member/wal");
 }
 
-/* inv.B2, and the lasting refusal of inv.B1. */
+/* Refuse a directory that has files of both etcd and tenured, or a nested data directory (inv.B2).
+ * Also refuse one that an earlier start has marked as a second cluster (inv.B1). */
 static int check_contents(const struct tn__start *start, struct tn__text *why)
 {
     const struct tn__directory *found = &start->directory;
@@ -162,7 +167,8 @@ int tn__start_inspect(struct tn__start *start, struct tn__text *why)
     }
     bool is_restored = found->is_readable && tn__is_restored(&found->record.restored);
     bool has_served = found->has_node_file && !is_restored;
-    /* With the fence, a crash may have left prepared files. */
+    /* Take over from etcd if only etcd has data here. Also resume a takeover that crashed after it
+     * wrote its fence file, but before it moved the prepared files into place. */
     if (options->takes_over && !start->has_taken_over && !has_served &&
         (found->has_fence ? found->has_prepared : found->has_etcd && !found->has_node_file)) {
         start->state = TN_START_TAKE_OVER;
@@ -190,7 +196,7 @@ void tn__start_configured(struct tn__start *start, const struct tn__start_settin
     start->state = TN_START_OPEN;
 }
 
-/* ---- A duplicate ----------------------------------------------------------------------------- */
+/* ---- A second cluster of the same name ------------------------------------------------------- */
 
 void tn__start_add_duplicate_advice(struct tn__text *why)
 {
@@ -220,8 +226,9 @@ int tn__start_mark_duplicate(const struct tn__start *start)
 
 /* ---- OPEN ------------------------------------------------------------------------------------ */
 
-/* Until there is a node file, the lock file has the disk id. So the members recognize this node if
- * it restarts before it has joined. Errors: those of the files. */
+/* Load the directory's random id from the file "lock", or store `disk_id` there if it has none. So
+ * the members recognize this node if it restarts before it has joined and has a node file. Errors:
+ * those of the file operations. */
 static int keep_disk_id(const struct tn__files *files, tn__file directory,
                         uint8_t disk_id[TN_DISK_ID_BYTES])
 {
@@ -238,7 +245,8 @@ static int keep_disk_id(const struct tn__files *files, tn__file directory,
     if (error == TN_OK && bytes == TN_DISK_ID_BYTES) {
         error = tn__file_read_all(files, file, 0, kept, TN_DISK_ID_BYTES);
     }
-    /* A crash may leave the size without the bytes. In a roster, zeros are a founder's id. */
+    /* A crash may leave the file with its size, but filled with zeros. That id is not usable: in a
+     * member list, it stands for a founding member. */
     if (error == TN_OK && memcmp(kept, none, sizeof(none)) != 0) {
         memcpy(disk_id, kept, sizeof(kept));
     } else if (error == TN_OK) {
@@ -267,14 +275,16 @@ static int ask_as_empty(struct tn__start *start, struct tn__text *why)
     return explain_file_error(start, error, why);
 }
 
-/* A restore without --name makes the member "default". Its first start gives it the real name. */
+/* Whether the directory was restored without --name, and has not run since. Its member is then
+ * named "default", until the first start gives it the real name. */
 static bool is_unnamed(const struct tn__node_record *record)
 {
     return record->restarts == 1 && record->log_segment == 0 && record->members.founded > 1 &&
            record->members.count == 1 && strcmp(record->members.names[0], "default") == 0;
 }
 
-/* Cluster and directory get new ids, so that copies of one directory never pass for each other. */
+/* Give a restored member named "default" its real name. The cluster and the directory get new ids,
+ * so that copies of one directory are never mistaken for each other. */
 static bool rename_member(const struct tn__start *start, struct tn__node_file *file)
 {
     const struct tn__start_options *options = &start->options;
@@ -284,7 +294,8 @@ static bool rename_member(const struct tn__start *start, struct tn__node_file *f
     }
     struct tn__roster members = file->record.members;
     memcpy(members.cluster_id, options->entropy.cluster_id, sizeof(members.cluster_id));
-    members.cluster_id[0] ^= 1; /* an offer may use these random bytes, too */
+    /* Differ from the id that tn__census_offer() may make of the same random bytes. */
+    members.cluster_id[0] ^= 1;
     memset(members.names[0], 0, sizeof(members.names[0]));
     memcpy(members.names[0], start->settings.hello.name, sizeof(members.names[0]));
     memcpy(file->record.disk_id, options->entropy.disk_id, sizeof(file->record.disk_id));
@@ -302,7 +313,8 @@ static struct tn__node_file_options make_file_options(const struct tn__start *st
     const struct tn__hello *hello = &settings->hello;
     bool is_admitted = start->admitted.count > 0;
     const struct tn__roster *members = is_admitted ? &start->admitted : &hello->members;
-    /* Founders that have not met know nothing of each other's programs. */
+    /* Several founding members start at the first feature level, because they do not know yet which
+     * levels the others support. */
     uint32_t own_level = members->count == 1 ? TN_FEATURE_LEVEL : TN_FEATURE_LEVEL_FIRST;
     struct tn__node_file_options options = {
         .files = start->options.files,
@@ -352,7 +364,7 @@ int tn__start_open(struct tn__start *start, struct tn__node_file *node_file, str
     bool is_admitted = start->admitted.count > 0;
     bool is_converted = false;
     char reason[1024] = "";
-    /* A name is stored only when its cluster has admitted this node. */
+    /* The cluster's name is stored only after that cluster has admitted this node. */
     bool stores_name = is_admitted && !start->directory.is_readable && start->cluster[0] != '\0';
     int error = stores_name ? use_name_file(start, true, why) : TN_OK;
     if (error != TN_OK) {

@@ -1,6 +1,7 @@
 /*
- * The start of a node: decides what becomes of a data directory, up to the open node file. Its host
- * (node/node_start.c, or the simulator) carries out each state.
+ * The start of a node, as a state machine: it decides how to use the data directory, and ends with
+ * an open node file (the member's identity). Its host (node/node_start.c, or the simulator) carries
+ * out each state.
  *
  *   INSPECT --> CONFIGURE --> OPEN --> DONE
  *    |   ^          ^         |  ^
@@ -9,14 +10,15 @@
  *
  *   INSPECT    read the directory (directory.h), and refuse one that must not be used
  *   TAKE_OVER  turn etcd's files into a restored directory (takeover.h)
- *   CONFIGURE  the host computes its settings, with the members of the fence and the cluster's name
- *   OPEN       open the node file, converting one of release c710730. Or find that it needs ASK
+ *   CONFIGURE  the host computes its settings, with a takeover's members and the cluster's name
+ *   OPEN       open the node file, converting one of release c710730. Or find that ASK is needed
  *   ASK        exchange HELLOs with the addresses of the options (start_ask.c)
- *   OFFER      a restored founder waits until the others have opened (census.h)
+ *   OFFER      a restored founder waits until the others have joined its cluster (census.h)
  *
- * What a directory asks for:
+ * What ASK requests or finds out. The census is the bootstrap check that no listed member has
+ * served.
  *
- *   directory                with a list                  with addresses to join
+ *   directory                with --peers                 with addresses to join
  *   empty                    admission, or the census     admission
  *   restored, never served   the census                   whether another cluster exists
  *   founded, never served    (OPEN refuses it)            whether another cluster exists
@@ -25,9 +27,9 @@
  *   inv.B1  A directory that has never served does not open while one of its addresses has a member
  *           of a cluster with its name, or another such directory.
  *   inv.B2  No directory opens as an empty one while it has data of etcd or of a member.
- *   inv.B3  Only OPEN counts a start in the node file. So a start can end at any time.
+ *   inv.B3  Only OPEN counts a restart in the node file. So a start can be aborted at any time.
  *
- * Pure: it accesses files through store/file.h.
+ * Pure: the module accesses files only through store/file.h.
  */
 #ifndef TN_START_START_H
 #define TN_START_START_H
@@ -40,10 +42,12 @@
 #include "start/fence.h"
 #include "wire/handshake.h"
 
-/* How long ASK and OFFER last together. The program may then begin another start. */
+/* How long a starting node waits for its peers, in the states ASK and OFFER together. The program
+ * may then begin another start. */
 #define TN_START_ASK_MS 5000U
 
-/* The same for a node without any address to ask, which waits for `tenure init`. */
+/* How long one start waits if the node has no peer address to contact, and so waits for `tenure
+ * init`. */
 #define TN_START_ALONE_MS 1000U
 
 enum tn__start_state {
@@ -66,34 +70,37 @@ struct tn__start_entropy {
 struct tn__start_options {
     struct tn__files files;
     const struct tn__memory *memory;
-    const char *path;    /* of the data directory */
-    const char *name;    /* of this member */
-    const char *wal_dir; /* etcd's; NULL: member/wal */
-    bool takes_over;     /* the host can carry out TAKE_OVER */
-    bool recalls_name;   /* the options name no cluster, so the directory's name file counts */
-    bool learns_name;    /* likewise, and an empty directory takes the name that members offer */
-    const char *learned_name; /* by an earlier start of this program; "": none */
+    const char *path;    /* the path of the data directory */
+    const char *name;    /* the name of this member */
+    const char *wal_dir; /* etcd's WAL directory; NULL: member/wal */
+    bool takes_over;     /* the caller can convert a data directory of etcd (TN_START_TAKE_OVER) */
+    bool recalls_name;   /* the options name no cluster, so use the name stored in the directory */
+    /* The options name no cluster, so an empty directory adopts the members' name. */
+    bool learns_name;
+    /* The cluster name that an earlier start of this process learned, or "". */
+    const char *learned_name;
     struct tn__start_entropy entropy;
     void *context;
     void (*log)(void *context, const char *text);
-    /* The digest of a cluster's name. False: it can't be computed. */
+    /* Compute the hash of a cluster's name. Returns false if that fails. */
     bool (*digest)(const char *cluster, uint8_t digest[16]);
 };
 
-/* A node to ask. */
+/* A peer that the starting node contacts. */
 struct tn__start_target {
-    char name[TN_MEMBER_NAME_BYTES_MAX + 1]; /* "": only its addresses are known */
+    char name[TN_MEMBER_NAME_BYTES_MAX + 1]; /* "" if only the peer's addresses are known */
     char addresses[TN_ADDRESS_BYTES_MAX + 1];
 };
 
-/* What the host has made of the program's options. */
+/* The settings that the caller derives from the program's options, in TN_START_CONFIGURE. */
 struct tn__start_settings {
-    /* Of this node as a member of a new cluster: its members are the list, or this node alone. */
+    /* The handshake message that this node would send as a member of a new cluster. Its members are
+     * those of --peers, or this node alone. */
     struct tn__hello hello;
     char addresses[TN_ADDRESS_BYTES_MAX + 1]; /* where other members reach this node */
-    bool founds;                              /* an empty directory needs no admission */
-    bool follows;                             /* it never votes */
-    uint32_t targets_count;                   /* below TN_MEMBERS_MAX */
+    bool founds;            /* an empty directory founds a cluster, without admission */
+    bool follows;           /* this node joins as a member that never votes */
+    uint32_t targets_count; /* the number of peers to contact; below TN_MEMBERS_MAX */
     struct tn__start_target targets[TN_MEMBERS_MAX];
 };
 
@@ -101,21 +108,25 @@ enum tn__reply_kind {
     TN_REPLY_NONE = 0,    /* the first connection is under way */
     TN_REPLY_UNREACHABLE, /* no connection could be made */
     TN_REPLY_BROKEN,      /* the connection has failed before an answer */
-    TN_REPLY_REFUSED,     /* a REFUSAL; or a HELLO, and `error` is that of tn__start_hello() */
+    /* The peer sent a REFUSAL, or a HELLO for which tn__start_hello() gave `error`. */
+    TN_REPLY_REFUSED,
 };
 
-/* How the last connection to a target has ended. */
+/* How the last connection to a peer has ended. */
 struct tn__start_reply {
     enum tn__reply_kind kind;
     int error;
     char why[TN_WHY_BYTES_MAX + 1];
-    char cluster[TN_NAME_BYTES_MAX + 1]; /* the target's, if it has offered that name; else "" */
+    /* The name of the peer's cluster if the peer sent it, else "". */
+    char cluster[TN_NAME_BYTES_MAX + 1];
 };
 
 enum tn__start_question {
-    TN_QUESTION_ADMISSION = 0, /* an empty directory, or a restored one with a list */
-    TN_QUESTION_OTHER_CLUSTER, /* inv.B1 */
-    TN_QUESTION_SETTLED,       /* nothing speaks against opening */
+    /* May this node join or found a cluster? For an empty directory, or a restored one with
+     * --peers. */
+    TN_QUESTION_ADMISSION = 0,
+    TN_QUESTION_OTHER_CLUSTER, /* does a cluster of this name exist already? (inv.B1) */
+    TN_QUESTION_SETTLED,       /* the peers' answers allow the node to open its directory */
 };
 
 struct tn__start {
@@ -124,25 +135,28 @@ struct tn__start {
     struct tn__directory directory;
     bool has_taken_over;
 
-    /* For CONFIGURE. */
+    /* Results of INSPECT and ASK that the caller uses in TN_START_CONFIGURE. */
     struct tn__fence fence;
-    bool follows_fence; /* its voters replace the options' list and addresses to join */
-    bool lists_fence;   /* they are the list; else the others are addresses to join */
-    char cluster[TN_NAME_BYTES_MAX + 1]; /* replaces the options' name; "": none */
-    bool has_learned_name;               /* in this start */
+    /* The voters in `fence`, left by a takeover from etcd, replace --peers and --join. */
+    bool follows_fence;
+    bool lists_fence; /* those voters act as --peers; if false, as addresses of --join */
+    char cluster[TN_NAME_BYTES_MAX + 1]; /* if not "", replaces the cluster name of the options */
+    bool has_learned_name;               /* this start has learned `cluster` from the members */
 
     struct tn__start_settings settings;
     enum tn__start_question question;
 
-    /* ASK and OFFER. The targets have the first places of `hello.members`, this node the last. */
+    /* The handshake message that this node sends in ASK and OFFER. `hello.members` lists the peers
+     * to contact first, and this node last. */
     struct tn__hello hello;
     struct tn__hello offer;
     struct tn__census census;
-    uint32_t round; /* of the census, when the host made its present connections */
-    struct tn__start_reply replies[TN_MEMBERS_MAX]; /* by target */
+    uint32_t round; /* the value of `census.round` when the caller made its current connections */
+    struct tn__start_reply replies[TN_MEMBERS_MAX]; /* indexed like `settings.targets` */
 
-    /* OPEN, after an admission or a founding. */
-    struct tn__roster admitted; /* count 0: none */
+    /* The member list, member id and feature level with which TN_START_OPEN opens the directory,
+     * after this node was admitted or has founded the cluster. */
+    struct tn__roster admitted; /* its count is 0 until then */
     tn_node_id node;
     uint32_t level;
 };
@@ -150,52 +164,59 @@ struct tn__start {
 /* `options->path`, `name` and `wal_dir` must outlive the start. */
 void tn__start_init(struct tn__start *start, const struct tn__start_options *options);
 
-/* INSPECT. Errors, with `why`: TN_ERROR_CONFLICT, TN_ERROR_NOT_EMPTY, those of the files. */
+/* Run TN_START_INSPECT: examine the data directory, and choose the next state. Errors, explained in
+ * `why`: TN_ERROR_CONFLICT, TN_ERROR_NOT_EMPTY, and those of the file operations. */
 int tn__start_inspect(struct tn__start *start, struct tn__text *why);
 
-/* TAKE_OVER is done: the directory has its fence, and nothing is left to move. */
+/* Report that TN_START_TAKE_OVER is done: the directory has the file that keeps etcd from starting,
+ * and all converted files are in place. */
 void tn__start_taken_over(struct tn__start *start);
 
-/* CONFIGURE is done. */
+/* End the state TN_START_CONFIGURE with the settings that the caller has computed. */
 void tn__start_configured(struct tn__start *start, const struct tn__start_settings *settings);
 
-/* OPEN. In DONE, `node_file` is open and the caller's. Errors, with `why`: as
- * tn__convert_open(). */
+/* Run TN_START_OPEN. If the state is then TN_START_DONE, `node_file` is open and the caller owns
+ * it. Errors, explained in `why`: as tn__convert_open(). */
 int tn__start_open(struct tn__start *start, struct tn__node_file *node_file, struct tn__text *why);
 
 /* ---- ASK and OFFER (start_ask.c) ---------------------------------------------------------------
  *
- * The host listens, and dials each target again and again with `hello`. It calls
+ * The caller listens, and connects to each peer repeatedly to send `start->hello`. It calls
  * tn__start_poll() after each event. */
 
-/* The host makes new connections. */
+/* Begin a round of HELLO exchanges with the peers. The caller then makes new connections. */
 void tn__start_begin_round(struct tn__start *start);
 
-/* A HELLO has arrived. Each connection ends after the answer. */
+/* Handle a peer's HELLO, and fill in `answer`. The caller closes the connection after it has sent
+ * the answer. */
 void tn__start_hello(struct tn__start *start, const struct tn__hello_arrival *arrival,
                      struct tn__hello_answer *answer);
 
-/* A connection to this target has ended, or could not be made. */
+/* Report that a connection to the peer with index `target` has ended, or could not be made. */
 void tn__start_reply(struct tn__start *start, uint32_t target, const struct tn__start_reply *reply);
 
-/* True: the host ends its connections, and calls tn__start_end_round(). */
+/* Whether the round of HELLO exchanges is over. If so, the caller closes its connections, and calls
+ * tn__start_end_round(). */
 bool tn__start_poll(const struct tn__start *start);
 
-/* The round is over, or the time is. Errors, with `why`: TN_ERROR_NOT_MEMBER (a later start may
- * succeed), TN_ERROR_CONFLICT (an operator must act), those of tn__census_offer() and of files. */
+/* Choose the next state after a round of HELLO exchanges has ended or timed out. Errors, explained
+ * in `why`: TN_ERROR_NOT_MEMBER (a later start may succeed), TN_ERROR_CONFLICT (an operator must
+ * act), and those of tn__census_offer() and of the file operations. */
 int tn__start_end_round(struct tn__start *start, struct tn__text *why);
 
-/* Add what the node waits for, what an operator can do, and each target's reason. */
+/* Append to `why` what the node waits for, what an operator can do, and each peer's last answer. */
 void tn__start_explain(const struct tn__start *start, struct tn__text *why);
 
 /* ---- Shared by start*.c ---------------------------------------------------------------------- */
 
 void tn__start_begin_asking(struct tn__start *start, const uint8_t disk_id[TN_DISK_ID_BYTES]);
 
-/* Write TN_DIRECTORY_DUPLICATE_FILE. Errors: those of the files. */
+/* Create TN_DIRECTORY_DUPLICATE_FILE, so that later starts refuse this directory as a second
+ * cluster. Errors: those of the file operations. */
 int tn__start_mark_duplicate(const struct tn__start *start);
 
-/* Add the two ways out for such a directory. */
+/* Append to `why` the operator's two choices for a directory of `tenure init` that would be a
+ * second cluster: join the running cluster, or replace it. */
 void tn__start_add_duplicate_advice(struct tn__text *why);
 
 #endif

@@ -9,15 +9,17 @@
  *   HELLO once more ...                      -->
  *                                            <--   HELLO: the members, one with this disk id
  *
- * With a list, a node that has no cluster either answers with a newcomer's HELLO (census.h).
+ * With --peers, a peer that has no cluster either answers with a newcomer's HELLO. That is the
+ * bootstrap check (census.h).
  *
  * A directory that has never served asks whether another cluster exists (inv.B1). Its HELLO has a
- * statement (base/restored.h). Members never admit a newcomer with a statement, and directories
- * that have never served refuse it too. An empty directory answers with a HELLO. So any refusal
- * keeps this directory from serving, unless it comes from a cluster of another name. Each node
- * listens before it dials, so of two that start together at least one finds the other.
+ * *statement* of its origin: a backup or `tenure init` (base/restored.h). Members never admit a
+ * newcomer with a statement, and directories that have never served refuse it too. An empty
+ * directory answers with a HELLO. So any refusal keeps this directory from serving, unless it comes
+ * from a cluster of another name. Each node listens before it dials, so of two that start together
+ * at least one finds the other.
  *
- * Any program can connect to this node. Without a key or a certificate, it believes only the
+ * Any program can connect to this node. Without a key or a certificate, the node trusts only the
  * answers on connections that it has dialled.
  */
 #include <string.h>
@@ -37,7 +39,8 @@ static bool is_from_init(const struct tn__start *start)
 
 /* ---- The beginning --------------------------------------------------------------------------- */
 
-/* The targets and this node, as a roster. No member can have the name of an unknown target. */
+/* Fill the HELLO's member list with the peers to contact, and then this node. A peer whose name is
+ * unknown gets the name "?N", which no real member can have. */
 static void list_targets(struct tn__start *start)
 {
     const struct tn__start_settings *settings = &start->settings;
@@ -85,7 +88,8 @@ void tn__start_begin_asking(struct tn__start *start, const uint8_t disk_id[TN_DI
         }
         tn__census_restore(&start->census, &hello->restored);
         start->question = has_list(start) ? TN_QUESTION_ADMISSION : TN_QUESTION_OTHER_CLUSTER;
-        /* Release afc5a8d9 can't read a statement, so it must refuse for the version. */
+        /* Release afc5a8d9 can't read `hello->restored`. Require a protocol version that makes it
+         * refuse this HELLO. */
         hello->version_min =
             has_list(start) ? tn__protocol_of_level(record->level) : TN_PROTOCOL_VERSION_LEVELS;
     }
@@ -101,7 +105,7 @@ void tn__start_begin_round(struct tn__start *start)
 
 /* ---- Replies --------------------------------------------------------------------------------- */
 
-/* Is it a refusal that only a member of a running cluster gives? */
+/* Whether the reply is a refusal that only a member of a running cluster gives. */
 static bool comes_from_member(const struct tn__start_reply *reply)
 {
     return reply->kind == TN_REPLY_REFUSED && reply->cluster[0] == '\0' &&
@@ -110,7 +114,8 @@ static bool comes_from_member(const struct tn__start_reply *reply)
             reply->error == TN_ERROR_WRONG_CLUSTER);
 }
 
-/* The first target with such a refusal, and with this error unless it is 0. -1: there is none. */
+/* The index of the first peer that has refused as a member of a running cluster, or -1. If `error`
+ * is not 0, only a refusal with that error counts. */
 static int32_t find_member_reply(const struct tn__start *start, int error)
 {
     for (uint32_t i = 0; i < start->settings.targets_count; i++) {
@@ -124,8 +129,10 @@ static int32_t find_member_reply(const struct tn__start *start, int error)
 
 enum finding { FINDING_NO_CLUSTER = 0, FINDING_OPEN, FINDING_IN_THE_WAY };
 
-/* inv.B1. A process that has another key or does not answer may be a member. A connection that is
- * closed at once comes from a proxy without a server, or from a node between two of its states. */
+/* Whether this reply shows another cluster that keeps this node from serving (inv.B1). A process
+ * that has another TLS key or times out may be a member of one. A connection that closes at once
+ * proves nothing: it comes from a proxy without a server, or from a node between two states of its
+ * start. */
 static enum finding judge_reply(const struct tn__start_reply *reply)
 {
     switch (reply->kind) {
@@ -153,21 +160,23 @@ static enum finding judge_replies(const struct tn__start *start)
     return worst;
 }
 
-/* A connection also breaks when the other node ends its round, so that is no news about it. */
+/* A connection also breaks when the peer ends its own round of HELLOs. So a broken connection does
+ * not replace an earlier reply that showed another cluster. */
 void tn__start_reply(struct tn__start *start, uint32_t target, const struct tn__start_reply *reply)
 {
     tn_assert(target < start->settings.targets_count);
     bool is_news = start->question != TN_QUESTION_OTHER_CLUSTER ||
                    judge_reply(reply) != FINDING_OPEN ||
                    judge_reply(&start->replies[target]) != FINDING_IN_THE_WAY;
-    if (is_news && !tn__start_poll(start)) { /* the replies that have ended the round stay */
+    /* Once the round is over, keep the replies that ended it. */
+    if (is_news && !tn__start_poll(start)) {
         start->replies[target] = *reply;
     }
 }
 
-/* The name that the members give to their cluster; NULL: none, or they differ. An address may lead
- * to another cluster by mistake. So `is_final` is true only if no other target may admit this node.
- */
+/* The cluster name that the peers have sent in their refusals. Returns NULL if none has, or if the
+ * names differ. An address may lead to another cluster by mistake, so `*is_final` is true only if
+ * no other peer may still admit this node. */
 static const char *find_offered_name(const struct tn__start *start, bool *is_final)
 {
     const char *common = NULL;
@@ -191,7 +200,7 @@ static const char *find_offered_name(const struct tn__start *start, bool *is_fin
 
 /* ---- HELLOs ---------------------------------------------------------------------------------- */
 
-/* Does the other node have a list with other names than this one's? */
+/* Whether both nodes have a --peers list, and the names in the two lists differ. */
 static bool has_other_list(const struct tn__start *start, const struct tn__hello *theirs)
 {
     const struct tn__listed *ours = &start->hello.listed;
@@ -218,7 +227,8 @@ static const char *name_origin(const struct tn__hello *hello)
     return hello->restored.revision == TN_RESTORED_FOUNDED ? "init" : "restore";
 }
 
-/* Another newcomer has dialled. TN_OK: answer with a HELLO. */
+/* Handle the HELLO of another starting node that has dialled this one. Returns TN_OK if this node
+ * answers with its own HELLO, else the error of the refusal. */
 static int answer_newcomer(struct tn__start *start, const struct tn__hello *theirs,
                            struct tn__hello_answer *answer, struct tn__text *why)
 {
@@ -227,7 +237,7 @@ static int answer_newcomer(struct tn__start *start, const struct tn__hello *thei
     bool has_statement = tn__is_restored(&theirs->restored);
     if (memcmp(theirs->disk_id, start->hello.disk_id, sizeof(theirs->disk_id)) == 0 &&
         start->question == TN_QUESTION_OTHER_CLUSTER) {
-        return TN_OK; /* one of the addresses is this node's own */
+        return TN_OK; /* this node has dialled itself: one of the addresses is its own */
     }
     if (has_statement && tn__is_restored(&start->hello.restored) &&
         (!has_list(start) || theirs->listed.count <= 1)) {
@@ -258,7 +268,8 @@ static int answer_newcomer(struct tn__start *start, const struct tn__hello *thei
     return error;
 }
 
-/* The target has no cluster either. TN_ERROR_NOT_MEMBER: nothing is wrong with its answer. */
+/* Handle the answer of a dialled peer that has no cluster either. Returns TN_ERROR_NOT_MEMBER if
+ * nothing is wrong with the answer. */
 static int hear_newcomer(struct tn__start *start, const struct tn__hello_arrival *arrival,
                          struct tn__text *why)
 {
@@ -266,7 +277,8 @@ static int hear_newcomer(struct tn__start *start, const struct tn__hello_arrival
     const struct tn__hello *theirs = arrival->hello;
     int32_t place = tn__roster_find_name(&census->roster, theirs->name);
     if (has_list(start) && census->round <= 2) {
-        /* A node without a list answers only a restored one, and agrees with its list. */
+        /* A peer without --peers answers only a restored node. It counts as agreeing with this
+         * node's list. */
         const struct tn__roster *list =
             theirs->listed.count > 0 ? &theirs->members : &start->settings.hello.members;
         bool is_expected = strcmp(theirs->name, start->hello.members.names[arrival->dialled]) == 0;
@@ -294,13 +306,15 @@ static int hear_newcomer(struct tn__start *start, const struct tn__hello_arrival
     bool is_self = memcmp(theirs->disk_id, start->hello.disk_id, sizeof(theirs->disk_id)) == 0;
     if (!is_self && !has_list(start) && tn__is_restored(&theirs->restored)) {
         tn__text_add(why, "%s is from tenure %s, too", theirs->name, name_origin(theirs));
-        return TN_ERROR_WRONG_CONFIGURATION; /* release 0.2.0 answers so */
+        /* A restored peer of release 0.2.0 answers with a HELLO instead of a refusal. */
+        return TN_ERROR_WRONG_CONFIGURATION;
     }
     tn__text_add(why, "%s is no member yet", theirs->name);
     return TN_ERROR_NOT_MEMBER;
 }
 
-/* A member shows who the members are: is this node one of them? */
+/* Search a member's HELLO for this node's directory id. If the member list has it, record that this
+ * node is admitted. */
 static void find_own_place(struct tn__start *start, const struct tn__hello_arrival *arrival)
 {
     const struct tn__roster *members = &arrival->hello->members;
@@ -324,7 +338,8 @@ void tn__start_hello(struct tn__start *start, const struct tn__hello_arrival *ar
     struct tn__text why;
     *answer = (struct tn__hello_answer){.error = TN_ERROR_BUSY, .member = TN_HELLO_NO_MEMBER};
     tn__text_init(&why, answer->why, sizeof(answer->why));
-    /* After the end of a round, what comes belongs to the next one. */
+    /* Once this node is admitted or the round of the bootstrap check is over, refuse further HELLOs
+     * as busy. */
     bool is_open = start->admitted.count == 0 && start->census.round == start->round;
     if (is_open && theirs->node != TN_HELLO_NEWCOMER) {
         find_own_place(start, arrival);
@@ -366,7 +381,8 @@ static void log_start(const struct tn__start *start, const char *text, const cha
     start->options.log(start->options.context, line);
 }
 
-/* All members of the list have answered twice. */
+/* Found the cluster, after all members of --peers have answered both rounds of the bootstrap check.
+ * A restored node first offers its member list to the others. */
 static int end_census(struct tn__start *start)
 {
     struct tn__census *census = &start->census;
@@ -396,8 +412,9 @@ static int end_census(struct tn__start *start)
     return error;
 }
 
-/* inv.B1. A directory of `tenure init` stays refused, also if the other cluster is unreachable at
- * its next start. For a restored one, the operator may still be stopping the former members. */
+/* End the search for another cluster of this name (inv.B1). If one runs, a directory of `tenure
+ * init` is marked, so that it stays refused even if that cluster is unreachable later. A restored
+ * directory is not marked: the operator may still be stopping the former members. */
 static int end_search(struct tn__start *start, struct tn__text *why)
 {
     if (judge_replies(start) != FINDING_IN_THE_WAY) {
@@ -441,14 +458,15 @@ int tn__start_end_round(struct tn__start *start, struct tn__text *why)
     return error;
 }
 
-/* ---- What the operator reads ----------------------------------------------------------------- */
+/* ---- Messages for the operator --------------------------------------------------------------- */
 
 static int first_address_bytes(const struct tn__start *start, uint32_t target)
 {
     return (int)strcspn(start->settings.targets[target].addresses, ",");
 }
 
-/* Refusals come first, because the text may be cut. */
+/* Append each peer's last reply to `why`. Refusals come first, because the text may be
+ * truncated. */
 static void add_reasons(const struct tn__start *start, struct tn__text *why)
 {
     for (uint32_t pass = 0; pass < 2; pass++) {

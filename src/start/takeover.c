@@ -10,7 +10,8 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 
-/* A HELLO's cluster id has so much of the digest of the cluster's name. etcd's id follows. */
+/* During a takeover, the cluster id in a HELLO starts with this many bytes of the hash of the
+ * cluster's name. etcd's cluster id follows. */
 #define TAKEOVER_NAME_BYTES 8U
 
 static tn_member_set all_voters(const struct tn__takeover *takeover)
@@ -35,7 +36,9 @@ static uint64_t hash_of_statement(const struct tn__takeover_statement *statement
     return XXH3_64bits(bytes, count - TN_TAKEOVER_SECRET_BYTES);
 }
 
-/* All that keep their state need the same secret, so a part of the source's one is in the hash. */
+/* Compute the takeover plan, whose id is a hash of all voters' statements about their etcd files.
+ * Voters that convert their own database need the same token secret, so the hash includes a part of
+ * the secret of `source`. */
 static struct tn__takeover_plan plan_with(const struct tn__takeover *takeover, uint32_t source)
 {
     const struct tn__takeover_statement *own = &takeover->statements[takeover->options.self];
@@ -50,7 +53,8 @@ static struct tn__takeover_plan plan_with(const struct tn__takeover *takeover, u
         tn__put_u64(hashes + 8 * i, hash_of_statement(&takeover->statements[i]));
     }
     XXH128_hash_t hash = XXH3_128bits_withSeed(hashes, sizeof(hashes), tn__get_u64(top->secret));
-    tn__put_u64(plan.record.plan, hash.low64 | 1); /* it is never zero */
+    /* A plan id is never zero, because zero means no plan. */
+    tn__put_u64(plan.record.plan, hash.low64 | 1);
     tn__put_u64(plan.record.plan + 8, hash.high64);
     return plan;
 }
@@ -64,7 +68,8 @@ static tn_member_set prepared_for(const struct tn__takeover *takeover, const uin
     return voters;
 }
 
-/* `plan`: the stored one from now on; NULL: none. */
+/* Change the state, and schedule a message to all voters. `plan` is the id of the plan that this
+ * voter has stored, or NULL if it has none. */
 static void enter_takeover_state(struct tn__takeover *takeover, enum tn__takeover_state state,
                                  const uint8_t *plan)
 {
@@ -92,7 +97,8 @@ static void advance_takeover(struct tn__takeover *takeover)
     tn_member_set prepared = prepared_for(takeover, takeover->plan.record.plan);
     if ((prepared >> self & 1U) == 0) {
         enter_takeover_state(takeover, TN_TAKEOVER_PREPARING, NULL);
-    } else if (self == source && prepared == all_voters(takeover)) { /* X6 */
+        /* X6: all voters have stored the plan, so the voter with the newest data commits it */
+    } else if (self == source && prepared == all_voters(takeover)) {
         takeover->state = TN_TAKEOVER_FENCING;
     }
 }
@@ -103,7 +109,8 @@ void tn__takeover_read(struct tn__takeover *takeover, const struct tn__takeover_
     tn_assert(takeover->state == TN_TAKEOVER_READING);
     takeover->statements[takeover->options.self] = *own;
     takeover->heard |= 1U << takeover->options.self;
-    if (stored->own == hash_of_statement(own)) { /* X5 */
+    /* X5: etcd has not changed the files, so the stored plan is still valid */
+    if (stored->own == hash_of_statement(own)) {
         enter_takeover_state(takeover, TN_TAKEOVER_PREPARED, stored->plan);
     } else {
         enter_takeover_state(takeover, TN_TAKEOVER_STATED, NULL);
@@ -124,7 +131,7 @@ void tn__takeover_done(struct tn__takeover *takeover)
     }
 }
 
-/* ---- Greetings ------------------------------------------------------------------------------- */
+/* ---- Handshakes ------------------------------------------------------------------------------ */
 
 void tn__takeover_hello(const struct tn__takeover *takeover, struct tn__hello *hello)
 {
@@ -143,7 +150,8 @@ void tn__takeover_hello(const struct tn__takeover *takeover, struct tn__hello *h
     tn__put_u64(hello->disk_id, XXH3_64bits(ids, sizeof(ids)));
 }
 
-/* A node without a cluster asks for its census. */
+/* Handle the HELLO of a starting node that runs the bootstrap check (census.h). If that node was
+ * restored with the plan that this voter has stored, the takeover is decided. */
 static void greet_census(struct tn__takeover *takeover, const struct tn__hello *theirs)
 {
     if (!tn__is_restored(&theirs->restored) ||
@@ -152,13 +160,15 @@ static void greet_census(struct tn__takeover *takeover, const struct tn__hello *
     }
     if (takeover->state == TN_TAKEOVER_PREPARED &&
         (prepared_for(takeover, theirs->restored.backup) >> takeover->options.self & 1U) != 0) {
-        takeover->state = TN_TAKEOVER_FENCING; /* X7 */
+        /* X7: write the file that keeps etcd from starting */
+        takeover->state = TN_TAKEOVER_FENCING;
     } else {
         memcpy(takeover->other, theirs->name, sizeof(takeover->other));
     }
 }
 
-/* Why two nodes can't take over together. NULL: they can. */
+/* Return the reason why the senders of two HELLOs can't take over an etcd cluster together, or NULL
+ * if they can. */
 static const char *takeover_obstacle(const struct tn__hello *ours, const struct tn__hello *theirs)
 {
     if (theirs->members.version != 0 || theirs->diskless != 0) {
@@ -217,10 +227,13 @@ void tn__takeover_greet(struct tn__takeover *takeover, const struct tn__hello *o
 void tn__takeover_connected(struct tn__takeover *takeover, uint32_t voter)
 {
     takeover->unsent |= 1U << voter;
-    takeover->other[0] = '\0'; /* it greets again if it is still restored */
+    /* A node that is still restored with another plan sends its HELLO again, which sets this
+     * again. */
+    takeover->other[0] = '\0';
 }
 
-/* etcd may run there now, which voids its plan. */
+/* Forget the stored plan of the disconnected voter: etcd may be restarted there, which would make
+ * that plan invalid. */
 void tn__takeover_disconnected(struct tn__takeover *takeover, uint32_t voter)
 {
     memset(takeover->prepared[voter], 0, sizeof(takeover->prepared[voter]));
@@ -255,7 +268,7 @@ tn_member_set tn__takeover_next(struct tn__takeover *takeover, uint8_t *bytes, s
     return to;
 }
 
-/* ---- Words ----------------------------------------------------------------------------------- */
+/* ---- Status texts for the operator ----------------------------------------------------------- */
 
 static void add_voters(const struct tn__takeover *takeover, tn_member_set voters,
                        struct tn__text *text)

@@ -1,5 +1,6 @@
-/* A takeover: the voters of a stopped etcd cluster turn their data directories into those of one
- * restored cluster. This object is one voter's part. Its host reads, writes and sends.
+/* A takeover: the voters of a stopped etcd cluster convert their data directories into those of one
+ * restored tenure cluster. This object is one voter's state machine. Its host (the caller) does all
+ * disk and network I/O.
  *
  *   READING --> STATED --> PREPARING <--> PREPARED --> FENCING --> MOVING --> DONE
  *      |          '--> REFUSED <-----------'  ^                      ^
@@ -7,22 +8,23 @@
  *
  * In a state that ends with -ING the host works, and then calls tn__takeover_done().
  *
- * Each voter sends its statement (takeover_rule.h) to all others. The hash of all statements names
- * a *plan*. A voter whose state equals the source's *keeps* it: it prepares a restored directory,
- * with the plan as the name of its backup. Each other voter prepares nothing, and later copies the
- * store as an empty member does. The *fence* is a file that keeps etcd from starting.
+ * Each voter sends a *statement* about its etcd files (takeover_rule.h) to all others. The hash of
+ * all statements names a *plan*. The *source* is the voter with the newest database. A voter whose
+ * state equals the source's *keeps* it: it prepares a restored directory, with the plan as the name
+ * of its backup. Each other voter prepares nothing, and later copies the store as an empty member
+ * does. The *fence* is a file that keeps etcd from starting.
  *
  *   X5  A voter stores the plan with the hash of its own statement, and then sends it. The stored
  *       plan is void if etcd has changed that statement.
  *   X6  The source fences when all voters have stored the plan. That decides the takeover.
  *   X7  Another voter fences when a restored member greets it with the plan that it has stored.
  *
- * After DONE the node opens, and the census (start/census.h) founds the cluster. The census waits
- * for all voters, and a voter refuses it until DONE. So no member serves before all are fenced, and
- * a member that is done needs this object no more.
+ * After DONE the node opens, and the bootstrap check (start/census.h) founds the cluster. That
+ * check waits for all voters, and a voter refuses it until DONE. So no member serves before all are
+ * fenced, and a member that is done does not need this object.
  *
- * It relies on: etcd can't run on the files from READING on; the messages of one voter come in
- * their order, and none comes after a later start of that voter has connected. Pure. */
+ * Assumptions: etcd can't run on the files from READING on. The messages of one voter arrive in
+ * order, and none arrives after a later start of that voter has connected. Pure. */
 #ifndef TN_START_TAKEOVER_H
 #define TN_START_TAKEOVER_H
 
@@ -33,76 +35,86 @@
 #define TN_TAKEOVER_MESSAGE_BYTES_MAX (TN_TAKEOVER_PLAN_BYTES + TN_TAKEOVER_STATEMENT_BYTES_MAX)
 
 enum tn__takeover_state {
-    TN_TAKEOVER_READING = 1, /* the host loads the database, and fills in its own statement */
+    /* The caller loads etcd's database, and describes it to tn__takeover_read(). */
+    TN_TAKEOVER_READING = 1,
     TN_TAKEOVER_STATED,
-    TN_TAKEOVER_PREPARING, /* it drops the stored plan, prepares, and stores `plan.record` */
+    /* The caller deletes the old plan, prepares the files, and stores `plan.record`. */
+    TN_TAKEOVER_PREPARING,
     TN_TAKEOVER_PREPARED,
-    TN_TAKEOVER_FENCING, /* it makes the stored plan the fence */
-    TN_TAKEOVER_MOVING,  /* it moves what is prepared into place */
+    TN_TAKEOVER_FENCING, /* the caller renames the plan file, so that it keeps etcd from starting */
+    TN_TAKEOVER_MOVING,  /* the caller moves the prepared files into place */
     TN_TAKEOVER_DONE,
-    TN_TAKEOVER_REFUSED, /* the host has changed none of etcd's files */
+    TN_TAKEOVER_REFUSED, /* the takeover is impossible; none of etcd's files was changed */
 };
 
-/* What is stored. All zero: nothing. */
+/* What a voter stores on disk about a takeover plan. All zero: no plan is stored. */
 struct tn__takeover_record {
     uint8_t plan[TN_TAKEOVER_PLAN_BYTES];
-    uint64_t own; /* hash of this voter's statement, without the secret */
+    uint64_t own; /* hash of this voter's statement about its etcd files, without the secret */
 };
 
 struct tn__takeover_plan {
     struct tn__takeover_record record;
     uint32_t source;
-    bool keeps; /* this voter does */
+    /* This voter converts its own database; if false, it copies the store from a peer. */
+    bool keeps;
 };
 
 struct tn__takeover_options {
-    uint64_t cluster;             /* etcd's id */
-    uint64_t ids[TN_MEMBERS_MAX]; /* etcd's, of the voters, rising. They give the places. */
-    char names[TN_MEMBERS_MAX][TN_MEMBER_NAME_BYTES_MAX + 1]; /* for messages only */
+    uint64_t cluster; /* etcd's cluster id */
+    /* The voters' member ids in etcd, ascending; a voter's index is its position here. */
+    uint64_t ids[TN_MEMBERS_MAX];
+    /* The voters' names, only for messages to the operator. */
+    char names[TN_MEMBERS_MAX][TN_MEMBER_NAME_BYTES_MAX + 1];
     uint32_t count;
     uint32_t self;
-    struct tn__takeover_record stored; /* by an earlier start */
+    struct tn__takeover_record stored; /* the plan that an earlier start has stored */
 };
 
 struct tn__takeover {
     struct tn__takeover_options options;
     enum tn__takeover_state state;
-    tn_member_set heard;  /* their statements are here; they stay when a connection ends */
-    tn_member_set unsent; /* they lack this voter's latest message */
+    /* Voters whose entry in `statements` is valid; it stays so after a disconnection. */
+    tn_member_set heard;
+    tn_member_set unsent; /* voters that have not been sent this voter's latest message */
     struct tn__takeover_statement statements[TN_MEMBERS_MAX];
-    uint8_t prepared[TN_MEMBERS_MAX][TN_TAKEOVER_PLAN_BYTES]; /* the stored plan of each */
-    struct tn__takeover_plan plan;                            /* valid in PREPARING */
-    char other[TN_MEMBER_NAME_BYTES_MAX + 1]; /* it is restored, with a plan that is not stored */
-    char why[400];                            /* REFUSED */
+    /* The id of the plan that each voter has stored; zero: none. */
+    uint8_t prepared[TN_MEMBERS_MAX][TN_TAKEOVER_PLAN_BYTES];
+    struct tn__takeover_plan plan; /* valid in TN_TAKEOVER_PREPARING */
+    /* The name of a restored node whose plan this voter has not stored, or "". */
+    char other[TN_MEMBER_NAME_BYTES_MAX + 1];
+    char why[400]; /* in TN_TAKEOVER_REFUSED: the reason */
 };
 
 void tn__takeover_init(struct tn__takeover *takeover, const struct tn__takeover_options *options);
 
-/* READING is over. */
+/* End TN_TAKEOVER_READING. `own` describes this voter's etcd database and log. */
 void tn__takeover_read(struct tn__takeover *takeover, const struct tn__takeover_statement *own);
 
-/* PREPARING, FENCING or MOVING is over, and durable. */
+/* Report that the disk work of the state PREPARING, FENCING or MOVING is done and durable. */
 void tn__takeover_done(struct tn__takeover *takeover);
 
-/* Make this voter's HELLO of a node's one. No node accepts it. */
+/* Turn a node's ordinary HELLO into the one that this voter sends during the takeover. An ordinary
+ * node refuses such a HELLO. */
 void tn__takeover_hello(const struct tn__takeover *takeover, struct tn__hello *hello);
 
-/* A HELLO has arrived. `ours` is that of tn__takeover_hello(). */
+/* Handle a peer's HELLO, and fill in `answer`. `ours` is the result of tn__takeover_hello(). */
 void tn__takeover_greet(struct tn__takeover *takeover, const struct tn__hello *ours,
                         const struct tn__hello_arrival *arrival, struct tn__hello_answer *answer);
 
 void tn__takeover_connected(struct tn__takeover *takeover, uint32_t voter);
 void tn__takeover_disconnected(struct tn__takeover *takeover, uint32_t voter);
 
-/* A message of a connected voter. False: it is not valid. */
+/* Handle a message from a connected voter. Returns false if the message is malformed. */
 bool tn__takeover_hear(struct tn__takeover *takeover, uint32_t voter, struct tn__span message);
 
-/* Write the next message, at most TN_TAKEOVER_MESSAGE_BYTES_MAX. Returns the voters to which the
- * host sends it; 0: there is none. The host drops it for those that are not connected. */
+/* Write this voter's next message to `bytes`, at most TN_TAKEOVER_MESSAGE_BYTES_MAX. Returns the
+ * voters to send it to, or 0 if there is no message. The caller skips voters that are not
+ * connected. */
 tn_member_set tn__takeover_next(struct tn__takeover *takeover, uint8_t *bytes, size_t *count);
 
-/* Add what this voter does or waits for, and what an operator has to do. Returns the voters that it
- * waits for. */
+/* Append to `text` what this voter does or waits for, and what an operator has to do. Returns the
+ * voters that it waits for. */
 tn_member_set tn__takeover_say(const struct tn__takeover *takeover, struct tn__text *text);
 
 #endif

@@ -37,8 +37,9 @@ static bool states_entry(const struct tn__takeover_statement *statement, uint64_
     return false;
 }
 
-/* X4, for the entries of one voter. A log that has an entry has all before it. So of each run, the
- * first entry above the top is in most logs. */
+/* Whether the log of voter `own` may have an acknowledged write above `top`, the highest index in
+ * any database (X4). A log that has an entry has all earlier ones. So in each run of entries of one
+ * term, only the first entry above `top` needs a check for a majority. */
 static bool may_lose_write(const struct tn__takeover_statement *statements, uint32_t count,
                            const struct tn__takeover_statement *own, uint64_t top)
 {
@@ -73,7 +74,8 @@ bool tn__takeover_judge(const struct tn__takeover_statement *statements, uint32_
 {
     tn_assert(count > 0);
     *source = 0;
-    for (uint32_t i = 1; i < count; i++) { /* X1 */
+    /* X1: the source is the first voter whose database has the highest index */
+    for (uint32_t i = 1; i < count; i++) {
         *source = statements[i].index > statements[*source].index ? i : *source;
     }
     const struct tn__takeover_statement *top = &statements[*source];
@@ -84,7 +86,8 @@ bool tn__takeover_judge(const struct tn__takeover_statement *statements, uint32_
             return false;
         }
         if (own->index == top->index &&
-            (own->revision != top->revision || own->keys_hash != top->keys_hash)) { /* X2 */
+            /* X2: databases at the same index must have the same keys */
+            (own->revision != top->revision || own->keys_hash != top->keys_hash)) {
             tn__text_add(why,
                          "etcd's databases at %s (revision %llu) and %s (revision %llu) have the "
                          "same index, but different keys. Restore one snapshot at all members",
@@ -92,7 +95,7 @@ bool tn__takeover_judge(const struct tn__takeover_statement *statements, uint32_
                          (unsigned long long)own->revision);
             return false;
         }
-        if (own->snapshot > top->index || /* X3 */
+        if (own->snapshot > top->index || /* X3: a snapshot that is newer than all databases */
             may_lose_write(statements, count, own, top->index)) {
             tn__text_add(why,
                          "etcd's log at %s may have acknowledged writes that no database file "
@@ -104,7 +107,7 @@ bool tn__takeover_judge(const struct tn__takeover_statement *statements, uint32_
     return true;
 }
 
-/* ---- Bytes ----------------------------------------------------------------------------------- */
+/* ---- Encoding -------------------------------------------------------------------------------- */
 
 size_t tn__takeover_statement_write(const struct tn__takeover_statement *statement, uint8_t *bytes)
 {

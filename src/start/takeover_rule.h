@@ -1,7 +1,8 @@
 /* Do the database files of a stopped etcd cluster hold every write that it has acknowledged?
  *
  * etcd acknowledges a write when a majority has it in the log, and writes its database later. Each
- * voter makes a *statement* about both files. The *top* is the highest index of a database.
+ * voter sends a *statement*, which summarizes its log and its database. The *top* is the highest
+ * Raft index that any voter's database has applied.
  *
  *   X1  The *source* is the first voter whose database is at the top.
  *   X2  Databases at the top have equal keys and revisions. Directories that were restored from
@@ -19,30 +20,34 @@
 #define TN_TAKEOVER_RUNS_MAX 256U
 #define TN_TAKEOVER_SECRET_BYTES 32U
 
-/* What helps whenever the files of a voter are behind or in doubt. */
+/* The advice to the operator whenever a voter's etcd files may lack acknowledged writes. */
 #define TN_TAKEOVER_ADVICE                                                                         \
     "Stop the clients, start etcd at all members, write one key (etcdctl put k v), and stop etcd " \
     "with SIGTERM. Then start tenured again. A full etcd first needs a higher quota, and "         \
     "etcdctl alarm disarm"
 
 struct tn__takeover_statement {
-    uint64_t index;      /* of the last entry that the database has */
-    uint64_t revision;   /* of the database */
-    uint64_t keys_hash;  /* of the keys that exist */
-    uint64_t state_hash; /* of all that a store has after it has loaded the database */
+    uint64_t index;      /* the Raft index of the last entry that etcd's database has applied */
+    uint64_t revision;   /* the revision of etcd's database */
+    uint64_t keys_hash;  /* hash of the keys that exist in the database */
+    uint64_t state_hash; /* hash of the whole state of a store that has loaded the database */
     uint64_t snapshot;   /* index of the log's highest snapshot record */
-    uint64_t omitted;    /* the last index of the runs that did not fit; 0: all fit */
+    /* The last index of the older log entries that did not fit into `runs`; 0: all fit. */
+    uint64_t omitted;
     uint32_t runs_count;
-    struct tn__raft_run runs[TN_TAKEOVER_RUNS_MAX]; /* the last entries above `index` */
+    /* The newest log entries above `index`, as ranges with one term each. */
+    struct tn__raft_run runs[TN_TAKEOVER_RUNS_MAX];
     char name[TN_MEMBER_NAME_BYTES_MAX + 1];
-    uint8_t secret[TN_TAKEOVER_SECRET_BYTES]; /* random; the source's one signs logins */
+    /* random; that of the voter with the newest database signs the auth tokens */
+    uint8_t secret[TN_TAKEOVER_SECRET_BYTES];
 };
 
-/* Set `snapshot`, `omitted` and the runs. */
+/* Summarize etcd's Raft log in `statement`: set its fields `snapshot`, `omitted` and `runs`. */
 void tn__takeover_state_log(struct tn__takeover_statement *statement,
                             const struct tn__raft_log *log);
 
-/* Judge the statements of all voters. False: `why` gets the reason, and what to do. */
+/* Check that the voters' databases lose no acknowledged write, and set `*source` to the voter with
+ * the newest one. If this returns false, `why` has the reason and what to do. */
 bool tn__takeover_judge(const struct tn__takeover_statement *statements, uint32_t count,
                         uint32_t *source, struct tn__text *why);
 
@@ -51,10 +56,11 @@ bool tn__takeover_judge(const struct tn__takeover_statement *statements, uint32_
     (48U + TN_MEMBER_NAME_BYTES_MAX + 1U + TN_TAKEOVER_RUNS_MAX * TN_TAKEOVER_RUN_BYTES +          \
      TN_TAKEOVER_SECRET_BYTES)
 
-/* Returns the length. The secret comes last. */
+/* Encode `statement` into `bytes`, and return the length. The field `secret` comes last. */
 size_t tn__takeover_statement_write(const struct tn__takeover_statement *statement, uint8_t *bytes);
 
-/* False: the bytes are no statement, and `statement` is as before. */
+/* Decode `bytes` into `statement`. Returns false if they are malformed, and leaves `statement`
+ * unchanged. */
 bool tn__takeover_statement_read(struct tn__span bytes, struct tn__takeover_statement *statement);
 
 #endif

@@ -1,8 +1,8 @@
-/* The file in a data directory with the name of its cluster, and a line end.
+/* The file in a data directory that holds the cluster's name, followed by a newline.
  *
  * tenured writes it before the node file, when it has learned the name from the members. The name
- * counts only if the node file has its digest. So a file that a crash has left or torn does no
- * harm, and a directory with only this file is empty. */
+ * is used only if the node file has its hash. So a file that a crash has left or torn does no harm,
+ * and a directory with only this file counts as empty. */
 #ifndef TN_STORE_NAME_FILE_H
 #define TN_STORE_NAME_FILE_H
 
@@ -12,10 +12,11 @@
 
 #define TN_NAME_FILE "cluster"
 
-/* Durably. Errors: those of the files. */
+/* Write the cluster's name to TN_NAME_FILE, and sync it. Errors: those of the file operations. */
 int tn__name_file_write(const struct tn__files *files, tn__file directory, const char *name);
 
-/* `name` "": there is no file, or it is too long. Errors: those of the files. */
+/* Read the cluster's name from TN_NAME_FILE. `name` is set to "" if the file is missing or too
+ * long. Errors: those of the file operations. */
 int tn__name_file_read(const struct tn__files *files, tn__file directory,
                        char name[TN_NAME_BYTES_MAX + 1]);
 

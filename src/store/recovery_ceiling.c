@@ -10,15 +10,16 @@
 #define COUNTERS_PER_NS 4U
 #define CLOCK_CEILING_MAX (3ULL << 61)
 
-/* How far a known ceiling may be ahead of a clock that is right, and the least raise then. */
+/* LEAD_MAX is how far the stored ballot ceiling may be ahead of the one that a correct clock gives.
+ * Within that range, a restore raises the ceiling by at least RAISE_MIN. */
 #define LEAD_MAX (TN_CEILING_STRIDE << 10)
 #define RAISE_MIN (TN_CEILING_STRIDE << 5)
 
-/* In the last row the ceiling rises with the date, too, but so many times slower. So it takes
- * little of the counters that are left. */
+/* If the stored ballot ceiling is further ahead than LEAD_MAX, the new one still rises with the
+ * date, but this many times slower. So it uses few of the remaining ballot counters. */
 #define SLOWER 256U
 
-/* 0: the date is not valid. */
+/* The ballot ceiling that belongs to a date, or 0 if the date is out of range. */
 static uint64_t ceiling_of_date(uint64_t date_ns)
 {
     if (date_ns < FIRST_DATE_NS || date_ns - FIRST_DATE_NS > CLOCK_CEILING_MAX / COUNTERS_PER_NS) {

@@ -1,11 +1,12 @@
-/* G4: the ceiling of a cluster that takes the place of a lost one, by a restore or a recovery.
+/* G4: the ballot ceiling (a bound above all ballots used so far) with which a cluster begins that
+ * replaces a lost one, by a restore or a recovery.
  *
  * The ceiling must be above all fencing tokens of the lost cluster, and of each cluster that was
  * made of its backups or directories before. A backup has no trace of those. So the time of day
- * orders them: each date has a number, the *clock's ceiling*, which rises by 61,000 attempts a
- * second, or by one stride in 69 s. A new cluster begins at that number. Its tokens stay below the
- * number of any later date, unless it uses them faster on average. Each start of a member and each
- * change of voters uses a stride.
+ * orders them: each date has a number, the *clock's ceiling*. It rises by 61,000 ballot attempts a
+ * second, or by one stride (TN_CEILING_STRIDE) in 69 s. A new cluster begins at that number. Its
+ * tokens stay below the number of any later date, unless it uses them faster on average. Each start
+ * of a member and each change of voters uses a stride.
  *
  *   the known ceiling is             the new one is
  *   19 hours or more behind          the clock's ceiling, whichever backup is used
@@ -22,11 +23,15 @@
 #include <stdint.h>
 
 struct tn__recovery_ceiling {
-    uint64_t ceiling; /* 0: the known ceiling leaves too few counters for another cluster */
-    bool is_by_clock; /* false: the last row; an earlier restore may have given higher tokens */
+    /* The new ballot ceiling; 0: too few ballot counters are left for another cluster. */
+    uint64_t ceiling;
+    /* False: the date is invalid, or far behind the old ceiling. An earlier restore may then have
+     * issued higher fencing tokens. */
+    bool is_by_clock;
 };
 
-/* `known`: the ceiling in the backup or the directory. `date_ns`: nanoseconds since 1970. */
+/* Compute the ballot ceiling of a restored or recovered cluster. `known` is the ceiling in the
+ * backup or the directory. `date_ns` is the time in nanoseconds since 1970. */
 struct tn__recovery_ceiling tn__recovery_ceiling(uint64_t known, uint64_t date_ns);
 
 #endif

@@ -17,7 +17,7 @@
 enum tn__level_message_kind {
     TN_LEVEL_MESSAGE_QUESTION = 1, /* is the process at this connection still alive? */
     TN_LEVEL_MESSAGE_ANSWER,
-    TN_LEVEL_MESSAGE_NOTICE, /* the sender has stored a level */
+    TN_LEVEL_MESSAGE_NOTICE, /* the sender has written a feature level to its node file */
 };
 
 struct tn__level_message {

@@ -5,7 +5,7 @@
 
 #include "base/assert.h"
 
-/* The text follows the number of the error. */
+/* The offset of the error text in a REFUSAL frame: after the header and the 4-byte error code. */
 #define REFUSAL_TEXT_AT (TN_FRAME_HEADER_BYTES + 4U)
 
 _Static_assert(REFUSAL_TEXT_AT + TN_REFUSAL_TEXT_BYTES_MAX + 1 + TN_NAME_BYTES_MAX <=

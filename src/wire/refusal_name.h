@@ -14,9 +14,10 @@
 uint32_t tn__refusal_add_name(uint8_t *bytes, uint32_t length, const char *name);
 
 /*
- * Strip the name from a REFUSAL that tn__frame_open() has accepted. `header` then ends before the
- * name, for tn__refusal_read(). `name` "": there is none. Errors: TN_ERROR_MALFORMED (empty, too
- * long, control characters).
+ * Strip the cluster's name from a REFUSAL that tn__frame_open() has accepted, and copy it to
+ * `name`. `name` is "" if the frame has none. `header->length` then excludes the name, for
+ * tn__refusal_read(). Errors: TN_ERROR_MALFORMED (the name is empty, too long, or has control
+ * characters).
  */
 int tn__refusal_cut_name(const uint8_t *bytes, struct tn__frame_header *header,
                          char name[TN_NAME_BYTES_MAX + 1]);
