@@ -79,6 +79,7 @@ pkg_check_modules(TN_LIBUV REQUIRED IMPORTED_TARGET libuv>=1.19) # uv_stream_get
 pkg_check_modules(TN_OPENSSL REQUIRED IMPORTED_TARGET openssl>=3.0) # SSL_get1_peer_certificate()
 pkg_check_modules(TN_JANSSON REQUIRED IMPORTED_TARGET jansson>=2.13) # json_object_update_new()
 pkg_check_modules(TN_NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2>=1.48) # NO_RFC7540_PRIORITIES
+pkg_check_modules(TN_ZLIB REQUIRED IMPORTED_TARGET zlib)
 pkg_check_modules(TN_YAML REQUIRED IMPORTED_TARGET yaml-0.1)
 pkg_check_modules(TN_LIBURING REQUIRED IMPORTED_TARGET liburing>=2.2) # COOP_TASKRUN
 pkg_check_modules(TN_XXHASH REQUIRED IMPORTED_TARGET libxxhash>=0.8) # XXH3 is stable
@@ -127,7 +128,7 @@ tn_folder(flags PkgConfig::TN_YAML)
 tn_folder(node PkgConfig::TN_LIBUV PkgConfig::TN_OPENSSL)
 tn_folder(backup PkgConfig::TN_LIBUV PkgConfig::TN_OPENSSL)
 tn_folder(api PkgConfig::TN_LIBUV PkgConfig::TN_OPENSSL PkgConfig::TN_JANSSON
-    PkgConfig::TN_NGHTTP2)
+    PkgConfig::TN_NGHTTP2 PkgConfig::TN_ZLIB)
 # The status page as C, with the hashes by which browsers know its script and its style.
 set(page ${PROJECT_SOURCE_DIR}/src/api/monitor/page)
 set(page_script "'use strict';\n")
@@ -157,8 +158,8 @@ foreach(folder IN LISTS TN_LIBRARY_FOLDERS)
     endif()
 endforeach()
 set(tn_world PkgConfig::TN_LIBUV PkgConfig::TN_LIBURING PkgConfig::TN_OPENSSL
-    PkgConfig::TN_JANSSON PkgConfig::TN_NGHTTP2 PkgConfig::TN_YAML http_parser crypt
-    Threads::Threads m)
+    PkgConfig::TN_JANSSON PkgConfig::TN_NGHTTP2 PkgConfig::TN_YAML PkgConfig::TN_ZLIB http_parser
+    crypt Threads::Threads m)
 
 # The shared library and the benchmarks of the log are optimised across files: that saves a tenth of
 # the instructions of a proposal. Their sources are compiled once more for it (tn_across_files()).
@@ -286,7 +287,7 @@ target_link_libraries(program_tenure_sim PRIVATE tenure_judges)
 # `make static`. The linker warns of functions in the libraries that tenure does not call.
 # Leave these warnings on: with --no-warnings, GNU ld 2.44 also ignores a missing library.
 pkg_check_modules(TN_STANDALONE QUIET libuv-static libcares liburing libnghttp2 libssl libcrypto
-    jansson yaml-0.1)
+    jansson yaml-0.1 zlib)
 foreach(name tenured tenure)
     add_executable(standalone_${name} EXCLUDE_FROM_ALL $<TARGET_OBJECTS:program_${name}>
         src/cmd/static_resolver.c)

@@ -12,7 +12,7 @@ version=$(sed -n 's/.*TN_VERSION_TEXT "\(.*\)"/\1/p' include/tenure/version.h)
 binary=tenure-$version-linux-$(dpkg --print-architecture)
 # The static programs contain these libraries, so their licences go with them.
 LINKED=(libc6-dev libc-ares-dev libcrypt-dev libhttp-parser-dev libjansson-dev libnghttp2-dev
-    libssl-dev liburing-dev libuv1-dev libxxhash-dev libyaml-dev)
+    libssl-dev liburing-dev libuv1-dev libxxhash-dev libyaml-dev zlib1g-dev)
 
 if [ -e .git ]; then
     : "${SOURCE_DATE_EPOCH:=$(git log -1 --format=%ct)}"

@@ -73,7 +73,7 @@ OUTSIDE = {
                               "stdlib.h", "sys/mman.h", "time.h", "unistd.h", "xxhash.h"},
     "node": SYSTEM_HEADERS | {"uv.h", "openssl/", "xxhash.h"},
     "backup": SYSTEM_HEADERS | {"openssl/"},
-    "api": SYSTEM_HEADERS | {"uv.h", "openssl/", "jansson.h", "nghttp2/", "xxhash.h",
+    "api": SYSTEM_HEADERS | {"uv.h", "openssl/", "jansson.h", "nghttp2/", "xxhash.h", "zlib.h",
                                "crypt.h"},
     "sim": VALUE_HEADERS | {"errno.h", "math.h", "stdlib.h", "xxhash.h"},
     "flags": SYSTEM_HEADERS | {"yaml.h"},

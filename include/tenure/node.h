@@ -283,6 +283,9 @@ struct tn_node_options {
      * certificate (docs/api.md, "Logins"). It needs `store`, which has the users. [0] */
     uint32_t client_login_required;
     uint32_t client_certificate_user; /* enum tn_certificate_user. [TN_CERTIFICATE_USER_NAME] */
+    /* The version of etcd that the store reports, such as "3.5.24", for a client that refuses the
+     * default. It changes nothing else. [that of the newest etcd that this release was tested with] */
+    const char *store_etcd_version;
 };
 
 /* Set options from the command line of your program, with the flags of tenured(8): --name, --peers,

@@ -13,7 +13,8 @@
 char *tn__base64_encode(const uint8_t *bytes, size_t count, char *text);
 
 /* Read a text of the standard or the URL-safe alphabet, with or without padding. `bytes` has room
- * for three quarters of the length, rounded up. Returns false if the text is no base64. */
+ * for three quarters of the length, rounded up, and may be `text` itself.
+ * Returns false if the text is no base64. */
 bool tn__base64_decode(const char *text, size_t length, uint8_t *bytes, size_t *count);
 
 #endif

@@ -183,7 +183,7 @@ static int make_directory(const struct tn__restore *restore, const char *path, s
 
 struct names {
     int directory;
-    const char *unfinished; /* not used */
+
     bool is_used;
 };
 

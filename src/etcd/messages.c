@@ -349,6 +349,12 @@ static const struct tn__etcd_field alarm_response_rows[] = {
 };
 TYPE(alarm_response);
 
+static const struct tn__etcd_field downgrade_info_rows[] = {
+    ROW(downgrade_info, 1, enabled, BOOL),
+    NAMED(downgrade_info, 2, "targetVersion", target_version, TEXT),
+};
+TYPE(downgrade_info);
+
 static const struct tn__etcd_field status_response_rows[] = {
     ROW(status_response, 1, header, MESSAGE(header)),
     ROW(status_response, 2, version, TEXT),
@@ -360,6 +366,9 @@ static const struct tn__etcd_field status_response_rows[] = {
     ROW(status_response, 8, errors, LIST(TEXT)),
     NAMED(status_response, 9, "dbSizeInUse", db_size_in_use, INT64),
     NAMED(status_response, 10, "isLearner", is_learner, BOOL),
+    NAMED(status_response, 11, "storageVersion", storage_version, TEXT),
+    NAMED(status_response, 12, "dbSizeQuota", db_size_quota, INT64),
+    NAMED(status_response, 13, "downgradeInfo", downgrade_info, MESSAGE(downgrade_info)),
 };
 TYPE(status_response);
 

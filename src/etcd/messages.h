@@ -350,6 +350,11 @@ struct tn__etcd_alarm_response {
     TN__ETCD_LIST(struct tn__etcd_alarm_member) alarms;
 };
 
+struct tn__etcd_downgrade_info {
+    bool enabled;
+    struct tn__span target_version;
+};
+
 struct tn__etcd_status_response {
     struct tn__etcd_header *header;
     struct tn__span version; /* digits and dots: "3.5.21" */
@@ -361,6 +366,9 @@ struct tn__etcd_status_response {
     TN__ETCD_LIST(struct tn__span) errors;
     int64_t db_size_in_use;
     bool is_learner;
+    struct tn__span storage_version;
+    int64_t db_size_quota;
+    struct tn__etcd_downgrade_info *downgrade_info;
 };
 
 struct tn__etcd_hash_response {

@@ -83,6 +83,7 @@ struct tn__etcd_type {
     X(alarm_request)                                                                               \
     X(alarm_member)                                                                                \
     X(alarm_response)                                                                              \
+    X(downgrade_info)                                                                              \
     X(status_response)                                                                             \
     X(hash_response)                                                                               \
     X(hash_kv_request)                                                                             \

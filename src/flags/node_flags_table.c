@@ -4,6 +4,8 @@
  * a user would rely on its effect, such as a limit on who may connect. */
 #include "flags/node_flags.h"
 
+#include "etcd/stated_version.h"
+
 /*
  * Rows for options of etcd. Helm charts write `--cert-file=` for a value that is not set. So an
  * option is optional if etcd accepts an empty value.
@@ -105,6 +107,8 @@ static const struct tn__flag option_table[] = {
             .argument = "LOCK", .repeats = true),
     TN_FLAG(SWITCH, "require-login",
             "each request but the probes needs a login, by a\nuser's password or by a certificate"),
+    TN_FLAG(TEXT, "etcd-version", "the version of etcd to report to clients [" TN_ETCD_VERSION "]",
+            .argument = "X.Y.Z"),
     TN_FLAG(NUMBER, "client-connections-max",
             "connections of one client at once [as many as\nulimit -n allows]", .least = 1,
             .most = UINT32_MAX),

@@ -15,6 +15,7 @@
 #include "kv/kv_internal.h"
 #include "kv/kv_pause.h"
 #include "kv/kv_range.h"
+#include "kv/kv_unclaimed.h"
 
 struct tn__kv *tn__kv_new(const struct tn__kv_host *host)
 {
@@ -26,6 +27,7 @@ struct tn__kv *tn__kv_new(const struct tn__kv_host *host)
 
 void tn__kv_free(struct tn__kv *kv)
 {
+    tn__kv_drop_unclaimed(kv, NULL, NULL);
     while (kv->retired != NULL) {
         struct tn__kv_store *retired = kv->retired;
         kv->retired = retired->next_retired;
@@ -41,6 +43,11 @@ bool tn__kv_grows(enum tn__kv_command command, const void *request)
 {
     return command == TN_KV_PUT || command == TN_KV_LEASE_GRANT || command == TN_KV_IMPORT ||
            (command == TN_KV_TXN && tn__kv_txn_puts(request));
+}
+
+bool tn__kv_gives_pairs(enum tn__kv_command command)
+{
+    return command == TN_KV_PUT || command == TN_KV_DELETE_RANGE || command == TN_KV_TXN;
 }
 
 /* What the alarms forbid. */
@@ -282,6 +289,11 @@ static void run_committed(struct tn__kv *kv, const struct tn_execution *executio
     if (to != NULL && !is_wanted_whole && (!is_whole || result->length > to->whole_bytes_max)) {
         tn_assert(to->reading == NULL);
         to->reading = tn__kv_reading_of(kv, &executed);
+    }
+    if (to == NULL && execution->proposed_here != 0 && tn__kv_gives_pairs(committed->code) &&
+        (!is_whole || result->length > TN_RESULT_BYTES_MAX)) {
+        tn__kv_keep_unclaimed(kv, execution->client, execution->sequence,
+                              tn__kv_reading_of(kv, &executed));
     }
 }
 

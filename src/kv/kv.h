@@ -121,6 +121,9 @@ enum tn__etcd_error tn__kv_check(const struct tn__kv_host *host, enum tn__kv_com
 /* Does the command need room for new data? The alarm NOSPACE forbids it then. */
 bool tn__kv_grows(enum tn__kv_command command, const void *request);
 
+/* May the result have key-value pairs, and so be of any length? */
+bool tn__kv_gives_pairs(enum tn__kv_command command);
+
 /* Append the client that a command comes from, and then the command. Its rights are checked when
  * the command is executed, so all members decide alike. A command without a client comes from a
  * member itself, which may do everything. */
@@ -297,6 +300,11 @@ enum tn__kv_watch_outcome tn__kv_watch_next(const struct tn__kv *kv, struct tn__
                                             uint32_t looks_max, size_t bytes_max,
                                             struct tn__arena *arena,
                                             struct tn__etcd_watch_response *response);
+
+/* Move a watcher without places in the journal to its next event, or over at most `looks_max`
+ * changes. One that a compaction has passed stays. Returns how many changes it has looked at. */
+uint32_t tn__kv_watch_skip(const struct tn__kv *kv, struct tn__kv_watcher *watcher,
+                           uint32_t looks_max);
 
 /* The events of a LONG outcome, read in steps. There may be none. Between two steps the lock is
  * released. They stay when the store is compacted or replaced. */

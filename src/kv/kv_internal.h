@@ -23,6 +23,7 @@ struct tn__kv {
     struct tn__kv_store *store;
     struct tn__kv_store *retired; /* former states that had a pin; tn__kv_sweep() frees them */
     struct tn__kv_cursor cursor;
+    struct tn__kv_unclaimed *unclaimed; /* kv_unclaimed.h */
 };
 
 /* Let a state take the place of the present one. Without the lock. */

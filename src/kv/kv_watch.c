@@ -263,6 +263,27 @@ enum tn__kv_watch_outcome tn__kv_watch_next(const struct tn__kv *kv, struct tn__
     return TN_KV_WATCH_EVENTS;
 }
 
+uint32_t tn__kv_watch_skip(const struct tn__kv *kv, struct tn__kv_watcher *watcher,
+                           uint32_t looks_max)
+{
+    const struct tn__kv_store *store = kv->store;
+    const struct batch batch = {.journal = &store->journal, .watcher = watcher};
+    tn_assert(watcher->first == watcher->end);
+    if (watcher->next < later_revision(watcher->compacted, kept_revision(kv))) {
+        return 0;
+    }
+    uint64_t first = tn__kv_journal_find(batch.journal, watcher->next);
+    uint64_t end = tn__kv_journal_find(batch.journal, store->revision + 1);
+    uint64_t place = first;
+    while (place < end && place - first < looks_max &&
+           !is_event(&batch, tn__kv_journal_at(batch.journal, place))) {
+        place++;
+    }
+    watcher->next = later_revision(watcher->next,
+                                   place < end ? revision_at(store, place) : store->revision + 1);
+    return (uint32_t)(place - first);
+}
+
 /* ---- Reading in steps ------------------------------------------------------------------------ */
 
 struct tn__kv_events {

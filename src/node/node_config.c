@@ -611,6 +611,11 @@ static int take_store(const struct context *context)
     }
     config->login_required = options->client_login_required != 0;
     config->certificate_user = (enum tn_certificate_user)options->client_certificate_user;
+    if (!tn__etcd_version_parse(&config->store_version, options->store_etcd_version)) {
+        return refuse(context,
+                      "store_etcd_version (--etcd-version): write a version of etcd 3 with "
+                      "three numbers, such as 3.5.24");
+    }
     config->store = options->store != 0;
     config->store_request_bytes_max =
         (uint32_t)given_or(options->store_request_bytes_max, STORE_REQUEST_BYTES_DEFAULT);

@@ -7,6 +7,7 @@
 #define _GNU_SOURCE
 #endif
 
+#include "etcd/stated_version.h"
 #include "net/peers.h"
 
 struct tn__node_tls_files {
@@ -72,6 +73,7 @@ struct tn__node_config {
     tn_time backup_every_ns;
     uint32_t backups_kept;
     tn_time store_login_ns;
+    struct tn__etcd_version store_version;
     uint32_t store_password_cost;
     tn_time store_notify_ns;
     void (*on_notice)(struct tn_node *node, const struct tn_notice *notice, void *data);

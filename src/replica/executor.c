@@ -117,6 +117,8 @@ static bool run_machine(struct tn__executor *executor, const struct call *call, 
         .reply_to = executor,
         .feature_level = executor->state.level,
         .proposer_level = call->envelope.level,
+        .client = call->envelope.client,
+        .sequence = call->envelope.sequence,
     };
     if (call->caller != NULL) {
         execution.context = options->context_of(options->context, call->caller);

@@ -24,7 +24,7 @@
 
 #include "base/assert.h"
 #include "base/numbers.h"
-#include "kv/kv_reading.h"
+#include "kv/kv_unclaimed.h"
 
 /* The longest ask, besides two election timeouts. */
 #define ASK_NS_MAX (5 * TN_SECOND)
@@ -281,6 +281,33 @@ static void move_backlog(struct tn__service *service)
     backlog->is_moving = false;
 }
 
+/* The command was executed, but an earlier attempt may have proposed it. False: its result is lost. */
+static bool find_result(struct tn__etcd_ask *ask)
+{
+    struct tn__kv_long_result *result = &ask->result;
+    if (result->bytes.length == 0 && result->reading == NULL && result->whole_bytes_max > 0) {
+        tn__etcd_lock(ask->service);
+        result->reading = tn__kv_claim(ask->service->kv, ask->client, ask->sequence);
+        tn__etcd_unlock(ask->service);
+    }
+    return result->bytes.length > 0 || result->reading != NULL;
+}
+
+static bool is_in_flight(void *context, uint64_t client, uint64_t sequence)
+{
+    const struct tn__etcd_ask *ask = ((const struct tn__service *)context)->proposed;
+    while (ask != NULL && (ask->client != client || ask->sequence != sequence)) {
+        ask = ask->after;
+    }
+    return ask != NULL;
+}
+
+void tn__etcd_drop_results(struct tn__service *service)
+{
+    tn_assert(service->is_held);
+    tn__kv_drop_unclaimed(service->kv, is_in_flight, service);
+}
+
 static void end_command_attempt(struct tn__etcd_ask *ask, int error, uint64_t slot)
 {
     bool has_registered = ask->state == TN_ETCD_ASK_REGISTERS && error == TN_OK;
@@ -289,8 +316,8 @@ static void end_command_attempt(struct tn__etcd_ask *ask, int error, uint64_t sl
         tn_assert(!ask->may_happen); /* no attempt with an earlier id can be executed */
         ask->client = has_registered ? slot : 0;
         ask->sequence = 1;
-    } else if (error == TN_OK) { /* it was executed, but its result may be lost */
-        ask->may_happen = ask->result.bytes.length == 0 && ask->result.reading == NULL;
+    } else if (error == TN_OK) {
+        ask->may_happen = !find_result(ask);
         error = ask->may_happen ? TN_ERROR_DAMAGED : TN_OK;
     } else {
         ask->may_happen = ask->may_happen || error == TN_ERROR_UNKNOWN;

@@ -4,6 +4,7 @@
  *   etcd_routes.c   the methods, and the functions that serve them
  *   etcd_member.c   the opening of the store, and whether this member can serve
  *   etcd_keeper.c   what is done without a call: ends of leases, compaction
+ *   etcd_long.c     responses that are read in steps
  *   etcd_kv.c       ranges
  *   etcd_txn.c      transactions, and long answers of commands
  *   etcd_lease.c    leases; etcd_renewals.h has what the members do for them
@@ -66,25 +67,46 @@ enum tn__etcd_input {
     TN_ETCD_INPUT_GONE, /* the message was wrong, which is answered, or the client has gone */
 };
 
-/* A part of the long answer to a transaction or a deletion. It is the response of a transaction
- * without those of its operations, that of a put, or a part of that of a range or a deletion. The
- * pairs are spread over the parts, and the other fields stand where they are in the whole. */
-struct tn__etcd_txn_part {
-    uint32_t which; /* enum tn__etcd_op */
+/* Kinds of parts beside those of enum tn__etcd_op. */
+#define TN_ETCD_PART_LIST 16U   /* of a response whose last field is a list */
+#define TN_ETCD_PART_EVENTS 17U /* of a watch response */
+
+/*
+ * A part of a long message. It is a transaction's response without those of its operations, a put's
+ * response, or some items of a response that has a list: pairs, leases, keys or events. The items
+ * are spread over the parts, and the other fields stand where they are in the whole.
+ */
+struct tn__etcd_part {
+    uint32_t which; /* enum tn__etcd_op, or TN_ETCD_PART_* */
     const struct tn__etcd_type *type;
     const void *message;
     bool begins;    /* it is the first part of that response, and so has the header */
-    size_t bytes;   /* of that whole response, if the form has `part_bytes` */
+    size_t bytes;   /* of that whole response in protobuf; 0: it was not measured */
     uint32_t depth; /* how many transactions are around it */
     bool is_first;  /* it is the first operation of its transaction */
-    /* How many end with this part: its own response, then the transactions around it. More than
-     * `depth`: the answer ends. */
+    /* How many responses end with this part: its own, then the transactions around it. */
     uint32_t ends_count;
 };
 
-/* The part as protobuf. All parts, one behind the other, are the message. Returns its length, and
- * writes it unless `bytes` is NULL. */
-size_t tn__etcd_txn_part_write(const struct tn__etcd_txn_part *part, uint8_t *bytes);
+static inline bool tn__etcd_part_begins_message(const struct tn__etcd_part *part)
+{
+    return part->depth == 0 && part->begins;
+}
+
+static inline bool tn__etcd_part_ends_message(const struct tn__etcd_part *part)
+{
+    return part->ends_count > part->depth;
+}
+
+/* A watch goes on after its message. */
+static inline bool tn__etcd_part_ends_answer(const struct tn__etcd_part *part)
+{
+    return tn__etcd_part_ends_message(part) && part->which != TN_ETCD_PART_EVENTS;
+}
+
+/* The part as protobuf, in `size` bytes. All parts, one after the other, are the message. */
+size_t tn__etcd_part_size(const struct tn__etcd_part *part);
+void tn__etcd_part_write(const struct tn__etcd_part *part, uint8_t *bytes, size_t size);
 
 /* How messages reach the client. Nothing is written after the end of an answer. */
 struct tn__etcd_form {
@@ -94,16 +116,10 @@ struct tn__etcd_form {
     /* See tn__etcd_result(). */
     void (*write)(struct tn__etcd_call *call, const struct tn__etcd_type *type, const void *message,
                   bool is_last);
-    /* See tn__etcd_part_bytes(). May be NULL. */
-    size_t (*part_bytes)(const struct tn__etcd_range_response *part);
-    /* See tn__etcd_range_part(). */
-    void (*write_part)(struct tn__etcd_call *call, const struct tn__etcd_range_response *part,
-                       size_t bytes, bool is_last);
-    /* A message of a watch that has events, or a part of one. The first part has all other fields,
-     * and the further ones have only events. `bytes`: of the whole message in protobuf; 0 if it has
-     * one part. */
-    void (*write_events)(struct tn__etcd_call *call, const struct tn__etcd_watch_response *part,
-                         uint64_t bytes, bool is_end);
+    /* See tn__etcd_measure_part(). NULL: the lengths in protobuf are all that the form needs. */
+    void (*measure_part)(struct tn__etcd_call *call, const struct tn__etcd_part *part);
+    /* See tn__etcd_write_part(). */
+    void (*write_part)(struct tn__etcd_call *call, const struct tn__etcd_part *part);
     /* See tn__etcd_finish(). */
     void (*finish)(struct tn__etcd_call *call);
     /* The answer is, or ends with, an error. */
@@ -118,11 +134,6 @@ struct tn__etcd_form {
     void (*free)(struct tn__etcd_call *call);
     /* See tn__etcd_await_room(). NULL: there is always room. */
     bool (*await_room)(struct tn__etcd_call *call, size_t bytes);
-    void (*write_txn_part)(struct tn__etcd_call *call, const struct tn__etcd_txn_part *part);
-    /* As `write_part`, of a response whose last field is a list. Each part has items of it. The
-     * first part has a header and all other fields, and the further ones have none. */
-    void (*write_list_part)(struct tn__etcd_call *call, const struct tn__etcd_type *type,
-                            const void *part, size_t bytes, bool is_last);
     size_t step_bytes; /* of keys and values in one part, if the form is slow to write them; or 0 */
     bool is_grpc;      /* its clients expect a backup in etcd's format */
 };
@@ -184,6 +195,8 @@ struct tn__etcd_call {
     struct tn__etcd_call **listed_at; /* what points to this one in that list */
     struct tn__etcd_call *next_over;  /* in service->over */
     tn_time begun_at;
+    /* Lock and Campaign: when the key was put. The wait for the turn is no latency. 0: not yet. */
+    tn_time queued_at;
     uint32_t code; /* the status of gRPC that the answer has; 0: well */
     struct tn__arena arena;
 
@@ -195,6 +208,7 @@ struct tn__etcd_call {
     const char *token;          /* as the client has sent it; NULL or "": none */
     const char *certified_user; /* counts without a token: the user of a certificate, or NULL */
     struct tn__access_policy policy;
+    bool needs_length; /* the length of a message is sent before its first part */
     bool needs_leader; /* the client wants an error from a member without a leader */
 
     struct tn__kv_client client;          /* a user, or none */
@@ -234,13 +248,10 @@ void tn__etcd_answer(struct tn__etcd_call *call, const struct tn__etcd_type *typ
 /* One message of a stream. `is_last`: the answer ends with it. */
 void tn__etcd_result(struct tn__etcd_call *call, const struct tn__etcd_type *type,
                      const void *message, bool is_last);
-/* A part of one long answer. Only the first part has a header, and only the last one has the fields
- * behind the pairs. `bytes`: the sum of tn__etcd_part_bytes() of all parts. */
-void tn__etcd_range_part(struct tn__etcd_call *call, const struct tn__etcd_range_response *part,
-                         size_t bytes, bool is_last);
-/* How many bytes the part has. 0: the form does not need them. */
-size_t tn__etcd_part_bytes(const struct tn__etcd_call *call,
-                           const struct tn__etcd_range_response *part);
+/* Write the next part of a message. If the message has several, and the call has `needs_length`,
+ * its parts were all given to tn__etcd_measure_part() before, maybe cut at other places. */
+void tn__etcd_write_part(struct tn__etcd_call *call, const struct tn__etcd_part *part);
+void tn__etcd_measure_part(struct tn__etcd_call *call, const struct tn__etcd_part *part);
 /* End a stream without a further message. */
 void tn__etcd_finish(struct tn__etcd_call *call);
 

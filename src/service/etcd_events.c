@@ -29,16 +29,25 @@ static size_t response_bytes(const struct tn__etcd_watch_response *response)
     return tn__protobuf_size(&tn__etcd_watch_response_type, response);
 }
 
-/* Write a watch response, or a part of one, to the call's transport (gRPC or JSON). For the
- * parameters see `write_events` in struct tn__etcd_form. */
-static void write_events(struct tn__etcd_call *call, const struct tn__etcd_watch_response *part,
+static struct tn__etcd_part part_of_events(const struct tn__etcd_watch_response *response,
+                                           uint64_t bytes, bool is_end)
+{
+    return (struct tn__etcd_part){.which = TN_ETCD_PART_EVENTS,
+                                  .type = &tn__etcd_watch_response_type,
+                                  .message = response,
+                                  .begins = response->header != NULL,
+                                  .bytes = bytes,
+                                  .ends_count = is_end ? 1 : 0};
+}
+
+/* Write a watch response, or a part of one. `bytes`: of the whole response; 0 if it has one part. */
+static void write_events(struct tn__etcd_call *call, const struct tn__etcd_watch_response *response,
                          uint64_t bytes, bool is_end)
 {
-    tn_assert(part->events.count > 0 && !part->created && !part->canceled);
-    if (tn__etcd_is_open(call)) {
-        call->service->counters.events += part->events.count;
-        call->form->write_events(call, part, bytes, is_end);
-    }
+    const struct tn__etcd_part part = part_of_events(response, bytes, is_end);
+    tn_assert(response->events.count > 0 && !response->created && !response->canceled);
+    call->service->counters.events += tn__etcd_is_open(call) ? response->events.count : 0;
+    tn__etcd_write_part(call, &part);
 }
 
 /* Send the first events of a response as fragments, until the rest is short enough or a single
@@ -124,6 +133,22 @@ static bool send_part(struct tn__etcd_call *call, struct tn__etcd_long_answer *a
     return true;
 }
 
+/* Count the events that a step has found. The header goes with the first of all events. */
+static void measure_events(struct tn__etcd_call *call, struct tn__etcd_long_answer *answer,
+                           struct tn__etcd_watch_response *response, bool is_end)
+{
+    if (answer->events_count == 0 && response->events.count > 0) {
+        response->header = &answer->header;
+        response->watch_id = answer->watch_id;
+    }
+    const struct tn__etcd_part part = part_of_events(response, 0, is_end);
+    answer->events_count += response->events.count;
+    answer->bytes += response_bytes(response);
+    if (answer->events_count > 0) {
+        tn__etcd_measure_part(call, &part);
+    }
+}
+
 bool tn__etcd_go_on_long(struct tn__etcd_call *call, struct tn__etcd_long_answer *answer)
 {
     struct tn__service *service = call->service;
@@ -136,8 +161,7 @@ bool tn__etcd_go_on_long(struct tn__etcd_call *call, struct tn__etcd_long_answer
                                               tn__etcd_events_bytes(service), &arena, &part);
     service->feed.looks_count += looks_count;
     if (!answer->is_measured) {
-        answer->events_count += part.events.count;
-        answer->bytes += response_bytes(&part);
+        measure_events(call, answer, &part, false);
     } else if (part.events.count > 0) {
         has_room = send_part(call, answer, &part);
     }
@@ -148,9 +172,8 @@ bool tn__etcd_go_on_long(struct tn__etcd_call *call, struct tn__etcd_long_answer
     answer->stepped_at = service->now;
     if (!tn__kv_events_pass(answer->events, looks_count)) {
         tn_assert(!answer->is_measured || answer->events_count == 0);
+        measure_events(call, answer, &(struct tn__etcd_watch_response){0}, true);
         answer->is_measured = true;
-        answer->bytes += response_bytes(&(struct tn__etcd_watch_response){
-            .header = &answer->header, .watch_id = answer->watch_id});
     }
     if (answer->is_measured && answer->events_count == 0) {
         tn__etcd_end_long(answer);

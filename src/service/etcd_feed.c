@@ -124,6 +124,18 @@ enum tn__kv_watch_outcome tn__etcd_find_news(struct tn__service *service,
     return outcome;
 }
 
+struct tn__kv_watcher tn__etcd_skip_others(struct tn__service *service,
+                                           const struct tn__etcd_follower *follower)
+{
+    struct tn__kv_watcher moved = follower->watcher;
+    tn_assert(service->is_held && service->feed.telling != TN_ETCD_TELLS_JUMP);
+    if (follower->state == TN_ETCD_FOLLOWER_BEHIND) {
+        service->feed.looks_count +=
+            tn__kv_watch_skip(service->kv, &moved, service->options.step_looks_max);
+    }
+    return moved;
+}
+
 void tn__etcd_take_news(struct tn__service *service, struct tn__etcd_follower *follower,
                         const struct tn__kv_watcher *moved)
 {

@@ -91,6 +91,11 @@ enum tn__kv_watch_outcome tn__etcd_find_news(struct tn__service *service,
                                              struct tn__kv_watcher *moved,
                                              struct tn__etcd_watch_response *response);
 
+/* The subscriber's position after a bounded number of changes that are no events for it. It stops
+ * before its next event. The precondition is that of tn__etcd_find_news(). */
+struct tn__kv_watcher tn__etcd_skip_others(struct tn__service *service,
+                                           const struct tn__etcd_follower *follower);
+
 /* Advance the subscriber past the events that tn__etcd_find_news() has just returned. */
 void tn__etcd_take_news(struct tn__service *service, struct tn__etcd_follower *follower,
                         const struct tn__kv_watcher *moved);

@@ -10,11 +10,6 @@
 /* A long response is produced in steps. This is the default limit for the output of one step. */
 #define TN_ETCD_STEP_BYTES (48U << 10)
 
-static inline size_t tn__etcd_step_bytes(const struct tn__etcd_call *call)
-{
-    return call->form->step_bytes != 0 ? call->form->step_bytes : TN_ETCD_STEP_BYTES;
-}
-
 /* Invoke a callback of the service's host, which does its I/O (struct tn__service_host). */
 #define TN__HOST(service, function) (service)->options.host->function((service)->options.context)
 #define TN__HOST_WITH(service, function, ...)                                                      \
@@ -87,6 +82,9 @@ void tn__etcd_cancel_attempts(struct tn__service *service);
 
 /* Free the buffers of a proposal or read. Precondition: it is not in flight (state IDLE). */
 void tn__etcd_ask_clear(struct tn__etcd_ask *ask);
+
+/* Free the long results that the store keeps for proposals that have ended [with the lock]. */
+void tn__etcd_drop_results(struct tn__service *service);
 
 /* ---- etcd_member.c --------------------------------------------------------------------------- */
 

@@ -141,6 +141,7 @@ static void run_keeper_task(struct tn__service *service, const struct tn__kv_sta
     struct tn__etcd_keeper *keeper = &service->keeper;
     switch (keeper->next_task) {
     case TN_ETCD_TASK_MEASURE:
+        tn__etcd_drop_results(service);
         tn__etcd_unlock(service);
         begin_maintenance_pass(service, status);
         return;

@@ -1,175 +1,129 @@
-/* Ranges. Puts, deletions and compactions need no family: see tn__etcd_change().
- *
- * A range is read in steps at one revision. A step looks at some keys, with the store's lock, and
- * its pairs are written at once. If the first step finds all, the answer is written whole. Else it
- * has a part for each step.
- *
- *     first step --finds all--> answer
- *         '--> MEASURE: only if the form must know the length first --> WRITE: part after part
- *
- * To measure a range is to read it once more. But no answer is ever held whole. While the client
- * has no room, the pairs of a step wait. They only point into the store.
- *
- * A range takes one step in a turn, so other clients are answered between two steps. */
-#include "service/etcd_internal.h"
+/* Range and RangeStream: producers (etcd_long.h) that scan the keys at one revision. Puts, deletions
+ * and compactions need no handler: see tn__etcd_change(). */
+#include "service/etcd_long.h"
+
+#include <string.h>
 
 #include "base/assert.h"
 
+#define RANGE_UNIMPLEMENTED 12U /* gRPC status code */
+
 struct range_answer {
-    struct tn__kv_scan *scan;
-    struct tn__kv_scan *measured; /* goes ahead of `scan`; NULL: there is nothing to measure */
-    struct tn__etcd_header header;
-    struct tn__arena arena;              /* of `part` */
-    struct tn__etcd_range_response part; /* of the last step */
-    bool is_last;                        /* that part is */
-    bool waits;                          /* that part is not written yet */
-    size_t bytes;   /* of the answer, as far as it was measured; 0: it was not */
-    bool streams;   /* each part is a message */
-    bool has_begun; /* a part was written */
+    struct tn__etcd_long answer; /* the first member */
+    struct tn__kv_scan *scan;    /* NULL: the range has not begun */
+    struct tn__kv_scan *again;   /* replaces `scan` when that has measured the response */
+    struct tn__etcd_range_response part;
+    bool has_header; /* Range: the present scan has given its first part */
+
+    /* RangeStream. */
+    struct tn__etcd_range_stream_response message;
+    struct tn__etcd_pair held; /* the last pair found, which is not sent yet */
+    bool holds;
 };
 
-static void free_scan(struct tn__kv_scan **scan)
-{
-    if (*scan != NULL) {
-        tn__kv_scan_free(*scan);
-    }
-    *scan = NULL;
-}
-
-static void end_range(struct tn__etcd_call *call)
-{
-    struct range_answer *range = call->detail;
-    tn__arena_clear(&range->arena);
-    tn__etcd_lock(call->service);
-    free_scan(&range->scan);
-    free_scan(&range->measured);
-    tn__etcd_unlock(call->service);
-}
-
-static void write_part(struct tn__etcd_call *call, struct tn__etcd_range_response *part,
-                       bool is_last)
-{
-    struct range_answer *range = call->detail;
-    tn_assert(range->measured == NULL); /* the length of the answer is known, or not needed */
-    bool has_header = range->streams ? is_last : !range->has_begun;
-    part->header = has_header ? &range->header : NULL;
-    if (range->streams) {
-        tn__etcd_result(call, &tn__etcd_range_stream_response_type,
-                        &(struct tn__etcd_range_stream_response){.range_response = part}, is_last);
-    } else if (is_last && !range->has_begun) {
-        tn__etcd_answer(call, &tn__etcd_range_response_type, part);
-    } else {
-        tn__etcd_range_part(call, part, range->bytes, is_last);
-    }
-    range->has_begun = true;
-}
-
-/* The first step has not found all. If the form must know how long the answer is, the scan goes on
- * to measure it, and another one begins anew. */
-static void choose_way(struct tn__etcd_call *call, struct tn__etcd_range_response *part)
-{
-    struct range_answer *range = call->detail;
-    part->header = &range->header;
-    if (!range->streams && tn__etcd_part_bytes(call, part) > 0) {
-        range->measured = range->scan;
-        enum tn__etcd_error error =
-            tn__kv_scan_begin(call->service->kv, call->request, &range->scan);
-        tn_assert(error == TN_ETCD_ERROR_NONE); /* as before, under the same lock */
-    }
-}
-
-static void measure_part(struct tn__etcd_call *call, struct tn__etcd_range_response *part,
-                         bool is_last)
-{
-    struct range_answer *range = call->detail;
-    tn_assert(!range->has_begun && !range->streams);
-    part->header = range->bytes == 0 ? &range->header : NULL;
-    range->bytes += tn__etcd_part_bytes(call, part);
-    if (is_last) {
-        free_scan(&range->measured);
-    }
-}
-
-static void read_part(struct tn__etcd_call *call)
-{
-    struct range_answer *range = call->detail;
-    struct tn__kv_scan *scan = range->measured != NULL ? range->measured : range->scan;
-    size_t bytes_max = range->measured != NULL ? SIZE_MAX : tn__etcd_step_bytes(call);
-    tn_assert(call->service->is_held && scan != NULL);
-    range->is_last = !tn__kv_scan_next(scan, call->service->options.step_looks_max, bytes_max,
-                                       &range->arena, &range->part);
-    range->header.revision = range->part.header->revision; /* clients watch from the next one on */
-    if (!range->is_last && !range->has_begun && range->bytes == 0) {
-        choose_way(call, &range->part);
-    }
-}
-
-/* Read the next part, unless one waits [with the lock]. */
-static void take_step(struct tn__etcd_call *call)
-{
-    struct range_answer *range = call->detail;
-    if (!range->waits) {
-        read_part(call);
-    }
-    range->waits =
-        range->measured == NULL && !tn__etcd_await_room(call, tn__kv_pairs_bytes(&range->part));
-    if (range->waits) {
-        return;
-    }
-    bool is_done = range->is_last && range->measured == NULL;
-    if (range->measured != NULL) {
-        measure_part(call, &range->part, range->is_last);
-    } else {
-        write_part(call, &range->part, range->is_last);
-    }
-    tn__arena_clear(&range->arena);
-    if (!is_done) {
-        tn__etcd_queue_step(call);
-    }
-}
-
-static enum tn__etcd_error begin_range(struct tn__etcd_call *call)
+static enum tn__etcd_error begin_range(struct tn__etcd_call *call, struct range_answer *range)
 {
     const struct tn__etcd_range_request *request = call->request;
-    struct range_answer *range = call->detail;
-    tn__etcd_header(call->service, &range->header);
+    tn__etcd_header(call->service, &range->answer.header);
     enum tn__etcd_error error =
         tn__kv_may_read(call->service->kv, &call->client, request->key, request->range_end);
     return error == TN_ETCD_ERROR_NONE ? tn__kv_scan_begin(call->service->kv, request, &range->scan)
                                        : error;
 }
 
-static void go_on_range(struct tn__etcd_call *call)
+/* Scan the next pairs into range->part, without a header. Returns true if they are the last. */
+static bool scan_part(struct tn__etcd_call *call, struct range_answer *range, size_t bytes_max)
 {
-    const struct range_answer *range = call->detail;
+    struct tn__etcd_long *answer = &range->answer;
+    bool goes_on = tn__kv_scan_next(range->scan, call->service->options.step_looks_max, bytes_max,
+                                    &answer->arena, &range->part);
+    answer->header.revision = range->part.header->revision; /* clients watch from the next one on */
+    answer->step.bytes = tn__kv_pairs_bytes(&range->part);
+    range->part.header = NULL;
+    return !goes_on;
+}
+
+static enum tn__etcd_error next_of_range(struct tn__etcd_call *call, size_t bytes_max)
+{
+    struct range_answer *range = call->detail;
+    bool is_new = range->scan == NULL;
+    enum tn__etcd_error error = is_new ? begin_range(call, range) : TN_ETCD_ERROR_NONE;
+    if (error != TN_ETCD_ERROR_NONE) {
+        return error;
+    }
+    if (!range->has_header && range->again != NULL) {
+        tn__kv_scan_free(range->scan);
+        range->scan = range->again;
+        range->again = NULL;
+    }
+    bool is_last = scan_part(call, range, bytes_max);
+    if (is_new && !is_last && call->needs_length) {
+        error = tn__kv_scan_begin(call->service->kv, call->request, &range->again);
+        tn_assert(error == TN_ETCD_ERROR_NONE); /* as before, under the same lock */
+    }
+    range->part.header = range->has_header ? NULL : &range->answer.header;
+    range->has_header = !is_last;
+    tn__etcd_long_give(&range->answer, TN_ETCD_OP_RANGE, &tn__etcd_range_response_type,
+                       &range->part, is_last);
+    return TN_ETCD_ERROR_NONE;
+}
+
+/*
+ * As in etcd, each message of a result has keys, and the last one also has the header, `more` and
+ * `count`. Kubernetes stops reading at its limit, and takes these from that message. A scan may go
+ * on for many steps after its last pair, so that pair is held back.
+ */
+static enum tn__etcd_error next_of_stream(struct tn__etcd_call *call, size_t bytes_max)
+{
+    struct range_answer *range = call->detail;
+    struct tn__etcd_range_response *part = &range->part;
+    struct tn__etcd_step *step = &range->answer.step;
+    enum tn__etcd_error error = range->scan == NULL ? begin_range(call, range) : TN_ETCD_ERROR_NONE;
+    if (error != TN_ETCD_ERROR_NONE) {
+        return error;
+    }
+    step->is_last = scan_part(call, range, bytes_max);
+    if (range->holds) {
+        struct tn__etcd_pair *pairs =
+            tn__etcd_long_take(&range->answer, (part->kvs.count + 1) * sizeof(*pairs));
+        pairs[0] = range->held;
+        if (part->kvs.count > 0) {
+            memcpy(pairs + 1, part->kvs.at, part->kvs.count * sizeof(*pairs));
+        }
+        part->kvs.at = pairs;
+        part->kvs.count += 1;
+    }
+    range->holds = !step->is_last && part->kvs.count > 0;
+    if (range->holds) {
+        range->held = part->kvs.at[--part->kvs.count];
+    }
+    part->header = step->is_last ? &range->answer.header : NULL;
+    range->message.range_response = part;
+    step->bytes = tn__kv_pairs_bytes(part);
+    step->type = &tn__etcd_range_stream_response_type;
+    step->message = step->is_last || part->kvs.count > 0 ? &range->message : NULL;
+    return TN_ETCD_ERROR_NONE;
+}
+
+static void end_range(struct tn__etcd_call *call)
+{
+    struct range_answer *range = call->detail;
     tn__etcd_lock(call->service);
-    enum tn__etcd_error error = range->scan == NULL ? begin_range(call) : TN_ETCD_ERROR_NONE;
-    if (error == TN_ETCD_ERROR_NONE) {
-        take_step(call);
-    } else {
-        tn__etcd_fail(call, error);
+    if (range->scan != NULL) {
+        tn__kv_scan_free(range->scan);
+    }
+    if (range->again != NULL) {
+        tn__kv_scan_free(range->again);
     }
     tn__etcd_unlock(call->service);
 }
 
-static const struct tn__etcd_family range_family = {
-    .take_latest = tn__etcd_make_in_turn,
-    .make_more = go_on_range,
-    .end = end_range,
-};
-
-void tn__etcd_range(struct tn__etcd_call *call)
+static void serve_range(struct tn__etcd_call *call, const struct tn__etcd_producer *producer)
 {
     const struct tn__etcd_range_request *request = call->request;
-    struct range_answer *range = tn__arena_take(&call->arena, sizeof(*range));
-    if (range == NULL) {
-        tn__etcd_fail(call, TN_ETCD_ERROR_TOO_LARGE);
+    if (tn__etcd_long_begin(call, producer, sizeof(struct range_answer), false) == NULL) {
         return;
     }
-    tn__etcd_arena_init(call->service, &range->arena);
-    range->streams = (call->route->traits & TN_ETCD_STREAMS) != 0;
-    call->family = &range_family;
-    call->detail = range;
     if (request->serializable) {
         tn__etcd_make_in_turn(call);
     } else {
@@ -177,15 +131,27 @@ void tn__etcd_range(struct tn__etcd_call *call)
     }
 }
 
-/* Parts in the order of keys, as they are found. */
+void tn__etcd_range(struct tn__etcd_call *call)
+{
+    static const struct tn__etcd_producer producer = {next_of_range, end_range};
+    serve_range(call, &producer);
+}
+
+/* As in etcd, the pairs come in the order of their keys, and a sort target alone is ignored. */
 void tn__etcd_range_stream(struct tn__etcd_call *call)
 {
-    const struct tn__etcd_range_request *request = call->request;
-    if (request->sort_order != TN_ETCD_SORT_NONE || request->sort_target != TN_ETCD_SORT_KEY ||
-        request->min_mod_revision != 0 || request->max_mod_revision != 0 ||
-        request->min_create_revision != 0 || request->max_create_revision != 0) {
-        tn__etcd_refuse(call, 12, "a stream of a range has no order and no filter of its own");
+    static const struct tn__etcd_producer producer = {next_of_stream, end_range};
+    struct tn__etcd_range_request *request = call->request;
+    if (request->sort_order != TN_ETCD_SORT_NONE &&
+        (request->sort_order != TN_ETCD_SORT_ASCEND || request->sort_target != TN_ETCD_SORT_KEY)) {
+        tn__etcd_refuse(call, RANGE_UNIMPLEMENTED,
+                        "RangeStream does not support custom sort orders");
+    } else if (request->min_mod_revision != 0 || request->max_mod_revision != 0 ||
+               request->min_create_revision != 0 || request->max_create_revision != 0) {
+        tn__etcd_refuse(call, RANGE_UNIMPLEMENTED, "RangeStream does not support revision filters");
     } else {
-        tn__etcd_range(call);
+        request->sort_order = TN_ETCD_SORT_NONE;
+        request->sort_target = TN_ETCD_SORT_KEY;
+        serve_range(call, &producer);
     }
 }

@@ -87,15 +87,23 @@ static void answer_status(struct tn__etcd_call *call)
     tn__kv_alarms(call->service->kv, &call->arena, &alarms);
     uint64_t leader_number = leader != 0 ? tn__etcd_member_number(call->service, leader) : 0;
     tn__etcd_unlock(call->service);
+    /* As in etcd, the history is in use. There are no free pages that defragmentation could
+     * release. etcdctl 3.6 divides by the size. */
+    int64_t bytes = store.bytes > 0 ? (int64_t)store.bytes : 1;
+    uint64_t quota = call->service->options.quota->quota_bytes;
+    struct tn__etcd_downgrade_info no_downgrade = {0};
     struct tn__etcd_status_response response = {
         .header = &header,
-        .version = tn__span_of(TN_ETCD_VERSION),
+        .version = tn__span_of(call->service->options.version.server),
         .leader = leader_number,
-        .db_size = store.bytes > 0 ? (int64_t)store.bytes : 1, /* etcdctl 3.6 divides by it */
+        .db_size = bytes,
         .raft_index = log.committed,
         .raft_term = header.raft_term,
         .raft_applied_index = log.executed,
-        .db_size_in_use = store.bytes > 0 ? (int64_t)store.bytes_alive : 1,
+        .db_size_in_use = bytes,
+        .storage_version = tn__span_of(call->service->options.version.storage),
+        .db_size_quota = quota < INT64_MAX ? (int64_t)quota : INT64_MAX,
+        .downgrade_info = &no_downgrade,
         .is_learner = facts.reasons[TN_FACT_NO_VOTER] != NULL,
     };
     list_errors(call, &facts, &alarms, &response);

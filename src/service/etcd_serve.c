@@ -40,17 +40,17 @@ void tn__etcd_answer(struct tn__etcd_call *call, const struct tn__etcd_type *typ
     tn__etcd_result(call, type, message, true);
 }
 
-size_t tn__etcd_part_bytes(const struct tn__etcd_call *call,
-                           const struct tn__etcd_range_response *part)
+void tn__etcd_measure_part(struct tn__etcd_call *call, const struct tn__etcd_part *part)
 {
-    return call->form->part_bytes != NULL ? call->form->part_bytes(part) : 0;
+    if (may_write(call) && call->needs_length && call->form->measure_part != NULL) {
+        call->form->measure_part(call, part);
+    }
 }
 
-void tn__etcd_range_part(struct tn__etcd_call *call, const struct tn__etcd_range_response *part,
-                         size_t bytes, bool is_last)
+void tn__etcd_write_part(struct tn__etcd_call *call, const struct tn__etcd_part *part)
 {
     if (may_write(call)) {
-        call->form->write_part(call, part, bytes, is_last);
+        call->form->write_part(call, part);
     }
 }
 
@@ -300,6 +300,9 @@ static void on_asked(struct tn__etcd_ask *ask, enum tn__etcd_error error)
     if (error != TN_ETCD_ERROR_NONE) {
         (call->family->take_error != NULL ? call->family->take_error : tn__etcd_fail)(call, error);
     } else if (state == TN_ETCD_PROPOSES) {
+        if ((call->route->traits & TN_ETCD_FOLLOWS) != 0 && call->queued_at == 0) {
+            call->queued_at = call->service->now;
+        }
         answer_command(call);
     } else if (state == TN_ETCD_READS) {
         call->family->take_latest(call);
@@ -349,8 +352,7 @@ void tn__etcd_execute(struct tn__etcd_call *call, enum tn__kv_command command,
     enum tn__etcd_error error =
         is_too_early(call) ? TN_ETCD_ERROR_LEARNER
                            : tn__kv_check(call->service->options.kv_host, command, call->request);
-    bool has_pairs = command == TN_KV_PUT || command == TN_KV_DELETE_RANGE || command == TN_KV_TXN;
-    if (has_pairs && call->family->take_response == NULL) {
+    if (tn__kv_gives_pairs(command) && call->family->take_response == NULL) {
         tn_assert(call->detail == NULL); /* the answer may need a family of its own */
         call->ask.result.whole_bytes_max = call->service->options.whole_bytes_max;
     }
@@ -409,12 +411,49 @@ static void count_begin(const struct tn__etcd_call *call)
     call->service->methods[place].begun += 1;
 }
 
+/* TN_ETCD_TIMED_END: the request has no such type. */
+static enum tn__etcd_timed timed_type_of(const struct tn__etcd_call *call)
+{
+    const struct tn__etcd_route *route = call->route;
+    if (route == NULL) {
+        return TN_ETCD_TIMED_END;
+    }
+    if (route->serve == tn__etcd_txn) {
+        return call->command != 0 ? TN_ETCD_TIMED_TXN : TN_ETCD_TIMED_READONLY_TXN;
+    }
+    return route->serve == tn__etcd_range         ? TN_ETCD_TIMED_RANGE
+           : route->serve == tn__etcd_lease_grant ? TN_ETCD_TIMED_LEASE_GRANT
+           : route->command == TN_KV_PUT          ? TN_ETCD_TIMED_PUT
+           : route->command == TN_KV_DELETE_RANGE ? TN_ETCD_TIMED_DELETE_RANGE
+           : route->command == TN_KV_COMPACT      ? TN_ETCD_TIMED_COMPACTION
+           : route->command == TN_KV_LEASE_REVOKE ? TN_ETCD_TIMED_LEASE_REVOKE
+                                                  : TN_ETCD_TIMED_END;
+}
+
+static void count_request_time(const struct tn__etcd_call *call, tn_time spent)
+{
+    enum tn__etcd_timed type = timed_type_of(call);
+    if (type == TN_ETCD_TIMED_END) {
+        return;
+    }
+    struct tn__etcd_request_times *times = &call->service->counters.requests[type][call->code == 0];
+    uint32_t place = 0;
+    while (place < TN_ETCD_REQUEST_BORDERS && spent > TN_MILLISECOND << place) {
+        place++;
+    }
+    if (place < TN_ETCD_REQUEST_BORDERS) {
+        times->within[place] += 1;
+    }
+    times->count += 1;
+    times->spent += spent;
+}
+
 static void count_end(const struct tn__etcd_call *call)
 {
     static const uint16_t borders[TN_ETCD_CALL_BORDERS] = TN_ETCD_CALL_MS;
     struct tn__etcd_method_count *count =
         &call->service->methods[tn__etcd_route_place(call->route)];
-    tn_time spent = call->service->now - call->begun_at;
+    tn_time spent = (call->queued_at != 0 ? call->queued_at : call->service->now) - call->begun_at;
     uint32_t place = 0;
     while (place < TN_ETCD_CALL_BORDERS && spent > borders[place] * TN_MILLISECOND) {
         place++;
@@ -422,6 +461,7 @@ static void count_end(const struct tn__etcd_call *call)
     count->ended[call->code < TN_ETCD_CODES_END ? call->code : CODE_UNKNOWN] += 1;
     count->within[place] += 1;
     count->spent += spent;
+    count_request_time(call, spent);
 }
 
 /* ---- Serving --------------------------------------------------------------------------------- */

@@ -33,7 +33,7 @@ static void send_piece(struct tn__etcd_call *call)
     struct tn__service_backup *backup = download->backup;
     struct tn__etcd_header header;
     struct tn__etcd_snapshot_response response = {.header = &header,
-                                                  .version = tn__span_of(TN_ETCD_VERSION)};
+                                                  .version = tn__span_of(TN_ETCD_SNAPSHOT_VERSION)};
     bool goes_on = backup->next(backup, &response.blob);
     if (response.blob.count == 0) {
         tn_assert(goes_on);

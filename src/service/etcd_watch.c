@@ -479,6 +479,32 @@ static void let_watcher_look(struct tn__etcd_call *call, struct watcher *watcher
     tn__arena_clear(&arena);
 }
 
+/* While a stream can't send, its watchers still pass the changes that are not theirs. So no
+ * compaction ends one that has missed nothing. With the lock. */
+static void skip_other_changes(struct tn__etcd_watch *watch)
+{
+    struct tn__service *service = watch->service;
+    struct tn__etcd_header header;
+    if (first_of_ring(&watch->line) == NULL || !tn__etcd_feed_step(service)) {
+        return;
+    }
+    tn__etcd_header(service, &header);
+    const struct watcher *last = watch->line.before->watcher;
+    uint64_t looks_end = service->feed.looks_count + service->options.step_looks_max;
+    bool goes_on = true;
+    for (uint32_t i = 0; i < WATCHERS_AT_ONCE && goes_on; i++) {
+        struct watcher *watcher = first_of_ring(&watch->line);
+        const struct tn__kv_watcher moved = tn__etcd_skip_others(service, &watcher->follower);
+        if (moved.next > watcher->follower.watcher.next &&
+            watcher->rights == tn__kv_rights(service->kv)) {
+            move_watcher(watch, watcher, &moved, header.revision);
+        } else {
+            join_ring(&watch->line, &watcher->turn);
+        }
+        goes_on = watcher != last && service->feed.looks_count < looks_end;
+    }
+}
+
 /* ---- Progress -------------------------------------------------------------------------------- */
 
 /* The watcher that has had no message for the longest time, if that is too long; else NULL. */
@@ -567,6 +593,7 @@ static void go_on_watch(struct tn__etcd_call *call)
     call->has_more = true; /* so its own step does not queue it */
     tn__etcd_lock(call->service);
     if (watch->answer.events != NULL) {
+        skip_other_changes(watch);
         watch->lacks_room = !tn__etcd_go_on_long(call, &watch->answer);
     } else {
         has_more = serve_line(call) || watch->has_requests;
@@ -580,6 +607,10 @@ static void tick_watch(struct tn__etcd_call *call)
 {
     struct tn__etcd_watch *watch = call->detail;
     tn_assert(first_of_ring(&watch->line) == NULL || call->has_more || watch->lacks_room);
+    if (first_of_ring(&watch->line) != NULL && tn__etcd_try_lock(call->service)) {
+        skip_other_changes(watch);
+        tn__etcd_unlock(call->service);
+    }
     tn__etcd_tick_long(call, &watch->answer);
     if (watch->wants_progress || find_quiet(watch) != NULL) {
         tn__etcd_queue(call);

@@ -38,7 +38,7 @@
  *   3. The group commits the command, and the store executes it. The host stores the result in the
  *      operation and calls tn__service_outcome().
  *   4. The service writes the response to the transport, which sends it and calls
- *      tn__service_gone(). A long response is read from the store in steps (etcd_txn.c).
+ *      tn__service_gone(). A long response is read from the store in steps (etcd_long.h).
  *
  * Restart. The service starts closed and has no durable state. The first call triggers host.open
  * and is PARKED. The host opens the group and calls tn__service_opened(). The service waits until
@@ -71,6 +71,7 @@
 #include "base/member_change.h"
 #include "base/roster.h"
 #include "base/standing.h"
+#include "etcd/stated_version.h"
 #include "kv/kv.h"
 #include "kv/kv_history.h"
 #include "kv/kv_quota.h"
@@ -81,13 +82,6 @@ struct tn__service;
 struct tn__etcd_call;
 struct tn__facts;
 struct tn_log_status;
-
-/*
- * The etcd version that this server reports. Clients choose their paths and features by it. kubeadm
- * 1.34 refuses versions below 3.5.24.
- */
-#define TN_ETCD_VERSION "3.5.24"
-#define TN_ETCD_CLUSTER_VERSION "3.5"
 
 /* ---- Operations on the log: proposals and linearizable reads --------------------------------- */
 
@@ -276,6 +270,7 @@ struct tn__service_options {
     const struct tn__service_host *host;
     void *context;
     tn_node_id self;
+    struct tn__etcd_version version;
     struct tn__kv *kv;
     const struct tn__kv_host *kv_host; /* the one that `kv` was created with */
     const struct tn__memory *memory;   /* allocator that never returns NULL */
@@ -513,7 +508,30 @@ struct tn__etcd_version_count {
 };
 
 /* Metrics for the clients of this member, since its start. */
+/* The types of requests whose times etcd 3.7 shows in a histogram. */
+enum tn__etcd_timed {
+    TN_ETCD_TIMED_RANGE = 0,
+    TN_ETCD_TIMED_READONLY_TXN,
+    TN_ETCD_TIMED_PUT,
+    TN_ETCD_TIMED_DELETE_RANGE,
+    TN_ETCD_TIMED_TXN,
+    TN_ETCD_TIMED_COMPACTION,
+    TN_ETCD_TIMED_LEASE_GRANT,
+    TN_ETCD_TIMED_LEASE_REVOKE,
+    TN_ETCD_TIMED_END,
+};
+
+/* The buckets of that histogram end at 1, 2, 4 ... 8192 ms. */
+#define TN_ETCD_REQUEST_BORDERS 14U
+
+struct tn__etcd_request_times {
+    uint64_t within[TN_ETCD_REQUEST_BORDERS];
+    uint64_t count;
+    tn_time spent;
+};
+
 struct tn__etcd_counters {
+    struct tn__etcd_request_times requests[TN_ETCD_TIMED_END][2]; /* [1]: they have succeeded */
     uint64_t failed_commands; /* proposals that failed or timed out */
     uint64_t failed_reads;    /* linearizable reads that failed or timed out */
     uint64_t repeated_reads;  /* retries of linearizable reads */

@@ -363,6 +363,10 @@ void tn__judge_range_part(struct tn__service_judge *judge, struct tn__judged_cal
     tn_assert(tn__buffer_make_room(parts, judge->world->parcels.memory, count + 1));
     (void)tn__protobuf_write(type, part->range_response, parts->bytes + parts->length);
     parts->length += count;
+    if (part->range_response->kvs.count == 0 &&
+        (call->answers_count > 0 || part->range_response->header == NULL)) {
+        CALL_BREAKS("linear", "message %u of a result has no keys", call->answers_count);
+    }
     if (parcel->next != NULL && parcel->next->kind == TN_PARCEL_END && parcel->next->code == 0) {
         struct tn__etcd_range_response whole = {0};
         tn_assert(

@@ -29,6 +29,7 @@ struct open_message {
     size_t start; /* offset in stream->parts */
     size_t bytes; /* the length that the service announced */
     uint32_t which;
+    const struct tn__etcd_type *type;
 };
 
 struct stream_call {
@@ -279,11 +280,6 @@ static void write_message(struct tn__etcd_call *call, const struct tn__etcd_type
     }
 }
 
-static size_t part_bytes(const struct tn__etcd_range_response *part)
-{
-    return tn__protobuf_size(&tn__etcd_range_response_type, part);
-}
-
 /* Append `count` bytes for one part of a long response, and return their address. Concatenated
  * protobuf parts decode as the whole message. */
 static uint8_t *add_part(struct tn__etcd_call *call, size_t count)
@@ -314,21 +310,6 @@ static void end_parts(struct tn__etcd_call *call, const struct tn__etcd_type *ty
     finish(call);
 }
 
-static void write_list_part(struct tn__etcd_call *call, const struct tn__etcd_type *type,
-                            const void *part, size_t bytes, bool is_last)
-{
-    (void)tn__protobuf_write(type, part, add_part(call, tn__protobuf_size(type, part)));
-    if (is_last) {
-        end_parts(call, type, bytes);
-    }
-}
-
-static void write_part(struct tn__etcd_call *call, const struct tn__etcd_range_response *part,
-                       size_t bytes, bool is_last)
-{
-    write_list_part(call, &tn__etcd_range_response_type, part, bytes, is_last);
-}
-
 /* Wrap the bytes from offset `start` on in a length-delimited field with this number. */
 static void nest_part(struct tn__etcd_call *call, size_t start, uint32_t number)
 {
@@ -342,17 +323,19 @@ static void nest_part(struct tn__etcd_call *call, size_t start, uint32_t number)
 
 /* Append one part of a long transaction response. When a nested message ends, assert that its
  * actual length is the one that the service announced. */
-static void write_txn_part(struct tn__etcd_call *call, const struct tn__etcd_txn_part *part)
+static void write_response_part(struct tn__etcd_call *call, const struct tn__etcd_part *part)
 {
     struct open_message *open = ((struct stream_call *)(void *)call)->open;
     const struct tn__world_stream *stream = stream_of(call);
-    struct tn__etcd_txn_part fields = *part;
+    struct tn__etcd_part fields = *part;
     fields.depth = 0;
     tn_assert(part->depth < OPEN_MESSAGES_MAX);
     if (part->begins) {
-        open[part->depth] = (struct open_message){stream->parts.length, part->bytes, part->which};
+        open[part->depth] =
+            (struct open_message){stream->parts.length, part->bytes, part->which, part->type};
     }
-    (void)tn__etcd_txn_part_write(&fields, add_part(call, tn__etcd_txn_part_write(&fields, NULL)));
+    size_t size = tn__etcd_part_size(&fields);
+    tn__etcd_part_write(&fields, add_part(call, size), size);
     for (uint32_t i = 0; i < part->ends_count && i < part->depth; i++) {
         const struct open_message *ended = &open[part->depth - i];
         tn_assert(!stream->options.measures || ended->bytes == stream->parts.length - ended->start);
@@ -360,8 +343,7 @@ static void write_txn_part(struct tn__etcd_call *call, const struct tn__etcd_txn
         nest_part(call, ended->start, RESPONSES_NUMBER);
     }
     if (part->ends_count > part->depth) {
-        bool is_txn = open[0].which == TN_ETCD_OP_TXN;
-        end_parts(call, is_txn ? &tn__etcd_txn_response_type : part->type, open[0].bytes);
+        end_parts(call, open[0].type, open[0].bytes);
     }
 }
 
@@ -375,6 +357,15 @@ static void write_events(struct tn__etcd_call *call, const struct tn__etcd_watch
     if (is_end) {
         tn_assert(bytes == parts->length || (bytes == 0 && part->header != NULL));
         join_parts(call, type);
+    }
+}
+
+static void write_part(struct tn__etcd_call *call, const struct tn__etcd_part *part)
+{
+    if (part->which == TN_ETCD_PART_EVENTS) {
+        write_events(call, part->message, part->bytes, tn__etcd_part_ends_message(part));
+    } else {
+        write_response_part(call, part);
     }
 }
 
@@ -412,13 +403,15 @@ static void free_call(struct tn__etcd_call *call)
     (void)memory->allocate(memory->context, call, 0);
 }
 
-/* Indexed by options.measures: the second transport needs the length of a response in advance. */
-static const struct tn__etcd_form forms[2] = {
-    {next_message, write_message, NULL, write_part, write_events, finish, refuse, queue, keep,
-     leave, free_call, await_room, write_txn_part, write_list_part, 0, false},
-    {next_message, write_message, part_bytes, write_part, write_events, finish, refuse, queue, keep,
-     leave, free_call, await_room, write_txn_part, write_list_part, 0, true},
-};
+#define FORM(grpc)                                                                                 \
+    {                                                                                              \
+        .next = next_message, .write = write_message, .write_part = write_part, .finish = finish,  \
+        .refuse = refuse, .queue = queue, .keep = keep, .leave = leave, .free = free_call,         \
+        .await_room = await_room, .is_grpc = (grpc)                                                \
+    }
+
+/* Indexed by options.measures: the second transport stands for gRPC. */
+static const struct tn__etcd_form forms[2] = {FORM(false), FORM(true)};
 
 /* ---- At the member --------------------------------------------------------------------------- */
 
@@ -433,6 +426,7 @@ static void begin_call(struct tn__world_service *host, struct tn__world_stream *
     tn__service_begin(&host->service, &own->call, now);
     own->call.route = stream->route;
     own->call.token = stream->options.token;
+    own->call.needs_length = stream->options.measures;
     own->call.needs_leader = stream->options.needs_leader;
     own->call.api_version = stream->options.measures ? "3.5" : NULL;
     if (stream->options.timeout_ns != 0) {

@@ -284,7 +284,8 @@ static void version_and_health_have_the_texts_of_etcd(void **state)
 {
     (void)state;
     struct http_answer answer = client_port_call(0, "/version", NULL);
-    assert_string_equal(answer.text, "{\"etcdserver\":\"3.5.24\",\"etcdcluster\":\"3.5.0\"}");
+    assert_string_equal(
+        answer.text, "{\"etcdserver\":\"3.7.1\",\"etcdcluster\":\"3.7.0\",\"storage\":\"3.7.0\"}");
     http_answer_free(&answer);
     tn_time since = 0;
     for (int status = 0; status != 200; assert_true(status == 200 || cluster_patience(&since))) {
@@ -357,7 +358,7 @@ static void members_have_stable_numbers_and_urls(void **state)
     assert_string_equal(json_text_of(member, "name"), "a");
     assert_string_equal(json_string_value(json_array_get(json_object_get(member, "clientURLs"), 0)),
                         url);
-    assert_string_equal(json_text_of(status.json, "version"), "3.5.24");
+    assert_string_equal(json_text_of(status.json, "version"), "3.7.1");
     assert_string_equal(json_text_of(status.json, "raftTerm"), json_text_of(header, "raft_term"));
     http_answer_free(&list);
     http_answer_free(&status);

@@ -88,6 +88,8 @@ struct stage {
     uint32_t steps;
     uint32_t level; /* of the group; 0: the highest */
     uint64_t slot;
+    uint64_t client; /* the once-only id of the next command, if this member has proposed it */
+    uint64_t sequence;
     struct tn__buffer command;
     struct tn__buffer result;
     struct tn__kv_long_result *long_result; /* the context of the next command */
@@ -199,6 +201,9 @@ static inline int stage_execute_at(struct stage *stage, uint32_t level, const vo
         .reply_to = stage,
         .feature_level = stage->level != 0 ? stage->level : TN_FEATURE_LEVEL,
         .proposer_level = level,
+        .proposed_here = stage->client != 0,
+        .client = stage->client,
+        .sequence = stage->sequence,
     };
     stage->result.length = 0;
     return stage->machine.execute(stage->machine.data, &execution);

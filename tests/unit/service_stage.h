@@ -371,11 +371,6 @@ static void form_write_events(struct tn__etcd_call *call,
     }
 }
 
-static size_t form_part_bytes(const struct tn__etcd_range_response *part)
-{
-    return tn__protobuf_size(&tn__etcd_range_response_type, part);
-}
-
 static uint8_t *add_part(struct tn__etcd_call *call, size_t bytes, bool is_last)
 {
     struct tn__buffer *parts = &client_of(call)->parts;
@@ -385,19 +380,16 @@ static uint8_t *add_part(struct tn__etcd_call *call, size_t bytes, bool is_last)
     return parts->bytes + parts->length - bytes;
 }
 
-static void form_write_txn_part(struct tn__etcd_call *call, const struct tn__etcd_txn_part *part)
+static void form_write_part(struct tn__etcd_call *call, const struct tn__etcd_part *part)
 {
     struct client *client = client_of(call);
+    if (part->which == TN_ETCD_PART_EVENTS) {
+        form_write_events(call, part->message, part->bytes, tn__etcd_part_ends_message(part));
+        return;
+    }
+    size_t size = tn__etcd_part_size(part);
     client->stated_bytes = part->depth == 0 ? part->bytes : client->stated_bytes;
-    (void)tn__etcd_txn_part_write(
-        part, add_part(call, tn__etcd_txn_part_write(part, NULL), part->ends_count > part->depth));
-}
-
-static void form_write_list_part(struct tn__etcd_call *call, const struct tn__etcd_type *type,
-                                 const void *part, size_t bytes, bool is_last)
-{
-    client_of(call)->stated_bytes = bytes;
-    (void)tn__protobuf_write(type, part, add_part(call, tn__protobuf_size(type, part), is_last));
+    tn__etcd_part_write(part, add_part(call, size, tn__etcd_part_ends_answer(part)), size);
 }
 
 static bool form_await_room(struct tn__etcd_call *call, size_t bytes)
@@ -433,10 +425,7 @@ static void form_free(struct tn__etcd_call *call)
 static const struct tn__etcd_form form = {
     .next = form_next,
     .write = form_write,
-    .write_events = form_write_events,
-    .part_bytes = form_part_bytes,
-    .write_txn_part = form_write_txn_part,
-    .write_list_part = form_write_list_part,
+    .write_part = form_write_part,
     .await_room = form_await_room,
     .refuse = form_refuse,
     .queue = form_ignore,
@@ -452,6 +441,7 @@ static inline void call_as(struct client *client, const char *path, const void *
     *client = (struct client){.call.form = &form, .message = message};
     tn__service_begin(&world.service, &client->call, world.stage.now);
     client->call.route = tn__etcd_route_of(path, strlen(path), &is_missing);
+    client->call.needs_length = true;
     client->call.needs_leader = needs_leader;
     tn__service_call(&client->call, world.stage.now);
     tn__service_check(&world.service);

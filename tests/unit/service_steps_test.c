@@ -173,6 +173,52 @@ static void a_deletion_gives_its_pairs_in_steps_when_there_is_room(void **state)
     }
 }
 
+/* Delete more than a result may have, by an attempt that has timed out before. */
+static void delete_after_a_timeout(struct client *client)
+{
+    static char value[200001];
+    static struct tn__etcd_delete_range_request deletion;
+    deletion = deletion_of_all();
+    memset(value, 'v', sizeof(value) - 1);
+    for (uint32_t i = 0; i < 6; i++) {
+        put(&world.stage, (char[]){'n', '/', (char)('a' + i), 0}, value);
+    }
+    call(client, "kv/deleterange", &deletion);
+    end_attempt(TN_OK); /* the registration */
+    end_attempt(TN_ERROR_UNKNOWN);
+    world.stage.client = world.ask->client;
+    world.stage.sequence = world.ask->sequence;
+    stage_execute(&world.stage, world.ask->command.bytes, world.ask->command.length);
+    world.stage.client = 0;
+    assert_int_equal(world.stage.result.length, 0);
+}
+
+static void a_retry_gets_the_long_answer_of_its_first_attempt(void **state)
+{
+    (void)state;
+    struct client client;
+    struct tn__etcd_delete_range_response response = {0};
+    delete_after_a_timeout(&client);
+    pass(TN_SECOND);
+    end_attempt(TN_OK); /* deduplicated, without a result */
+    assert_null(client.refusal);
+    give_room(&client);
+    read_answer(&client, &tn__etcd_delete_range_response_type, &response);
+    assert_true(response.prev_kvs.count == 6 && response.prev_kvs.at[5].value.count == 200000);
+}
+
+static void a_long_answer_that_no_retry_claims_is_freed(void **state)
+{
+    (void)state;
+    struct client client;
+    delete_after_a_timeout(&client);
+    end_attempt(TN_ERROR_CLOSED);
+    expect_refusal(&client, TN_ETCD_ERROR_TIMEOUT);
+    int64_t kept = blocks;
+    pass(TN_SECOND);
+    assert_true(blocks < kept);
+}
+
 static void the_ranges_of_a_command_see_the_changes_before_them(void **state)
 {
     (void)state;
@@ -373,6 +419,8 @@ int main(void)
         OPEN(a_transaction_compares_sorts_and_filters_in_steps),
         OPEN(a_long_chain_of_versions_is_walked_in_steps),
         OPEN(a_deletion_gives_its_pairs_in_steps_when_there_is_room),
+        OPEN(a_retry_gets_the_long_answer_of_its_first_attempt),
+        OPEN(a_long_answer_that_no_retry_claims_is_freed),
         OPEN(the_ranges_of_a_command_see_the_changes_before_them),
         OPEN(a_short_answer_of_a_command_waits_for_room),
         OPEN(no_error_denies_a_command_whose_answer_is_under_way),

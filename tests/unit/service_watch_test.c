@@ -412,6 +412,32 @@ static void a_long_revision_is_one_answer_that_is_made_in_steps(void **state)
     leave(&none);
 }
 
+static void a_watcher_behind_its_long_answer_outlasts_a_compaction(void **state)
+{
+    (void)state;
+    for (uint32_t puts = 0; puts < 2; puts++) {
+        struct client client;
+        put_long_keys();
+        WATCH(&client, .key = text("k"), .range_end = text("l"));
+        delete_long_keys();
+        put_often("other", 10);
+        while (client.deletes_count == 0) {
+            tn__service_room(&client.call, world.stage.now);
+        }
+        put_often("other", 10);
+        tell_change();
+        pass(3 * TN_SECOND);
+        compact_all();
+        put_often("k", puts); /* an event after the compacted revision is not missed */
+        tell_change();
+        pass(3 * TN_SECOND);
+        take_turns(&client);
+        assert_true(client.deletes_count == LONG_KEYS && client.cancels_count == 0);
+        assert_int_equal(client.puts_count, puts);
+        leave(&client);
+    }
+}
+
 static void a_long_answer_outlasts_a_compaction_unless_its_client_stops(void **state)
 {
     (void)state;
@@ -545,6 +571,7 @@ int main(void)
         OPEN(a_change_costs_only_the_watchers_that_it_concerns),
         OPEN(a_client_that_does_not_read_costs_nothing),
         OPEN(a_long_revision_is_one_answer_that_is_made_in_steps),
+        OPEN(a_watcher_behind_its_long_answer_outlasts_a_compaction),
         OPEN(a_long_answer_outlasts_a_compaction_unless_its_client_stops),
         OPEN(a_client_without_room_waits_at_its_place),
         OPEN(an_unlock_wakes_only_the_next_waiter),

@@ -382,8 +382,8 @@ static void announce_if_serving(struct tn__api *api)
     tn__etcd_lock(&api->store->service);
     tn__etcd_header(&api->store->service, &header);
     tn__etcd_unlock(&api->store->service);
-    tn__node_log(api->node, TN_LEVEL_INFO,
-                 "enabled capabilities for version " TN_ETCD_CLUSTER_VERSION);
+    tn__node_log(api->node, TN_LEVEL_INFO, "enabled capabilities for version %s",
+                 config->store_version.cluster);
     tn__node_log(api->node, TN_LEVEL_INFO, "published {Name:%s ClientURLs:[%s]} to cluster %llx",
                  config->name, config->client_url, (unsigned long long)header.cluster_id);
     tn__node_log(api->node, TN_LEVEL_INFO, "ready to serve client requests");

@@ -58,6 +58,7 @@ void tn__etcd_metrics_gather(struct tn__etcd_metrics *metrics, struct tn__etcd_s
 {
     const struct tn__node_config *config = tn__node_config_of(store->node);
     tn_node_id self = config->ids[config->self];
+    metrics->version = &config->store_version;
     tn_node_id leader = tn__node_group_leader(store->node, TN_STORE_GROUP);
     metrics->is_used = atomic_load(&store->is_wanted);
     metrics->has_leader = leader != 0;
@@ -136,9 +137,12 @@ static void write_identity(struct tn__text *text, const struct tn__etcd_metrics 
     tn__text_init(&digits, id, sizeof(id));
     tn__text_add(&digits, "%" PRIx64, metrics->number);
     write_labelled(text, "etcd_server_version", "the version of etcd whose API is served",
-                   "server_version", TN_ETCD_VERSION);
+                   "server_version", metrics->version->server);
     write_labelled(text, "etcd_cluster_version", "the version that all members serve",
-                   "cluster_version", TN_ETCD_CLUSTER_VERSION);
+                   "cluster_version", metrics->version->cluster);
+    tn__metric_head(text, "etcd_server_feature_enabled", gauge,
+                    "1 for a feature gate of etcd whose effect this server has");
+    tn__text_add(text, "etcd_server_feature_enabled{name=\"LeaseCheckpoint\",stage=\"ALPHA\"} 1\n");
     write_labelled(text, "etcd_server_id", "this member in etcd's API", "server_id", id);
     const struct line lines[] = {
         {"etcd_server_health_success", counter, "requests for /health that found this member well",
@@ -157,7 +161,9 @@ static void write_store(struct tn__text *text, const struct tn__etcd_metrics *me
     const struct tn__kv_counters *counters = &store->counters;
     const struct line lines[] = {
         {"etcd_mvcc_db_total_size_in_bytes", gauge, "the store with its history", store->bytes},
-        {"etcd_mvcc_db_total_size_in_use_in_bytes", gauge, "what a compaction would leave of it",
+        {"etcd_mvcc_db_total_size_in_use_in_bytes", gauge, "the same: the store has no free pages",
+         store->bytes},
+        {"tenure_store_compacted_bytes", gauge, "what a compaction would leave of the store",
          store->bytes_alive},
         {"tenure_store_full", gauge, "1 while the alarm NOSPACE lets clients write nothing new",
          store->no_space},
@@ -301,6 +307,37 @@ static void write_call_times(struct tn__text *text, const struct tn__etcd_metric
     }
 }
 
+/* The times of requests by their type in etcd 3.7. Only types that were requested appear. */
+static void write_request_times(struct tn__text *text, const struct tn__etcd_metrics *metrics)
+{
+    static const char name[] = "etcd_server_request_duration_seconds";
+    static const char *const types[TN_ETCD_TIMED_END] = {"Range",       "ReadonlyTxn", "Put",
+                                                         "DeleteRange", "Txn",         "Compaction",
+                                                         "LeaseGrant",  "LeaseRevoke"};
+    tn__metric_head(text, name, "histogram", "how long requests for the store took");
+    for (uint32_t i = 0; i < 2 * TN_ETCD_TIMED_END; i++) {
+        const struct tn__etcd_request_times *times = &metrics->counters.requests[i / 2][i % 2];
+        char labels[48];
+        uint64_t count = 0;
+        struct tn__text written;
+        tn__text_init(&written, labels, sizeof(labels));
+        tn__text_add(&written, "success=\"%s\",type=\"%s\"", i % 2 != 0 ? "true" : "false",
+                     types[i / 2]);
+        for (uint32_t k = 0; k < TN_ETCD_REQUEST_BORDERS && times->count > 0; k++) {
+            count += times->within[k];
+            tn__text_add(text, "%s_bucket{%s,le=\"", name, labels);
+            tn__metric_span(text, TN_MILLISECOND << k);
+            tn__text_add(text, "\"} %" PRIu64 "\n", count);
+        }
+        if (times->count > 0) {
+            tn__text_add(text, "%s_bucket{%s,le=\"+Inf\"} %" PRIu64 "\n%s_sum{%s} ", name, labels,
+                         times->count, name, labels);
+            tn__metric_span(text, times->spent);
+            tn__text_add(text, "\n%s_count{%s} %" PRIu64 "\n", name, labels, times->count);
+        }
+    }
+}
+
 /* ---- Members --------------------------------------------------------------------------------- */
 
 static void write_of_peers(struct tn__text *text, const struct tn__etcd_metrics *metrics,
@@ -381,5 +418,6 @@ void tn__etcd_metrics_write(struct tn__text *text, const struct tn__etcd_metrics
         write_calls(text, metrics);
         write_requests(text, metrics);
         write_call_times(text, metrics);
+        write_request_times(text, metrics);
     }
 }

@@ -20,6 +20,7 @@ struct tn__etcd_metrics {
     struct tn__etcd_metrics_peer peers[TN_MEMBERS_MAX];
     const struct tn__api_counters *api;
     const struct tn__latencies *latencies;
+    const struct tn__etcd_version *version;
 
     /* Of the store. */
     bool is_used;

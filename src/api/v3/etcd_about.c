@@ -1,5 +1,7 @@
 /* The etcd server's version and alarms, for the HTTP routes outside /v3. */
 #define _GNU_SOURCE
+#include <stdio.h>
+
 #include "api/port/api.h"
 #include "api/v3/etcd_host.h"
 
@@ -24,8 +26,11 @@ json_t *tn__etcd_json_alarms(const struct tn__api *api)
 
 void tn__etcd_version(struct tn__api_call *call)
 {
-    static const char text[] = "{\"etcdserver\":\"" TN_ETCD_VERSION
-                               "\",\"etcdcluster\":\"" TN_ETCD_CLUSTER_VERSION ".0\"}";
+    const struct tn__etcd_version *version = &tn__node_config_of(call->api->node)->store_version;
+    char text[128];
+    int length = snprintf(text, sizeof(text),
+                          "{\"etcdserver\":\"%s\",\"etcdcluster\":\"%s\",\"storage\":\"%s\"}",
+                          version->server, version->storage, version->storage);
     if (!tn__node_config_of(call->api->node)->store) {
         tn__api_fail(call->connection, TN_API_ERROR_NOT_FOUND, NULL,
                      "this node does not serve etcd's API");
@@ -34,5 +39,5 @@ void tn__etcd_version(struct tn__api_call *call)
     if (call->api->store != NULL) { /* NULL: the node is not a member yet */
         tn__etcd_store_want(call->api->store);
     }
-    tn__api_answer_text(call->connection, 200, "application/json", text, sizeof(text) - 1);
+    tn__api_answer_text(call->connection, 200, "application/json", text, (size_t)length);
 }

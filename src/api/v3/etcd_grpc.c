@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/v3/etcd_gzip.h"
 #include "etcd/items.h"
 #include "etcd/protobuf.h"
 #include "http/grpc.h"
@@ -173,14 +174,38 @@ static bool is_refused(struct tn__grpc_call *own, const struct tn__grpc_prefix *
         snprintf(text, sizeof(text), "grpc: received message larger than max (%u vs. %u)",
                  prefix->length, own->grpc->message_bytes_max);
         tn__etcd_refuse(call, TN_GRPC_RESOURCE_EXHAUSTED, text);
-    } else if (prefix->is_compressed) {
-        tn__etcd_refuse(call, TN_GRPC_UNIMPLEMENTED, "grpc: compressed messages are not supported");
+    } else if (prefix->is_compressed && !own->is_gzip) {
+        tn__etcd_refuse(call, TN_GRPC_UNIMPLEMENTED,
+                        "grpc: a compressed message needs the header grpc-encoding: gzip");
     } else if (!is_whole && own->has_all && own->in.length > own->in_at) {
         tn__etcd_refuse(call, TN_GRPC_INTERNAL, "grpc: the last message is cut off");
     } else {
         return false;
     }
     return true;
+}
+
+/* Replace a compressed message by its contents, in `arena`. False: the call is refused. */
+static bool unpack(struct tn__grpc_call *own, struct tn__arena *arena, struct tn__span *message)
+{
+    struct tn__etcd_call *call = &own->port.call;
+    int error = tn__gzip_unpack(message, own->grpc->message_bytes_max, &tn__node_memory, arena);
+    tn__api_charge(tn__etcd_connection(call)->api,
+                   (uint32_t)(message->count / TN_API_BYTES_PER_COST));
+    if (error == TN_ERROR_TOO_LARGE) {
+        char text[96];
+        snprintf(text, sizeof(text),
+                 "grpc: received message after decompression larger than max (%u)",
+                 own->grpc->message_bytes_max);
+        tn__etcd_refuse(call, TN_GRPC_RESOURCE_EXHAUSTED, text);
+    } else if (error == TN_ERROR_NO_MEMORY) {
+        tn__etcd_fail(call, TN_ETCD_ERROR_TOO_MANY_REQUESTS);
+    } else if (error != TN_OK) {
+        tn__etcd_refuse(call, TN_GRPC_INTERNAL, "grpc: failed to decompress the received message");
+    } else if (arena == &call->arena && !keep(call, own->kept_bytes + message->count)) {
+        tn__etcd_fail(call, TN_ETCD_ERROR_TOO_MANY_REQUESTS);
+    }
+    return tn__etcd_is_open(call);
 }
 
 static enum tn__etcd_input next(struct tn__etcd_call *call, const struct tn__etcd_type *type,
@@ -201,7 +226,7 @@ static enum tn__etcd_input next(struct tn__etcd_call *call, const struct tn__etc
     if (!is_whole) {
         return own->has_all ? TN_ETCD_INPUT_END : TN_ETCD_INPUT_NONE;
     }
-    const uint8_t *bytes = own->in.bytes + own->in_at + TN__GRPC_PREFIX_BYTES;
+    struct tn__span bytes = {own->in.bytes + own->in_at + TN__GRPC_PREFIX_BYTES, prefix.length};
     size_t length = TN__GRPC_PREFIX_BYTES + (size_t)prefix.length;
     own->in_at += length;
     call->service->counters.received_bytes += length;
@@ -209,7 +234,10 @@ static enum tn__etcd_input next(struct tn__etcd_call *call, const struct tn__etc
     tn__api_charge(tn__etcd_connection(call)->api,
                    1 + (uint32_t)(length / TN_API_GRPC_BYTES_PER_COST));
     struct tn__protobuf_unknown unknown;
-    if (!tn__protobuf_read_noting(type, bytes, prefix.length, arena, message, &unknown)) {
+    if (prefix.is_compressed && !unpack(own, arena, &bytes)) {
+        return TN_ETCD_INPUT_GONE;
+    }
+    if (!tn__protobuf_read_noting(type, bytes.at, bytes.count, arena, message, &unknown)) {
         tn__etcd_refuse(call, unknown.depth ? TN_GRPC_INVALID_ARGUMENT : TN_GRPC_INTERNAL,
                         unknown.depth ? "the request " TN__ETCD_TOO_DEEP
                                       : "grpc: error unmarshalling request");
@@ -277,7 +305,7 @@ static ssize_t on_room(nghttp2_session *session, int32_t id, uint8_t *bytes, siz
 static void send_out(struct tn__grpc_call *own)
 {
     nghttp2_session *session = own->grpc->session;
-    nghttp2_nv headers[4] = {FIXED_HEADER(":status", "200"),
+    nghttp2_nv headers[5] = {FIXED_HEADER(":status", "200"),
                              FIXED_HEADER("content-type", "application/grpc")};
     struct tn__connection *connection = own->port.connection;
     int error = 0;
@@ -285,6 +313,9 @@ static void send_out(struct tn__grpc_call *own)
     if (!own->has_head && !tn__etcd_is_open(&own->port.call) && own->port.call.out.length == 0) {
         char number[12];
         size_t headers_count = write_status(own, number, headers + 2);
+        if (own->status == TN_GRPC_UNIMPLEMENTED) { /* gRPC asks for it if an encoding is unknown */
+            headers[2 + headers_count++] = (nghttp2_nv)FIXED_HEADER("grpc-accept-encoding", "gzip");
+        }
         error = nghttp2_submit_response(session, own->id, headers, 2 + headers_count, NULL);
     } else if (!own->has_head) {
         const nghttp2_data_provider provider = {.source.ptr = own, .read_callback = on_room};
@@ -342,36 +373,6 @@ static void write_message(struct tn__etcd_call *call, const struct tn__etcd_type
     }
 }
 
-/* The parts of a message, one behind the other, are the message. */
-static size_t part_bytes(const struct tn__etcd_range_response *part)
-{
-    return tn__protobuf_size(&tn__etcd_range_response_type, part);
-}
-
-/* Each response begins with its header. */
-static void write_list_part(struct tn__etcd_call *call, const struct tn__etcd_type *type,
-                            const void *part, size_t bytes, bool is_last)
-{
-    size_t from = call->out.length;
-    bool is_first = *(struct tn__etcd_header *const *)part != NULL;
-    size_t prefix_bytes = is_first ? TN__GRPC_PREFIX_BYTES : 0;
-    size_t length = prefix_bytes + tn__protobuf_size(type, part);
-    if (fits_message(call, bytes) && make_room(call, &call->out, length)) {
-        if (is_first) {
-            tn__grpc_prefix_write((uint32_t)bytes, call->out.bytes + from);
-        }
-        call->out.length += length;
-        (void)tn__protobuf_write_before(type, part, call->out.bytes + call->out.length);
-        end_message(call, from, is_last);
-    }
-}
-
-static void write_part(struct tn__etcd_call *call, const struct tn__etcd_range_response *part,
-                       size_t bytes, bool is_last)
-{
-    write_list_part(call, &tn__etcd_range_response_type, part, bytes, is_last);
-}
-
 /* As an item of the last field of its response. */
 static bool encode_event(const struct tn__etcd_event *event, struct tn__buffer *buffer)
 {
@@ -388,9 +389,8 @@ static bool encode_event(const struct tn__etcd_event *event, struct tn__buffer *
 }
 
 static void write_events(struct tn__etcd_call *call, const struct tn__etcd_watch_response *part,
-                         uint64_t bytes, bool is_end)
+                         uint64_t bytes)
 {
-    (void)is_end; /* the prefix has the length */
     struct tn__buffer *out = &call->out;
     struct tn__etcd_watch_response head = *part;
     size_t from = out->length;
@@ -420,18 +420,23 @@ static void write_events(struct tn__etcd_call *call, const struct tn__etcd_watch
     end_message(call, from, false);
 }
 
-static void write_txn_part(struct tn__etcd_call *call, const struct tn__etcd_txn_part *part)
+/* The parts of a message, one after the other, are the message. */
+static void write_part(struct tn__etcd_call *call, const struct tn__etcd_part *part)
 {
+    if (part->which == TN_ETCD_PART_EVENTS) {
+        write_events(call, part->message, part->bytes);
+        return;
+    }
     size_t from = call->out.length;
-    size_t prefix_bytes = part->depth == 0 && part->begins ? TN__GRPC_PREFIX_BYTES : 0;
-    size_t length = prefix_bytes + tn__etcd_txn_part_write(part, NULL);
-    if (fits_message(call, part->bytes) && make_room(call, &call->out, length + 1)) {
+    size_t prefix_bytes = tn__etcd_part_begins_message(part) ? TN__GRPC_PREFIX_BYTES : 0;
+    size_t size = tn__etcd_part_size(part);
+    if (fits_message(call, part->bytes) && make_room(call, &call->out, prefix_bytes + size + 1)) {
         if (prefix_bytes > 0) {
             tn__grpc_prefix_write((uint32_t)part->bytes, call->out.bytes + from);
         }
-        (void)tn__etcd_txn_part_write(part, call->out.bytes + from + prefix_bytes);
-        call->out.length += length;
-        end_message(call, from, part->ends_count > part->depth);
+        tn__etcd_part_write(part, call->out.bytes + from + prefix_bytes, size);
+        call->out.length += prefix_bytes + size;
+        end_message(call, from, tn__etcd_part_ends_answer(part));
     }
 }
 
@@ -477,11 +482,7 @@ static const struct tn__etcd_form form = {
     .is_grpc = true,
     .next = next,
     .write = write_message,
-    .part_bytes = part_bytes,
     .write_part = write_part,
-    .write_txn_part = write_txn_part,
-    .write_list_part = write_list_part,
-    .write_events = write_events,
     .finish = finish,
     .refuse = refuse,
     .queue = queue,
@@ -509,6 +510,7 @@ struct tn__grpc_call *tn__grpc_call_new(struct tn__grpc *grpc, int32_t id)
         own->grpc = grpc;
         own->id = id;
         tn__etcd_call_init(&own->port, &form, grpc->connection);
+        own->port.call.needs_length = true;
     }
     return own;
 }

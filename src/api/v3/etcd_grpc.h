@@ -50,6 +50,7 @@ struct tn__grpc_call {
     /* The request's headers. */
     struct tn__span path; /* in the call's arena */
     bool is_page;         /* a web page has sent it */
+    bool is_gzip;         /* it has the header grpc-encoding: gzip */
     bool is_from_gateway; /* it has the header grpcgateway-accept */
 
     /* Messages in. */

@@ -237,6 +237,7 @@ struct tn__etcd_store *tn__etcd_store_new(struct tn__api *api)
         .host = &tn__etcd_host,
         .context = store,
         .self = tn__node_config_of(node)->ids[tn__node_config_of(node)->self],
+        .version = tn__node_config_of(node)->store_version,
         .kv = store->kv,
         .kv_host = &store->host,
         .memory = &tn__memory_certain,

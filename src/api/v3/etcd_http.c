@@ -5,7 +5,10 @@
  *
  * A single short message is an answer with a length. All others are sent in chunks, one for each
  * message, as fast as the client reads. Each message gets room for the line that begins a chunk
- * before it is written, so that nothing is moved when its length is known. */
+ * before it is written, so that nothing is moved when its length is known.
+ *
+ * Some clients parse each chunk as one message. So a message in parts is one chunk, too: its parts
+ * are first measured, by the same code that writes them. */
 #define _GNU_SOURCE
 #include "api/v3/etcd_form.h"
 
@@ -32,6 +35,9 @@ struct http_call {
     uint32_t blocks;    /* TN_API_BLOCK_BYTES each: tn__etcd_keep() */
     size_t message_at;  /* the message being written begins here in `out` */
     size_t pairs_count; /* written as parts of an answer */
+    bool measures;      /* text is only counted, in `chunk_bytes` */
+    bool is_in_chunk;   /* a chunk of several parts has begun */
+    size_t chunk_bytes; /* that were measured, and are not written yet */
     bool streams;       /* the head of an answer in chunks was sent */
 };
 
@@ -98,7 +104,9 @@ static bool make_room(struct tn__etcd_call *call, size_t bytes)
 
 static void add(struct tn__etcd_call *call, const char *bytes, size_t length)
 {
-    if (make_room(call, length)) {
+    if (http_of(call)->measures) {
+        http_of(call)->chunk_bytes += length;
+    } else if (make_room(call, length)) {
         memcpy(call->out.bytes + call->out.length, bytes, length);
         call->out.length += length;
     }
@@ -112,8 +120,32 @@ static void add_text(struct tn__etcd_call *call, const char *text)
 static void add_json(struct tn__etcd_call *call, const struct tn__etcd_type *type,
                      const void *message)
 {
-    if (!tn__etcd_json_write(type, message, &tn__node_memory, &call->out)) {
+    if (http_of(call)->measures) {
+        http_of(call)->chunk_bytes += tn__etcd_json_length(type, message);
+    } else if (!tn__etcd_json_write(type, message, &tn__node_memory, &call->out)) {
         (void)make_room(call, SIZE_MAX / 2);
+    }
+}
+
+/* The length of the text so far, whether it is written or only counted. */
+static size_t *length_of(struct tn__etcd_call *call)
+{
+    return http_of(call)->measures ? &http_of(call)->chunk_bytes : &call->out.length;
+}
+
+/* Add a message without its first `front` and its last `back` characters. */
+static void add_json_cut(struct tn__etcd_call *call, const struct tn__etcd_type *type,
+                         const void *message, size_t front, size_t back)
+{
+    size_t *length = length_of(call);
+    size_t from = *length;
+    add_json(call, type, message);
+    if (*length == from) {
+        return; /* there was no memory, so the connection is cut */
+    }
+    *length -= front + back;
+    if (!http_of(call)->measures && front > 0) {
+        memmove(call->out.bytes + from, call->out.bytes + from + front, *length - from);
     }
 }
 
@@ -146,7 +178,7 @@ static void cut_chunk(struct tn__etcd_call *call, size_t length)
 {
     struct tn__buffer *out = &call->out;
     uint8_t *message = out->bytes + http_of(call)->message_at;
-    if (tn__etcd_connection(call)->request.minor > 0 && length > 0) {
+    if (call->needs_length && length > 0) {
         char begin[CHUNK_BEGIN_BYTES + 1];
         snprintf(begin, sizeof(begin), "%08" PRIx32 "\r\n", (uint32_t)length);
         memcpy(message, begin, CHUNK_BEGIN_BYTES);
@@ -162,19 +194,12 @@ static bool keep(struct tn__etcd_call *call, size_t bytes)
     return tn__api_hold(tn__etcd_connection(call), &http_of(call)->blocks, bytes);
 }
 
-static void end_message(struct tn__etcd_call *call, bool is_last)
+/* Send what was added to `out` from `message_at` on. `length`: of its text. */
+static void send_added(struct tn__etcd_call *call, size_t length, bool is_last)
 {
     struct http_call *http = http_of(call);
     struct tn__connection *connection = tn__etcd_connection(call);
-    if (connection->stream == NULL) {
-        return;
-    }
-    size_t length = call->out.length - http->message_at - CHUNK_BEGIN_BYTES;
     tn__api_charge(connection->api, (uint32_t)(length / TN_API_BYTES_PER_COST));
-    if (is_last && !http->streams && !is_stream(call) && length <= PIECE_BYTES) {
-        answer_whole(call, 200, (const char *)call->out.bytes + CHUNK_BEGIN_BYTES, length);
-        return;
-    }
     if (!tn__etcd_admit(call)) {
         refuse_long(call);
         return;
@@ -183,9 +208,31 @@ static void end_message(struct tn__etcd_call *call, bool is_last)
         http->streams = true;
         tn__api_stream_begin(connection);
     }
-    cut_chunk(call, length);
     call->answer = is_last ? TN_ETCD_ANSWER_WRITTEN : TN_ETCD_ANSWER_OPEN;
     tn__api_queue(connection);
+}
+
+static bool is_connected(const struct tn__etcd_call *call)
+{
+    return tn__etcd_connection(call) != NULL && tn__etcd_connection(call)->stream != NULL;
+}
+
+static void end_message(struct tn__etcd_call *call, bool is_last)
+{
+    struct http_call *http = http_of(call);
+    if (!is_connected(call)) {
+        return;
+    }
+    size_t length = call->out.length - http->message_at - CHUNK_BEGIN_BYTES;
+    if (is_last && !http->streams && !is_stream(call) && length <= PIECE_BYTES) {
+        tn__api_charge(tn__etcd_connection(call)->api, (uint32_t)(length / TN_API_BYTES_PER_COST));
+        answer_whole(call, 200, (const char *)call->out.bytes + CHUNK_BEGIN_BYTES, length);
+        return;
+    }
+    cut_chunk(call, length);
+    if (is_connected(call)) {
+        send_added(call, length, is_last);
+    }
 }
 
 static void write_message(struct tn__etcd_call *call, const struct tn__etcd_type *type,
@@ -240,8 +287,8 @@ static void add_deletion(struct tn__etcd_call *call,
     add_text(call, is_last ? "}" : "");
 }
 
-static void add_part(struct tn__etcd_call *call, const struct tn__etcd_range_response *part,
-                     bool is_last)
+static void add_range(struct tn__etcd_call *call, const struct tn__etcd_range_response *part,
+                      bool is_last)
 {
     add_header(call, part->header);
     add_pairs(call, ",\"kvs\":[", part->kvs.at, part->kvs.count, is_last);
@@ -252,59 +299,36 @@ static void add_part(struct tn__etcd_call *call, const struct tn__etcd_range_res
     }
 }
 
-static void end_part(struct tn__etcd_call *call, bool is_last)
-{
-    const struct http_call *http = http_of(call);
-    if (is_last || call->out.length > http->message_at + CHUNK_BEGIN_BYTES) {
-        end_message(call, is_last);
-    } else { /* an empty chunk would end the answer */
-        call->out.length = http->message_at;
-        tn__api_queue(tn__etcd_connection(call));
-    }
-}
-
 static bool encode_event(const struct tn__etcd_event *event, struct tn__buffer *buffer)
 {
     return tn__etcd_json_write(&tn__etcd_event_type, event, &tn__node_memory, buffer);
 }
 
-static void write_events(struct tn__etcd_call *call, const struct tn__etcd_watch_response *part,
-                         uint64_t bytes, bool is_end)
+static void add_events(struct tn__etcd_call *call, const struct tn__etcd_watch_response *part,
+                       bool is_end)
 {
-    (void)bytes; /* a chunk has only its own length */
     struct tn__etcd_watch_response head = *part;
     head.events.count = 0;
-    begin_message(call);
     if (part->header != NULL) {
         add_text(call, "{\"result\":");
-        add_json(call, &tn__etcd_watch_response_type, &head);
+        add_json_cut(call, &tn__etcd_watch_response_type, &head, 0, strlen("}"));
     }
     for (size_t i = 0; i < part->events.count && tn__etcd_is_open(call); i++) {
         struct tn__span event;
-        bool is_first = i == 0 && part->header != NULL;
-        call->out.length -= is_first ? 1 : 0; /* the brace that ends `head` */
-        add_text(call, is_first ? ",\"events\":[" : ",");
-        if (tn__etcd_encoded_event(&tn__etcd_store_of(call)->as_json, &part->events.at[i],
-                                   encode_event, &event)) {
+        add_text(call, i == 0 && part->header != NULL ? ",\"events\":[" : ",");
+        if (http_of(call)->measures) {
+            add_json(call, &tn__etcd_event_type, &part->events.at[i]);
+        } else if (tn__etcd_encoded_event(&tn__etcd_store_of(call)->as_json, &part->events.at[i],
+                                          encode_event, &event)) {
             add(call, (const char *)event.at, event.count);
         } else {
             (void)make_room(call, SIZE_MAX / 2);
         }
     }
     add_text(call, is_end ? "]}}\n" : "");
-    end_message(call, false);
 }
 
-static void write_part(struct tn__etcd_call *call, const struct tn__etcd_range_response *part,
-                       size_t bytes, bool is_last)
-{
-    (void)bytes; /* a chunk has only its own length */
-    begin_message(call);
-    add_part(call, part, is_last);
-    end_part(call, is_last);
-}
-
-static void write_txn_part(struct tn__etcd_call *call, const struct tn__etcd_txn_part *part)
+static void add_operation(struct tn__etcd_call *call, const struct tn__etcd_part *part)
 {
     static const char *const leads[] = {
         [TN_ETCD_OP_RANGE] = "{\"response_range\":",
@@ -312,7 +336,6 @@ static void write_txn_part(struct tn__etcd_call *call, const struct tn__etcd_txn
         [TN_ETCD_OP_DELETE_RANGE] = "{\"response_delete_range\":",
         [TN_ETCD_OP_TXN] = "{\"response_txn\":",
     };
-    begin_message(call);
     if (part->depth > 0 && part->begins) {
         add_text(call, part->is_first ? ",\"responses\":[" : ",");
         add_text(call, leads[part->which]);
@@ -323,7 +346,7 @@ static void write_txn_part(struct tn__etcd_call *call, const struct tn__etcd_txn
         add_text(call, head->succeeded ? ",\"succeeded\":true" : "");
         add_text(call, part->ends_count > 0 ? "}" : "");
     } else if (part->which == TN_ETCD_OP_RANGE) {
-        add_part(call, part->message, part->ends_count > 0);
+        add_range(call, part->message, part->ends_count > 0);
     } else if (part->which == TN_ETCD_OP_DELETE_RANGE) {
         add_deletion(call, part->message, part->ends_count > 0);
     } else {
@@ -333,30 +356,69 @@ static void write_txn_part(struct tn__etcd_call *call, const struct tn__etcd_txn
         add_text(call, i > 0 ? "]}" : "");          /* a transaction around it */
         add_text(call, i < part->depth ? "}" : ""); /* the operation that has what has ended */
     }
-    end_part(call, part->ends_count > part->depth);
 }
 
 /* A further part is {"NAME":[ITEMS]} at first, and becomes ,ITEMS */
-static void write_list_part(struct tn__etcd_call *call, const struct tn__etcd_type *type,
-                            const void *part, size_t bytes, bool is_last)
+static void add_list(struct tn__etcd_call *call, const struct tn__etcd_part *part)
 {
-    (void)bytes; /* a chunk has only its own length */
-    struct tn__buffer *out = &call->out;
-    begin_message(call);
-    size_t from = out->length;
-    add_json(call, type, part);
-    if (out->length == from) {
-        return; /* there was no memory, so the connection is cut */
+    const char *name = part->type->fields[part->type->fields_count - 1].name;
+    add_text(call, part->begins ? "" : ",");
+    add_json_cut(call, part->type, part->message,
+                 part->begins ? 0 : strlen("{\"\":[") + strlen(name),
+                 part->ends_count > 0 ? 0 : strlen("]}"));
+}
+
+static void add_part(struct tn__etcd_call *call, const struct tn__etcd_part *part)
+{
+    if (part->which == TN_ETCD_PART_EVENTS) {
+        add_events(call, part->message, part->ends_count > 0);
+    } else if (part->which == TN_ETCD_PART_LIST) {
+        add_list(call, part);
+    } else {
+        add_operation(call, part);
     }
-    if (*(struct tn__etcd_header *const *)part == NULL) { /* each response begins with it */
-        uint8_t *list = memchr(out->bytes + from, '[', out->length - from);
-        size_t length = (size_t)(out->bytes + out->length - list);
-        *list = ',';
-        memmove(out->bytes + from, list, length);
-        out->length = from + length;
+}
+
+static void measure_part(struct tn__etcd_call *call, const struct tn__etcd_part *part)
+{
+    struct http_call *http = http_of(call);
+    tn_assert(!http->is_in_chunk);
+    http->chunk_bytes = tn__etcd_part_begins_message(part) ? 0 : http->chunk_bytes;
+    http->measures = true;
+    add_part(call, part);
+    http->measures = false;
+}
+
+static void write_part(struct tn__etcd_call *call, const struct tn__etcd_part *part)
+{
+    struct http_call *http = http_of(call);
+    bool begins = tn__etcd_part_begins_message(part);
+    bool ends = tn__etcd_part_ends_message(part);
+    if (begins && ends) {
+        begin_message(call);
+        add_part(call, part);
+        end_message(call, tn__etcd_part_ends_answer(part));
+        return;
     }
-    out->length -= is_last ? 0 : strlen("]}");
-    end_message(call, is_last);
+    http->message_at = call->out.length;
+    if (begins && call->needs_length) {
+        char line[24];
+        snprintf(line, sizeof(line), "%zx\r\n", http->chunk_bytes);
+        add_text(call, line);
+    }
+    size_t from = call->out.length;
+    add_part(call, part);
+    size_t length = call->out.length - from;
+    add_text(call, ends && call->needs_length ? "\r\n" : "");
+    if (!is_connected(call)) {
+        return;
+    }
+    if (call->needs_length) {
+        tn_assert(ends ? length == http->chunk_bytes : length < http->chunk_bytes);
+        http->chunk_bytes -= length;
+    }
+    send_added(call, length, tn__etcd_part_ends_answer(part));
+    http->is_in_chunk = call->needs_length && !ends;
 }
 
 static void finish(struct tn__etcd_call *call)
@@ -383,6 +445,8 @@ static void refuse(struct tn__etcd_call *call, uint32_t code, const char *messag
     if (text == NULL) {
         tn__stream_cut(tn__etcd_connection(call)->stream, TN_ERROR_NO_MEMORY,
                        "no memory for an answer");
+    } else if (http_of(call)->is_in_chunk) { /* an error can't stand in the middle of a message */
+        tn__api_cut(tn__etcd_connection(call), TN_ERROR_CLOSED, message);
     } else if (http_of(call)->streams) {
         begin_message(call);
         add_text(call, text);
@@ -476,9 +540,7 @@ static const struct tn__etcd_form form = {
     .next = next,
     .write = write_message,
     .write_part = write_part,
-    .write_txn_part = write_txn_part,
-    .write_list_part = write_list_part,
-    .write_events = write_events,
+    .measure_part = measure_part,
     .finish = finish,
     .refuse = refuse,
     .queue = queue,
@@ -506,6 +568,7 @@ struct tn__etcd_call *tn__etcd_http_call(struct tn__api_call *request,
     if (http->port.call.policy.requires_login) { /* etcd takes no user from a certificate in JSON */
         http->port.call.certified_user = connection->user;
     }
+    http->port.call.needs_length = head->minor > 0; /* else there are no chunks */
     http->port.call.needs_leader = strcmp(head->has_leader, "true") == 0;
     tn__etcd_call_limit(&http->port.call,
                         (struct tn__span){(const uint8_t *)head->timeout, strlen(head->timeout)});

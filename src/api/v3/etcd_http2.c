@@ -156,6 +156,8 @@ static void take_header(struct tn__grpc_call *own, struct tn__span name, struct 
         own->port.call.needs_leader = is_text(value, "true");
     } else if (is_text(name, "client-api-version")) {
         own->port.call.api_version = copy(own, value);
+    } else if (is_text(name, "grpc-encoding")) {
+        own->is_gzip = is_text(value, "gzip");
     } else if (is_text(name, "grpc-timeout")) {
         tn__etcd_call_limit(&own->port.call, value);
     }

@@ -168,6 +168,38 @@ bool tn__etcd_json_write(const struct tn__etcd_type *type, const void *message,
     return true;
 }
 
+static size_t item_length(const struct tn__etcd_field *field, const void *item)
+{
+    const struct tn__span *span = item;
+    char text[64];
+    if (field->kind == TN_ETCD_MESSAGE) {
+        return tn__etcd_json_length(field->type, item);
+    }
+    if (field->kind == TN_ETCD_BYTES) {
+        return strlen("\"\"") + TN__BASE64_LENGTH(span->count);
+    }
+    tn_assert(field->kind != TN_ETCD_TEXT);
+    return (size_t)(put_item(text, field, item) - text);
+}
+
+size_t tn__etcd_json_length(const struct tn__etcd_type *type, const void *message)
+{
+    size_t length = 0;
+    for (uint32_t i = 0; i < type->fields_count; i++) {
+        const struct tn__etcd_field *field = &type->fields[i];
+        struct tn__etcd_items items = tn__etcd_items(type, field, message);
+        const uint8_t *item = items.at;
+        if (items.count > 0) {
+            length += strlen(field->name) + strlen(field->repeated ? "\"\":[]" : "\"\":");
+        }
+        for (size_t left = items.count; left > 0; left--) {
+            length += item_length(field, item) + strlen(",");
+            item += tn__etcd_item_bytes(field);
+        }
+    }
+    return strlen("{}") + (length > 0 ? length - strlen(",") : 0);
+}
+
 /* ---- Reading --------------------------------------------------------------------------------- */
 
 struct reader {
@@ -236,6 +268,20 @@ static bool read_enum(struct reader *reader, const struct tn__etcd_field *field,
     return false;
 }
 
+/* As in Go, line ends are ignored. Many encoders break their lines. `bytes` has room for `text`. */
+static bool decode_base64(const char *text, size_t length, uint8_t *bytes, size_t *count)
+{
+    if (tn__base64_decode(text, length, bytes, count)) {
+        return true;
+    }
+    size_t kept = 0;
+    for (size_t i = 0; i < length; i++) {
+        bytes[kept] = (uint8_t)text[i];
+        kept += text[i] != '\n' && text[i] != '\r';
+    }
+    return kept < length && tn__base64_decode((const char *)bytes, kept, bytes, count);
+}
+
 static bool read_span(struct reader *reader, const struct tn__etcd_field *field,
                       const json_t *value, struct tn__span *item)
 {
@@ -250,7 +296,7 @@ static bool read_span(struct reader *reader, const struct tn__etcd_field *field,
     item->count = length;
     if (field->kind == TN_ETCD_TEXT) {
         memcpy(bytes, json_string_value(value), length);
-    } else if (!tn__base64_decode(json_string_value(value), length, bytes, &item->count)) {
+    } else if (!decode_base64(json_string_value(value), length, bytes, &item->count)) {
         return refuse(reader, field, "must be base64");
     }
     item->at = item->count == 0 ? NULL : bytes;

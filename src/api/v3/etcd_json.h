@@ -19,4 +19,7 @@ bool tn__etcd_json_read(const struct tn__etcd_type *type, json_t *object, struct
 bool tn__etcd_json_write(const struct tn__etcd_type *type, const void *message,
                          const struct tn__memory *memory, struct tn__buffer *buffer);
 
+/* The exact length that tn__etcd_json_write() gives a message without text fields. */
+size_t tn__etcd_json_length(const struct tn__etcd_type *type, const void *message);
+
 #endif

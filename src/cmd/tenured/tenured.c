@@ -67,11 +67,24 @@ struct daemon {
 /* The status of the program when a signal ends it. Only stop_with() changes it. */
 static _Atomic int end_status = TN_CMD_DONE;
 
+static bool is_named_etcd(void)
+{
+    return strcmp(program_invocation_short_name, "etcd") == 0;
+}
+
+/* Scripts read the first line of `etcd --version`. tenured's own line follows it. */
+static void show_etcd_version(int argc, char **argv)
+{
+    const char *stated = getenv("TENURED_ETCD_VERSION");
+    if (is_named_etcd() && argc == 2 && strcmp(argv[1], "--version") == 0) {
+        printf("etcd Version: %s\n", stated != NULL && *stated != '\0' ? stated : TN_ETCD_VERSION);
+    }
+}
+
 /* Unit files and harnesses that start `etcd` take each other status for a failure. */
 static int shown_status(int status)
 {
-    bool is_etcd = strcmp(program_invocation_short_name, "etcd") == 0;
-    return is_etcd && status == STATUS_REMOVED ? TN_CMD_DONE : status;
+    return is_named_etcd() && status == STATUS_REMOVED ? TN_CMD_DONE : status;
 }
 
 /* Stop as by SIGTERM [any thread]. The first reason counts: a second signal would cut the stop. */
@@ -391,6 +404,7 @@ int main(int argc, char **argv)
     daemon->options.on_members = on_members;
     daemon->options.data = daemon;
     int status = TN_CMD_DONE;
+    show_etcd_version(argc, argv);
     switch (tn__node_flags_read(&daemon->read, &tn__daemon_program, &daemon->options, argc, argv)) {
     case TN_FLAGS_SHOWN:
         break;

@@ -1,0 +1,23 @@
+/* The etcd version that a server reports. Clients choose their paths and features by it. */
+#ifndef TN_ETCD_STATED_VERSION_H
+#define TN_ETCD_STATED_VERSION_H
+
+#include <stdbool.h>
+
+#define TN_ETCD_VERSION "3.7.1"
+
+/* The version of etcd whose format the snapshot files have. */
+#define TN_ETCD_SNAPSHOT_VERSION "3.5.24"
+
+#define TN_ETCD_VERSION_TEXT_BYTES 16U
+
+struct tn__etcd_version {
+    char server[TN_ETCD_VERSION_TEXT_BYTES];  /* "3.7.1" */
+    char cluster[TN_ETCD_VERSION_TEXT_BYTES]; /* "3.7" */
+    char storage[TN_ETCD_VERSION_TEXT_BYTES]; /* "3.7.0" */
+};
+
+/* `text` NULL: TN_ETCD_VERSION. False: it is not 3.MINOR.PATCH, with up to three digits each. */
+bool tn__etcd_version_parse(struct tn__etcd_version *version, const char *text);
+
+#endif
