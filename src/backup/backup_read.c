@@ -141,11 +141,9 @@ static bool is_snapshot(const struct tn__backup_check *check)
            tn__get_u32(check->head + TN_BOLT_META_MAGIC) == TN_BOLT_MAGIC;
 }
 
-/*
- * Verify the digest, and derive the secret for auth tokens. Members that restore the same file need
- * the same secret. It is the SHA-256 of the pages plus a suffix, so the file's own digest, which
- * may be public, does not reveal it.
- */
+/* Verify the SHA-256 of an etcd snapshot, and derive the secret for auth tokens. Members that
+ * restore the same file need the same secret. It is the SHA-256 of the bbolt pages plus a suffix,
+ * so the file's own digest, which may be public, does not reveal it. */
 static int finish_snapshot(struct tn__backup_reader *reader)
 {
     static const char word[] = "secret";
@@ -441,7 +439,8 @@ int tn__backup_load(struct tn__backup_reader *reader, struct tn__kv *kv)
     const struct tn__kv_source source = {.context = reader, .read = read_state};
     int error = tn__kv_load(kv, &source);
     tn__kv_forget_members(kv);
-    while (has_more(reader)) { /* read to the end: the digest shows if a load error is damage */
+    /* Read to the end, so that the SHA-256 check shows whether file damage caused a load error. */
+    while (has_more(reader)) {
         reader->count = 0;
         read_more(reader);
     }

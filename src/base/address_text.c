@@ -85,7 +85,7 @@ int tn__address_parse(struct tn__address *address, const char *text, char *why, 
                       why_size);
     }
     memcpy(address->host, host, length);
-    char *zone = strstr(address->host, "%25"); /* how a URL writes the % before an interface */
+    char *zone = strstr(address->host, "%25"); /* in a URL, the % before an IPv6 zone is %25 */
     if (zone != NULL && (zone[3] | 0x20) >= 'a' && (zone[3] | 0x20) <= 'z') {
         memmove(zone + 1, zone + 3, strlen(zone + 3) + 1);
     }

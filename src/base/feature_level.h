@@ -19,57 +19,65 @@
     "was written by an earlier version of this program. Start its node once, which converts a "    \
     "directory of release c710730"
 
-/* The lowest feature level: the formats of release afc5a8d9, which announces neither a level nor
- * its version to peers. */
+/* The lowest feature level (cluster-wide format version): the formats of release afc5a8d9, which
+ * announces neither a level nor its version to peers. */
 #define TN_FEATURE_LEVEL_FIRST 1U
 #define TN_RELEASE_FIRST_LEVEL "0.1.0"
 
 /* The feature level assigned to data directories and log entries converted from release c710730. */
 #define TN_FEATURE_CONVERTED 2U
 
-/* From this feature level on, the node's metadata file, each frame and each checkpoint record the
- * level that they were written at. */
+/* From this feature level on, the node's metadata file, each network frame between members, and
+ * each checkpoint record the level that they were written at. */
 #define TN_FEATURE_LEVELS 2U
 
-/* From this level on, a store command marks the protobuf enum values that the proposing member does
- * not know (protobuf.h). */
+/* From this feature level on, a member that proposes a key-value command marks the protobuf enum
+ * values in it that it does not know (protobuf.h). */
 #define TN_FEATURE_MARKED_VALUES 2U
 
-/* At its size limit, the deduplication table evicts cached results instead of client sessions. */
+/* From this feature level on, a full table for deduplicating proposals evicts cached results
+ * instead of client sessions. */
 #define TN_FEATURE_DROPPED_RESULTS 2U
 
-/* From this level on, a replicated group with no registered client session accepts deduplication
- * ids that the program chooses. */
+/* From this feature level on, a replicated group with no registered client session deduplicates
+ * proposals by ids that the application chooses. */
 #define TN_FEATURE_CHOSEN_IDS 2U
 
-/* From this level on, a checkpoint may omit the state machines that persist their own state. */
+/* From this feature level on, a checkpoint may omit the state machines that persist their own
+ * state. */
 #define TN_FEATURE_TRUNCATION 2U
 
-/* From this level on, the stored member list (roster) has its second part, with more fields. A
+/* From this feature level on, the stored member list has more fields, such as client URLs. A
  * learner can be kept from automatic promotion, and a membership change is acknowledged only when
  * it is complete. */
 #define TN_FEATURE_MEMBER_ORDERS 2U
 
-/* The configured member list need not include members that join later (replica/old_lists.h). */
+/* From this feature level on, the member list in a node's configuration need not include members
+ * that join later (replica/old_lists.h). */
 #define TN_FEATURE_OLD_LISTS 2U
 
-/* Members may be configured with different lease times (lease/lease_times.h). */
+/* From this feature level on, members may be configured with different lease durations
+ * (lease/lease_times.h). */
 #define TN_FEATURE_LEASE_TIMES 2U
 
-/* Renewals of etcd leases are replicated in memory, not in the log (service/etcd_renewals.h). */
+/* From this feature level on, renewals of etcd leases are replicated in memory, not in the log
+ * (service/etcd_renewals.h). */
 #define TN_FEATURE_HELD_RENEWALS 2U
 
-/* Members ask each other for holders of locks and for their lag (api/v1/api_hints.h). */
+/* From this feature level on, members query each other for lock holders and for their apply lag, to
+ * display them (api/v1/api_hints.h). */
 #define TN_FEATURE_HINTS 2U
 
-/* The Snapshot RPC sends etcd's file format, and the store can import such a file. */
+/* From this feature level on, the Snapshot RPC sends etcd's file format, and the store can import
+ * such a file. */
 #define TN_FEATURE_SNAPSHOTS 2U
 
 /* From this level on, members that start on etcd's data directories compare their contents before
  * they take the data over (start/takeover.h). */
 #define TN_FEATURE_TAKEOVER 2U
 
-/* Range results in a transaction that can write may have any size. */
+/* From this feature level on, the range results in a transaction that can write may have any
+ * size. */
 #define TN_FEATURE_LONG_ANSWERS 2U
 
 /* From this level on, a replicated group records its settings (window of slots in flight, and
@@ -84,7 +92,7 @@
  * whose values were skipped. */
 #define TN_FEATURE_CHECKPOINT_SLOTS 3U
 
-/* A member may have several addresses in the roster. */
+/* From this feature level on, a member may have several peer addresses in the member list. */
 #define TN_FEATURE_ADDRESS_LISTS 3U
 
 /* From this level on, members report their health problems to each other (replica/health.h). */

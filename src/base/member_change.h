@@ -16,12 +16,12 @@
 
 /* The role that a learner is to get once it has caught up. */
 enum tn__calling {
-    /* It joined without an operator, and becomes a voter. A second voter is promoted only together
-     * with a third. */
+    /* The learner joined by itself, without an operator, and is promoted automatically. A cluster
+     * of one voter promotes a second only together with a third. */
     TN_CALLING_OWN = 0,
     TN_CALLING_VOTER,   /* an operator added it as a voter: it is to be promoted */
     TN_CALLING_LEARNER, /* an operator added it as a learner: no automatic promotion */
-    TN_CALLING_UNKNOWN, /* not known yet, so the learner is not ready for promotion */
+    TN_CALLING_UNKNOWN, /* the role is not known yet, so the learner is not promoted */
 };
 
 enum tn__order_kind { TN_ORDER_REMOVE = 1, TN_ORDER_PROMOTE, TN_ORDER_MOVE };
@@ -39,23 +39,24 @@ struct tn__members_order {
 enum tn__change_state {
     TN_CHANGE_NONE = 0, /* not begun, or cancelled */
     TN_CHANGE_PENDING,
-    TN_CHANGE_DECIDED, /* the member is leaving. This state has no deadline */
+    /* The removal is committed, and the member is leaving. The deadline does not apply here. */
+    TN_CHANGE_DECIDED,
     TN_CHANGE_DONE,
     TN_CHANGE_FAILED,
 };
 
 struct tn__member_change {
     struct tn__members_order order;
-    /* True for etcd's membership calls (G6): the change is refused unless it can be the next one,
-     * and stays PENDING until it is DONE. Needs TN_FEATURE_MEMBER_ORDERS. If false, `order` must be
-     * a removal. */
+    /* True for etcd's membership API (G6): the change is refused unless it can be the cluster's
+     * next membership change, and stays PENDING until it is DONE. Needs TN_FEATURE_MEMBER_ORDERS.
+     * If false, `order` must be a removal. */
     bool is_strict;
-    /* Unless `is_strict`: the change is refused if the member list has another version. 0: any
-     * version. */
+    /* The version that the member list must have, or else the change is refused. 0: any version.
+     * Ignored if `is_strict`. */
     uint32_t version;
     tn_time deadline;
-    /* Called when `state` has changed, after the change was begun. It may begin and cancel
-     * changes. */
+    /* Called when `state` of a submitted change has changed. The callback may submit and cancel
+     * membership changes. */
     void (*report)(struct tn__member_change *change, tn_time now);
 
     /* Only the replica writes the fields below. */
@@ -70,8 +71,8 @@ struct tn__member_change {
 
 struct tn__member_changes {
     struct tn__member_change *first; /* changes in progress, or whose end is not reported yet */
-    /* TN_ERROR_REMOVED or TN_ERROR_CLOSED once the runtime or simulator has ended all changes; else
-     * 0. */
+    /* The error that fails all membership changes: TN_ERROR_REMOVED (this node has left the
+     * cluster) or TN_ERROR_CLOSED. 0 until the runtime or simulator sets it. */
     int end;
 };
 

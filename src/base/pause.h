@@ -21,8 +21,9 @@ struct tn__pause {
     tn_time ended_at;
 };
 
-/* Record that the event loop did not run between these times. A shorter pause replaces the recorded
- * one only after the recorded one has stopped explaining slow disk writes. */
+/* Record that the event loop did not run between these times, so that slow writes are not blamed on
+ * the disk. A shorter pause replaces the recorded one only after the recorded one has been over for
+ * its own length, or for TN_PAUSE_GRACE_NS if that is less. */
 static inline void tn__pause_note(struct tn__pause *pause, tn_time begun_at, tn_time ended_at)
 {
     tn_time former_ns = pause->ended_at - pause->begun_at;

@@ -25,8 +25,8 @@
  * member has already served. */
 struct tn__restored {
     uint8_t backup[16]; /* the beginning of the backup's SHA-256 */
-    uint64_t revision;  /* of the restored store, at least 1 */
-    uint64_t ceiling;   /* the ballot ceiling that the restore has computed (G4) */
+    uint64_t revision;  /* the revision of the restored store, at least 1 */
+    uint64_t ceiling;   /* upper bound of earlier ballots, computed by the restore (G4) */
 };
 
 static inline bool tn__is_restored(const struct tn__restored *restored)

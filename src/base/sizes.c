@@ -9,15 +9,16 @@
 /* A nested struct that may grow between library versions, or an array of such structs. */
 struct shape_part {
     enum tn__struct id;
-    uint32_t count; /* 0 ends the list */
+    uint32_t count; /* array length, or 1; an entry with 0 ends the list */
     size_t offset;
 };
 
 struct struct_shape {
-    /* The offset, in the current layout, at which the last field of version 0.1.0 ends. 0: that
-     * version lacks the struct. */
+    /* The offset, in the current layout, of the end of the struct's last field in library version
+     * 0.1.0. 0: that version lacks the struct. */
     size_t first_end;
-    const struct shape_part *parts; /* nested growing structs, by rising offset; NULL: none */
+    /* The nested structs that may grow between library versions, by rising offset. NULL: none. */
+    const struct shape_part *parts;
 };
 
 #define SHAPE_FIELD(outer, field) (((struct outer *)0)->field)
@@ -104,7 +105,8 @@ size_t tn__sizes_bytes(const struct tn_size *sizes, enum tn__struct id)
     return sizes->id != 0 ? sizes->bytes : 0;
 }
 
-/* The source or the target of a layout conversion: its bytes, and the struct sizes that it uses. */
+/* The source or the target of a copy between the program's and the library's struct layout: its
+ * bytes, and the struct sizes of its layout. */
 struct sized_bytes {
     const struct tn_size *sizes;
     uint8_t *at;
@@ -134,8 +136,9 @@ static unsigned convert_fields(struct sized_bytes to, struct sized_bytes from)
     return lost;
 }
 
-/* Convert `count` structs from the front of `from` to the front of `to`. The plain fields between
- * two nested structs have the same length in both layouts. Returns nonzero if data did not fit. */
+/* Copy `count` structs from the front of `from` to the front of `to`, which may have the layouts of
+ * different library versions. The plain fields between two nested structs have the same length in
+ * both layouts. Returns nonzero if data did not fit. */
 static unsigned convert_structs(enum tn__struct id, uint32_t count, struct sized_bytes *to,
                                 struct sized_bytes *from)
 {

@@ -42,7 +42,7 @@ struct tn__sized {
     bool is_whole; /* false: `given` has a nonzero field that the library lacks */
 };
 
-/* The size of a struct in the program; 0: its headers have no such struct. */
+/* The size of struct `id` as the calling program was compiled. 0: its headers lack the struct. */
 size_t tn__sizes_bytes(const struct tn_size *sizes, enum tn__struct id);
 
 /*
@@ -57,7 +57,8 @@ struct tn__sized tn__sized_take(const struct tn_size *sizes, enum tn__struct id,
 #define TN__SIZED(sizes, name, given)                                                              \
     tn__sized_take(sizes, TN__STRUCT_##name, given, 1, &(struct name){0})
 
-/* Copy `own` back to the program. Returns false if the program's struct lacks a nonzero field. */
+/* Copy the library's version of a struct (`own`) back to the calling program's. Returns false if a
+ * nonzero field is lost because the program's older struct lacks it. */
 bool tn__sized_give(const struct tn__sized *sized);
 
 /* Return TN_ERROR_OLD_LIBRARY, and write a message that names the struct to `why` (may be NULL). */

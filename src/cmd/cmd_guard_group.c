@@ -68,7 +68,8 @@ static bool append(struct pid_list *list, pid_t pid)
     return true;
 }
 
-/* All processes are found before the first one gets the signal. Otherwise a process that a signal
+/* Signal the command and its descendants, which share the process group of `tenure lock`. All
+ * processes are found before the first one gets the signal. Otherwise a process that a signal
  * handler starts to clean up would get the signal, too. */
 static void signal_shared(const struct tn__guard_group *group, int number)
 {
@@ -98,7 +99,7 @@ void tn__guard_group_signal(const struct tn__guard_group *group, int number)
     if (group->is_shared) {
         signal_shared(group, number);
     }
-    /* Signal the command's own process group. A command that was started in the tool's group may
-     * have created one too, as timeout(1) and shells do. */
+    /* Signal the command's own process group. A command that was started in the group of `tenure
+     * lock` may have created one too, as timeout(1) and shells do. */
     (void)kill(-group->command, number);
 }

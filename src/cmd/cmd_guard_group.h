@@ -1,7 +1,5 @@
-/*
- * The process group of the command that runs under a lock. The command has its own group, or shares
- * the tool's (cmd_guard.h).
- */
+/* The process group of the command that `tenure lock` (the tool) runs while it holds a lock. The
+ * command has its own group, or shares the tool's (cmd_guard.h). */
 #ifndef TN_CMD_CMD_GUARD_GROUP_H
 #define TN_CMD_CMD_GUARD_GROUP_H
 
@@ -10,15 +8,17 @@
 
 struct tn__guard_group {
     pid_t guardian;
-    pid_t command;    /* the command's process, which must not have been reaped yet */
-    bool is_shared;   /* the command was started in `tool_group` */
-    pid_t tool_group; /* the tool's process group; 0 if its leader is outside the PID namespace */
+    pid_t command;  /* the command's process, which must not have been reaped yet */
+    bool is_shared; /* the command was started in `tool_group` */
+    /* The process group of `tenure lock`. 0: its leader is outside the PID namespace. */
+    pid_t tool_group;
 };
 
-/* Send a signal to the command's process group. If the command shares the tool's group, only
- * descendants of the guardian (the command's supervisor process) get it, and not the calling script
- * or the rest of its pipeline. The search of /proc is not atomic, so it can miss a process that is
- * forked meanwhile. The guardian's search for orphans finds that one. */
+/* Send a signal to the process group of the command that runs under the lock. If the command shares
+ * the group of `tenure lock`, only descendants of the guardian (the command's supervisor process)
+ * get it, and not the calling script or the rest of its pipeline. The search of /proc is not
+ * atomic, so it can miss a process that is forked meanwhile. The guardian finds that one later, as
+ * an orphan. */
 void tn__guard_group_signal(const struct tn__guard_group *group, int number);
 
 /* The parent of a process. 0: the process is gone, or its parent is outside the PID namespace. */

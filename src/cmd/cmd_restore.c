@@ -88,8 +88,8 @@ int tn__restore_state(const struct tn__node_record *record, uint64_t slot,
 {
     const struct tn__roster *members = &record->members;
     int32_t place = tn__roster_find(members, (tn_node_id)record->node);
-    /* A removed member has no member index, so use the first member's. The resulting state is the
-     * same for each member. */
+    /* If this node was removed from the cluster, it has no member index, so use the first member's.
+     * The resulting state is the same for each member. */
     struct tn_log_options log = {
         .self = (uint16_t)(place >= 0 ? place : __builtin_ctz(tn__roster_members(members))),
         .group = TN_STORE_GROUP,

@@ -25,10 +25,12 @@
 #include "store/recovery_ceiling.h"
 
 struct tn__restore {
-    const char *name; /* of the first member */
+    const char *name; /* the name of the new cluster's first member */
     const char *cluster;
     const char *data_dir;
-    struct tn__restored from; /* the backup, with the ballot ceiling from tn__restore_raise() */
+    /* Identifies the backup. Its `ceiling`, the upper bound of ballots, is from
+     * tn__restore_raise(). */
+    struct tn__restored from;
 };
 
 /* An allocator that never returns NULL. Out of memory, it exits the program with a message. */
@@ -41,8 +43,8 @@ struct tn__kv *tn__restore_store(void);
  * whose ceiling was `known`. The result depends on the current date. */
 struct tn__recovery_ceiling tn__restore_raise(uint64_t known);
 
-/* Initialize `state`, the system state of the store's log, for a checkpoint that covers the slots
- * up to `slot`. Errors: TN_ERROR_INVALID. */
+/* Initialize `state`, the metadata that a checkpoint holds besides the store (such as the leader),
+ * for a checkpoint that covers the log slots up to `slot`. Errors: TN_ERROR_INVALID. */
 int tn__restore_state(const struct tn__node_record *record, uint64_t slot,
                       struct tn__system_state *state);
 
@@ -65,9 +67,9 @@ void tn__restore_clean_up(tn__file opened);
  * `of_owner`, because a server seldom runs as root. The two may be the same directory. */
 void tn__restore_give(tn__file directory, tn__file of_owner);
 
-/* Make this directory's member the only member of a new cluster, with the ballot ceiling of `from`
- * (G4). In a recovery without a backup, the other fields of `from` are zero. Call this after
- * tn__node_file_look(). Errors: as tn__node_file_recover(). */
+/* Make this directory's member the only member of a new cluster. `from->ceiling` is the upper bound
+ * of earlier ballots (G4). In a recovery without a backup, the other fields of `from` are zero.
+ * Open `file` with tn__node_file_look() first. Errors: as tn__node_file_recover(). */
 int tn__restore_alone(struct tn__node_file *file, const struct tn__restored *from);
 
 #endif

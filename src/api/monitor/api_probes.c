@@ -27,9 +27,9 @@ static void note(struct tn__facts *facts, enum tn__fact fact, bool holds, const 
     }
 }
 
-/* Report each lease table that is in its restart wait, during which this node does not vote. The
- * store needs only the last table, which elects its leader. Another table counts as in use while
- * this node has lease names in it, so that lock clients can see why they wait. */
+/* Report each lease table (a class of locks) in which this node does not vote yet after a restart.
+ * The store needs only the last table, which elects its leader. Another table counts as in use
+ * while this node knows a lock in it, so that lock clients can see why they wait. */
 static void gather_waits(const struct tn__api *api, const struct tn_lease_status *lease,
                          tn_time now, struct tn__facts *facts)
 {
@@ -73,7 +73,7 @@ static bool is_stuck(struct tn__api *api, tn_time now)
     return waits >= STUCK_NS_MIN && waits >= 2 * api->store->service.options.election_ns;
 }
 
-/* Is the store open, and past its first election? */
+/* Is the key-value store open, and has its first leader been elected? */
 static bool has_had_leader(const struct tn__etcd_store *store)
 {
     struct tn_leader leader = {0};
@@ -262,7 +262,8 @@ static void answer(struct tn__connection *connection, const struct question *que
                         text.bytes, text.length);
 }
 
-/* The linearizable read took time, so collect the health conditions again. */
+/* Respond to a health probe after its linearizable read has ended. The read took time, so the
+ * health conditions are collected again. */
 static void answer_after_read(struct tn__etcd_call *call, enum tn__etcd_error error)
 {
     struct tn__facts facts;

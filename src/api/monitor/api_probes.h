@@ -14,12 +14,12 @@ struct tn__http_target;
 
 struct tn__api_probes {
     struct tn__commit_watch commits; /* detects that the store's commits have stalled */
-    tn_time look_at;                 /* earliest time of the next poll of the store */
-    bool announces;                  /* tn__api_announce() has not written its lines yet */
+    tn_time look_at;                 /* earliest time of the next tn__api_probes_look() poll */
+    bool announces;                  /* etcd's "ready" log lines are still to be written */
 };
 
-/* Collect the node's current health conditions. TN_FACT_NO_READ is never set here, because it takes
- * a linearizable read to find out. */
+/* Collect the node's current health conditions. TN_FACT_NO_READ (a linearizable read fails) is
+ * never set here, because this function does not read from the store. */
 void tn__api_facts(struct tn__api *api, struct tn__facts *facts);
 
 /* Build the field `health` of the response to /v1/status. */
@@ -30,10 +30,8 @@ bool tn__api_is_probe(const struct tn__http_target *target);
 /* Serve a request for a health endpoint (see tn__api_is_probe()). */
 void tn__api_probe(struct tn__api_call *call);
 
-/*
- * Poll the store at the end of a loop iteration. No timer is needed, because renewals of the leader
- * lease wake the loop regularly.
- */
+/* Poll the store's health at the end of an event loop iteration, to detect stalled commits. No
+ * timer is needed, because renewals of the leader lease wake the loop regularly. */
 void tn__api_probes_look(struct tn__api *api, tn_time now);
 
 /*

@@ -13,7 +13,7 @@
 
 enum exchange_state {
     EXCHANGE_REQUESTED = 0, /* the response has not started */
-    EXCHANGE_SENDING,       /* nghttp2 reads from `out` */
+    EXCHANGE_SENDING,       /* nghttp2 is reading the response from the buffer `out` */
     EXCHANGE_IDLE,          /* nghttp2 found `out` empty, and waits to be resumed */
     EXCHANGE_OVER,          /* the stream is reset or closed: nothing more is sent */
 };
@@ -21,14 +21,15 @@ enum exchange_state {
 struct tn__exchange {
     struct tn__http2_stream stream;
     struct tn__grpc *grpc;
-    /* Virtual connection that serves the request; NULL: it has ended. */
+    /* The virtual connection that serves this stream's request like an HTTP/1.1 one. NULL: it has
+     * ended. */
     struct tn__connection *inner;
     struct tn__exchange *next;  /* the next exchange on the same HTTP/2 connection */
     struct tn__exchange **link; /* the list pointer that points to this exchange */
     int32_t id;
     enum exchange_state state;
     struct tn__buffer out;
-    size_t out_at; /* the bytes before this offset were sent */
+    size_t out_at; /* offset in `out` of the first unsent byte */
     uint64_t sent;
 };
 
@@ -209,7 +210,7 @@ static ssize_t on_room(nghttp2_session *session, int32_t id, uint8_t *bytes, siz
         exchange->state = EXCHANGE_IDLE;
         return NGHTTP2_ERR_DEFERRED;
     } else if (length == left) {
-        tn__api_touch(inner); /* so that the memory of its output buffer is counted again */
+        tn__api_touch(inner); /* `out` is drained: update its memory accounting */
         tn__api_queue(inner);
     }
     return (ssize_t)length;
@@ -221,7 +222,8 @@ static nghttp2_nv header_of(const char *name, size_t name_length, const char *va
     return (nghttp2_nv){(uint8_t *)name, (uint8_t *)value, name_length, value_length, 0};
 }
 
-/* Convert an HTTP/1.1 response head. nghttp2 copies the headers and lowercases their names. */
+/* Convert an HTTP/1.1 status line and headers, and submit them as the HTTP/2 response. nghttp2
+ * copies the headers and lowercases their names. */
 void tn__exchange_write_head(struct tn__exchange *exchange, const char *head, size_t length)
 {
     static const char closes[] = "Connection:"; /* HTTP/2 forbids this header */

@@ -28,7 +28,8 @@ struct tn__exchange;
 struct tn__grpc;
 struct tn__grpc_call;
 
-/* nghttp2's user data for a stream. Exactly one of the two is set. */
+/* nghttp2's user data for a stream: a gRPC call, or a plain HTTP request (`exchange`). Exactly one
+ * of the two is set. */
 struct tn__http2_stream {
     struct tn__grpc_call *call;
     struct tn__exchange *exchange;
@@ -36,7 +37,8 @@ struct tn__http2_stream {
 
 /* ---- For etcd_http2.c: what the client sends ------------------------------------------------- */
 
-/* Start serving a stream. NULL: out of memory, or no connection slot is free for the client. */
+/* Start serving a plain HTTP request on the HTTP/2 stream `id`. NULL: out of memory, or no
+ * connection slot is free for the client. */
 struct tn__exchange *tn__exchange_new(struct tn__grpc *grpc, int32_t id);
 
 void tn__exchange_header(struct tn__exchange *exchange, struct tn__span name,
@@ -50,10 +52,11 @@ void tn__exchange_feed(struct tn__exchange *exchange, const uint8_t *bytes, size
 /* The client has finished its request. */
 void tn__exchange_end_request(struct tn__exchange *exchange);
 
-/* Free the exchange. Call this when its stream or its HTTP/2 connection has closed. */
+/* Free the state of a plain HTTP/2 request. Call this when its stream or its connection has
+ * closed. */
 void tn__exchange_free(struct tn__exchange *exchange);
 
-/* ---- For the inner connection: as the functions of net/stream.h ------------------------------ */
+/* ---- Writing the response to the HTTP/2 stream, with an interface like net/stream.h ---------- */
 
 /* Start the response. `head` is the output of tn__http_response_head(). */
 void tn__exchange_write_head(struct tn__exchange *exchange, const char *head, size_t length);

@@ -58,7 +58,8 @@ static void refuse(struct tn__etcd_call *call, uint32_t code, const char *messag
                      "client's rights: ask another member");
     } else if (changes_cluster &&
                !tn__replica_has_quorum(tn__node_replica_of(connection->api->node))) {
-        tn__api_fail(connection, TN_API_ERROR_CONFLICT, NULL, /* fails whatever the user is */
+        /* Without a quorum, a change of the cluster fails for any user. */
+        tn__api_fail(connection, TN_API_ERROR_CONFLICT, NULL,
                      "no quorum: too many of the members are not connected: start them first");
     } else {
         tn__api_fail(connection, TN_API_ERROR_NO_QUORUM, NULL,

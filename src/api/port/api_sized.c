@@ -16,7 +16,8 @@ struct node_options {
     struct tn_node_table tables_buffer[TN_TABLES_MAX];
 };
 
-/* Clamp an array's length for the conversion. Validation rejects an excessive count later. */
+/* Limit an array's length to the size of the buffer that it is copied to. Option validation rejects
+ * an excessive count later. */
 static uint32_t at_most(uint32_t count, uint32_t max)
 {
     return count < max ? count : max;
@@ -54,9 +55,9 @@ int tn_node_open_sized(const struct tn_size *sizes, struct tn_node **node,
     return error != TN_OK ? error : tn__own_node_open(node, &taken.own, why, why_size);
 }
 
-/* Set `array->given` to the array that the program gets back after flag parsing has produced
- * `parsed`. If no flag has replaced the array, that is the program's own. Otherwise it is a copy in
- * the program's struct layout, held in `*kept` until the next call. */
+/* After flag parsing, set `array->given` to the member or table array that the calling program gets
+ * back. If no flag has replaced the array, that is the program's own. Otherwise it is a copy of
+ * `parsed` in the program's struct layout, held in `*kept` until the next call. */
 static int give_array(struct tn__sized *array, const void *parsed, uint32_t count, void **kept)
 {
     if (parsed == array->own) {
@@ -83,8 +84,9 @@ static int give_node_options(struct node_options *taken)
     return error != TN_OK ? error : tn__sized_give(&taken->whole) ? TN_OK : TN_ERROR_INVALID;
 }
 
-/* The parser must leave an option that the program's headers lack at zero unless its flag is given,
- * because a nonzero value cannot be copied back and makes this function fail. */
+/* A program compiled with older headers lacks the newer options. The parser must leave those at
+ * zero unless their flags are given, because a nonzero value cannot be copied back to the program
+ * and makes this function fail. */
 int tn_node_options_parse_sized(const struct tn_size *sizes, struct tn_node_options *options,
                                 int *argc, char **argv, char *why, size_t why_size)
 {

@@ -9,10 +9,9 @@ const char *tn_version(void)
     return "0.1.0";
 }
 
-/*
- * The structs that cannot grow, because no function is passed their sizes. They are elements of the
- * events and effects of the protocol machines, or a callback gets them inside another struct.
- */
+/* The public structs whose sizes are frozen in the ABI, because no function is passed their sizes.
+ * They are elements of the inputs and outputs of the lease and log protocols, or a callback gets
+ * them inside another struct. */
 #define FROZEN(name, bytes)                                                                        \
     _Static_assert(sizeof(void *) != 8 || sizeof(struct name) == (bytes), #name " can't grow")
 

@@ -25,8 +25,8 @@ static json_t *event_of(enum tn__node_event_kind kind, const struct tn__node_eve
     return shown;
 }
 
-/* Return the kind whose ring buffer has the newest event. TN_NODE_EVENT_KINDS_END: all are
- * empty. */
+/* Each kind of event has a ring buffer. Return the kind whose buffer has the newest event, or
+ * TN_NODE_EVENT_KINDS_END if all buffers are empty. */
 static enum tn__node_event_kind
 find_newest(const struct tn__node_event_ring rings[TN_NODE_EVENT_KINDS_END])
 {

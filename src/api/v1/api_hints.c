@@ -116,7 +116,8 @@ bool tn__hints_ask_lag(struct tn__api *api, tn_node_id member, tn_time now, uint
 
 /* ---- Holders --------------------------------------------------------------------------------- */
 
-/* The cache entry for the same lock, or else the oldest entry. */
+/* Search the cache of lock holders for the lock that `wanted` names. If it is not cached, return
+ * the oldest entry, for reuse, and clear `*is_same`. */
 static struct tn__hint *find_holder_entry(struct tn__api *api, const struct tn__hint *wanted,
                                           bool *is_same)
 {

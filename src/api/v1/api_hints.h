@@ -48,7 +48,7 @@ enum tn__hint_text { TN_HINT_NAME = 0, TN_HINT_LABEL, TN_HINT_ADDRESS, TN_HINT_T
 
 struct tn__hint {
     enum tn__hint_kind kind;
-    tn_node_id from; /* 0: the cache entry is empty */
+    tn_node_id from; /* the member that sent it; 0: this cache entry is empty */
     tn_time at;      /* arrival time */
     uint64_t number;
     tn_time held_ns;
@@ -60,7 +60,7 @@ struct tn__hint {
 };
 
 struct tn__api_hints {
-    struct tn__hint lags[TN_MEMBERS_MAX]; /* by member index */
+    struct tn__hint lags[TN_MEMBERS_MAX]; /* each member's last reported lag, by member index */
     struct tn__hint holders[TN_HINT_HOLDERS_MAX];
 };
 
@@ -69,19 +69,18 @@ struct tn__api;
 /* Is this peer message a query or reply about a lock's holder or a member's lag (a hint)? */
 bool tn__hints_mean(struct tn__span note);
 
-/* Handle a peer's hint message: reply to a query, or cache a reply. False: it is malformed. */
+/* Handle a peer's message about a lock's holder or a member's lag: reply to a query, or cache a
+ * reply. False: the message is malformed. */
 bool tn__hints_take(struct tn__api *api, tn_node_id from, struct tn__span note, tn_time now);
 
-/*
- * Query a member, which may be this one, for the number of store slots it has not executed, and
- * return the cached reply in `slots`. False: none is cached.
- */
+/* Query a member, which may be this one, for its lag: the number of committed entries of the
+ * store's log that it has not applied. This does not wait, and `slots` gets the cached reply to an
+ * earlier query. False: none is cached. */
 bool tn__hints_ask_lag(struct tn__api *api, tn_node_id member, tn_time now, uint64_t *slots);
 
-/*
- * Query the node that owns the lease for the lock's holder. Returns the cached reply for the same
- * fencing token, valid until the next peer message; NULL: none is cached.
- */
+/* Query the member that owns the lock `view` for the client that holds it. This does not wait. It
+ * returns the cached reply to an earlier query for the same fencing token, valid until the next
+ * peer message. NULL: none is cached. */
 const struct tn__hint *tn__hints_ask_holder(struct tn__api *api, const struct tn_lease_view *view,
                                             tn_time now);
 

@@ -10,7 +10,7 @@
 #define TABLE_BITS 10U
 #define TABLE_PLACES (1U << TABLE_BITS)
 
-/* The cache is dropped before an append once the buffer has reached this size. */
+/* The cache of encoded watch events is emptied before an append once it has this many bytes. */
 #define KEPT_BYTES (2U << 20)
 
 /* The cache entry of one watch event. A transaction can change a key twice in one revision, so the

@@ -9,7 +9,8 @@
 /* An emptied buffer frees its memory if its capacity is above this size. */
 #define KEPT_BYTES (64U << 10)
 
-/* A call may always buffer this many bytes of output, even if its client is over its share. */
+/* A call may always buffer this many bytes of output, even if its client has used up its share of
+ * the memory for unsent responses. */
 #define SHORT_BYTES 2048U
 
 /* The most calls that tn__etcd_share_room() wakes at once from one list of calls that wait for
@@ -119,7 +120,8 @@ void tn__etcd_share_room(struct tn__api *api)
         for (uint32_t woken = 0; woken < WOKEN_MAX && api->roomless[i] != NULL; woken++) {
             struct tn__etcd_port_call *port = api->roomless[i];
             if (!has_share(port->connection)) {
-                api->roomless[i] = port->ring_next; /* the next call may be another client's */
+                /* Rotate the wait list: the next call may be of a client that has capacity. */
+                api->roomless[i] = port->ring_next;
                 break;
             }
             leave_ring(port);
@@ -128,7 +130,8 @@ void tn__etcd_share_room(struct tn__api *api)
             has_woken = true;
         }
     }
-    api->may_have_room = has_woken; /* the woken calls may not use all free capacity */
+    /* Check again next time, because the woken calls may leave output capacity unused. */
+    api->may_have_room = has_woken;
 }
 
 /* ---- Yielding to other calls ----------------------------------------------------------------- */
@@ -144,8 +147,9 @@ void tn__etcd_yield(struct tn__etcd_call *call)
     }
 }
 
-/* Remove the call from api->yielded. That list is short, because each call in it has done a whole
- * step of a long read in this iteration of the event loop. */
+/* Remove the call from api->yielded, the list of calls that pause until the next event loop
+ * iteration. A linear search is enough: the list is short, because each call in it has done a whole
+ * step of a long read in this iteration. */
 static void leave_yielded(struct tn__etcd_port_call *port)
 {
     struct tn__etcd_port_call **link = &port->connection->api->yielded;

@@ -27,17 +27,20 @@
  * one. */
 struct tn__etcd_port_call {
     struct tn__etcd_call call;             /* must be the first field */
-    struct tn__connection *connection;     /* NULL: the call is detached from it (answer GONE) */
+    struct tn__connection *connection;     /* NULL: the call is detached from its client */
     struct tn__etcd_port_call *next;       /* the next call of the same connection */
     struct tn__etcd_port_call **listed_at; /* the list pointer that points to this call */
-    size_t counted_bytes;                  /* bytes of `out` included in connection->answer_bytes */
+    /* The bytes of this call's output buffer that are included in connection->answer_bytes. */
+    size_t counted_bytes;
     bool is_admitted;
     /* The next call that waits for output capacity (api->roomless). NULL: this call does not
      * wait. */
     struct tn__etcd_port_call *ring_next;
     struct tn__etcd_port_call *ring_before;
-    struct tn__etcd_port_call *yielded_next; /* the next call in api->yielded */
-    bool has_yielded;                        /* this call is in api->yielded */
+    /* The next call in api->yielded, the list of calls that pause until the next event loop
+     * iteration. */
+    struct tn__etcd_port_call *yielded_next;
+    bool has_yielded; /* this call is in the list api->yielded */
 };
 
 static inline struct tn__connection *tn__etcd_connection(const struct tn__etcd_call *call)
@@ -68,7 +71,8 @@ bool tn__etcd_may_make_more(const struct tn__etcd_call *call);
  * call. */
 void tn__etcd_make_more(struct tn__etcd_call *call);
 
-/* Defer the call's further output to the next iteration of the event loop (the host's `yield`). */
+/* Defer the call's further output to the next event loop iteration, so that other calls can run.
+ * The etcd service calls this as its `yield` callback. */
 void tn__etcd_yield(struct tn__etcd_call *call);
 
 /* The transport's `await_room` callback: may the call buffer `bytes` more output? If not, the call
@@ -97,8 +101,8 @@ struct tn__connection *tn__etcd_leave(struct tn__etcd_call *call);
 
 /* ---- etcd_http.c ----------------------------------------------------------------------------- */
 
-/* Create a call, in state NEW, for an HTTP request. NULL: out of memory; the error response is
- * sent. */
+/* Create an etcd API call, in state NEW, for an HTTP request. NULL: out of memory, and the error
+ * response was already sent. */
 struct tn__etcd_call *tn__etcd_http_call(struct tn__api_call *request,
                                          const struct tn__etcd_route *route);
 

@@ -15,7 +15,8 @@
 
 #define OUTPUT_STEP_BYTES (16U << 10)
 
-/* Several gzip members may follow each other, and their contents are joined (RFC 1952). */
+/* Decompress the whole input into `contents`. It may be several concatenated gzip streams, whose
+ * contents are joined (RFC 1952). */
 static int inflate_all(z_stream *stream, uint32_t bytes_max, const struct tn__memory *heap,
                        struct tn__buffer *contents)
 {

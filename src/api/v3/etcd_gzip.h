@@ -5,9 +5,9 @@
 #include "base/arena.h"
 #include "base/span.h"
 
-/* Replace `message` by its contents, in `arena`. Errors: TN_ERROR_TOO_LARGE (the contents exceed
- * `bytes_max`), TN_ERROR_MALFORMED, TN_ERROR_NO_MEMORY. `message->count` is then the number of
- * bytes that were decompressed in vain. */
+/* Replace `message` by its decompressed contents, allocated in `arena`. Errors: TN_ERROR_TOO_LARGE
+ * (the contents exceed `bytes_max`), TN_ERROR_MALFORMED, TN_ERROR_NO_MEMORY. After an error,
+ * `message->count` is the number of bytes that were decompressed until then. */
 int tn__gzip_unpack(struct tn__span *message, uint32_t bytes_max, const struct tn__memory *heap,
                     struct tn__arena *arena);
 

@@ -56,8 +56,9 @@ void tn__etcd_quota_report(const struct tn__etcd_quota *quota)
     }
 }
 
-/* Update the store's size bound from the process's memory use. Skipped while the store has no bound
- * and is at most `safe_bytes`. If /proc cannot be read, the bound is unchanged. */
+/* Measure the process's memory use, and update `bound_bytes`, the store's size limit while memory
+ * is short. Skipped while no such limit is set and the store is small enough to fit for certain
+ * (`safe_bytes`). If /proc cannot be read, the limit is unchanged. */
 static void measure(struct tn__etcd_quota *quota, const struct tn__kv_status *status)
 {
     struct tn__kv_quota *rule = &quota->rule;

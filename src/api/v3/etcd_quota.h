@@ -14,9 +14,12 @@ struct tn_node;
 struct tn__etcd_quota {
     struct tn_node *node;
     struct tn__kv_quota rule;
-    enum tn__memory_measure measure; /* the kind of the tightest memory limit */
-    const char *source;              /* what sets that limit, for messages */
-    uint64_t additions; /* puts and lease grants at the last poll; UINT64_MAX: no poll yet */
+    /* Which memory limit of the process is the tightest: resident, data or mapped memory. */
+    enum tn__memory_measure measure;
+    const char *source; /* the setting that imposes that limit, for log messages */
+    /* The store's total of puts and lease grants at the last tn__etcd_quota_look(). UINT64_MAX: it
+     * has not been called yet. */
+    uint64_t additions;
     bool is_nearly_full_logged;
     bool is_shortage_logged;
 };
@@ -26,11 +29,9 @@ void tn__etcd_quota_init(struct tn__etcd_quota *quota, struct tn_node *node);
 /* Log if the memory limit has lowered the default quota, or if the configured one may not fit. */
 void tn__etcd_quota_report(const struct tn__etcd_quota *quota);
 
-/*
- * Poll this regularly. Warns at 80 % of the quota, and when memory runs short. Returns true if
- * clients have written to a store that is above its memory bound. That can happen because writes
- * through other members do not check this member's bound.
- */
+/* Check the store's size; call this regularly. Warns at 80 % of the quota, and when memory runs
+ * short. Returns true if clients have written to a store that is larger than this member's memory
+ * allows. That can happen because writes through other members do not check this member's limit. */
 bool tn__etcd_quota_look(struct tn__etcd_quota *quota, const struct tn__kv_status *status);
 
 #endif

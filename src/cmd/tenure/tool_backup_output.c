@@ -84,7 +84,8 @@ static bool follow(char path[TN_OUTPUT_PATH_BYTES])
     return true;
 }
 
-/* A link below /proc stands for a file that a process has open, which may have no name. */
+/* Is this symbolic link in /proc? Such a link refers to a file that a process has open, which may
+ * have no path. */
 static bool is_open_file(const struct stat *link)
 {
     struct stat own;
@@ -118,7 +119,8 @@ int tn__output_open(struct tn__output *output, const struct tn__tool *tool, cons
         return open_standard_output(output);
     }
     if (stat(path, &found) != 0) {
-        /* Linux refuses to follow another user's link in /tmp, so follow() must not either. */
+        /* Linux refuses to follow another user's symbolic link in /tmp (EACCES). open_file()
+         * resolves links itself and would bypass that protection, so fail here. */
         return errno == EACCES ? status_of_file(output, TN_ERROR_READ_ONLY)
                                : open_file(output, path);
     }

@@ -20,8 +20,8 @@
 
 struct tn__output {
     const struct tn__tool *tool;
-    const char *name; /* for messages */
-    uint64_t bytes;   /* written so far */
+    const char *name; /* the path or "standard output", for error messages */
+    uint64_t bytes;   /* bytes of the backup written so far */
     enum { TN_OUTPUT_CLOSED, TN_OUTPUT_FILE, TN_OUTPUT_STREAM } kind;
     char path[TN_OUTPUT_PATH_BYTES]; /* TN_OUTPUT_FILE: its path, with symbolic links resolved */
     struct tn__backup_file file;     /* only for TN_OUTPUT_FILE */
@@ -38,8 +38,8 @@ int tn__output_add(struct tn__output *output, struct tn__span bytes);
 /* Verify the complete backup and make it durable. `head` gets the backup's header. */
 int tn__output_finish(struct tn__output *output, struct tn__backup_head *head);
 
-/* What a failed backup leaves in the output, as a sentence for error messages, without a full
- * stop. */
+/* A sentence for error messages, without a full stop, that describes what a failed backup has left
+ * in the output. */
 const char *tn__output_left(const struct tn__output *output);
 
 /* Close the output, and remove an unfinished file. Call this after a failure, too. */

@@ -33,19 +33,23 @@
 
 #define OBJECT_KEY_BYTES 64U
 #define OBJECT_BYTES_MAX 2048U
-#define RUN_NS (180 * TN_SECOND)   /* length of the run if --duration is not given */
-#define PERIOD_NS (60 * TN_SECOND) /* between lists or compactions; at most half the run */
+#define RUN_NS (180 * TN_SECOND) /* length of the run if --duration is not given */
+/* The interval at which all pods are listed and the history is compacted. It is shortened to half
+ * the run if that is less. */
+#define PERIOD_NS (60 * TN_SECOND)
 #define GOAL_NS (50 * TN_MILLISECOND)
 #define PAGE_KEYS 500
 #define WATCHING_COUNT 3U  /* watching clients; each watches nodes, pods and events */
 #define WRITES_MAX 4096U   /* most writes in flight at once */
 #define LOADS_MAX 256U     /* most writes in flight at once during the initial load */
 #define LEASE_EVENTS 1000U /* Kubernetes event objects that share one lease */
-#define STRIDE 1000003U    /* a prime: the step from one written object's number to the next */
+/* Successive writes go to objects whose numbers are this far apart, modulo the object count. A
+ * prime, so that all objects are visited. */
+#define STRIDE 1000003U
 
 enum kind_name { NODES, PODS, EVENTS, KINDS_END };
 
-/* The workload at --factor 1. Each event is a new key. */
+/* The workload at --factor 1, by kind of Kubernetes object. Each Kubernetes event is a new key. */
 static const struct {
     const char *name;
     uint32_t count;
@@ -69,19 +73,20 @@ struct kind {
     struct object *objects;
     uint32_t count;
     uint64_t begun;   /* writes started in the current phase: load or measurement */
-    int64_t revision; /* the highest revision of these objects */
+    int64_t revision; /* the highest revision of all objects of this kind */
 };
 
 struct play;
 
 struct request {
-    struct tn__tool_call call;                                /* must be the first field */
-    void (*take)(struct play *play, struct request *request); /* handler; NULL: idle */
+    struct tn__tool_call call; /* must be the first field */
+    /* Handles the response. NULL: the request is not in flight. */
+    void (*take)(struct play *play, struct request *request);
     enum kind_name kind;
     uint32_t number; /* index of the object, or of the watching client */
-    tn_time due;     /* scheduled time; 0: not measured */
-    /* For a watcher, the last revision seen. For a list, the revision that it reads, or 0 at
-     * first. */
+    tn_time due;     /* scheduled start, from which latency counts; 0: not measured */
+    /* For a watcher, the last revision that it has seen. For a paged list of pods, the revision
+     * that all pages are read at; 0 until the first page arrives. */
     int64_t revision;
     struct request *next_free;
 };
@@ -91,7 +96,7 @@ struct play {
     double factor;
     tn_time duration;
     int epoll;
-    struct tn__arena arena; /* for the messages that one handler decodes */
+    struct tn__arena arena; /* decoded responses; cleared after each handler call */
     /* Connections: one per endpoint for writes, then one per watching client, then one for
      * lists. */
     struct tn__tool_grpc *connections;
@@ -103,16 +108,20 @@ struct play {
     int64_t revision;      /* the highest revision of all acknowledged writes */
     struct request watchers[WATCHING_COUNT][KINDS_END];
     uint32_t watchers_count; /* watches whose creation the server has confirmed */
-    struct request list;     /* the paged list of pods; its `number` is the next pod */
-    int64_t list_least;      /* the highest written revision when the list started */
+    /* The range request that lists all pods in pages. Its `number` is the next pod to list. */
+    struct request list;
+    /* The highest acknowledged revision when the listing of pods started. */
+    int64_t list_least;
     struct request compaction;
-    int64_t compactable; /* the revision of one period ago */
+    /* The revision at the start of the last compaction interval. The next compaction goes no
+     * further. */
+    int64_t compactable;
     struct request grant;
     int64_t lease; /* the lease for event keys; 0: none yet */
     uint32_t lease_uses;
     tn_time start;
     tn_time heard_at;
-    uint64_t periods; /* list-and-compaction periods started so far */
+    uint64_t periods; /* rounds of listing all pods and compacting, started so far */
 
     struct tn__histogram times;
     uint64_t done; /* writes completed in the measured phase */
@@ -254,7 +263,8 @@ static void take_write(struct play *play, struct request *write)
     play->writes_count -= 1;
 }
 
-/* Write the next object of a kind. False: it has to wait for another write, or for a lease. */
+/* Start the write of the next object of a kind (node, pod or event). False: it has to wait for
+ * another write, or for a lease. */
 static bool begin_write(struct play *play, enum kind_name name, tn_time due)
 {
     struct kind *kind = &play->kinds[name];
@@ -477,7 +487,8 @@ static bool take_turn(struct play *play)
 {
     struct epoll_event events[16];
     for (uint32_t i = 0; i < play->connections_count; i++) {
-        (void)tn__tool_grpc_transmit(&play->connections[i]); /* the read detects a closed socket */
+        /* The result is ignored, because the receive below detects a closed socket. */
+        (void)tn__tool_grpc_transmit(&play->connections[i]);
     }
     int count = epoll_wait(play->epoll, events, sizeof(events) / sizeof(events[0]), 1);
     for (int i = 0; i < count; i++) {

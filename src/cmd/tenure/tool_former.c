@@ -14,8 +14,8 @@
 #include "cmd/tenure/tool_lock.h"
 #include "os/clock.h"
 
-/* An environment variable with a copy of the lock name that `tenure hold` has set in
- * TENURE_NAME. */
+/* The legacy command `tenure hold` puts its lock's name into TENURE_NAME and into this environment
+ * variable. So a nested `tenure` can detect that TENURE_NAME is not a member's name. */
 #define HELD_NAME "TENURE_LOCK_HOLD"
 
 /* Values of an option's `commands` mask in the table of one legacy command: the command accepts the
@@ -34,9 +34,12 @@
 struct tn__former_command {
     struct tn__flags_command usage;
     enum tn__tool_command successor;
-    const char *options;    /* options from the current table; NULL: all of the successor's */
-    struct tn__flag own[2]; /* options that the current table lacks or defines differently */
-    /* If a current command has the same name: the options that identify the legacy command. */
+    /* The current options that this command accepts. NULL: all options of `successor`, the current
+     * command that replaces it. */
+    const char *options;
+    struct tn__flag own[2]; /* options that only the legacy syntax has, or that differ in it */
+    /* Set if a current command has the same name. Any of these options on the command line shows
+     * that the legacy command is meant. */
     const char *marks;
     int (*run)(struct tn__tool *tool);
 };
@@ -55,10 +58,9 @@ static int hold(struct tn__tool *tool)
     return tn__tool_lock(tool);
 }
 
-/*
- * Parse with the current syntax. TENURE_NAME also sets --name, a member's name. So a lock name that
- * `hold` has put there is hidden during parsing.
- */
+/* Parse the command line with the current syntax. The variable TENURE_NAME sets --name, a member's
+ * name, but the legacy `tenure hold` puts a lock's name there. Such a value is hidden during
+ * parsing. */
 static enum tn__flags_outcome read_today(struct tn__flags *options, int argc, char **argv)
 {
     const char *held = getenv(HELD_NAME);
@@ -103,7 +105,8 @@ static int show_release(const struct tn__tool *tool, json_t *release)
     return TN_CMD_DONE;
 }
 
-/* Send one request to acquire the lock, without renewing it. Returns as tn__tool_call() does. */
+/* Send one request to acquire the lock, without renewing it. Returns TN_OK, or an error with the
+ * exit status in `*status`. */
 static int request_lock(struct tn__tool *tool, tn_time wait, struct tn__tool_answer *answer,
                         int *status)
 {
@@ -423,7 +426,8 @@ enum tn__flags_outcome tn__former_read(struct tn__former *former, struct tn__fla
     struct tn__flags again;
     make_table(former, command);
     outcome = tn__flags_read(&again, &former->program, argc, former->words);
-    /* Without a legacy option, only a missing argument identifies the legacy `watch`. */
+    /* `watch` exists in both syntaxes. Without an option that only the legacy one has, it counts as
+     * legacy only if it has no argument. */
     if (!is_clear && (outcome != TN_FLAGS_GO_ON || again.arguments_count > 0)) {
         tn__flags_free(&again);
         return TN_FLAGS_WRONG;

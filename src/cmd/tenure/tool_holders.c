@@ -13,8 +13,8 @@
 #define URL_BYTES 1200
 #define TIMEOUT_PARTS 5
 
-/* Range of the doubling pause between requests with ask=1, which make a member query a lock's owner
- * node for the holder. An owner node without a holding client never replies. */
+/* The pause between polls for a lock's holder doubles from MIN to MAX. Each poll (ask=1) makes a
+ * member query the member that owns the lock, which never replies if no client holds it. */
 #define PAUSE_NS_MIN (10 * TN_MILLISECOND)
 #define PAUSE_NS_MAX (160 * TN_MILLISECOND)
 
@@ -56,7 +56,7 @@ static const char *page_url(char url[URL_BYTES], const char *first, unsigned lon
     return url;
 }
 
-/* Move the cursor past a page. False: that was the last one. */
+/* Set the pagination cursor from a page of the list of locks. False: that was the last page. */
 static bool advance(unsigned long long *cursor, const json_t *page)
 {
     unsigned long long before = *cursor;

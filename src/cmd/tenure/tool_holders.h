@@ -33,9 +33,9 @@ void tn__holders_merge(json_t *lock, json_t *collected);
 void tn__holders_ask_owners(struct tn__tool *tool, const char *url, const json_t *collected,
                             json_t **answer);
 
-/* Fill in the missing holder of one `lock` from /v1/who. That endpoint has no ask=1, so this uses
- * tn__holders_ask_owners(). `url` is a request for /v1/leases with the lock's name as its
- * prefix. */
+/* Fill in the missing holder of `lock`, a response of /v1/who. Only /v1/leases can query the member
+ * that owns a lock, so this uses tn__holders_ask_owners(). `url` is a request for /v1/leases with
+ * the lock's name as its prefix. */
 void tn__holders_ask_owner(struct tn__tool *tool, const char *url, const json_t *collected,
                            json_t *lock);
 

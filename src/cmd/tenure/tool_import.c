@@ -23,8 +23,8 @@
 #define IMPORT_PATH "/v3/maintenance/import"
 #define PART_BYTES ((size_t)256 << 10)
 
-/* The target's migration marker key holds the source's cluster id. This suffix is appended to it if
- * the target's users were copied from that source. */
+/* During a migration, a marker key in the target cluster holds the source's cluster id. This suffix
+ * is appended to the id if the target's users were copied from that source. */
 #define WITH_USERS " with users"
 
 struct side {
@@ -41,7 +41,7 @@ struct plan {
     bool keeps_users;
     char marker[64];
     struct tn__kv *kv;
-    json_t *times; /* remaining seconds, by lease id */
+    json_t *times; /* each lease's remaining seconds at the source, by lease id */
 };
 
 /* ---- Inspecting both sides ------------------------------------------------------------------- */
@@ -61,7 +61,8 @@ static int try(struct tn__tool *tool, const char *path, json_t **json)
         return tn__tool_fail(tool, TN_CMD_FAILED, "unreachable", "%s", node->why);
     }
     if (answer.status == 429 || answer.status == 503 || answer.status == 504) {
-        /* Fail on a transient error, because a later run may be able to make an exact copy. */
+        /* A transient error fails the migration. Treating it as a refusal would copy only keys and
+         * leases, although a later run may be able to copy the whole snapshot. */
         return tn__tool_store_refused(tool, answer.json);
     }
     *json = answer.status == 200 ? json_incref(answer.json) : NULL;
@@ -69,7 +70,8 @@ static int try(struct tn__tool *tool, const char *path, json_t **json)
     return TN_CMD_DONE;
 }
 
-/* etcd 3.4 has no auth status call, but it issues a token only if authentication is on. */
+/* Find out whether a cluster has authentication on and has users, and whether this client is root.
+ * etcd 3.4 has no auth status call, but it issues a token only if authentication is on. */
 static int inspect_auth(struct tn__tool *tool, struct side *side)
 {
     json_t *state = NULL;
@@ -129,8 +131,9 @@ static int inspect_target(struct plan *plan, bool *may_change)
     return status;
 }
 
-/* Warn of what the copy will lack, or refuse it, before anything is changed. `obstacle` is the
- * reason why an exact copy is impossible, or NULL if there is none. */
+/* Before the migration changes anything, warn of what the target will lack, or refuse to migrate.
+ * `obstacle` is the reason why the source's whole snapshot cannot be imported, or NULL if it
+ * can. */
 static int announce(const struct plan *plan, const char *obstacle)
 {
     const struct tn__tool *to = plan->import->to;

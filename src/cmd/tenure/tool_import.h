@@ -22,17 +22,17 @@ struct tn__import {
     struct tn__tool *to;
     const char *cluster; /* the cluster id of the source */
 
-    bool is_done;     /* false: the target is unchanged, and the caller copies or compares keys */
-    int64_t revision; /* of the snapshot */
+    /* True if the snapshot was imported. False: the target is unchanged, and the caller copies or
+     * compares the keys one by one. */
+    bool is_done;
+    int64_t revision; /* the revision of the source's snapshot */
     int64_t changes;  /* revisions that the source has made between snapshot and last upload */
     uint64_t keys;
     uint64_t leases;
 };
 
-/*
- * Log in at the target. Without --to-user, use the source's credentials if the target needs any,
- * because an earlier run may have copied that user. Returns the exit status.
- */
+/* Log in at the migration's target cluster. Without --to-user, use the source's credentials if the
+ * target needs any, because an earlier run may have copied that user. Returns the exit status. */
 int tn__import_login(struct tn__tool *from, struct tn__tool *to);
 
 /* Copy the source's snapshot to the target if that is possible (see `is_done`). Returns the exit

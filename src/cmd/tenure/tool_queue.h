@@ -15,7 +15,7 @@ struct tn__tool_queue {
     int64_t revision;               /* the store revision at which the queue was read */
 };
 
-/* The range request for all keys below NAME/, the newest first. */
+/* Build the range request that reads a lock's queue: all keys below NAME/, the newest first. */
 json_t *tn__queue_request(const char *name);
 
 /* Fill a queue from the response to tn__queue_request(). False: out of memory. Call
@@ -30,7 +30,7 @@ int64_t tn__queue_token(const struct tn__tool_queue *queue, size_t position);
  * lock). `name_bytes` is the length of the lock's name. */
 struct tn__durable_mode tn__queue_mode(const json_t *pair, size_t name_bytes);
 
-/* "exclusive", "shared", "limit N" or "no lock". Returns `text`. */
+/* Write a lock mode to `text`: "exclusive", "shared", "limit N" or "no lock". Returns `text`. */
 const char *tn__queue_mode_text(char text[TN_QUEUE_MODE_BYTES], struct tn__durable_mode mode);
 
 /* ---- tool_queue_show.c ----------------------------------------------------------------------- */

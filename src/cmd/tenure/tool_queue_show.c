@@ -15,7 +15,8 @@
 
 #define PAGE_KEYS 5000
 
-/* Without --durable a scan ends after this many pages, to keep `locks` quick in a large store. */
+/* Without --durable, `tenure locks` scans at most this many pages of keys for locks, so that it
+ * stays quick in a large store. */
 #define OPTIONAL_PAGES_MAX 20U
 
 /* Limit for a displayed label or key. The value of etcd's election keys can be long. */
@@ -23,7 +24,9 @@
 
 struct search {
     struct tn__tool *tool;
-    bool is_optional; /* serializable reads at one member; a failure is a warning */
+    /* True if the locks kept as keys only supplement another list. Then reads are serializable and
+     * go to one member, and a failure is only a warning. */
+    bool is_optional;
 };
 
 static const char *advise(const char *refusal)
@@ -136,7 +139,8 @@ static int add_lock(const struct search *search, const char *name, json_t *locks
     return status;
 }
 
-/* Add the name of the lock that a pair belongs to, if `tenure lock` accepts such a name. */
+/* If the pair's key belongs to a lock's queue, add the lock's name to `names`. Names that `tenure
+ * lock` would not accept are skipped. */
 static void note_name(json_t *names, const json_t *pair, const char *prefix)
 {
     struct tn__tool_bytes key = tn__tool_decode(pair, "key");
@@ -193,7 +197,8 @@ int tn__queue_find(struct tn__tool *tool, const char *name, bool is_prefix, cons
                    json_t *locks)
 {
     const struct search search = {.tool = tool, .is_optional = member != NULL};
-    /* A read would open the store of a cluster that has never used it. */
+    /* Skip the search if the store has no keys. The store is opened on first use, and a read would
+     * open it in a cluster that has never used it. */
     if (search.is_optional && tn__tool_number(json_object_get(member, "store"), "keys", 0) == 0) {
         return TN_CMD_DONE;
     }

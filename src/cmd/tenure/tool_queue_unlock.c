@@ -16,8 +16,9 @@ static int report(const struct tn__tool *tool, const char *message)
     return TN_CMD_DONE;
 }
 
-/* Raise the version of a holder's key, unless the holder has left. The holder sees that at its
- * next renewal, ends its command in time, and then deletes the key. */
+/* Make a lock holder give up the lock: rewrite its key, if that still exists, to raise the key's
+ * version. The holder sees that at its next renewal, ends its command in time, and then deletes the
+ * key. */
 static int dismiss(struct tn__tool *tool, const struct tn__tool_queue *queue, size_t position)
 {
     struct tn__tool_answer answer;

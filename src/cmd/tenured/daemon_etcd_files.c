@@ -154,8 +154,8 @@ static int take_member(void *context, struct tn__span key, struct tn__span value
 {
     struct tn__etcd_files *files = context;
     if (!tn__raft_members_add_stored(&files->members, key, value)) {
-        /* Not an error: etcd 3.4 may keep removed members, but its .snap files list the members
-         * too. */
+        /* The member list is full. That is not an error: etcd 3.4 may keep removed members in its
+         * database, and its .snap files list the members too. */
         files->has_too_many = true;
     }
     return TN_OK;
@@ -240,8 +240,8 @@ int tn__etcd_files_load(struct tn__etcd_files *files, struct tn__kv *kv,
                         struct tn__takeover_statement *statement, uint64_t *ceiling,
                         struct tn__text *why)
 {
-    /* A placeholder. The secret for auth tokens comes later, from the member whose data is
-     * chosen. */
+    /* An all-zero placeholder for the secret of auth tokens. The real one comes later, from the
+     * member whose copy of etcd's data the new cluster starts with. */
     static const uint8_t no_secret[TN_KV_SECRET_BYTES];
     char reason[300];
     struct tn__text text;

@@ -41,9 +41,9 @@ int tn__etcd_files_load(struct tn__etcd_files *files, struct tn__kv *kv,
                         struct tn__takeover_statement *statement, uint64_t *ceiling,
                         struct tn__text *why);
 
-/* Free the log, and close etcd's files. With `keeps_locks` they stay locked until the process ends,
- * because an etcd that already waits for the locks has missed the file that keeps etcd from
- * starting. */
+/* Free the Raft log that was read, and close etcd's files. With `keeps_locks` they stay locked
+ * until the process ends. An etcd process that already waits for these locks would otherwise start,
+ * because it is past the check of the file that tenured writes to block it. */
 void tn__etcd_files_close(struct tn__etcd_files *files, bool keeps_locks);
 
 #endif
