@@ -65,9 +65,9 @@ static bool is_one_history(const struct tn__former_record *early,
 }
 
 /*
- * Read both copies of the old node file, and keep the newer intact one in conversion->former.
- * Errors: TN_ERROR_VERSION (the directory belongs to another release), TN_ERROR_DAMAGED, file
- * errors.
+ * Read both copies of the old node file (the member's metadata), and keep the newer intact one in
+ * conversion->former. Errors: TN_ERROR_VERSION (the directory belongs to another release),
+ * TN_ERROR_DAMAGED, file errors.
  */
 static int read_former_record(struct conversion *conversion)
 {
@@ -96,7 +96,8 @@ static int read_former_record(struct conversion *conversion)
         has_new = has_new || reading == TN_NODE_FILE_WHOLE;
     }
     if (count == 0) {
-        return TN_ERROR_IO; /* tn__node_file_open() has just read a copy, so this read failed */
+        /* An I/O error, not damage: tn__node_file_open() has just read one of these two files. */
+        return TN_ERROR_IO;
     }
     uint32_t late = count == 2 && found[1].sequence > found[0].sequence;
     conversion->former = found[late];
@@ -224,7 +225,10 @@ static uint64_t conversion_bytes(const struct conversion *conversion)
     return conversion->log.segment_bytes + CONVERSION_SPARE_BYTES;
 }
 
-/* Detect a full disk while the old release can still use the directory (inv. convert 1). */
+/*
+ * Allocate the space that the conversion needs, and free it again. This detects a full disk while
+ * the old release can still use the directory (inv. convert 1).
+ */
 static int try_space(const struct conversion *conversion)
 {
     const struct tn__files *files = conversion->files;
@@ -324,8 +328,8 @@ static int lock_and_convert(struct conversion *conversion, const struct tn__memo
 }
 
 /*
- * Convert the data directory, and describe a failure in `why`. If the directory belongs to a
- * release other than c710730, `why` is left unchanged.
+ * Convert a data directory of the old release c710730, and describe a failure in `why`. If the
+ * directory belongs to any other release, `why` is left unchanged.
  */
 static int convert_directory(const struct tn__node_file_options *options,
                              const struct tn__memory *memory, char *why, size_t why_size)

@@ -76,7 +76,7 @@ int tn__former_group_find_chain(tn__former_read *get_entry, void *context, uint3
     int error = TN_OK;
     uint64_t slot = found->retained;
     tn_assert(slot > 1);
-    do { /* find the first payload entry: only its header shows which release wrote it */
+    do { /* find the first application entry: only its header shows which release wrote it */
         error = slot <= found->committed ? get_entry(context, key, slot++, &entry, &bytes)
                                          : TN_ERROR_NOT_FOUND;
     } while (error == TN_OK && entry->value.kind != TN_LOG_VALUE_PAYLOAD);

@@ -22,14 +22,14 @@
 #define TN_FORMER_GROUP_MAX (TN_GROUP_ID_MAX - 2)
 
 /*
- * Set or test the marker that ends the cluster id of a cluster converted from the old format. So
- * each joining member knows of the conversion, and a new directory that was started with
- * --bootstrap belongs to another cluster.
+ * Set or test the marker at the end of the cluster id, which shows that the cluster was converted
+ * from the old disk format. Joining members learn of the conversion from it. A new directory
+ * started with --bootstrap lacks the marker, so it belongs to another cluster.
  */
 void tn__former_roster_mark(struct tn__roster *roster);
 bool tn__former_roster_is_marked(const struct tn__roster *roster);
 
-/* Are the cluster's initial members (founders) the initial voters of the group with this key? */
+/* Does the consensus group `key` start with the cluster's initial members as its voters? */
 bool tn__former_group_has_founders(const struct tn__roster *roster, uint32_t key);
 
 /* Callback that reads the log entry at `slot`, like `read` in struct tn__recovery_source. */

@@ -11,7 +11,7 @@
 #include "store/wal_codec.h"
 
 enum {
-    FORMER_BLOCK_BYTES = 512, /* each batch begins at a multiple of this */
+    FORMER_BLOCK_BYTES = 512, /* each write batch in the WAL begins at a multiple of this */
     FORMER_PIECE_BYTES = 1 << 20,
 
     FORMER_RECORD_BYTES = 4,
@@ -24,8 +24,8 @@ enum {
     FORMER_ENTRY_FLAGS = 10,
     FORMER_BALLOT_BYTES = 32,
     /*
-     * In a record, this flag marks its state as doubtful. In an entry, it means that a ballot
-     * follows the entry.
+     * A flag bit of the old WAL format. In a record, it means that a higher Paxos promise may have
+     * been lost. In an entry, it means that a ballot follows the entry.
      */
     FORMER_FLAG = 2,
     CONVERTED_FLAG = 1,
@@ -35,7 +35,7 @@ enum {
     FORMER_ENVELOPE_BYTES = 40,
 };
 
-/* State for converting one segment. */
+/* State for converting one WAL segment file to the current format. */
 struct segment_pass {
     struct tn__former_log *log;
     uint64_t number;
@@ -47,7 +47,7 @@ struct segment_pass {
 /* ---- Records --------------------------------------------------------------------------------- */
 
 /*
- * Set the version in the payload's header (envelope) to 0 without changing the payload's CRC. A CRC
+ * Set the version in a log entry's header (envelope) to 0 without changing the entry's CRC. A CRC
  * is linear, so changing four later bytes can compensate. Those bytes belong to the proposal
  * number, which only the proposer needed.
  */
@@ -114,7 +114,10 @@ static bool convert_record(struct tn__former_log *log, uint8_t *record, uint32_t
     return (flags & ~FORMER_FLAG) == 0 && convert_entries(record, length, count);
 }
 
-/* Store the record's checksum for this seed, and return it. */
+/*
+ * Compute a WAL record's checksum from `seed` and its position. Store it in the record, and return
+ * it.
+ */
 static uint32_t sum_record(uint8_t *record, uint32_t length, uint32_t seed,
                            struct tn__wal_place place)
 {
@@ -122,8 +125,8 @@ static uint32_t sum_record(uint8_t *record, uint32_t length, uint32_t seed,
 }
 
 /*
- * Convert the intact records of a batch, as far as tn__wal_scan_salvage() would find them. The
- * batch checksum is valid afterwards if it was valid before.
+ * Convert the intact records of one WAL write batch, as far as recovery (tn__wal_scan_salvage())
+ * would find them. The batch checksum is valid afterwards if it was valid before.
  */
 static bool convert_records(const struct segment_pass *pass, struct tn__wal_batch_head *head,
                             uint8_t *batch)
@@ -175,8 +178,8 @@ static int convert_header(const struct segment_pass *pass, uint8_t *bytes)
 }
 
 /*
- * Does an unconverted batch start here? The segment header may be damaged, so both block sizes are
- * tried.
+ * Does a WAL write batch of the old format start at `offset`? The segment header, which has the
+ * block size, may be damaged, so both block sizes are tried.
  */
 static bool is_former_batch(const struct segment_pass *pass, const uint8_t *bytes, uint64_t offset,
                             struct tn__wal_batch_head *head)
@@ -187,8 +190,8 @@ static bool is_former_batch(const struct segment_pass *pass, const uint8_t *byte
 }
 
 /*
- * Convert in place the *length bytes that were read from the segment at `offset`. If they end
- * within a batch, *length is reduced to exclude that batch, and *needed is set to its length.
+ * Convert in place the *length bytes that were read from a WAL segment at `offset`. If they end
+ * within a write batch, *length is reduced to exclude that batch, and *needed is set to its length.
  */
 static int convert_piece(const struct segment_pass *pass, uint8_t *bytes, uint64_t offset,
                          uint64_t *length, uint64_t *needed)

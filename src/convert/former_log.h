@@ -34,10 +34,10 @@ struct tn__former_log {
     const uint8_t *disk_id;
     uint32_t node;
 
-    /* Output, collected from the segments. */
+    /* Output, collected while the WAL segments are read. */
     uint64_t segment_bytes; /* size of the largest segment */
-    uint32_t group;         /* the highest group id */
-    uint32_t other_node;    /* another node whose ballot is in the log; 0: none */
+    uint32_t group;         /* the highest consensus group id in the WAL */
+    uint32_t other_node;    /* id of another member whose ballot is in the WAL; 0: none */
 };
 
 /*

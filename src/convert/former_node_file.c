@@ -60,9 +60,9 @@ void tn__former_record_write_marked(uint8_t bytes[TN_FORMER_RECORD_BYTES],
 }
 
 /*
- * Convert the restart waits: how long each lease table must not vote after a restart (A4). Each
- * table inherits the wait of the old table at its position. The last table also waits at least as
- * long as the old last one, because groups that name no table use it.
+ * Convert the restart waits: how long this node must not vote in each lease table after a restart
+ * (A4). Each table inherits the wait of the old table at its position. The last table also waits at
+ * least as long as the old last one, because consensus groups use it by default.
  */
 static void name_restart_waits(const uint8_t *waits, const struct tn__node_file_options *options,
                                struct tn__node_record *record)

@@ -28,8 +28,8 @@ struct tn__former_record {
 };
 
 /*
- * Decode the node file words.0 or words.1, as `slot` selects. Returns false if the bytes are not an
- * intact record for that file.
+ * Decode one of the two copies of the member's old metadata file: words.0 if `slot` is 0, otherwise
+ * words.1. Returns false if the bytes are not an intact record for that file.
  */
 bool tn__former_record_read(struct tn__former_record *record, const uint8_t *bytes, uint64_t size,
                             uint32_t slot);
@@ -38,7 +38,7 @@ void tn__former_record_write_marked(uint8_t bytes[TN_FORMER_RECORD_BYTES],
                                     const struct tn__former_record *record, uint32_t slot);
 
 /*
- * Build the node file's record in the current format, with the members and lease table names from
+ * Convert the member's metadata to the current format, with the members and lease table names from
  * `options`. It gets a new disk id, so that an unconverted log segment is never read as a converted
  * one.
  */

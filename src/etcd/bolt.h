@@ -36,7 +36,7 @@
 #define TN_BOLT_HEAD_BYTES 16U
 #define TN_BOLT_ELEMENT_BYTES 16U
 #define TN_BOLT_BUCKET_BYTES 16U
-#define TN_BOLT_IS_BUCKET 1U     /* flag of a leaf's element */
+#define TN_BOLT_IS_BUCKET 1U     /* flag of a leaf element: its value is a bucket */
 #define TN_BOLT_PAGE_BYTES 4096U /* page size of the files that this writer creates */
 #define TN_BOLT_LEVELS_MAX 32U
 #define TN_BOLT_RECORD_BYTES_MAX (TN_VALUE_BYTES_MAX + 1024U) /* limit for key plus value */
@@ -59,7 +59,7 @@ enum tn__bolt_meta {
 uint64_t tn__bolt_checksum(const uint8_t meta[TN_BOLT_META_END]);
 
 struct tn__bolt_layout {
-    uint64_t root;  /* page of the root tree */
+    uint64_t root;  /* root page of the B+tree that lists the buckets */
     uint64_t pages; /* number of pages in use */
 };
 
@@ -85,8 +85,8 @@ struct tn__bolt_reader {
 };
 
 /*
- * Open a bbolt file. Both meta pages must be valid, although etcd would fall back to the valid one,
- * because its state may be older. Errors: TN_ERROR_DAMAGED, those of the source.
+ * Open a bbolt file. Both meta pages must be valid. etcd would fall back to the only valid one, but
+ * that one may describe an older state. Errors: TN_ERROR_DAMAGED, those of the source.
  */
 int tn__bolt_open(struct tn__bolt_reader *reader, const struct tn__bolt_source *source,
                   const struct tn__memory *memory, struct tn__text *why);
@@ -131,7 +131,8 @@ struct tn__bolt_writer {
     bool only_counts;
     uint64_t next_page;
     struct tn__buffer out; /* the next bytes of the file; the caller empties it */
-    struct tn__bolt_node levels[TN_BOLT_LEVELS_MAX]; /* open nodes of this bucket; 0: the leaf */
+    /* The current bucket's unfinished B+tree node at each level. Level 0 is the leaf. */
+    struct tn__bolt_node levels[TN_BOLT_LEVELS_MAX];
     struct tn__bolt_node buckets;
 };
 

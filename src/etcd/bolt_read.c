@@ -25,7 +25,7 @@ uint64_t tn__bolt_checksum(const uint8_t meta[TN_BOLT_META_END])
 /* ---- Meta pages ------------------------------------------------------------------------------ */
 
 struct bolt_meta {
-    uint32_t page_bytes; /* 0: the meta is not valid */
+    uint32_t page_bytes; /* page size; 0: this meta page is invalid */
     uint64_t transaction;
     struct tn__bolt_layout layout;
 };
@@ -101,9 +101,9 @@ struct bolt_node {
 /* State of one tree traversal. */
 struct bolt_walk {
     const struct tn__bolt_reader *reader;
-    const struct tn__bolt_visitor *visitor; /* NULL: this is the root tree */
-    struct tn__span wanted;                 /* root tree: the name of the bucket to find */
-    /* Location of that bucket's value; 0 bytes: not found. */
+    const struct tn__bolt_visitor *visitor; /* NULL while the tree of bucket names is searched */
+    struct tn__span wanted;                 /* name of the bucket to search for */
+    /* Where the value of the bucket `wanted` lies in the file; 0 bytes: not found. */
     struct bolt_extent found;
     uint64_t pages_left;
     bool has_key;

@@ -67,7 +67,7 @@ void tn__bolt_begin(struct tn__bolt_writer *writer, const struct tn__memory *mem
 
 struct bolt_entry {
     struct tn__span key;
-    struct tn__span value; /* stored after the key, and before the next entry */
+    struct tn__span value; /* in memory, it follows `key` and precedes the next entry */
 };
 
 static struct bolt_entry bolt_entry_at(const uint8_t *at)
@@ -152,7 +152,10 @@ static void pass_up(struct tn__bolt_writer *writer, uint32_t level)
     add_child(writer, level + 1, bolt_entry_at(node->entries.bytes).key, page);
 }
 
-/* Write a branch without its last entry, which becomes the first entry of the next branch. */
+/*
+ * Write a full branch node of the B+tree without its last entry. That entry starts the next branch
+ * node of the same level.
+ */
 static void split_branch(struct tn__bolt_writer *writer, uint32_t level)
 {
     struct tn__bolt_node *node = &writer->levels[level];
@@ -184,9 +187,9 @@ static void add_child(struct tn__bolt_writer *writer, uint32_t level, struct tn_
 /* ---- Buckets --------------------------------------------------------------------------------- */
 
 /*
- * Must the leaf be written before `more` bytes are added? A leaf keeps growing while more than an
- * eighth of its pages would be unused. So it ends at the latest with its first record beyond eight
- * pages, and little padding counts against etcd's quota.
+ * Must this B+tree leaf be written before `more` bytes are added? A leaf keeps growing while more
+ * than an eighth of its pages would be unused, because padding counts against etcd's quota. So it
+ * ends at the latest with its first record beyond eight pages.
  */
 static bool is_leaf_full(const struct tn__bolt_node *leaf, size_t more)
 {

@@ -59,13 +59,13 @@ bool tn__bucket_revision_read(struct tn__span key, struct tn__bucket_revision *r
 struct tn__bucket_lease {
     int64_t id;
     int64_t ttl;           /* seconds */
-    int64_t remaining_ttl; /* seconds; 0: the whole TTL */
+    int64_t remaining_ttl; /* seconds until the lease expires; 0: the whole TTL */
 };
 
 struct tn__bucket_user {
     struct tn__span name;
     struct tn__span hash;                 /* bcrypt hash of the password */
-    TN__ETCD_LIST(struct tn__span) roles; /* etcd needs them sorted */
+    TN__ETCD_LIST(struct tn__span) roles; /* role names; etcd needs them sorted */
     struct tn__etcd_user_options *options;
 };
 

@@ -4,7 +4,11 @@
 #include "base/assert.h"
 
 struct fact_row {
-    uint32_t own;  /* the checks for this health condition; excluding one of them ignores it */
+    /*
+     * The /readyz checks and alarms that test this health condition. A probe request that excludes
+     * one of them ignores the condition.
+     */
+    uint32_t own;
     uint32_t also; /* other probes and checks that fail while the condition holds */
 };
 
@@ -134,7 +138,7 @@ const char *tn__probe_fault(const struct tn__facts *facts, uint32_t probes, uint
 void tn__probe_list(const struct tn__facts *facts, uint32_t checks, uint32_t excluded,
                     struct tn__text *text)
 {
-    /* This reason is long and fails all checks, so it is printed only once. */
+    /* The reason "not a member yet" is long and fails all checks, so it is printed only once. */
     const char *joining = facts->reasons[TN_FACT_JOINING];
     const char *first = NULL; /* the first check whose output line shows `joining` */
     for (uint32_t check = 1; check <= TN_PROBE_CHECKS; check <<= 1) {

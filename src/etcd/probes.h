@@ -21,15 +21,19 @@
 /* Health conditions. If several fail a probe, the first in this list is reported as the reason. */
 enum tn__fact {
     TN_FACT_JOINING,     /* the node is not a member yet */
-    TN_FACT_FAILED,      /* the node has failed: tn__node_failure_of() */
+    TN_FACT_FAILED,      /* the node has a fatal error: see tn__node_failure_of() */
     TN_FACT_HALTED,      /* a consensus group has halted (node_group_halt.h) */
     TN_FACT_OUT_OF_DATE, /* stale data directory, or removed member (V4, J10) */
     TN_FACT_NO_MAJORITY,
-    /* The node may not vote yet after a restart, in a lease table that is in use. */
+    /*
+     * The node has restarted and must still wait before it votes on leases, in a lease table (a set
+     * of locks with one lease time) that is in use.
+     */
     TN_FACT_RESTART_WAIT,
-    /* The node may not vote yet in an unused lease table; peers need its vote. */
+    /* As TN_FACT_RESTART_WAIT, but the lease table is unused. Peers need this node's vote. */
     TN_FACT_IDLE_WAIT,
-    TN_FACT_LONE_IDLE_WAIT,  /* a single node may not vote yet in an unused lease table */
+    /* After a restart, a single-node cluster must still wait to vote in an unused lease table. */
+    TN_FACT_LONE_IDLE_WAIT,
     TN_FACT_NODE_FILE,       /* the member's metadata file cannot be written */
     TN_FACT_CORRUPT,         /* etcd's CORRUPT alarm is raised */
     TN_FACT_NOSPACE,         /* etcd's NOSPACE alarm is raised */
@@ -39,9 +43,9 @@ enum tn__fact {
     TN_FACT_NO_LEADER,       /* the store has lost its leader */
     TN_FACT_NO_LEADER_YET,   /* the store is unused, or in its first election */
     TN_FACT_NOTHING_COMMITS, /* commits have stalled (struct tn__commit_watch) */
-    TN_FACT_UNSURE,          /* the time since each etcd lease's renewal is unknown (Y9) */
+    TN_FACT_UNSURE,          /* this member does not know its etcd leases' remaining TTLs (Y9) */
     TN_FACT_NO_READ,         /* a linearizable read has just failed */
-    TN_FACT_LACKS_VOTE,      /* the member should vote, but does not yet */
+    TN_FACT_LACKS_VOTE,      /* this member is meant to be a voter, but is not one yet */
     TN_FACT_NO_VOTER,        /* this member is a non-voter, whether intended or not */
     TN_FACT_OTHER_CLUSTER,   /* a member of another cluster keeps connecting */
     /* A consensus group of the embedding program has no lease-holding leader. */
@@ -56,13 +60,13 @@ enum tn__fact {
 /* A human-readable reason for each condition; NULL: the condition is absent. */
 struct tn__facts {
     const char *reasons[TN_FACTS_END];
-    char away[256]; /* buffers for the reasons that name members */
+    char away[256]; /* `away` and `troubled` hold the reason texts that name other members */
     char troubled[512];
 };
 
 enum tn__verdict { TN_VERDICT_OK = 0, TN_VERDICT_WARNING, TN_VERDICT_FAILING };
 
-/* The names of verdicts and health conditions, as the API and the metrics show them. */
+/* The names of health severities and conditions, as the API and the metrics show them. */
 const char *tn__verdict_name(enum tn__verdict verdict);
 const char *tn__fact_name(enum tn__fact fact);
 
@@ -72,11 +76,12 @@ const char *tn__fact_name(enum tn__fact fact);
  */
 enum tn__verdict tn__fact_verdict(enum tn__fact fact);
 
-/* The worst verdict of the present conditions. */
+/* The member's overall health: the highest severity among the conditions that hold. */
 enum tn__verdict tn__health_verdict(const struct tn__facts *facts);
 
 /*
- * Probes and their checks, as bits of a set. The checks come first, in the order of their output.
+ * Health probes (endpoints) and the named checks of /readyz, as bits of a set. The checks come
+ * first, in the order in which they are printed.
  */
 enum tn__probe {
     TN_CHECK_NODE = 1 << 0,
@@ -90,7 +95,7 @@ enum tn__probe {
     TN_CHECK_SERIALIZABLE_READ = 1 << 8,
     TN_CHECK_LINEARIZABLE_READ = 1 << 9,
     TN_CHECK_NON_LEARNER = 1 << 10, /* not part of /readyz: a learner may be permanent */
-    TN_ALARM_CORRUPT = 1 << 11,     /* the two alarm bits are used only to exclude an alarm */
+    TN_ALARM_CORRUPT = 1 << 11,     /* the two alarm bits only let a probe ignore that etcd alarm */
     TN_ALARM_NOSPACE = 1 << 12,
     TN_PROBE_LIVEZ = 1 << 13,
     TN_PROBE_HEALTH = 1 << 14,
@@ -106,8 +111,8 @@ enum tn__probe {
 const char *tn__probe_name(uint32_t probe);
 
 /*
- * Does this health condition fail one of `probes`? The condition is ignored if `excluded` has one
- * of the checks that exist for it.
+ * Does this health condition fail one of `probes`? It never does if `excluded` has a check that
+ * tests this very condition.
  */
 bool tn__fact_fails(enum tn__fact fact, uint32_t probes, uint32_t excluded);
 
@@ -120,12 +125,13 @@ void tn__probe_list(const struct tn__facts *facts, uint32_t checks, uint32_t exc
                     struct tn__text *text);
 
 /*
- * Detects stalled commits: measures how long a group has had a leader and pending work without
- * committing anything. Starts zeroed. A follower may keep uncommitted slots of a former leader
- * forever, so only slots count that it has accepted between two polls under the same leader.
+ * Detects stalled commits: measures how long a consensus group has had a leader and pending work
+ * without committing anything. Starts zeroed. A follower may keep a former leader's uncommitted log
+ * slots forever. So a slot counts as pending only if it was accepted between two polls under the
+ * same leader.
  */
 struct tn__commit_watch {
-    uint64_t token;     /* token of the promised ballot at the last poll */
+    uint64_t token;     /* identifies the leader's ballot (like a Raft term) at the last poll */
     uint64_t proposed;  /* the last proposed slot at the last poll */
     uint64_t committed; /* the last committed slot at the last poll */
     uint64_t awaited;   /* the highest slot that the current leader is known to have proposed */

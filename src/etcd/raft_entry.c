@@ -251,13 +251,13 @@ enum tn__raft_effect tn__raft_entry_effect(const struct tn__raft_fields *entry)
     case 3:    /* a Range request */
     case 11:   /* LeaseCheckpoint: the remaining TTLs of leases */
     case 1012: /* Authenticate */
-    case 1013: /* this request and the next four read auth settings, users or roles */
+    case 1013: /* AuthStatus; it and the next four only read auth settings, users or roles */
     case 1102:
     case 1106:
     case 1107:
     case 1202:
-    case 1300: /* the cluster's version */
-    case 1302: /* the version of a downgrade */
+    case 1300: /* sets the cluster version */
+    case 1302: /* sets the target version of a downgrade */
         return TN_RAFT_HARMLESS;
     default:
         return TN_RAFT_MAY_WRITE;
@@ -297,9 +297,9 @@ static void remove_raft_member(struct tn__raft_members *members, struct tn__raft
 }
 
 /*
- * Does another member have one of `wanted`'s peer URLs? etcd logs a membership change before it
- * checks that. It also refuses learners beyond a limit that its files do not record. So two
- * learners may share a URL here, until one of them is promoted.
+ * Does another member have one of `wanted`'s peer URLs? etcd logs a membership change first, and
+ * rejects it later if so. Two learners may share a URL here until one is promoted: etcd may have
+ * rejected the other because of its learner limit, which its files do not record.
  */
 static bool is_peer_url_taken(const struct tn__raft_members *members,
                               const struct tn__raft_member *wanted)

@@ -23,14 +23,15 @@ bool tn__raft_fields_read(struct tn__span message, struct tn__raft_fields *field
 
 enum tn__raft_effect {
     TN_RAFT_HARMLESS,
-    TN_RAFT_NAMES_MEMBER,   /* sets a member's name; harmless, as it changes no data */
-    TN_RAFT_RAISES_NOSPACE, /* harmless: tenure raises that alarm by its own quota */
+    TN_RAFT_NAMES_MEMBER,   /* sets a member's name; safe to lose, as it changes no data */
+    TN_RAFT_RAISES_NOSPACE, /* safe to lose: tenure raises NOSPACE by its own quota */
     TN_RAFT_WRITES_V2_KEY,  /* this effect and those below may change data or members */
     TN_RAFT_CHANGES_MEMBERS,
     TN_RAFT_NEEDS_SPACE, /* etcd refuses it while the alarm NOSPACE is raised */
     TN_RAFT_CLEARS_NOSPACE,
     /*
-     * Changes the CORRUPT alarm. Clearing that alarm also lets an etcd under NOSPACE write again.
+     * The Raft entry raises or clears the CORRUPT alarm. Clearing it also makes etcd accept writes
+     * again, even while NOSPACE is raised.
      */
     TN_RAFT_CHANGES_CORRUPT,
     TN_RAFT_MAY_WRITE,

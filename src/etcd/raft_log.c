@@ -19,14 +19,14 @@
 #define RAFT_WINDOW_BYTES (256U << 10) /* size of one read, unless a record is longer */
 
 enum raft_record {
-    RAFT_RECORD_IDS = 1, /* the second record of each segment */
+    RAFT_RECORD_IDS = 1, /* member id and cluster id; the second record of each WAL segment */
     RAFT_RECORD_ENTRY = 2,
     RAFT_RECORD_STATE = 3,
-    RAFT_RECORD_SUM = 4, /* the first record of each segment */
+    RAFT_RECORD_SUM = 4, /* the running CRC; the first record of each WAL segment */
     RAFT_RECORD_SNAPSHOT = 5,
 };
 
-/* A buffered membership entry. */
+/* A Raft entry that changes or renames members, buffered until the whole WAL is read. */
 struct raft_kept {
     uint64_t index;
     size_t at; /* offset in raft_reader.kept_bytes */
@@ -41,13 +41,13 @@ struct raft_reader {
     uint64_t above;
 
     const struct tn__raft_file *file;
-    uint64_t at;              /* offset of the current frame */
-    uint64_t records;         /* records in this file before that frame */
+    uint64_t at;              /* file offset of the current WAL record's length prefix */
+    uint64_t records;         /* number of WAL records in `file` before offset `at` */
     struct tn__buffer window; /* read buffer: bytes of `file` from `window_at` on */
     uint64_t window_at;
 
     uint32_t sum;
-    uint64_t unbroken_from; /* the entries from this index to the last one have no gap */
+    uint64_t unbroken_from; /* the Raft log has no gap from this index to its end */
     uint64_t full_from;     /* index of the entry that raised NOSPACE; 0: no such alarm */
     /*
      * An entry has changed the CORRUPT alarm, so NOSPACE does not show whether etcd refuses writes.
@@ -176,9 +176,9 @@ static void add_to_runs(struct raft_reader *reader, struct tn__raft_run one)
 }
 
 /*
- * Can this Raft entry be lost without losing data? etcd 3.4 stores its applied index only with a
- * write. So the NOSPACE alarm and the writes refused under it are above the database's index,
- * although they have changed nothing.
+ * Can this Raft entry be lost without losing data? The NOSPACE alarm and the writes refused under
+ * it can, because they change nothing. They lie above the applied index in the database, because
+ * etcd 3.4 stores that index only with a successful write.
  */
 static bool is_harmless_entry(struct raft_reader *reader, enum tn__raft_effect effect,
                               uint64_t index)
@@ -244,7 +244,7 @@ static void take_snapshot_record(struct raft_reader *reader, uint64_t index, uin
     }
 }
 
-/* Handle a record with a valid checksum. The checksum does not cover the type, so check that. */
+/* Handle a WAL record whose CRC is valid. The CRC does not cover `type`, so validate the type. */
 static int take_raft_record(struct raft_reader *reader, uint64_t type, struct tn__span data)
 {
     struct tn__raft_log *log = reader->log;
@@ -282,8 +282,8 @@ static int take_raft_record(struct raft_reader *reader, uint64_t type, struct tn
 /* ---- Frames ---------------------------------------------------------------------------------- */
 
 /*
- * Handle a frame that ends at `end` and has no valid record: a torn tail, or damage. The first two
- * records of a segment cannot be torn, because etcd syncs them before it names the file.
+ * Handle an invalid record of etcd's WAL that ends at offset `end`: a torn tail, or damage. The
+ * first two records of a segment cannot be torn, because etcd syncs them before it names the file.
  */
 static int take_invalid_frame(struct raft_reader *reader, struct tn__span body, uint64_t end)
 {
@@ -299,7 +299,7 @@ static int take_invalid_frame(struct raft_reader *reader, struct tn__span body, 
     return expect_only_zeros(reader, end);
 }
 
-/* Read the frame at `reader->at`, whose length word is `head`, and advance past it. */
+/* Read the WAL record at `reader->at`, whose length prefix is `head`, and advance past it. */
 static int take_raft_frame(struct raft_reader *reader, uint64_t head)
 {
     uint64_t length = head & ((UINT64_C(1) << 56) - 1);
@@ -313,7 +313,8 @@ static int take_raft_frame(struct raft_reader *reader, uint64_t head)
         return error;
     }
     /*
-     * A record ends with its data field. A corrupt length must not make an intact record seem torn.
+     * Stop decoding after the data field (3), the last one of a WAL record. Otherwise a corrupt
+     * length prefix could make an intact record look like a torn write.
      */
     struct tn__raft_fields record = {0};
     struct tn__protobuf_field field;

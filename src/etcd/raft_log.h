@@ -25,7 +25,7 @@
 #define TN_RAFT_MEMBERS_MAX 32U
 
 struct tn__raft_file {
-    const char *name; /* without its folder */
+    const char *name; /* file name, without the directory */
     struct tn__bolt_source source;
 };
 
@@ -34,7 +34,7 @@ struct tn__raft_member {
     uint64_t id;
     bool is_learner;      /* etcd may have rejected this learner, because of its learner limit */
     char name[256];       /* a member that was added has none until its first start */
-    char peer_urls[1024]; /* with commas between them */
+    char peer_urls[1024]; /* the member's peer URLs, separated by commas */
 };
 
 struct tn__raft_members {
@@ -47,9 +47,9 @@ bool tn__raft_members_add_stored(struct tn__raft_members *members, struct tn__sp
                                  struct tn__span json);
 
 struct tn__raft_files {
-    const struct tn__raft_file *segments; /* all that end in ".wal", in the order of their names */
+    const struct tn__raft_file *segments; /* all *.wal files, sorted by name */
     size_t segments_count;
-    const struct tn__raft_file *snaps; /* all that end in ".snap"; one of them is read */
+    const struct tn__raft_file *snaps; /* all *.snap files; at most one of them is read */
     size_t snaps_count;
     /*
      * The members that etcd's database lists, or NULL. They are used if no .snap file reaches the
@@ -58,12 +58,15 @@ struct tn__raft_files {
     const struct tn__raft_members *stored;
 };
 
-/* Consecutive entries with the same term and the same `is_harmless`. */
+/* A range of consecutive entries of etcd's Raft log, with the same term and `is_harmless`. */
 struct tn__raft_run {
     uint64_t first; /* Raft index of the first entry */
     uint64_t last;
     uint64_t term;
-    bool is_harmless; /* the entries change no key, lease, user, voter or alarm but NOSPACE */
+    /*
+     * The entries are safe to lose: they change no key, lease, user, voter or alarm except NOSPACE.
+     */
+    bool is_harmless;
 };
 
 struct tn__raft_log {
@@ -77,8 +80,8 @@ struct tn__raft_log {
     /* Membership after the last entry; empty if this member has just joined. */
     struct tn__raft_members members;
     /*
-     * The entries that the database may lack, by ascending index. Any gap between them ends at or
-     * below `snapshot`.
+     * The Raft entries above the database's applied index, as ranges in ascending order. Any gap
+     * between them ends at or below the index `snapshot`.
      */
     struct tn__raft_run *runs;
     size_t runs_count;

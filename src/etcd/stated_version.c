@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-/* Returns what follows one to three digits; NULL: `text` does not begin with them. */
+/* Skip the one to three digits at the start of `text`. Returns NULL if it starts with no digit. */
 static const char *skip_version_number(const char *text)
 {
     size_t count = 0;

@@ -8,7 +8,7 @@
 #define FAR UINT32_MAX
 
 struct nearest {
-    const char *name; /* NULL: none yet */
+    const char *name; /* the most similar name so far; NULL: none yet */
     uint32_t distance;
 };
 
@@ -21,7 +21,10 @@ static uint32_t least(uint32_t one, uint32_t other)
 static uint32_t count_edits(const char *word, size_t word_bytes, const char *name,
                             size_t name_bytes)
 {
-    uint8_t edits[WORD_BYTES_MAX + 1][WORD_BYTES_MAX + 1]; /* indexed by two prefix lengths */
+    /*
+     * edits[i][j] is the edit distance between the first i bytes of `word` and j bytes of `name`.
+     */
+    uint8_t edits[WORD_BYTES_MAX + 1][WORD_BYTES_MAX + 1];
     for (size_t i = 0; i <= word_bytes; i++) {
         for (size_t j = 0; j <= name_bytes; j++) {
             uint32_t count = (uint32_t)(i + j);

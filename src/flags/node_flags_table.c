@@ -7,8 +7,8 @@
 #include "etcd/stated_version.h"
 
 /*
- * Rows for options of etcd. Helm charts write `--cert-file=` for a value that is not set. So an
- * option is optional if etcd accepts an empty value.
+ * Macros that define etcd's flags in option_table. `.optional` allows an empty value. It is set
+ * where etcd accepts one, because Helm charts write `--cert-file=` for a value that is not set.
  */
 #define ETCD_FLAG(of_kind, of_name, ...)                                                           \
     TN_FLAG(of_kind, of_name, __VA_ARGS__, .environment = "ETCD_")

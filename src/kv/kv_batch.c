@@ -1,4 +1,4 @@
-/* See kv_batch.h. The sort only saves time: the tree takes keys in any order. */
+/* Bulk insertion into the key tree: see kv_batch.h. Keys are sorted first only for speed. */
 #include "kv/kv_batch.h"
 
 #include "base/assert.h"
@@ -16,7 +16,7 @@
 #define KEYS_AHEAD 8U
 
 struct batch_entry {
-    uint64_t word; /* eight bytes of the key, big-endian */
+    uint64_t word; /* sort key: eight bytes of `key`, as a big-endian number */
     struct tn__kv_key *key;
 };
 

@@ -9,7 +9,7 @@
 struct indexed_bid {
     const struct tn__kv_key *key;
     uint32_t count;
-    uint8_t bytes[]; /* NAME/, then the create_revision in big-endian */
+    uint8_t bytes[]; /* sort key: the lock's prefix NAME/, then create_revision in big-endian */
 };
 
 /*
@@ -47,8 +47,9 @@ static void free_bid(const struct tn__kv_store *store, struct indexed_bid *bid)
 /* ---- Changes --------------------------------------------------------------------------------- */
 
 /*
- * Build the index item for a version of a lock key (bid). Returns NULL unless the key is NAME/LEASE
- * with its own lease id in hexadecimal. Most other keys differ already in their last byte.
+ * Build the item that represents this key version in the index of lock keys. Returns NULL unless
+ * the key is NAME/LEASE, with its own lease id in hexadecimal. The comparison starts at the last
+ * byte, where most other keys already differ.
  */
 static struct indexed_bid *make_bid(const struct tn__kv_store *store,
                                     const struct tn__kv_version *version)
@@ -79,7 +80,10 @@ void tn__kv_bids_add(struct tn__kv_store *store, const struct tn__kv_version *ve
         return;
     }
     if (tn__kv_tree_find(&store->bids, tn__kv_bid_place(bid)) != NULL) {
-        /* One transaction has created two keys of this lock: index one (inv.K10). */
+        /*
+         * One transaction has created two keys of this lock, so they have the same create_revision.
+         * Only the first is indexed (inv.K10).
+         */
         free_bid(store, bid);
         return;
     }
@@ -134,8 +138,9 @@ static uint64_t count_before(const struct tn__kv_tree *tree, const struct tn__kv
 }
 
 /*
- * Find the requested lock key (bid) in the index. Returns false if the index lacks some of the
- * range's found->count keys. `probe` is a search key with the lock's name and revision 0.
+ * Answer the range request from `bids`, the index of lock keys. Returns false if the index lacks
+ * some of the range's found->count keys. `probe` is a search key with the lock's name and revision
+ * 0.
  */
 static bool select_bid(const struct tn__kv_tree *bids, const struct tn__etcd_range_request *request,
                        struct indexed_bid *probe, struct tn__kv_found_bid *found)

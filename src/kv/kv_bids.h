@@ -31,7 +31,8 @@ struct tn__kv_found_bid {
     const struct tn__kv_version *version; /* NULL: no key matches */
     uint64_t count;                       /* keys in the range */
     uint64_t matches;                     /* keys in the range that pass max_create_revision */
-    uint64_t looks;                       /* units of work; also set if the index cannot answer */
+    /* Cost of the search in tree steps; set even if the search fails. */
+    uint64_t looks;
 };
 
 /*

@@ -14,8 +14,9 @@
 #define PART_KEY_BYTES (sizeof(TN_KV_IMPORT_MARKER) + 8)
 
 /*
- * The uploaded database file, while the command with its last part executes. `pin` keeps compaction
- * from freeing the parts, which never change.
+ * An etcd database file that was uploaded in parts through the replicated log. It is valid while
+ * the command with the last part executes. `pin` keeps compaction from freeing the parts, which
+ * never change.
  */
 struct imported {
     const struct tn__kv_host *host;
@@ -169,13 +170,16 @@ static bool finish_import(struct tn__kv *kv, const struct tn__kv_import *request
     tn__kv_pin(former, &imported.pin, former->compacted);
     kv->host.unlock(kv->host.context);
     struct tn__kv_store *store = tn__kv_store_new(kv->host.memory);
-    /* Keep counting lease renewals, so that an expiry command in flight matches no new lease. */
+    /*
+     * Carry over the counter that numbers lease grants and renewals. Otherwise an expiry command in
+     * flight for an old lease could match an imported one.
+     */
     store->renewals_count = former->renewals_count;
     store->slot = former->slot;
     bool is_read = read_imported(kv, &imported, store);
     kv->host.lock(kv->host.context);
     tn__kv_unpin(former, &imported.pin);
-    if (is_read) { /* the running command finishes in the new store */
+    if (is_read) { /* the import command itself finishes in the new store */
         store->command = former->command;
         former->command.state = TN_KV_IDLE;
     }

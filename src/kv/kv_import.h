@@ -24,19 +24,24 @@
 
 struct tn__kv_import {
     uint32_t part;
-    struct tn__span bytes;  /* equal size in all parts but the last; empty: a no-op */
+    /*
+     * This part of the uploaded file. All parts but the last have the same size. An empty part that
+     * is not the last one stores nothing.
+     */
+    struct tn__span bytes;
     bool is_last;           /* the fields below are used only in the last part */
     uint32_t checksum;      /* CRC-32C of the whole file */
     bool keeps_users;       /* the store keeps its own users and roles */
-    struct tn__span marker; /* value of the marker key in the new state; empty: no marker */
-    struct tn__span secret; /* TN_KV_SECRET_BYTES that sign auth tokens; set by the server */
+    struct tn__span marker; /* value for the key TN_KV_IMPORT_MARKER; empty: omit that key */
+    struct tn__span secret; /* auth token signing key of TN_KV_SECRET_BYTES; set by the server */
 };
 
 extern const struct tn__etcd_type tn__kv_import_type;
 
 /*
- * Execute the import command for one part of the file. The caller holds the store's lock, which is
- * released while the last part builds the new state. Errors: NOT_EMPTY, IMPORT_DAMAGED.
+ * Execute the command that uploads one part of an etcd database file. The last part replaces the
+ * store's state by the file's. The caller holds the store's lock, which is released while the new
+ * state is built. Errors: NOT_EMPTY, IMPORT_DAMAGED.
  */
 enum tn__etcd_error tn__kv_import(struct tn__kv *kv, const struct tn__kv_import *request,
                                   struct tn__arena *arena,

@@ -30,17 +30,22 @@ struct tn__kv_listing {
     int64_t lease;
     bool is_by_id; /* false: leases are sorted by expiry time */
     enum listing_state state;
-    struct tn__kv_listing *next; /* in store->listings */
-    uint64_t renewals_count;     /* store->renewals_count at the start */
-    int64_t next_lease;          /* LISTS_LEASES: id of the next step's first lease */
-    struct tn__span next_key;    /* LISTS_KEYS: next step's first key; `pin` keeps it valid */
-    /* Range of the change journal that LISTS_CHANGES has still to scan. */
+    struct tn__kv_listing *next; /* next of the unfinished listings in store->listings */
+    /* The store's count of lease grants and renewals when the listing began. */
+    uint64_t renewals_count;
+    int64_t next_lease; /* in state LISTS_LEASES: the lease id at which to resume */
+    /* In state LISTS_KEYS: the key at which to resume. `pin` keeps its bytes from being freed. */
+    struct tn__span next_key;
+    /*
+     * The part of the store's change journal that is still to be scanned, for keys that were
+     * detached from `lease` after the listing began.
+     */
     uint64_t changes_first;
     uint64_t changes_end;
     struct tn__arena arena; /* allocates each struct tn__kv_listed_lease */
     /* The sorted result: struct tn__kv_listed_lease or struct tn__kv_key. */
     struct tn__kv_tree items;
-    struct tn__kv_walk walk; /* LISTING_GIVES: iterator at the next item to return */
+    struct tn__kv_walk walk; /* iterator over `items`, at the next one to return */
     uint64_t given_count;
 };
 
@@ -115,7 +120,7 @@ void tn__kv_listings_keep(const struct tn__kv_store *store, const struct tn__kv_
     }
 }
 
-/* ---- Collecting: each function returns how many items it has visited ------------------------- */
+/* ---- Collecting keys or leases: each function returns how many it has visited ---------------- */
 
 static uint32_t gather_leases(struct tn__kv_listing *listing, uint32_t looks_max)
 {

@@ -16,15 +16,16 @@ struct tn__kv_listing; /* Opaque. */
 struct tn__kv_listed {
     TN__ETCD_LIST(struct tn__span) keys;
     TN__ETCD_LIST(struct tn__etcd_lease_status) leases;
-    size_t bytes; /* approximate size */
+    size_t bytes; /* approximate memory size of this part's keys or leases */
 };
 
 /* Start listing the keys attached to `lease`, or all leases if `lease` is 0. */
 struct tn__kv_listing *tn__kv_listing_begin(struct tn__kv *kv, int64_t lease);
 
 /*
- * Collect up to `looks_max` more items. Returns true if more remain. Call tn__kv_listing_next()
- * only after it has returned false.
+ * Run one step of collecting the listing's keys or leases, which visits at most `looks_max` of
+ * them. Returns true if more steps are needed. Only after false may tn__kv_listing_next() be
+ * called.
  */
 bool tn__kv_listing_gather(struct tn__kv_listing *listing, uint32_t looks_max);
 
@@ -41,7 +42,7 @@ void tn__kv_listing_free(struct tn__kv_listing *listing);
 
 /* ---- All leases, for a copy of the store ----------------------------------------------------- */
 
-/* A lease, as it was when the listing began. */
+/* An etcd lease, as it was when the listing of all leases began. */
 struct tn__kv_listed_lease {
     int64_t id;
     int64_t ttl;

@@ -15,8 +15,9 @@
 #define DELETION_BYTES 80U
 
 /*
- * Memory is short when less than an eighth is free, or less than this minimum. The reserve is for
- * requests in flight, for writes until the alarm is raised, and for log replay at the next start.
+ * The memory reserve is an eighth of the memory limit, and at least this minimum. With less free
+ * memory, the store may not grow beyond the size that surely fits. The reserve is for requests in
+ * flight, for writes until NOSPACE is raised, and for log replay at the next start.
  */
 #define SPARE_BYTES_MIN (128ULL << 20)
 #define SPARE_PART 8U

@@ -29,10 +29,10 @@
 #define TN_KV_NO_BOUND UINT64_MAX
 
 struct tn__kv_quota {
-    uint64_t limit_bytes; /* the memory limit */
+    uint64_t limit_bytes; /* the memory that this member may use */
     uint64_t safe_bytes;
     uint64_t quota_bytes; /* the configured quota, or the default */
-    uint64_t bound_bytes; /* size limit while memory is short; otherwise TN_KV_NO_BOUND */
+    uint64_t bound_bytes; /* the store's size limit while memory is short, or TN_KV_NO_BOUND */
     uint64_t need_bytes;  /* the memory that was needed when `bound_bytes` was set */
 };
 
@@ -50,7 +50,7 @@ struct tn__kv_quota tn__kv_quota_of(uint64_t limit_bytes, uint64_t idle_bytes,
 void tn__kv_quota_measured(struct tn__kv_quota *quota, const struct tn__kv_status *status,
                            uint64_t used_bytes);
 
-/* The size that the store may have now. */
+/* The store's current size limit: the quota, or a lower limit while memory is short. */
 uint64_t tn__kv_quota_bytes(const struct tn__kv_quota *quota);
 
 #endif

@@ -1,6 +1,7 @@
 /*
- * Reads a response in steps: see kv_reading.h. Each compare and each range is a scan. Until the
- * compares are evaluated, compaction frees no revision that was readable at the start.
+ * Builds the response to a transaction, put or delete in bounded steps: see kv_reading.h. Each
+ * compare and each range scans the store. Until the compares are evaluated, compaction frees no
+ * revision that was readable at the start.
  */
 #include "kv/kv_reading.h"
 
@@ -16,9 +17,12 @@ struct tn__kv_reading {
     struct tn__kv_store *store;
     struct tn__kv_pin pin;
     struct tn__arena *arena; /* holds each struct tn__kv_piece and transaction response */
-    /* For an executed command, `arena` points here; it also holds this struct. */
+    /*
+     * The arena for the response to a write. `arena` then points here, and this struct itself is
+     * allocated in it.
+     */
     struct tn__arena own;
-    int64_t present; /* the store's revision at the start, or after the command */
+    int64_t present; /* the store's revision when the read began, or after the write */
     int64_t lowest;  /* the lowest revision that a range reads */
     bool is_corrupt;
     bool is_decided;
@@ -27,13 +31,13 @@ struct tn__kv_reading {
     struct tn__etcd_response_op answer;
     struct tn__kv_piece first;
     struct tn__kv_piece *at;  /* the next operation to evaluate or read */
-    struct tn__kv_scan *scan; /* scan for the compare or range of `at`; NULL: not started */
-    uint64_t given_count;     /* previous values (prev_kvs) of `at` returned so far */
+    struct tn__kv_scan *scan; /* key scan for the current compare or range; NULL: not started */
+    uint64_t given_count;     /* prev_kvs that the current delete has returned so far */
 
-    /* Valid while the compares of `at` are evaluated. */
+    /* These fields are valid while the compares of the transaction `at` are evaluated. */
     size_t held_count;                      /* compares that were true so far */
     struct tn__etcd_range_request compared; /* the key range of the next compare */
-    bool has_key;                           /* that range has at least one key */
+    bool has_key;                           /* the scan has found a key in `compared` */
 };
 
 static void end_piece_scan(struct tn__kv_reading *reading)
@@ -47,8 +51,8 @@ static void end_piece_scan(struct tn__kv_reading *reading)
 /* ---- Evaluating compares --------------------------------------------------------------------- */
 
 /*
- * Choose the transaction's success or failure branch, and queue its operations as the next pieces
- * of the response.
+ * Choose the transaction's success or failure branch, and insert that branch's operations into the
+ * list of operations whose responses are to be built.
  */
 static void take_branch(struct tn__kv_reading *reading, bool succeeded)
 {
@@ -81,8 +85,8 @@ static void take_branch(struct tn__kv_reading *reading, bool succeeded)
 }
 
 /*
- * Run one step of a compare, which must hold for each key in its range. Returns false if it does
- * not hold.
+ * Evaluate a transaction's compare on the next keys of its range. It must hold for each key.
+ * Returns false if it does not hold.
  */
 static bool go_on_comparing(struct tn__kv_reading *reading, const struct tn__etcd_compare *compare,
                             uint32_t looks_max, struct tn__arena *arena)
@@ -156,8 +160,8 @@ static void give_range(struct tn__kv_reading *reading, uint32_t looks_max, size_
 }
 
 /*
- * The version that change number `at` of the current operation has replaced, or NULL if the key did
- * not exist.
+ * The previous version of the key that the current put or delete has changed, or NULL if the key
+ * did not exist. `at` selects one of the operation's changed keys, counted from 0.
  */
 static const struct tn__kv_version *replaced_by(const struct tn__kv_reading *reading, uint64_t at)
 {
@@ -292,7 +296,10 @@ void tn__kv_reading_end(struct tn__kv_reading *reading)
 
 /* ---- Commands -------------------------------------------------------------------------------- */
 
-/* The state of a command's execution before one of its operations. */
+/*
+ * The state of a write transaction before one of its operations: the revision, the position in the
+ * change journal, and the key ranges changed so far.
+ */
 struct command_progress {
     int64_t revision;
     uint64_t place;
@@ -300,8 +307,8 @@ struct command_progress {
 };
 
 /*
- * Record the result `done` of the executed operation reading->at. Then advance past that operation
- * and those nested in it.
+ * Record what is needed to rebuild the response of the executed operation reading->at, whose result
+ * is `done`. Then advance past that operation and those nested in it.
  */
 static void take_executed(struct tn__kv_reading *reading, struct command_progress *progress,
                           const struct tn__etcd_response_op *done)
@@ -361,9 +368,9 @@ static struct tn__etcd_request_op copy_request(struct tn__arena *arena,
 }
 
 /*
- * Prepare to read an executed command's response in steps. The versions that the command could read
- * stay until a later command compacts them. So this function takes the store's lock only at its
- * end, to pin them.
+ * Prepare to build the response to an executed put, delete or transaction in bounded steps. Only a
+ * later command can compact the key versions that the response needs. So this function takes the
+ * store's lock only at its end, to pin them against compaction.
  */
 struct tn__kv_reading *tn__kv_reading_of(struct tn__kv *kv, const struct tn__kv_executed *executed)
 {

@@ -23,15 +23,15 @@
 
 struct tn__kv_changed;
 
-/* One transaction or operation in the response. */
+/* One operation (range, put, delete or transaction) of a response that is built in steps. */
 struct tn__kv_piece {
     struct tn__kv_piece *next;  /* next in the response; NULL: this is the last one */
     struct tn__kv_piece *outer; /* the enclosing transaction; NULL: the top level */
     uint32_t depth;             /* nesting depth */
     const struct tn__etcd_request_op *op;
     /*
-     * The part of this operation's response that the last step has read. Only the first part has a
-     * response header.
+     * The part of this operation's response that the latest tn__kv_reading_next() has produced.
+     * Only the first part has a response header.
      */
     struct tn__etcd_response_op *answer;
     size_t bytes; /* free for the caller's use; initially 0 */
@@ -45,15 +45,15 @@ struct tn__kv_piece {
 };
 
 /*
- * The consecutive operations of a response that one step has read. They are the whole response if
- * `first` is the response's first piece and `is_end` is set.
+ * The result of one tn__kv_reading_next(): the responses to the consecutive operations from `first`
+ * to `last`. They are the whole response if `first` is the top-level operation and `is_end` is set.
  */
 struct tn__kv_stretch {
     struct tn__kv_piece *first; /* NULL: the step has only evaluated compares */
     struct tn__kv_piece *last;
-    size_t bytes; /* approximate size */
+    size_t bytes; /* approximate size of this step's responses */
     bool is_open; /* `last` is a range or delete that continues in the next step */
-    bool is_end;  /* the response is complete; a further step starts again */
+    bool is_end;  /* the response is complete; another step would repeat it from the start */
 };
 
 /*
@@ -66,9 +66,9 @@ struct tn__kv_reading *tn__kv_reading_begin(struct tn__kv *kv,
                                             struct tn__arena *arena);
 
 /*
- * Read the next part of the response. `looks_max` and `bytes_max` limit the work and the size, as
- * in tn__kv_scan_next(). The results are in `arena`, and point into the store. Errors, after which
- * no step may follow: CORRUPT, COMPACTED, FUTURE_REVISION.
+ * Build the next part of the response. `looks_max` limits the work (keys visited), and `bytes_max`
+ * the size, as in tn__kv_scan_next(). The results are in `arena`, and point into the store. Errors,
+ * after which no step may follow: CORRUPT, COMPACTED, FUTURE_REVISION.
  */
 enum tn__etcd_error tn__kv_reading_next(struct tn__kv_reading *reading, uint32_t looks_max,
                                         size_t bytes_max, struct tn__arena *arena,

@@ -17,7 +17,7 @@
 #include "kv/kv.h"
 
 #define TN_KV_BUCKET "tenure"
-#define TN_KV_BUCKET_CEILING "ceiling" /* its value is an upper bound on all fencing tokens */
+#define TN_KV_BUCKET_CEILING "ceiling" /* key whose value is an upper bound on fencing tokens */
 #define TN_KV_BUCKET_SALT "salt"
 
 /* ---- Writing: kv_snapshot_write.c ------------------------------------------------------------ */
@@ -27,7 +27,7 @@ struct tn__kv_snapshot; /* Opaque. */
 struct tn__kv_snapshot_options {
     uint64_t ceiling; /* all fencing tokens issued so far are below this number (F1) */
     uint8_t salt[16]; /* random, so that a restore's auth token secret cannot be guessed */
-    bool only_users;  /* write an otherwise empty store with these users and roles */
+    bool only_users;  /* write only the users and roles; no keys, leases or alarms */
     /*
      * Returns a lease's remaining seconds. It is called twice per lease, under the store's lock,
      * and must return the same value both times. If it is NULL, each lease restarts with its full
@@ -42,8 +42,8 @@ struct tn__kv_snapshot *tn__kv_snapshot_begin(struct tn__kv *kv,
                                               const struct tn__kv_snapshot_options *options);
 
 /*
- * Produce the snapshot in one more short step. `bytes` gets the next bytes of the file, valid until
- * the next call. Many steps return none. Returns false when the file is complete.
+ * Run the next short step of writing the snapshot. `bytes` gets the next bytes of the file, valid
+ * until the next call. Many steps return no bytes. Returns false when the file is complete.
  */
 bool tn__kv_snapshot_next(struct tn__kv_snapshot *snapshot, struct tn__span *bytes);
 
@@ -61,10 +61,10 @@ struct tn__kv_snapshot_found {
 };
 
 /*
- * Replace the state by that of a file. Equal files and secrets give equal states. `secret` signs
- * auth tokens. On an error the state is as before, and `why` has the reason. Errors:
- * TN_ERROR_DAMAGED; TN_ERROR_VERSION (it has an unknown field); TN_ERROR_TOO_LARGE (it exceeds a
- * bound of the store); those of the source.
+ * Replace the store's state by that of an etcd database file. Equal files and secrets give equal
+ * states. `secret` signs auth tokens. On an error the state is unchanged, and `why` has the reason.
+ * Errors: TN_ERROR_DAMAGED; TN_ERROR_VERSION (the file has an unknown field); TN_ERROR_TOO_LARGE
+ * (it exceeds a limit of the store); those of the source.
  */
 int tn__kv_snapshot_load(struct tn__kv *kv, const struct tn__bolt_source *source,
                          const uint8_t secret[TN_KV_SECRET_BYTES],
@@ -76,7 +76,7 @@ int tn__kv_snapshot_load(struct tn__kv *kv, const struct tn__bolt_source *source
 
 struct tn__kv_snapshot_hashes {
     uint64_t keys;  /* hash of the live keys; compactions do not change it */
-    uint64_t state; /* if two stores have the same hash, they can be replicas in one cluster */
+    uint64_t state; /* hash of the whole state; stores with equal hashes can be replicas */
 };
 
 struct tn__kv_snapshot_hashes tn__kv_snapshot_hashes(const struct tn__kv *kv);

@@ -16,7 +16,7 @@
 struct filling {
     const struct tn__bolt_reader *file;
     struct tn__kv_store *store;
-    struct tn__arena arena; /* stays empty, as these messages have no lists */
+    struct tn__arena arena; /* required by the protobuf decoder, but unused: no repeated fields */
     tn_time now;
     struct tn__kv_snapshot_found *found;
 };
@@ -135,7 +135,10 @@ static int fill_lease(void *context, struct tn__span key, struct tn__span value)
     return TN_OK;
 }
 
-/* Recompute the journal's hashes, which cover the lease id of each version. */
+/*
+ * Recompute the hashes of the store's change journal. They cover each key version's lease id, so
+ * they are stale after keys were detached from their leases.
+ */
 static void hash_journal_anew(struct tn__kv_store *store)
 {
     struct tn__kv_journal former = store->journal;
@@ -199,7 +202,7 @@ static int fill_own(void *context, struct tn__span key, struct tn__span value)
 {
     struct filling *filling = context;
     if (tn__span_compare(key, tn__span_of(TN_KV_BUCKET_CEILING)) != 0) {
-        return TN_OK; /* keys of newer versions are optional, so they can be ignored */
+        return TN_OK; /* other keys of the bucket "tenure" are optional, and ignored */
     }
     if (value.count != 8) {
         return tn__kv_snapshot_refuse(filling->file, TN_KV_BUCKET, "a wrong ceiling");

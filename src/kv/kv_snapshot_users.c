@@ -40,7 +40,8 @@ static int gather_message(struct gathering *gathering, const char *bucket,
                           struct tn__span value, void *message)
 {
     gathering->bytes += value.count;
-    if (gathering->bytes > 2 * TN_KV_AUTH_BYTES_MAX) { /* the exact size is known at the end */
+    /* A rough early limit on the size of users and roles. take_gathered() checks the exact size. */
+    if (gathering->bytes > 2 * TN_KV_AUTH_BYTES_MAX) {
         return refuse_size(gathering);
     }
     uint8_t *copy = tn__kv_take(&gathering->arena, value.count + 1);
@@ -154,7 +155,7 @@ static int gather_user(void *context, struct tn__span key, struct tn__span value
         return TN_ERROR_TOO_LARGE;
     }
     bool has_password = read.options == NULL || !read.options->no_password;
-    /* user.since, set below, must not be 0. */
+    /* The count of auth changes becomes user.since below, which must not be 0. */
     state->changes = state->changes > 0 ? state->changes : 1;
     struct tn__kv_user user = {
         .name = read.name,

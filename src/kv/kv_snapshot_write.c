@@ -39,8 +39,8 @@ struct snapshot_alarm {
 /* The position within one of the two passes (counting, writing) over the file's buckets. */
 struct snapshot_pass {
     uint32_t bucket;
-    uint64_t done;                   /* journal changes written so far to the key bucket */
-    struct tn__kv_walk old;          /* iterator over the versions older than the journal */
+    uint64_t done;                   /* changes from the journal written to the bucket "key" */
+    struct tn__kv_walk old;          /* iterator over key versions below the compacted revision */
     struct tn__bucket_revision last; /* revision key of the last record written */
 };
 
@@ -53,18 +53,19 @@ struct tn__kv_snapshot {
     uint64_t changes_first; /* range of the store's change journal to write */
     uint64_t changes_end;
     struct tn__kv_auth auth;
-    struct tn__kv_listing *leases; /* NULL: the file has only users */
+    struct tn__kv_listing *leases; /* all leases to write; NULL if options.only_users is set */
     uint32_t alarms_count;
-    struct snapshot_alarm alarms[TN_KV_ALARMS_MAX]; /* sorted */
+    struct snapshot_alarm alarms[TN_KV_ALARMS_MAX]; /* sorted by their encoded bytes */
 
     enum snapshot_state state;
-    struct tn__buffer next_key;          /* SNAPSHOT_SORTS: the next key to visit */
+    struct tn__buffer next_key;          /* in state SNAPSHOT_SORTS: the key at which to resume */
     struct tn__kv_version *next_version; /* next version of `next_key`; NULL: its latest one */
-    struct tn__kv_tree old;              /* versions older than the journal, by revision */
+    /* Key versions that have survived from before the compacted revision, sorted by revision. */
+    struct tn__kv_tree old;
     struct snapshot_pass pass;
-    struct tn__bolt_layout layout; /* valid from the state SNAPSHOT_WRITES on */
+    struct tn__bolt_layout layout; /* root page and page count; set by the counting pass */
     struct tn__bolt_writer writer;
-    size_t given; /* bytes of writer.out that were returned */
+    size_t given; /* bytes of writer.out already returned to the caller */
 };
 
 static uint32_t step_records(const struct tn__kv_snapshot *snapshot)
@@ -134,7 +135,10 @@ struct tn__kv_snapshot *tn__kv_snapshot_begin(struct tn__kv *kv,
     return snapshot;
 }
 
-/* One step of sorting the versions that are older than the journal. False: all are sorted. */
+/*
+ * Run one step of sorting the key versions from before the compacted revision into snapshot->old,
+ * by revision. Returns false when all are sorted.
+ */
 static bool sort_old_keys(struct tn__kv_snapshot *snapshot)
 {
     struct tn__buffer *next = &snapshot->next_key;

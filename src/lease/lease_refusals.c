@@ -66,9 +66,9 @@ bool tn__lease_refusals_confirm(const struct tn__lease_turn *turn, uint32_t tabl
 }
 
 /*
- * Does another node seem to own this lease? In a table whose owners announce themselves, only an
- * announcement counts. This node's own vote may belong to an attempt in flight, which a new Prepare
- * would preempt.
+ * Does another node seem to own this lease? If owners broadcast their leases in this table, only
+ * such an announcement counts. This node's own accepted ballot is then ignored: it may belong to a
+ * Paxos round in flight, which a new Prepare would preempt.
  */
 static bool expects_other_owner(const struct tn__lease_turn *turn, uint32_t table, uint32_t slot)
 {
@@ -82,8 +82,8 @@ static bool expects_other_owner(const struct tn__lease_turn *turn, uint32_t tabl
 }
 
 /*
- * Fail the acquire with the lease's announced owner as the holder. A non-voting member makes no
- * attempts to acquire a lease (J3), so the owner's announcement is all that it can know.
+ * Fail the application's request to acquire a lease, and report the node that has announced itself
+ * as the owner. A non-voting member runs no Paxos rounds (J3), so it knows only that announcement.
  */
 static void report_announced(struct tn__lease_turn *turn, uint32_t table, uint32_t slot)
 {
@@ -109,7 +109,10 @@ bool tn__lease_refusals_probe(struct tn__lease_turn *turn, uint32_t table,
         report_announced(turn, table, contender->name);
         return false;
     }
-    /* End the back-off after a hand-over: the successor has had its head start (H1). */
+    /*
+     * This node backs off after handing a lease to another node. End that back-off: the successor
+     * has had its head start (H1).
+     */
     contender->stand_back_until = 0;
     contender->refusals.is_due = contender->proposer.phase != TN__LEASE_IDLE;
     if (contender->refusals.is_due == 0) {

@@ -28,15 +28,18 @@ struct tn_ballot tn__lease_announced(const struct tn__lease_turn *turn, uint32_t
 bool tn__lease_refusals_count(const struct tn__lease_turn *turn, const struct tn_message *answer,
                               struct tn__lease_contender *contender);
 
-/* Do the rejections so far confirm that the proposer of contender->refusals.lease is the owner? */
+/*
+ * Do the rejections of this node's attempt to acquire a lease confirm its owner? The candidate is
+ * the proposer of the ballot contender->refusals.lease.
+ */
 bool tn__lease_refusals_confirm(const struct tn__lease_turn *turn, uint32_t table,
                                 const struct tn__lease_contender *contender);
 
 /*
- * A non-blocking acquire fails only when another owner of the lease is confirmed. If this node
- * expects such an owner, schedule an attempt whose rejections confirm it, and return true. The
- * attempt starts now, or when the one in flight has failed without a confirmation. A non-voter
- * reports the announced owner instead.
+ * A non-blocking request to acquire a lease fails only when another owner is confirmed. If this
+ * node expects such an owner, schedule a Paxos round whose rejections will confirm it, and return
+ * true. The round starts now, or when the one in flight has failed without a confirmation. A
+ * non-voter reports the owner that has announced itself instead.
  */
 bool tn__lease_refusals_probe(struct tn__lease_turn *turn, uint32_t table,
                               struct tn__lease_contender *contender);

@@ -56,7 +56,7 @@ void tn__daemon_leave_process_one(void)
     for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
         sigaddset(&taken, numbers[i]);
     }
-    signal(SIGCHLD, SIG_DFL); /* if it is ignored, the kernel discards the child's status */
+    signal(SIGCHLD, SIG_DFL); /* ignoring SIGCHLD would discard the child's exit status */
     sigprocmask(SIG_BLOCK, &taken, &before);
     pid_t server = fork();
     if (server > 0) {

@@ -61,7 +61,7 @@ static void on_abort(int number, siginfo_t *info, void *context)
             tn__shortage_end(TN_SHORTAGE_DESCRIPTORS);
         }
     }
-    (void)raise(number); /* the handler has been reset */
+    (void)raise(number); /* SA_RESETHAND has restored SIGABRT's default action */
 }
 
 void tn__daemon_end_on_shortage(void)

@@ -38,7 +38,7 @@ static void find_address(void)
     address.sun_family = AF_UNIX;
     memcpy(address.sun_path, path, strlen(path));
     if (path[0] == '@') {
-        address.sun_path[0] = '\0'; /* an abstract name */
+        address.sun_path[0] = '\0'; /* a socket in Linux's abstract namespace */
     }
     address_bytes = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + strlen(path));
 }
@@ -50,7 +50,10 @@ static bool has_systemd(void)
     return address_bytes != 0;
 }
 
-/* The socket is made once, so that a process without free descriptors still reports. */
+/*
+ * Send a status message to systemd. The socket is created once and stays open, so this still works
+ * when the process has run out of file descriptors.
+ */
 static void notify(const char *text)
 {
     static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;

@@ -24,25 +24,26 @@
 #define REASON_MS 5000U
 
 /*
- * How long a member keeps its connections before it exits after refusing the takeover. The other
- * members need its statement (a summary of its etcd files) to refuse for the same reason.
+ * How long a member keeps its connections open after it has refused to take over etcd's data. The
+ * other members need its summary of its etcd files, so that they refuse for the same reason.
  */
 #define LINGER_MS 1000U
 
 /*
- * A file operation for the worker thread. The event loop fills in the job and sets `state`. The
- * worker then owns the job until it clears `state`.
+ * One step of taking over etcd's data directory, whose file I/O the worker thread does. The event
+ * loop fills in this struct and sets `state`. The worker then owns it until it clears `state`.
  */
 struct job {
-    enum tn__takeover_state state; /* guarded by the worker's mutex; 0: no job */
+    enum tn__takeover_state state; /* the step to run; 0: none. Guarded by the worker's mutex */
     /*
-     * Summary of a voter's etcd files. In READING it is the job's result. In PREPARING it is that
-     * of the source, the voter with the newest database.
+     * Summary of a voter's etcd files. In the step READING, the worker stores this member's summary
+     * here. In the step PREPARING, it is the summary of the voter with the newest database.
      */
     struct tn__takeover_statement statement;
-    /* For PREPARING: the contents of the file that will keep etcd from starting. */
+    /* For the step PREPARING: the contents of a file that will keep etcd from starting again. */
     struct tn__fence fence;
-    bool keeps; /* for PREPARING: this member keeps its data, as it equals the newest */
+    /* For the step PREPARING: this member's etcd data equals the newest voter's, so it is kept. */
+    bool keeps;
     int error;
 };
 
@@ -56,17 +57,18 @@ struct run {
     struct tn__hello hello;
     struct tn__peers_member voters[TN_MEMBERS_MAX];
     char logged[700];
-    size_t logged_own;  /* length of `logged` without the connection error at its end */
+    /* Length of the last log message (`logged`), without the connection error at its end. */
+    size_t logged_own;
     uint64_t logged_ms; /* lobby.waited_ms when `logged` was written to the log */
 
     struct tn__worker worker;
     uv_async_t finished;
-    bool is_busy; /* the worker has a job whose result the event loop has not collected */
+    bool is_busy; /* the worker thread has a task whose result is not collected yet */
     struct job job;
-    struct tn__text *why; /* error message; the worker writes it during a job */
+    struct tn__text *why; /* error message; the worker thread writes it while `is_busy` */
     struct tn__etcd_files files;
-    struct tn__kv *kv; /* etcd's data, loaded; only the worker uses it */
-    uint64_t ceiling;  /* upper bound on that data's fencing tokens; only the worker uses it */
+    struct tn__kv *kv; /* the store loaded from etcd's database; worker thread only */
+    uint64_t ceiling;  /* upper bound on the fencing tokens in `kv`; worker thread only */
 };
 
 /* ---- The worker ------------------------------------------------------------------------------ */
@@ -393,7 +395,7 @@ static int wait_in_lobby(struct run *run)
         return TN_ERROR_IO;
     }
     run->finished.data = run;
-    /* This handle stays open after tn__lobby_wait() returns. */
+    /* The worker's wake-up handle stays open after the wait, so it must not keep the loop alive. */
     uv_unref((uv_handle_t *)&run->finished);
     int error = tn__worker_start(&run->worker, work, run);
     error = error == TN_OK ? tn__lobby_wait(&run->lobby, &wait, run->why) : error;
@@ -407,8 +409,8 @@ static int wait_in_lobby(struct run *run)
 }
 
 /*
- * Configure the node with all voters as its members. This checks their addresses while etcd can
- * still be started on this directory.
+ * Configure the node with etcd's voters as its members. This validates their addresses early, while
+ * the operator can still go back to etcd on this data directory.
  */
 static int list_voters(struct run *run, struct tn_node *node)
 {
