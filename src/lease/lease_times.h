@@ -23,8 +23,8 @@
 #include <tenure/lease.h>
 
 /*
- * Make this node's messages carry lease times (Q1, Q3). Call it before the lease state machine's
- * first step.
+ * Make this node's lease messages carry the lease time, that is, the duration of a lease (Q1, Q3).
+ * Call it before the lease state machine's first step.
  */
 void tn__lease_name_times(struct tn_lease *lease);
 

@@ -54,7 +54,7 @@ bool tn__lease_turns_is_second(const struct tn__lease_turn *turn, uint32_t table
     const struct tn__lease_table *names = tn__lease_table_at(turn->lease, table);
     const struct tn__lease_name *name = tn__lease_table_name(names, contender->name);
     struct tn_ballot promised = name->acceptor.promised;
-    bool is_attempt = promised.restart_word != UINT64_MAX && /* A3: the ballot is not released */
+    bool is_attempt = promised.restart_word != UINT64_MAX && /* A3: the promise is not released */
                       /* The promise is above the minimum that a restart sets (F2). */
                       tn_ballot_compare(promised, turn->lease->floor) > 0;
     bool is_recent =

@@ -37,7 +37,8 @@ bool tn__lease_turns_is_hint(const struct tn_message *message);
 void tn__lease_turns_note(struct tn__lease_turn *turn, const struct tn_message *message,
                           uint32_t slot);
 
-/* If this node waits for its turn to own the lease, report that to the other members. */
+/* If this node waits for a lease that members get in round-robin order, report that it waits to the
+ * other members. */
 void tn__lease_turns_announce(struct tn__lease_turn *turn, uint32_t table,
                               const struct tn__lease_contender *contender);
 
@@ -50,8 +51,8 @@ bool tn__lease_turns_is_second(const struct tn__lease_turn *turn, uint32_t table
                                const struct tn__lease_contender *contender);
 
 /*
- * Report to the other members that this node stops waiting for the lease, unless another Release
- * will do that.
+ * Send the other members a Release message, to report that this node stops waiting for the lease.
+ * Does nothing if this node owns the lease or is acquiring it: that sends its own Release.
  */
 void tn__lease_turns_withdraw(struct tn__lease_turn *turn, uint32_t table,
                               const struct tn__lease_contender *contender);

@@ -46,7 +46,7 @@ bool tn__restart_wait_fall(struct tn__restart_wait *wait, tn_time now)
         return false;
     }
     wait->named = wait->least;
-    /* The record with the lower wait may reach the disk at any time. */
+    /* The node file record with the lower restart wait may reach the disk at any time. */
     wait->durable = tn__smaller(wait->durable, wait->least);
     return true;
 }
@@ -74,6 +74,7 @@ void tn__restart_wait_failed(struct tn__restart_wait *wait, uint64_t write)
 
 void tn__restart_wait_check(const struct tn__restart_wait *wait)
 {
-    /* Invariant 1 of restart_wait.h. */
+    /* Invariant 1 of restart_wait.h: the restart wait in new node file records (`named`) is at
+     * least what this node needs, and at least what is on disk. */
     tn_assert(wait->least <= wait->named && wait->durable <= wait->named);
 }

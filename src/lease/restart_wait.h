@@ -27,9 +27,10 @@
 struct tn__restart_wait {
     tn_time least;   /* the wait after a restart that this node's own lease times need */
     tn_time named;   /* the wait in new node file records; no accepted lease lasts longer */
-    tn_time durable; /* every record that a restart may find has at least this wait */
-    tn_time until;   /* `named` is not lowered before this time */
-    /* Number of the first record with `named` whose write has not failed; 0: none. */
+    tn_time durable; /* the shortest restart wait that a restart may find on disk */
+    tn_time until;   /* the restart wait `named` is not lowered before this time */
+    /* Sequence number of the first write of the node file that contains the wait `named` and has
+     * not failed; 0: there is none. */
     uint64_t write;
 };
 
@@ -44,18 +45,22 @@ void tn__restart_wait_init(struct tn__restart_wait *wait, tn_time former, tn_tim
 void tn__restart_wait_need(struct tn__restart_wait *wait, tn_time least, tn_time now);
 
 /*
- * May the acceptor accept a lease that needs the restart wait `needed`? Only if a wait that long is
- * on disk (Q2). If not, and wait->write is 0, the caller must write the node file.
+ * May the acceptor accept a lease that requires it not to vote for `needed` after a restart? Only
+ * if a restart wait that long is on disk (Q2). If not, and wait->write is 0, the caller must write
+ * the node file.
  */
 bool tn__restart_wait_covers(struct tn__restart_wait *wait, tn_time needed, tn_time now);
 
-/* When the stored restart wait can be lowered, or TN_TIME_NEVER if it is at its minimum. */
+/* When the stored restart wait (time without votes after a restart) can be lowered, or
+ * TN_TIME_NEVER if it is at its minimum. */
 tn_time tn__restart_wait_falls_at(const struct tn__restart_wait *wait);
 
-/* Lower the restart wait if that is due. If true is returned, the caller writes the node file. */
+/* Lower the restart wait (time without votes after a restart) once the longer leases have expired.
+ * If true is returned, the caller writes the node file. */
 bool tn__restart_wait_fall(struct tn__restart_wait *wait, tn_time now);
 
-/* Call when building the node file's record number `write`. Returns the restart wait to store. */
+/* Call before each write of the node file, with that write's sequence number. Returns the restart
+ * wait (time without votes after a restart) to store in the file. */
 tn_time tn__restart_wait_record(struct tn__restart_wait *wait, uint64_t write);
 
 void tn__restart_wait_written(struct tn__restart_wait *wait, uint64_t write);

@@ -51,7 +51,8 @@ static uint32_t durable_limit_in(const char *suffix, size_t bytes)
     return (uint32_t)limit;
 }
 
-/* A key is valid if a client with this lease would have written exactly these bytes. */
+/* A key belongs to a client of the lock only if a client with this lease would have written exactly
+ * these bytes. */
 struct tn__durable_mode tn__durable_parse(const char *key, size_t key_bytes, size_t name_bytes,
                                           int64_t lease)
 {
@@ -88,14 +89,14 @@ struct tn__durable_decision tn__durable_decide(const struct tn__durable_mode *qu
         return position == 0 ? decision
                              : (struct tn__durable_decision){TN_DURABLE_WAITS, position - 1};
     }
-    /* Rule 3: `limit` or more keys are ahead of this client. */
+    /* A semaphore's client waits while `limit` or more keys are ahead of it (rule 3). */
     if (own.kind == TN_DURABLE_LIMITED && position >= own.limit) {
         decision = (struct tn__durable_decision){TN_DURABLE_WAITS, TN_DURABLE_ANY_KEY};
     }
     for (size_t i = 0; i < position; i++) {
         if (durable_is_exclusive(queue[i])) { /* rules 2 and 3: wait for an earlier writer */
             decision = (struct tn__durable_decision){TN_DURABLE_WAITS, i};
-        } else if (queue[i].limit != own.limit) { /* rule 4: an earlier key has another limit */
+        } else if (queue[i].limit != own.limit) { /* rule 4: the holder limits must match */
             return (struct tn__durable_decision){TN_DURABLE_REFUSED, i};
         }
     }

@@ -47,19 +47,19 @@ enum tn__durable_kind {
 
 struct tn__durable_mode {
     enum tn__durable_kind kind;
-    uint32_t limit; /* LIMITED: the number of holders, at least 1. Otherwise 0 */
+    uint32_t limit; /* most clients that may hold the lock at once; 0 unless `kind` is LIMITED */
 };
 
 enum tn__durable_verdict { TN_DURABLE_HOLDS, TN_DURABLE_WAITS, TN_DURABLE_REFUSED };
 
 struct tn__durable_decision {
     enum tn__durable_verdict verdict;
-    /* WAITS: the position of a key that must be deleted first, or TN_DURABLE_ANY_KEY.
-     * REFUSED: the position of the first key with another limit. */
+    /* The queue position of the key that blocks the client. For WAITS: a key that must be deleted
+     * first, or TN_DURABLE_ANY_KEY. For REFUSED: the first key with another limit of holders. */
     size_t blocker;
 };
 
-/* Write the part of a client's key that follows the name, such as "/shared-7f". Returns its
+/* Write the part of a client's key that follows the lock's name, such as "/shared-7f". Returns its
  * length. */
 size_t tn__durable_suffix(char suffix[TN_DURABLE_SUFFIX_BYTES], struct tn__durable_mode mode,
                           int64_t lease);
@@ -79,8 +79,8 @@ struct tn__durable_mode tn__durable_parse(const char *key, size_t key_bytes, siz
                                           int64_t lease);
 
 /*
- * Decide whether the client at `position` holds the lock. For a writer, `queue` need only have the
- * key just before it.
+ * Decide whether the client at `position` in the lock's queue holds the lock. For a writer (an
+ * exclusive client), `queue` need only have the key just before it.
  */
 struct tn__durable_decision tn__durable_decide(const struct tn__durable_mode *queue,
                                                size_t position);

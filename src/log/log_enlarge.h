@@ -24,15 +24,15 @@ static inline void tn__log_options_fit_window(struct tn_log_options *options, ui
 }
 
 /*
- * The size in bytes that `log` needs for the window (slots in flight) that its replicated log
- * records. Returns 0 if it is large enough.
+ * The memory, in bytes, that `log` needs for the window (limit on slots in flight) that the group
+ * has agreed on. Returns 0 if `log` is already large enough.
  */
 size_t tn__log_enlarged_size(const struct tn_log *log);
 
 /*
- * Copy `former` to `memory`, between two protocol steps. The memory has tn__log_enlarged_size()
- * bytes, is all zero, and is aligned to 64 bytes. The copy takes over all references, and the
- * caller frees `former`.
+ * Move the Multi-Paxos state `former` to the larger `memory`, between two protocol steps. The
+ * memory has tn__log_enlarged_size() bytes, is all zero, and is aligned to 64 bytes. The copy takes
+ * over all references, and the caller frees `former`.
  */
 struct tn_log *tn__log_enlarge(void *memory, const struct tn_log *former);
 

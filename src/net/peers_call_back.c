@@ -134,7 +134,7 @@ const struct tn__hello_found *tn__peers_call_back(struct tn__peers *peers, const
         unused = call->address[0] == '\0' ? call : unused;
     }
     if (unused == NULL) {
-        return &not_yet; /* all entries are in use; one becomes free after KEPT_TICKS */
+        return &not_yet; /* the table of calls is full; an entry expires after KEPT_TICKS */
     }
     *unused = (struct call_back){.peers = peers, .found = not_yet};
     snprintf(unused->address, sizeof(unused->address), "%s", address);

@@ -13,7 +13,7 @@
 
 #define LASTING_TICKS (TN_LASTING_S * 1000 / TN_PEERS_TICK_MS)
 
-/* Does a normal start, stop or removal of a member cause this failure? */
+/* Can a normal start, stop or removal of a member cause this connection failure? */
 static bool is_transient(enum tn_member_state state, int error)
 {
     if (state == TN_MEMBER_REFUSED) {

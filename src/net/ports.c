@@ -66,7 +66,7 @@ static int bind_new(const struct tn__port *port)
     return error;
 }
 
-/* Take an entry off the list. Returns its socket. */
+/* Remove an entry from the list of listening sockets that are kept open. Returns its socket. */
 static int take(struct tn__kept_port **place)
 {
     struct tn__kept_port *kept = *place;
@@ -97,7 +97,8 @@ void tn__port_leave(struct tn__ports *ports, const struct tn__port *port, int fi
     int duplicate = kept != NULL ? fcntl(file, F_DUPFD_CLOEXEC, 0) : -1;
     if (duplicate < 0) {
         free(kept);
-        /* Remove it before the close: afterwards the path may belong to another process. */
+        /* Unlink a unix socket's path before the caller closes the socket. Afterwards the path may
+         * belong to another process. */
         remove_file(port);
         return;
     }

@@ -20,7 +20,8 @@
 #include <stdint.h>
 #include <sys/socket.h>
 
-/* Identifies a listening socket. Two sockets with port 0 may have the same address. */
+/* Identifies a listening socket. The address alone is not enough, because two sockets that request
+ * port 0 (any free port) may have the same one. */
 struct tn__port {
     struct sockaddr_storage address; /* unused bytes are zero */
     bool is_ipv6_only;

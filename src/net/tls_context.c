@@ -64,7 +64,7 @@ static int64_t seconds_until(const ASN1_TIME *end)
     return (int64_t)days * 86400 + seconds;
 }
 
-/* Add the CRLs from the current offset to the end of the file. False: one is damaged. */
+/* Add the revocation lists (CRLs) in the rest of `input` to `lists`. False: one is damaged. */
 static bool read_lists(STACK_OF(X509_CRL) * lists, BIO *input, bool is_der)
 {
     X509_CRL *list;
@@ -84,7 +84,7 @@ static bool read_lists(STACK_OF(X509_CRL) * lists, BIO *input, bool is_der)
     return !is_der && ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
 }
 
-/* Read the revocation lists (CRLs) of one file, at least one. */
+/* Read the revocation lists (CRLs) of a PEM or DER file, which must contain at least one. */
 static int load_lists(struct tn__tls_context *context, const char *file, char *why, size_t why_size)
 {
     context->lists = sk_X509_CRL_new_null();
@@ -120,7 +120,8 @@ bool tn__tls_has_cipher_suite(const char *name)
     return strcmp(cipher_name(name), "(NONE)") != 0;
 }
 
-/* Allow only the suites in the list. If all of them are of TLS 1.3, TLS 1.2 is not served. */
+/* Allow only the cipher suites in the comma-separated list `suites`. If all of them are of TLS 1.3,
+ * TLS 1.2 is not served. */
 static int limit_ciphers(SSL_CTX *ssl, const char *suites, char *why, size_t why_size)
 {
     char bytes[4096];

@@ -26,10 +26,11 @@ struct tn__tls_context {
 
 struct tn__tls {
     const struct tn__tls_context *context;
-    uint32_t edition; /* the context's generation at the last revocation check */
+    /* The context's reload count when this session was last checked for revocation. */
+    uint32_t edition;
     SSL *ssl;
-    BIO *input;    /* from the wire; owned by ssl */
-    BIO *output;   /* to the wire; owned by ssl */
+    BIO *input;    /* encrypted bytes from the network; owned by `ssl` */
+    BIO *output;   /* encrypted bytes for the network; owned by `ssl` */
     X509 *refused; /* the other side's certificate, if it was refused; else NULL */
     bool failed_by_date;
 };

@@ -32,7 +32,7 @@ static void take_name(const ASN1_STRING *name, char *text, size_t text_size)
 static void first_dns_name(const X509 *certificate, char *text, size_t text_size)
 {
     GENERAL_NAMES *list = X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
-    /* num() of NULL is -1. */
+    /* `list` may be NULL: sk_GENERAL_NAME_num() then returns -1. */
     for (int i = 0; i < sk_GENERAL_NAME_num(list) && text[0] == '\0'; i++) {
         const GENERAL_NAME *name = sk_GENERAL_NAME_value(list, i);
         if (name->type == GEN_DNS) {
@@ -125,7 +125,8 @@ void tn__tls_names_of(const X509 *certificate, char *text, size_t text_size)
     tn__text_add(&names, "%s", subject[0] != '\0' ? subject : "no common name");
     GENERAL_NAMES *list = X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
     const char *before = " (";
-    for (int i = 0; i < sk_GENERAL_NAME_num(list) && !names.cut; i++) { /* num() of NULL is -1 */
+    /* `list` may be NULL: sk_GENERAL_NAME_num() then returns -1. */
+    for (int i = 0; i < sk_GENERAL_NAME_num(list) && !names.cut; i++) {
         if (add_alternative(&names, sk_GENERAL_NAME_value(list, i), before)) {
             before = ", ";
         }
@@ -134,7 +135,7 @@ void tn__tls_names_of(const X509 *certificate, char *text, size_t text_size)
         tn__text_add(&names, ")");
     }
     for (char *c = text; *c != '\0'; c++) {
-        if (*c < ' ' || *c > '~') { /* untrusted input that goes into the log */
+        if (*c < ' ' || *c > '~') { /* untrusted names get logged: mask unprintable bytes */
             *c = '?';
         }
     }

@@ -81,7 +81,9 @@ static bool sign(X509 *certificate, EVP_PKEY *key, const char *addresses, uint32
 static int write_file(const char *path, const EVP_PKEY *key, const X509 *certificate, char *why,
                       size_t why_size)
 {
-    (void)unlink(path); /* so that the mode applies; if this fails, open() reports why */
+    /* Delete an old file, so that the new one gets the permissions below. If this fails, open()
+     * reports why. */
+    (void)unlink(path);
     int file = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, key != NULL ? 0600 : 0644);
     BIO *output = file >= 0 ? BIO_new_fd(file, BIO_NOCLOSE) : NULL;
     bool is_written =

@@ -19,7 +19,7 @@ struct tn__node_tls_files {
     char cipher_suites[2048];
     uint32_t version_min;
     uint32_t version_max;
-    uint32_t self_signed_years; /* 0: the operator has made the certificate */
+    uint32_t self_signed_years; /* validity of a self-signed certificate; 0: not self-signed */
 };
 
 struct tn__node_config {
@@ -34,14 +34,16 @@ struct tn__node_config {
     uint32_t self;
     struct tn__peers_member listed[TN_MEMBERS_MAX]; /* the member list in the options */
     uint32_t listed_count;                          /* 0: the options have no member list */
-    struct tn__peers_member join[TN_MEMBERS_MAX];   /* addresses to join; the names are empty */
+    /* The peers of --join: addresses only, no names. */
+    struct tn__peers_member join[TN_MEMBERS_MAX];
     uint32_t join_count;
     bool follows;
     /* The address at which other members reach this one; "": it has none. */
     char peer_address[TN_ADDRESS_BYTES_MAX + 1];
     uint32_t drift_ppm;
     char table_names[TN_TABLES_MAX][TN_NAME_BYTES_MAX + 1];
-    /* The lease tables have their defaults. Values from the node file are filled in at open. */
+    /* Options of the lease protocol, with defaults filled in for each lease table. Values that come
+     * from the node file are set when the node opens. */
     struct tn_lease_options lease;
     uint32_t appliers_count;
     uint64_t log_segment_bytes;
@@ -67,8 +69,8 @@ struct tn__node_config {
     uint64_t store_bytes_max;
     uint32_t store_request_bytes_max;
     uint32_t store_txn_ops_max;
-    tn_time store_history_ns;         /* age limit of the history; 0: none */
-    uint64_t store_history_revisions; /* revision limit of the history; 0: none */
+    tn_time store_history_ns;         /* key revisions older than this are compacted; 0: no limit */
+    uint64_t store_history_revisions; /* how many revisions compaction keeps; 0: no limit */
     char backup_dir[1024];            /* "": none */
     tn_time backup_every_ns;
     uint32_t backups_kept;

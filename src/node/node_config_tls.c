@@ -10,7 +10,7 @@ struct given {
     const struct tn_node_tls *tls;
     uint32_t self_signed_years;
     bool is_for_clients;
-    const char *option; /* for messages */
+    const char *option; /* the option's name, for error messages */
 };
 
 /* Copy `text`; NULL is copied as "". False: the text does not fit. */
@@ -19,7 +19,7 @@ static bool copy_text(char *copy, size_t copy_size, const char *text)
     return (size_t)snprintf(copy, copy_size, "%s", text != NULL ? text : "") < copy_size;
 }
 
-/* Build the path at which etcd keeps this self-signed file. False: it is too long. */
+/* Build the path of a self-signed certificate or key, as etcd names it. False: it is too long. */
 static bool name_own_file(char *path, size_t path_size, const char *data_dir,
                           const struct given *given, const char *name)
 {

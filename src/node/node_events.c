@@ -89,7 +89,7 @@ void tn__node_events_notice(struct tn_node *node, const struct tn_notice *notice
                    tn__group_name((uint32_t)group).text, former[0] != '\0' ? " after " : "",
                    former);
     tn__node_event(node, TN_NODE_EVENT_LEADER, "%s", text);
-    if (group == TN_STORE_GROUP) { /* a program may have thousands of other groups */
+    if (group == TN_STORE_GROUP) { /* log only for the store: there may be thousands of groups */
         tn__node_log(node, TN_LEVEL_INFO, "%s", text);
     }
 }

@@ -35,32 +35,33 @@ enum tn__node_event_kind {
 struct tn__node_event {
     tn_time at;         /* for a burst, the time of its first event */
     tn_time longest_ns; /* the slowest write of a burst; 0: another kind of event */
-    uint64_t count;     /* merged events; 0: the entry is empty */
+    uint64_t count;     /* how many events were merged into this one; 0: the entry is empty */
     char text[TN_NODE_EVENT_TEXT_BYTES];
 };
 
 struct tn__node_event_ring {
-    uint32_t newest; /* index in `events` */
+    uint32_t newest; /* index of the latest event in `events` */
     struct tn__node_event events[TN_NODE_EVENTS_OF_KIND];
 };
 
 struct tn__node_events {
-    pthread_mutex_t mutex; /* for `rings` */
+    pthread_mutex_t mutex; /* guards `rings` */
     struct tn__node_event_ring rings[TN_NODE_EVENT_KINDS_END];
     tn_node_id leaders[TN_GROUP_ID_MAX + 1]; /* [loop] last leader of each group; 0: none seen */
 };
 
-/* Add an event. A long text is cut. */
+/* Add an event to the node's list of recent events for operators. A long text is truncated. */
 __attribute__((format(printf, 3, 4))) void
 tn__node_event(struct tn_node *node, enum tn__node_event_kind kind, const char *format, ...);
 
-/* Add an event, and log its text. */
+/* Add an event to the node's list of recent events for operators, and also log its text. */
 __attribute__((format(printf, 4, 5))) void tn__node_log_event(struct tn_node *node,
                                                               enum tn__node_event_kind kind,
                                                               enum tn_level level,
                                                               const char *format, ...);
 
-/* Call when a write ends. If it was slow, this adds an event of `kind`. */
+/* Call when a write ends. If it took TN_NODE_EVENTS_SLOW_NS or longer, this adds an event of `kind`
+ * to the node's list of recent events. */
 void tn__node_event_if_slow(struct tn_node *node, enum tn__node_event_kind kind, tn_time begun_at,
                             tn_time now);
 

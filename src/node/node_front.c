@@ -95,7 +95,7 @@ uint64_t tn__node_random(struct tn_node *node)
 
 void tn__node_send_note(struct tn_node *node, tn_node_id to, struct tn__span note)
 {
-    tn__node_turn_begin(node); /* the end of the loop iteration sends the frame */
+    tn__node_turn_begin(node); /* so that this event loop iteration flushes the message */
     tn__replica_send_note(node->replica, to, note.at, note.count);
     if (node->turn_ends) { /* this iteration may already have flushed its output */
         tn__peers_flush(node->peers, TN_MEMBERS_MAX);

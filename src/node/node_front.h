@@ -48,13 +48,15 @@ struct tn__node_front {
     void (*on_vote_lost)(void *context);
     /* The node has switched to another lease duration for this lease table (Q5). */
     void (*on_lease_time)(void *context, uint32_t table, tn_time proposer_ns);
-    /* Should this learner become a voter? Depends on its reservation by `etcdctl member add`. */
+    /* Should this node, a learner, become a voter? That depends on the reservation that `etcdctl
+     * member add` made for it. */
     enum tn__calling (*calling)(void *context);
     /* Another member hands a client's lock over to this node (C9). */
     void (*on_lock)(void *context, const struct tn__moved_lock *lock, tn_node_id from, tn_time now);
-    /* A member has connected or reconnected (C9). */
+    /* A member has connected or reconnected, so clients' locks can be handed over to it (C9). */
     void (*on_member)(void *context, tn_node_id member);
-    /* Another member has the group TN_STORE_GROUP open, and this one has not. */
+    /* Another member has the key-value store's group (TN_STORE_GROUP) open, and this one has
+     * not. */
     void (*on_store_missing)(void *context);
     /* Handle a message that another member has sent outside the log. False: it is invalid. */
     bool (*on_note)(void *context, tn_node_id from, struct tn__span bytes);
@@ -64,7 +66,8 @@ struct tn__node_front {
     uint64_t (*revision)(void *context);
     /* The port that clients connect to. */
     uint16_t (*port)(void *context);
-    /* Reload the client API's files, on a thread of the program. `why` gets an error message. */
+    /* Reload the client API's permissions file. Runs on a thread of the embedding program, not on
+     * the event loop. `why` gets an error message. */
     int (*reload)(struct tn_node *node, char *why, size_t why_size);
     /* May the node stop? False: clients still wait for the results of their requests. Then the
      * client API wakes the loop (calls.wake) when this function is to be called again. */
@@ -75,8 +78,8 @@ struct tn__node_front {
     void (*free)(void *context);
 };
 
-/* Create the client API: listen on config.listen_client and set node->front. While node->waits_for
- * is set, the node has no leases, and the API replies to clients with that text. */
+/* Create the client API: listen on config.listen_client and set node->front. While the node waits
+ * to join a cluster, it has no leases, and the API replies with the text node->waits_for. */
 typedef int tn__node_front_open(struct tn_node *node, char *why, size_t why_size);
 
 /* Open a node, as tn__api_open() does (api/port/api_open.c). `open_front` creates its client
@@ -112,8 +115,8 @@ struct tn__net *tn__node_net_of(const struct tn_node *node);
 const char *tn__node_failure_of(const struct tn_node *node);
 /* The time at which the node last read its clock. */
 tn_time tn__node_time_of(const struct tn_node *node);
-/* The node file (member identity and ballot bound). Use it before the event loop runs. Afterwards
- * only its field `directory` may be read [any]. */
+/* The node file, which stores the member's identity and an upper bound on its ballots. Use it
+ * before the event loop runs. Afterwards only its field `directory` may be read [any]. */
 const struct tn__node_file *tn__node_file_of(const struct tn_node *node);
 /* The ballot ceiling in the node file: a durable upper bound on all ballots that this node has
  * answered [not loop; waits for the disk]. */
@@ -153,8 +156,9 @@ struct tn__errand {
  * loop accepts no more tasks. Then the caller still owns `errand`. */
 bool tn__node_errand(struct tn_node *node, struct tn__errand *errand);
 
-/* Mark this event loop iteration as active, so that its end-of-iteration work runs before the loop
- * sleeps. Every loop callback that may run the lease protocol or buffer output calls this first. */
+/* Make the event loop do its end-of-iteration work, such as flushing buffered output, before it
+ * sleeps again. Every loop callback that may run the lease protocol or buffer output calls this
+ * first. */
 void tn__node_turn_begin(struct tn_node *node);
 
 /* Wake the event loop, so that it calls the client API's may_stop() again. */
@@ -232,14 +236,15 @@ int tn__node_group_hand_over(struct tn_node *node, uint32_t id, tn_node_id succe
 /* The member that holds an unexpired leader lease of this group, as far as this node knows; 0: none
  * [loop]. */
 tn_node_id tn__node_group_leader(const struct tn_node *node, uint32_t id);
-/* The version of the group's leader, as in tn_group_leader(), but without looking up the leader's
- * name [any]. */
+/* The version number that identifies the group's current leadership. It is the same as in
+ * tn_group_leader(), but this function does not look up the leader's name [any]. */
 uint64_t tn__node_group_version(const struct tn_group *group);
-/* Set whether a local consumer waits for each commit of this group. If so, commits are applied
- * without delay: see tn__replica_await() [loop, in a task of tn__node_errand()]. */
+/* Set whether something on this node, such as a watcher, waits for each commit of this group. If
+ * so, commits are applied without delay: see tn__replica_await() [loop, in a task of
+ * tn__node_errand()]. */
 void tn__node_group_await(struct tn_node *node, uint32_t id, bool is_awaited);
-/* Report progress of a long command, so that this member does not count as stuck [the thread that
- * executes]. */
+/* Report progress while one log entry takes long to apply, so that this member does not count as
+ * stuck [the thread that executes]. */
 void tn__node_group_stepped(struct tn_group *group);
 
 #endif

@@ -43,7 +43,7 @@ void tn__node_check_alone(struct tn_node *node, tn_time before, tn_time now);
 
 struct tn__node_health {
     _Atomic bool backup_fails; /* set by the thread that writes scheduled backups */
-    _Atomic uint64_t ticks;    /* rises twice a second while the loop runs */
+    _Atomic uint64_t ticks; /* liveness counter: rises twice a second while the event loop runs */
 };
 
 /* The periodic callback (on_tick) of the peer connections. It sends this node's health report.

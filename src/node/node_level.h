@@ -14,7 +14,8 @@ void tn__node_level_change(void *context, const struct tn__levels *levels);
 /* Call when the write of this feature level to the node file has completed or failed. */
 void tn__node_level_written(struct tn_node *node, uint32_t level, int error);
 
-/* Get the lease times from the node file, or from the options if there is none. */
+/* Get each lease table's lease duration at startup: from the node file, or from the options if the
+ * node has no such file. */
 void tn__node_times_at_start(const struct tn_node *node, tn_time lease_ns[TN_TABLES_MAX]);
 
 /* Log each lease table that does not yet use its configured lease duration. */

@@ -70,7 +70,8 @@ static void on_log(void *owner, enum tn_level level, const char *text)
     (void)text;
 }
 
-/* A rejected node keeps retrying, so each reason is logged once. */
+/* Log that a peer's connection was rejected. The peer keeps retrying, so each pair of address and
+ * reason is logged only once. */
 static void on_stranger(void *owner, const char *client, const char *why)
 {
     struct tn__lobby *lobby = owner;
@@ -114,7 +115,8 @@ static void on_timeout_check(uv_timer_t *timer)
     }
 }
 
-/* Rebuild the status text in each iteration, so that clients see a member's reply at once. */
+/* Finish an event loop iteration of the startup wait. Rebuild the text that tells clients what the
+ * node waits for, and flush their output. Returns true if the wait is over. */
 static bool end_turn(struct tn__lobby *lobby)
 {
     const struct tn__node_front *front = &lobby->node->front;
@@ -140,7 +142,7 @@ static int open_clients(struct tn__lobby *lobby, char *why, size_t why_size)
 {
     struct tn_node *node = lobby->node;
     node->waits_for = lobby->waits_for;
-    node->turn_begun = true; /* so the API does not touch the node's own event loop */
+    node->turn_begun = true; /* so the client API leaves the node's main event loop alone */
     uv_prepare_init(&lobby->loop, &lobby->turn);
     lobby->turn.data = lobby;
     uv_prepare_start(&lobby->turn, on_turn);
@@ -221,7 +223,7 @@ int tn__lobby_wait(struct tn__lobby *lobby, const struct tn__lobby_wait *wait, s
     uv_close((uv_handle_t *)&lobby->timer, NULL);
     stop_clients(lobby);
     tn__peers_close(lobby->peers, wait->linger_ms);
-    tn__loop_run(&lobby->loop); /* until these handles are closed */
+    tn__loop_run(&lobby->loop); /* runs until libuv has closed the handles above */
     free_clients(lobby->node);
     lobby->peers = NULL;
     lobby->wait = NULL;

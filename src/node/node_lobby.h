@@ -27,14 +27,16 @@ struct tn__lobby {
     struct tn__peers *peers; /* valid only during tn__lobby_wait() */
     struct tn_node_counters counters;
     uint64_t random;
-    uint64_t waited_ms;                       /* total time spent in tn__lobby_wait() */
-    uint32_t refusals[TN_LOBBY_REFUSALS_MAX]; /* already logged: CRC-32C of address and reason */
+    uint64_t waited_ms; /* total time spent in tn__lobby_wait() */
+    /* The rejections of peers that were already logged, each as a CRC-32C of address and reason. */
+    uint32_t refusals[TN_LOBBY_REFUSALS_MAX];
     uint32_t refusals_count;
     char waits_for[900];
 };
 
 struct tn__lobby_wait {
-    /* Only on_hello is required. Without on_agreed, each connection ends after its handshake. */
+    /* Callbacks of the peer connections. Only on_hello is required. Without on_agreed, each
+     * connection ends after its handshake. */
     struct tn__peers_events events;
     const struct tn__hello *hello;
     const struct tn__peers_member *members;
@@ -44,7 +46,7 @@ struct tn__lobby_wait {
      * what the node is waiting for. True: tn__lobby_wait() shall return. */
     bool (*on_turn)(void *owner, struct tn__text *waits_for);
     uint64_t ms_max;    /* timeout, summed over all calls of tn__lobby_wait() */
-    uint64_t linger_ms; /* time to flush unsent frames at the end */
+    uint64_t linger_ms; /* time allowed for sending buffered messages to peers after the wait */
 };
 
 /* Create the startup listener's event loop. `lobby` must be zeroed. Errors: TN_ERROR_IO. */

@@ -110,7 +110,7 @@ static int configure(struct host *host, struct tn__text *why)
     }
     int error = apply_options(host, &options, why);
     if (error == TN_OK) {
-        host->lobby.waited_ms = 0; /* restart the timeout, as the cluster name may be new */
+        host->lobby.waited_ms = 0; /* restart the join timeout: the cluster name may be new */
         fill_settings(host->node, &host->settings);
         tn__start_configured(&host->start, &host->settings);
     }
@@ -147,7 +147,7 @@ static void read_reply(const struct tn__peers *peers, uint32_t target, struct tn
     struct tn_node_member_status status;
     tn__peers_status(peers, target, &status);
     if (status.why[0] == '\0') {
-        return; /* this node has ended the connection, or has not dialled yet */
+        return; /* no reply: this node closed the connection, or has not dialled yet */
     }
     struct tn__start_reply reply = {.error = status.error};
     reply.kind = status.state == TN_MEMBER_REFUSED      ? TN_REPLY_REFUSED

@@ -19,7 +19,9 @@ struct tn_node;
 struct tn__node_opening {
     struct tn__ports ports; /* listening sockets; the program closes them after its last try */
     const char *wal_dir;    /* etcd's WAL directory; NULL: in the data directory */
-    bool recalls_name;      /* this and `learns_name`: see struct tn__start_options */
+    /* If the options name no cluster: `recalls_name` uses the name stored in the data directory,
+     * and `learns_name` lets an empty directory adopt the other members' cluster name. */
+    bool recalls_name;
     bool learns_name;
     /* Convert a data directory of etcd (state TN_START_TAKE_OVER). `node` is configured without a
      * member list. The call may block indefinitely. NULL: a directory of etcd is refused. */

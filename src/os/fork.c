@@ -21,7 +21,7 @@ struct entry {
     ino_t inode;
 };
 
-/* Guards the variables below. It is locked during a fork(). */
+/* Guards the variables below. The pthread_atfork() handlers hold it during a fork(). */
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static struct entry *entries;
 static bool has_handlers;

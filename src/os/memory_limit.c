@@ -27,8 +27,8 @@ static FILE *open_below(const char *root, const char *folder, const char *name)
 }
 
 /*
- * The number after `label` on the first line that begins with it. Closes the file, which may be
- * NULL. TN_MEMORY_UNLIMITED: there is no number, as in "max".
+ * Read the number after `label` on the first line of `file` that begins with `label`. Closes the
+ * file, which may be NULL. Returns TN_MEMORY_UNLIMITED if there is no number, as in "max".
  */
 static uint64_t take_number(FILE *file, const char *label)
 {
@@ -165,7 +165,7 @@ static uint64_t limit_in_mount(const char *root, const struct hierarchy *hierarc
     size_t length = strcmp(top, "/") == 0 ? 0 : strlen(top);
     if (strncmp(cgroup, top, length) != 0 || (cgroup[length] != '/' && cgroup[length] != '\0') ||
         strncmp(cgroup + length, "/../", 4) == 0) {
-        return TN_MEMORY_UNLIMITED; /* the process is not in this part of the hierarchy */
+        return TN_MEMORY_UNLIMITED; /* this mount does not contain the process's cgroup */
     }
     return limit_upwards(root, hierarchy, mounted_at, cgroup + length);
 }

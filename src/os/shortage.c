@@ -9,7 +9,8 @@
 
 #include "os/journal.h"
 
-/* A blocked standard error must not keep the process alive. */
+/* How long to wait for standard error to accept the exit message. A blocked standard error must not
+ * keep the process alive. */
 #define WRITE_WAIT_MS 1000
 
 _Noreturn void tn__shortage_end(enum tn__shortage shortage)

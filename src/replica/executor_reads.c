@@ -127,7 +127,8 @@ void tn__executor_close_reads(struct tn__executor *executor)
 
 /* ---- The executor ---------------------------------------------------------------------------- */
 
-/* Insert in slot order, after reads of the same slot. Usually that is at the tail or the head. */
+/* Add a read to the list of reads that wait for their slot to be applied. The list is sorted by
+ * slot, and then by arrival. Usually the read goes to the tail or the head. */
 static void add_waiting(struct tn__executor_reads *reads, struct tn__executor_read *read)
 {
     bool is_last = reads->first != NULL && reads->last->slot <= read->slot;

@@ -29,7 +29,7 @@ enum tn__trouble {
     TN_TROUBLE_DISK_FAULT = 1 << 3,   /* its disk hangs, or a file can't be read or written */
     TN_TROUBLE_BEHIND = 1 << 4,       /* a group is not open yet, or needs a snapshot */
     TN_TROUBLE_RESTART_WAIT = 1 << 5, /* just restarted: it grants no leases yet */
-    TN_TROUBLE_UNKNOWN = 1 << 6,      /* connected, but no report yet; never sent */
+    TN_TROUBLE_UNKNOWN = 1 << 6,      /* connected, but has not reported; local only */
     TN_TROUBLE_BACKUP = 1 << 7,       /* its last scheduled backup has failed */
     TN_TROUBLE_CERTIFICATE = 1 << 8,  /* one of its certificates expires soon */
     TN_TROUBLES_END = 1 << 9,
@@ -39,8 +39,10 @@ enum tn__trouble {
 };
 
 struct tn__health {
-    uint32_t of_world;                 /* own health problems that only the runtime can detect */
-    tn_member_set have_reported;       /* members that reported on their current connection */
+    /* This member's problems that the replica cannot detect itself, such as a failed backup. The
+     * runtime passes them in. */
+    uint32_t of_world;
+    tn_member_set have_reported;       /* members that sent a health report since they connected */
     uint32_t reported[TN_MEMBERS_MAX]; /* each member's reported problems, by member index */
 };
 

@@ -28,15 +28,15 @@
 
 #include <tenure/types.h>
 
-/* Lag detection for one group. Starts zeroed. */
+/* Detects that this member applies a group's log more slowly than the others. Starts zeroed. */
 struct tn__lag {
     tn_time check_at;  /* time of the next check; 0: everything is applied, so none is due */
     uint64_t due_slot; /* the last committed slot at the last check */
-    uint64_t mark;     /* another member had executed this slot at `marked_at`; 0: none */
+    uint64_t mark;     /* catch-up target: a peer had applied this slot at `marked_at`; 0: none */
     tn_time marked_at;
-    tn_time answered_at; /* when a member that can lead was last seen ahead */
-    uint32_t steps;      /* the executor's progress counter at the last check */
-    tn_node_id ahead;    /* the member that was last seen ahead */
+    tn_time answered_at; /* when a possible leader last reported a higher applied slot */
+    uint32_t steps;      /* progress count within a slow log entry, as of the last check */
+    tn_node_id ahead;    /* the member that last reported a higher applied slot than this one */
     bool lags;
 };
 
@@ -44,13 +44,14 @@ struct tn__lag {
  * Precondition: no check is scheduled (state IDLE). */
 void tn__lag_watch(struct tn__lag *lag, uint64_t committed, tn_time now, tn_time lease_ns);
 
-/* Run the lag check that is due at `check_at`. `committed`: the highest commit known at any member.
- * Returns true if the caller must query how far the other members have applied. */
+/* Check whether this member is late in applying committed entries. Call it at `check_at`.
+ * `committed`: the highest commit known at any member. Returns true if the caller must query how
+ * far the other members have applied. */
 bool tn__lag_check(struct tn__lag *lag, uint64_t executed, uint32_t steps, uint64_t committed,
                    tn_time now, tn_time lease_ns);
 
-/* Handle a reply to a lag query. `member`, which can lead, has applied the log up to `slot`. This
- * member has applied it up to `executed`. */
+/* Record a peer's reply on how far it has applied the log. `member`, which can lead, has applied it
+ * up to `slot`. This member has applied it up to `executed`. */
 void tn__lag_record_reply(struct tn__lag *lag, tn_node_id member, uint64_t slot, uint64_t executed,
                           tn_time now);
 

@@ -22,14 +22,17 @@ void tn__levels_connected(struct tn__levels *levels, uint32_t member,
     tn_assert(member < TN_MEMBERS_MAX && program->known >= levels->decided);
     levels->peers[member] = (struct tn__levels_peer){
         .known = program->known, .stored = program->level, .has_disk = program->has_disk};
-    levels->asked_version = 0; /* repeat the query: the peer may have started after it (U2) */
+    /* Ask all members again whether they support the next feature level, because this peer may have
+     * started after the last query (U2). */
+    levels->asked_version = 0;
     tn__levels_learn(levels, program->level);
 }
 
 void tn__levels_disconnected(struct tn__levels *levels, uint32_t member)
 {
     tn_assert(member < TN_MEMBERS_MAX);
-    levels->peers[member] = (struct tn__levels_peer){0}; /* U1: discard its announcement */
+    /* Discard the feature levels that the peer announced in its handshake (U1). */
+    levels->peers[member] = (struct tn__levels_peer){0};
 }
 
 uint32_t tn__levels_next(const struct tn__levels *levels, tn_member_set others)
@@ -97,7 +100,9 @@ bool tn__levels_take(struct tn__levels *levels, uint32_t level)
 {
     if (level > levels->used) {
         tn__levels_learn(levels, level);
-        tn__levels_use(levels, true); /* do not wait for peers: the frame may be forwarded */
+        /* Use the feature level without waiting for all peers to store it, because the received
+         * message may have to be forwarded. */
+        tn__levels_use(levels, true);
     }
     return level <= levels->used;
 }

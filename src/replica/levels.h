@@ -38,7 +38,7 @@
 struct tn__levels_peer {
     uint8_t known; /* the highest feature level that the peer supports; 0: not connected */
     uint8_t stored;
-    bool has_disk; /* false: the peer has no cluster log, so no feature level is proposed */
+    bool has_disk; /* false: the peer is diskless, which blocks raising the feature level */
 };
 
 struct tn__levels {
@@ -46,14 +46,17 @@ struct tn__levels {
     uint32_t decided;
     uint32_t stored;
     uint32_t used;
-    uint64_t question;      /* sequence number of the last feature level query (U2) */
-    uint32_t asked_version; /* member list version at the last query; 0: the query is void */
+    /* Sequence number of the last query by which the members confirm that they support a new
+     * feature level (U2). */
+    uint64_t question;
+    uint32_t asked_version; /* member list version at the last feature level query; 0: ask again */
     tn_member_set answered;
     struct tn__levels_peer peers[TN_MEMBERS_MAX]; /* by member index */
 };
 
-/* `known`: the highest feature level that this program supports. `stored`: the level in the node
- * file. `question`: at least as high as any query number that this node used before its restart. */
+/* Initialize at startup. `known`: the highest feature level (cluster version) that this program
+ * supports. `stored`: the level in the node file. `question`: at least as high as the sequence
+ * number of any feature level query that this node sent before its restart. */
 void tn__levels_init(struct tn__levels *levels, uint32_t known, uint32_t stored, uint64_t question);
 
 /* Record the feature levels that a peer has announced in its handshake (U1). Precondition, which
@@ -72,11 +75,13 @@ uint32_t tn__levels_next(const struct tn__levels *levels, tn_member_set others);
  * replied, so propose tn__levels_next(). Precondition: tn__levels_next() is not 0. */
 tn_member_set tn__levels_ask(struct tn__levels *levels, tn_member_set others, uint32_t version);
 
-/* Handle a LEVEL message of a connected member. Precondition: this program supports its level. */
+/* Handle a peer's LEVEL message: record the feature level that the peer has stored, and whether it
+ * answers this member's query. Precondition: this program supports that level. */
 void tn__levels_hear(struct tn__levels *levels, uint32_t member,
                      const struct tn__level_message *message);
 
-/* Record that the cluster log has committed this level. Precondition: this program supports it. */
+/* Record that the cluster has committed this feature level. Precondition: this program supports
+ * it. */
 void tn__levels_learn(struct tn__levels *levels, uint32_t level);
 
 /* Record that the feature level is durable in the node file (U4). */
@@ -86,8 +91,8 @@ void tn__levels_written(struct tn__levels *levels, uint32_t level);
  * stored it yet. */
 void tn__levels_use(struct tn__levels *levels, bool has_waited);
 
-/* May this member accept a frame whose sender uses this feature level (U5)? Precondition: this
- * program supports the level. */
+/* May this member accept a network message whose sender uses this feature level (U5)? Precondition:
+ * this program supports the level. */
 bool tn__levels_take(struct tn__levels *levels, uint32_t level);
 
 void tn__levels_check(const struct tn__levels *levels);

@@ -24,7 +24,7 @@
 
 #include "wire/handshake.h"
 
-/* A cluster, as one node knows it. */
+/* One node's view of the cluster's members, and of the member lists in their configurations. */
 struct tn__lists_view {
     const struct tn__roster *roster;
     /* The configured (bootstrap) member list that each member last announced, by member index. For

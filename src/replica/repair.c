@@ -6,8 +6,9 @@
 #include "base/assert.h"
 
 /*
- * Has the event loop seen all group creations that the cluster log has committed? A cluster with a
- * fixed membership has no cluster log, and opens all groups at startup.
+ * Has the event loop seen all group creations that the cluster log (the replicated log of members
+ * and groups) has committed? A cluster with a fixed membership has no such log, and opens all
+ * groups at startup.
  */
 static bool has_all_foundings(const struct tn__replica *replica)
 {
@@ -18,13 +19,15 @@ static bool has_all_foundings(const struct tn__replica *replica)
     }
     struct tn_log_status status;
     tn_log_status(group->log, replica->now, &status);
-    /* The executor publishes a group creation, then its applied slot. So read the slot first. */
+    /* The applier thread adds a group creation to `foundings`, then advances its applied slot. Read
+     * them in the reverse order, so that no creation is missed. */
     return tn__executor_executed(group->executor) >= status.committed &&
            atomic_load(&members->cluster_log.foundings) == NULL;
 }
 
-/* Make sure that the WAL has a state record for the group. The caller visits group creations newest
- * first, so a group id that the WAL lacks gets the key of its latest creation. */
+/* Make sure that the damaged WAL has a record for this group, whose own records may all be lost.
+ * `key` identifies one creation of a group id. The caller visits creations newest first, so an id
+ * that the WAL lacks gets the key of its latest creation. */
 static int keep_named_group(struct tn__recovery *recovery, struct tn__wal *wal, uint32_t key)
 {
     uint32_t id = key & TN_GROUP_ID_MAX;

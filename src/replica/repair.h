@@ -18,9 +18,9 @@
 
 #include "replica/replica.h"
 
-/* If the damaged WAL is completely repaired, have `writer` mark it as repaired on disk.
- * Precondition: no disk job is using the WAL. Errors: TN_ERROR_NO_MEMORY (nothing is marked; retry
- * later). */
+/* If all that the damaged WAL has lost is restored, have `writer` record on disk that the WAL is
+ * repaired. Precondition: no disk operation is using the WAL. Errors: TN_ERROR_NO_MEMORY (nothing
+ * is recorded; retry later). */
 int tn__repair_look(const struct tn__replica *replica, struct tn__recovery *recovery,
                     struct tn__wal *wal, struct tn__log_writer *writer);
 

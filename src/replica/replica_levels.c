@@ -113,7 +113,9 @@ enum tn__frame_fault tn__replica_take_level_message(struct tn__replica *replica,
     if (message.kind == TN_LEVEL_MESSAGE_QUESTION) {
         send_level_message(replica, tn__member_bit(member), TN_LEVEL_MESSAGE_ANSWER,
                            message.question);
-        tn__replica_want_cluster_log(replica); /* the sender will propose the level there */
+        /* Open the cluster log (the replicated log of the membership), because the sender will
+         * propose the new feature level in it. */
+        tn__replica_want_cluster_log(replica);
     } else if (replica->levels.answered != former.answered &&
                replica->levels.answered == other_members(replica)) {
         tn__replica_look_at_members(replica, replica->now);
@@ -130,7 +132,8 @@ void tn__replica_level_written(struct tn__replica *replica, uint32_t level, tn_t
     follow_levels(replica, &former);
 }
 
-/* Query the members that have not replied yet. Once all have, propose the feature level (U2). */
+/* Ask the members that have not replied yet to confirm that they support the feature level. Once
+ * all have, propose it (U2). */
 static void query_or_propose(struct tn__replica *replica, uint32_t level)
 {
     uint32_t version = replica->members.roster.version;
@@ -142,7 +145,7 @@ static void query_or_propose(struct tn__replica *replica, uint32_t level)
     }
     uint8_t bytes[TN_ENVELOPE_BYTES_MIN + TN_LEVEL_VALUE_BYTES];
     tn__level_value_write(bytes + TN_ENVELOPE_BYTES_MIN, level, version);
-    (void)tn__replica_decide(replica, bytes, sizeof(bytes)); /* the next poll retries it */
+    (void)tn__replica_decide(replica, bytes, sizeof(bytes)); /* a failed proposal is retried */
 }
 
 void tn__replica_do_levels(struct tn__replica *replica, bool coordinates)
@@ -154,7 +157,7 @@ void tn__replica_do_levels(struct tn__replica *replica, bool coordinates)
     uint32_t decided = tn__cluster_log_take_level(&members->cluster_log);
     if (decided != 0) {
         tn__levels_learn(levels, decided);
-        members->proposed_until = 0; /* a value was decided: the next one need not wait */
+        members->proposed_until = 0; /* this proposal is committed, so the next need not wait */
     }
     tn__levels_use(levels, has_waited);
     follow_levels(replica, &former);

@@ -82,7 +82,9 @@ static void search_directory(struct search *search)
     const struct tn__files *files = &search->place.files;
     enum tn__node_file_reading reading = tn__node_file_glance(files, search->place.directory);
     search->is_later = reading == TN_NODE_FILE_LATER;
-    if (search->is_later || reading == TN_NODE_FILE_OTHER) { /* older logs have another layout */
+    /* Do not scan further if the node file is of a newer version, or of an older format whose WAL
+     * has another layout. */
+    if (search->is_later || reading == TN_NODE_FILE_OTHER) {
         return;
     }
     search_log(search);

@@ -69,7 +69,7 @@ const char *tn__node_disk_fault(const struct tn_node *node)
     if (store->report.damaged || (store->writer.damaged && tn__replica_is_mute(node->replica))) {
         return "the log is damaged, and not repaired yet: see the messages of this member";
     }
-    if (atomic_load(&store->failed_reads) > 0) { /* the next start finds out what is lost */
+    if (atomic_load(&store->failed_reads) > 0) { /* the next start finds the lost entries */
         return "a part of the log can't be read: see the messages of this member";
     }
     if (tn__replica_has_damaged_checkpoint(node->replica)) {
@@ -154,8 +154,8 @@ static void report_hang(struct tn__store *store, uint32_t key, enum tn__stall_ve
     }
 }
 
-/* If a pause of the process may explain the disk stall, the report is saved for a later check,
- * because the replica reports each stall verdict only once. A leadership transfer is logged at
+/* Log a disk stall, unless a pause of the whole process may explain it. In that case save it for a
+ * later check, because the replica reports each stall only once. A leadership transfer is logged at
  * once, because the disks of other members were seen to be faster. */
 void tn__store_stalled(void *context, uint32_t key, enum tn__stall_verdict verdict,
                        tn_time waits_ns, tn_node_id successor)

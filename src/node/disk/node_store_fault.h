@@ -14,10 +14,11 @@ struct tn__store;
  * should not stop or restart any other member [loop]. */
 const char *tn__node_disk_fault(const struct tn_node *node);
 
-/* If a Paxos promise may be lost (V4), log once that the damage cannot be repaired [loop]. */
+/* If damage to the WAL may have erased a Paxos promise of this member (V4), log once that the
+ * damage cannot be repaired [loop]. */
 void tn__store_look_for_lost_promise(struct tn__store *store);
 
-/* Report that a slot could not be read from the log [the reading thread]. */
+/* Count and log a failed read of the log entry `slot` from disk [the reading thread]. */
 void tn__store_read_failed(struct tn__store *store, uint32_t key, uint64_t slot, int error);
 
 /* Log that a snapshot could not be read for a peer, or (slot 0) that a peer's snapshot could not be

@@ -33,8 +33,8 @@ int tn__group_check_covered(const struct tn_group *group, char *why, size_t why_
     return TN_OK;
 }
 
-/* The read only serves to find the end of the cluster's log. Its result is not needed here, because
- * the replica passes the read index to the executor. */
+/* Callback of the linearizable read that finds the end of the cluster's log. It ignores the result,
+ * because the replica itself passes the read index to the executor, which applies entries. */
 static void ignore_read(void *data, const struct tn_read_result *result)
 {
     (void)data;
@@ -70,9 +70,10 @@ void tn__group_report_covered(struct tn_group *group)
                      group->id, furthest_machine(executor),
                      (unsigned long long)executor->covered_most);
     }
-    /* Only feature level 1 evicts once-only ids (for deduplicating requests) by the size of their
-     * results. After a restart, the results of entries that a state machine has persisted itself
-     * count as 0 bytes. So a restarted member evicts fewer ids than the others. */
+    /* Warn that the members' states may diverge. At feature level (cluster version) 1 only, the ids
+     * that deduplicate requests are evicted by the size of their cached results. After a restart,
+     * results of entries that a state machine has persisted itself count as 0 bytes. So a restarted
+     * member evicts fewer ids than the others. */
     if (!group->too_large_told && executor->state.once.was_too_large && has_covered(executor)) {
         group->too_large_told = true;
         tn__node_log(group->node, TN_LEVEL_ERROR,

@@ -12,7 +12,8 @@
  * machine is ahead of its log); `why` gets the reason. */
 int tn__group_check_covered(const struct tn_group *group, char *why, size_t why_size);
 
-/* If a state machine is ahead of the local commits, start a read to find the log's end [loop]. */
+/* If a state machine has persisted slots beyond this member's commit index, start a linearizable
+ * read to learn where the cluster's log ends [loop]. */
 int tn__group_ask_for_end(struct tn_group *group);
 
 /* Log each inconsistency between a state machine's persisted state and the log, once per opening of

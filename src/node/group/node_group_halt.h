@@ -6,8 +6,8 @@
 #include <tenure/group.h>
 
 /*
- * Log, once per opening, that the group has halted at data of a newer version [the thread that runs
- * the group].
+ * Log that the group has stopped applying entries, because it met data of a newer version. This is
+ * logged once each time the group is opened [the thread that runs the group].
  */
 void tn__group_report_halt(struct tn_group *group);
 

@@ -11,7 +11,7 @@
 #include "os/clock.h"
 #include "replica/replica_values.h"
 
-/* The longest wait for the execution of a slot, and the time between two polls. */
+/* How long tn_group_value() waits for a slot to be applied, and how often it polls. */
 #define EXECUTION_WAIT_NS (10 * TN_SECOND)
 #define EXECUTION_POLL_NS TN_MILLISECOND
 
@@ -20,7 +20,7 @@ struct value_query {
     uint64_t slot;
     enum tn__slot_effect effect;
     bool has_halted;
-    struct tn_log_value value; /* holds a reference; kind NONE: not read yet */
+    struct tn_log_value value; /* the slot's entry, with a reference; kind NONE: not read yet */
 };
 
 static void retain_value(const struct tn_log_value *value)

@@ -30,17 +30,18 @@ struct tn__opener_job {
 };
 
 struct tn__node_opener {
-    struct tn__worker worker; /* its mutex guards the list and the jobs' states */
+    struct tn__worker worker; /* the thread; its mutex guards the list of jobs and their states */
     struct tn__opener_job *first;
 };
 
 /* Start the thread that opens the built-in groups. Errors: TN_ERROR_NO_MEMORY. */
 int tn__node_opener_start(struct tn_node *node);
 
-/* Queue the job for the opener thread. A job that was added before is ignored [any]. */
+/* Queue a job for the thread that opens built-in groups. A job added before is ignored [any]. */
 void tn__node_opener_add(struct tn_node *node, struct tn__opener_job *job);
 
-/* Stop the opener thread. Before it ends, it runs the jobs that it has not tried yet. */
+/* Stop the thread that opens built-in groups. It first runs the queued jobs that it has not tried
+ * yet. */
 void tn__node_opener_stop(struct tn_node *node);
 
 #endif

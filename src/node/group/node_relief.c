@@ -25,8 +25,9 @@ void tn__relief_sleep(sem_t *semaphore, tn_time wait_ns)
 
 /* ---- The executing thread -------------------------------------------------------------------- */
 
-/* The executing thread clears `asleep`, then reads `dozes`. The watchdog sets `dozes`, then reads
- * `asleep`. So one of them sees the other's value. */
+/* Wake the watchdog thread if it sleeps. No wake-up is lost: the applier thread clears `asleep`,
+ * then reads `dozes`. The watchdog sets `dozes`, then reads `asleep`. So one of them sees the
+ * other's value. */
 void tn__relief_wake(struct tn__relief *relief)
 {
     if (atomic_load(&relief->dozes) && atomic_exchange(&relief->dozes, false)) {
@@ -63,8 +64,8 @@ static void sleep_while_idle(struct tn__relief *relief)
     atomic_store(&relief->dozes, false);
 }
 
-/* The watchdog's loop. True: this thread has replaced the slow executing thread. False: the node
- * stops. */
+/* The watchdog's loop: poll until the applier thread is stuck in one group while others wait.
+ * Returns true if this thread has replaced the applier thread, and false if the node stops. */
 static bool watch(struct tn__relief *relief)
 {
     uint64_t seen = 0;
@@ -87,8 +88,8 @@ static bool watch(struct tn__relief *relief)
 
 static void *run_spare(void *argument);
 
-/* Have a spare thread become the watchdog, and start one if none is spare. If no thread can start,
- * the next thread that finishes its slow group becomes the watchdog. */
+/* Have an idle thread become the watchdog of the applier thread, and start a thread if none is
+ * idle. If none can start, the next thread that finishes its slow group becomes the watchdog. */
 static int request_watchdog(struct tn__relief *relief)
 {
     int error = TN_OK;
@@ -106,7 +107,7 @@ static void serve_as_watchdog(struct tn__relief *relief)
         while (sem_wait(&relief->watchdog_wanted) != 0) { /* interrupted by a signal */
         }
         if (!watch(relief)) {
-            (void)sem_post(&relief->watchdog_wanted); /* the next spare thread ends, too */
+            (void)sem_post(&relief->watchdog_wanted); /* shutdown: wake the next idle thread */
             return;
         }
         if (request_watchdog(relief) == TN_ERROR_NO_MEMORY) {

@@ -37,46 +37,50 @@ struct tn_node;
 struct tn__relief_options {
     const struct tn_node *node;
     void *context;
-    bool is_off; /* no watchdog: the executing thread is never replaced */
-    /* The main loop of the executing thread. Returns at shutdown, or when the thread was replaced
-     * and has finished its slow group. `relieves`: the previous thread is still executing a
-     * group. */
+    bool is_off; /* no watchdog thread: a slow applier thread is never replaced */
+    /* The main loop of the applier thread, which applies the entries of several groups. Returns at
+     * shutdown, or when a watchdog has replaced the thread and it has finished its slow group.
+     * `relieves` is true if the previous applier thread is still executing a group. */
     void (*lead)(void *context, bool relieves);
-    bool (*others_wait)(void *context); /* do other groups wait for the executing thread? */
-    const _Atomic bool *asleep;         /* the executing thread has no work */
+    bool (*others_wait)(void *context); /* do other groups wait for the applier thread? */
+    const _Atomic bool *asleep;         /* true while the applier thread has no work */
 };
 
 struct tn__relief {
     struct tn__relief_options options;
     struct tn__crew crew;
-    /* Counts the executions (runs) of groups; only the executing thread uses it. */
+    /* How often the applier thread has begun to apply a group's entries. Only that thread uses
+     * it. */
     uint64_t tickets;
-    /* 2 * the current execution's number, + 1 if its group is known to be slow; 0: none. */
+    /* Identifies the applier thread's current execution of a group: 2 * its sequence number, + 1 if
+     * the group is known to be slow. 0: no group is being executed. */
     _Atomic uint64_t run;
     _Atomic uint64_t begun; /* sequence number of the latest execution of a group */
-    _Atomic bool dozes;     /* the watchdog sleeps, or is about to, until `look` is posted */
+    _Atomic bool dozes;     /* the watchdog thread waits, or is about to, on the semaphore `look` */
     _Atomic bool stop;
-    _Atomic int spares; /* idle threads, minus open requests for a watchdog */
+    _Atomic int spares; /* idle threads, minus pending requests that one become the watchdog */
     sem_t look;
     sem_t watchdog_wanted;
 };
 
-/* Errors: TN_ERROR_NO_MEMORY. Call tn__relief_stop() also after an error. */
+/* Start the applier thread, and the watchdog that replaces it when it is slow. Errors:
+ * TN_ERROR_NO_MEMORY. Call tn__relief_stop() also after an error. */
 int tn__relief_start(struct tn__relief *relief, const struct tn__relief_options *options);
 
-/* Wait until all threads have ended. Precondition: `lead` was signalled to return. */
+/* Stop the applier's threads and wait until all have ended. Precondition: the caller has signalled
+ * their main loop, options.lead(), to return. */
 void tn__relief_stop(struct tn__relief *relief);
 
-/* Wake the watchdog. The executing thread calls this after it clears `asleep`, before it runs
- * groups. */
+/* Wake the watchdog thread, which replaces a slow applier thread. The applier thread calls this
+ * after it clears `asleep`, before it applies entries. */
 void tn__relief_wake(struct tn__relief *relief);
 
-/* The executing thread calls this before it runs a group. Pass the result to
- * tn__relief_end_run(). */
+/* The applier thread calls this before it applies a group's entries, so that the watchdog can
+ * detect a slow group. Pass the result to tn__relief_end_run(). */
 uint64_t tn__relief_begin_run(struct tn__relief *relief, bool is_slow);
 
-/* Call after running a group. False: the watchdog has replaced this thread meanwhile, and has taken
- * over the other groups. */
+/* The applier thread calls this after it has applied a group's entries. False: it was too slow, so
+ * the watchdog thread has taken over its other groups. */
 bool tn__relief_end_run(struct tn__relief *relief, uint64_t run);
 
 /* Sleep until the semaphore is posted, or for at most `wait_ns`. */

@@ -11,8 +11,8 @@
 #define LOST_PART 8U
 #define LOST_BYTES_MIN (4U << 20)
 
-/* How often free memory is returned to the OS after the state has shrunk. The interval starts at a
- * second and doubles, so the last time is after 15 s. */
+/* How many times free memory is returned to the OS after a group's state has shrunk. The interval
+ * starts at a second and doubles, so the last time is after 15 s. */
 #define TIMES 5U
 
 #define EAGER_NS (TN_SECOND / 2)

@@ -20,7 +20,8 @@ struct tn__shrink {
     tn_time eager_until;
 };
 
-/* Report the approximate size of an open group's state. Call this at least once a second. */
+/* Report the approximate size of an open group's state, so that memory and disk space are freed
+ * when it shrinks. Call this at least once a second. */
 void tn__shrink_look(struct tn__shrink *shrink, struct tn_group *group, uint64_t bytes);
 
 /* Call when the state machine is about to free memory, so that the allocator returns pages to the
