@@ -18,8 +18,8 @@ void tn__replica_send_note(struct tn__replica *replica, tn_node_id to, const voi
     }
 }
 
-/* Map the voters' member indexes to ids. An index that another member has reused since is left out
- * (E12). */
+/* Map the voters' member indexes to node ids. An index is left out if another member has reused it
+ * since the executor applied this voter set (E12). */
 static struct tn__standing_voters name_voters(const struct tn__replica *replica,
                                               const struct tn__executed_voters *executed)
 {
@@ -35,8 +35,8 @@ static struct tn__standing_voters name_voters(const struct tn__replica *replica,
     return voters;
 }
 
-/* The executor publishes the voters and the feature level before the slot that changed them. So
- * both are at least as new as the applied slot in standing->executed. */
+/* Read this member's status in the group. The applier thread publishes the voters and the feature
+ * level before the slot that changed them. So both are at least as new as standing->executed. */
 void tn__replica_standing(const struct tn__replica *replica, uint32_t group, tn_time now,
                           struct tn__standing *standing)
 {

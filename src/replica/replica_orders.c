@@ -102,8 +102,8 @@ int tn__replica_obey(struct tn__replica *replica, struct tn__members_order *orde
     if (error == TN_OK && answer == TN_ERROR_BUSY) {
         order->proposed_in = members->roster.version;
     }
-    /* A refused change must have no effect. So return TN_ERROR_BUSY while an earlier proposal of it
-     * can still commit, that is, until the member list changes. */
+    /* A refused membership change must have no effect. So return TN_ERROR_BUSY (retry) while an
+     * earlier proposal of it can still commit, that is, until the member list changes. */
     return answer != TN_OK && order->proposed_in == members->roster.version ? TN_ERROR_BUSY
                                                                             : answer;
 }

@@ -77,8 +77,9 @@ void tn__replica_stamp_prepare(const struct tn__replica_group *group,
     }
 }
 
-/* A member that uses another lease table has promised with the fencing token of another leader
- * lease. So its ABORT must not end this member's leadership. */
+/* Drop the PREPARE and ABORT messages of a member that is configured with another lease table for
+ * this group. Its ballots come from a different leader lease, so its ABORT (a rejected ballot) must
+ * not end this member's leadership. */
 bool tn__replica_admits(struct tn__replica_group *group, struct tn_log_message *message)
 {
     if (message->kind == TN_LOG_PREPARE && message->count != 0 &&
@@ -154,8 +155,8 @@ static void report_members(struct tn__replica_group *group, tn_member_set member
     }
 }
 
-/* Switch to the window size and mode that the log or a checkpoint has recorded, if they differ from
- * the configured ones. */
+/* Switch to the window size (slots in flight) and leader mode that the group's log or a checkpoint
+ * has recorded, if they differ from the configured ones. */
 static void adopt_settings(struct tn__replica_group *group, const struct tn_log_status *status)
 {
     struct tn__replica *replica = group->replica;
@@ -209,7 +210,7 @@ bool tn__replica_follow_settings(struct tn__replica_group *group, bool coordinat
     tn__replica_watch_lag(group); /* the feature level may have risen to allow lag checks */
     tn__replica_follow(replica, group);
     if (tn__replica_level(replica) < TN_FEATURE_GROUP_SETTINGS || status.voters == 0 ||
-        group->id == replica->members.group) { /* the settings of the cluster log are fixed */
+        group->id == replica->members.group) { /* the membership group has fixed settings */
         return true;
     }
     bool is_recorded = status.recorded != 0;

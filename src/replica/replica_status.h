@@ -19,8 +19,9 @@ void tn__replica_take_status(struct tn__replica_group *group, const struct tn_lo
 void tn__replica_stamp_prepare(const struct tn__replica_group *group,
                                struct tn_log_message *message);
 
-/* May this message be passed to Multi-Paxos? Not a PREPARE or ABORT of a member with another lease
- * table (G7). Also records the group settings in a PREPARE, and removes them from it. */
+/* May this message be passed to Multi-Paxos? False for a PREPARE or ABORT from a member that takes
+ * the group's leader lease from another lease table (G7). Also records the sender's group settings
+ * from a PREPARE, and removes them from the message. */
 bool tn__replica_admits(struct tn__replica_group *group, struct tn_log_message *message);
 
 /* Adopt the group settings that the log has recorded. If it has none, compare settings with the
@@ -34,7 +35,8 @@ void tn__replica_watch_lag(struct tn__replica_group *group);
  * group->lag.check_at. */
 void tn__replica_check_lag(struct tn__replica_group *group);
 
-/* replica_members.c: propose a value of this node. No caller waits for the result. */
+/* Propose a log entry on this node's own behalf, without waiting for the result. Defined in
+ * replica_members.c. */
 void tn__replica_propose_value(struct tn__replica_group *group, const struct tn_log_value *value);
 
 /* replica_leaders.c: could this member lead the group now? */

@@ -123,9 +123,9 @@ static const struct tn_log_entry *find_record(const struct tn__recovery_group *f
     return record;
 }
 
-/* Find the group's window size and mode. If no log entry records them, use those of a checkpoint or
- * of an earlier opening by this process. Without those, a Paxos promise with a fencing token shows
- * that the mode is LEASED. */
+/* Find the group's window size and leader mode. If no log entry records them, use those of a
+ * checkpoint, or those from when this process last opened the group. Failing that, a stored Paxos
+ * promise with a fencing token shows that the leader needs a lease (mode LEASED). */
 static struct tn__settings find_settings(const struct tn__recovery_group *found,
                                          const struct tn_log_configurations *saved,
                                          const struct tn_log_options *log)

@@ -34,7 +34,7 @@
 struct tn__settings {
     uint32_t window_slots;
     uint8_t mode;  /* enum tn_log_mode */
-    uint8_t table; /* index of the lease table; it counts only in the mode LEASED */
+    uint8_t table; /* index of the table that has the leader lease; only for mode LEASED */
 };
 
 /* State for comparing this member's settings of one group with those of its peers. Starts zeroed,
@@ -42,9 +42,9 @@ struct tn__settings {
 struct tn__comparison {
     struct tn__settings own;         /* the settings in use on this member */
     uint16_t stated[TN_MEMBERS_MAX]; /* last received encoded settings, by member index */
-    tn_member_set heard;             /* members whose settings arrived in this round */
+    tn_member_set heard;             /* members whose settings arrived in this exchange round */
     tn_member_set heard_before;      /* members whose settings arrived in the previous round */
-    uint32_t rounds;                 /* rounds started since the group was opened */
+    uint32_t rounds;                 /* settings exchanges since the group was opened */
     uint32_t proposed_in;            /* round in which this member last proposed the settings */
     tn_member_set reported;          /* members whose differing settings were already reported */
     tn_time round_at;                /* when settings are next exchanged, if that is needed */
@@ -73,7 +73,8 @@ void tn__comparison_forget(struct tn__comparison *comparison, uint32_t member);
  * member's settings to the others. */
 bool tn__comparison_begin_round(struct tn__comparison *comparison, tn_time now);
 
-/* The members whose received settings are still valid. */
+/* The members whose group settings have arrived in this or the previous exchange round. Older
+ * settings have expired. */
 static inline tn_member_set tn__comparison_stated(const struct tn__comparison *comparison)
 {
     return comparison->heard | comparison->heard_before;

@@ -25,7 +25,8 @@ struct tn__skipped_slots {
     size_t count;
     size_t capacity;
     uint64_t complete_from; /* the set may lack skipped slots below this one */
-    uint64_t shown_from;    /* `complete_from` at startup; readers see no earlier slots */
+    /* `complete_from` as loaded from a checkpoint. Readers of the log see no earlier slots. */
+    uint64_t shown_from;
 };
 
 void tn__skipped_slots_free(struct tn__skipped_slots *skipped, const struct tn__memory *memory);

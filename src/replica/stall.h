@@ -35,10 +35,12 @@ enum tn__stall_verdict {
 
 /* Stall detection for one group. Starts zeroed. */
 struct tn__stall {
-    tn_time since;     /* start of the wait for the disk; valid while a write is in flight */
-    tn_time last_ns;   /* how long the previous wait for the disk took */
-    tn_time outrun_at; /* when a majority was first seen ahead of this disk; 0: not in this wait */
-    uint32_t verdict;  /* the last enum tn__stall_verdict reported during this wait */
+    tn_time since;   /* start of the wait for the disk; valid while a write is in flight */
+    tn_time last_ns; /* how long the previous wait for the disk took */
+    /* When a majority was first seen to have written entries that this disk has not. 0: that has
+     * not happened since the last completed write. */
+    tn_time outrun_at;
+    uint32_t verdict; /* enum tn__stall_verdict last reported since a write completed */
 };
 
 /* Call when a write starts and no other is in flight. */

@@ -39,7 +39,7 @@ enum tn__right {
     TN_RIGHT_PUBLIC, /* health probes, and the calls that a client needs to log in */
 };
 
-/* What the member's options allow one client. All zero: they restrict nothing. */
+/* One client's permissions according to the server's configuration. All zero: no restrictions. */
 struct tn__access_policy {
     bool requires_login;
     bool has_file; /* there is a permission file; if not, the fields below are false */

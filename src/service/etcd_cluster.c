@@ -46,8 +46,8 @@ static uint32_t level_of(const struct tn__etcd_call *call)
     return facts.level;
 }
 
-/* Does the cluster's feature level allow answering a membership change only when it is complete? If
- * not, the rules of release afc5a8d9 apply. */
+/* Is the cluster's feature level high enough for etcd's semantics of membership RPCs, which reply
+ * only when the change is complete? If not, they behave as at feature level 1. */
 static bool takes_orders(const struct tn__etcd_call *call)
 {
     return level_of(call) >= TN_FEATURE_MEMBER_ORDERS;
@@ -82,8 +82,11 @@ static void fill_peer_urls(struct tn__etcd_call *call, const char *addresses, bo
 struct members {
     struct tn__etcd_header header;
     struct tn__etcd_member list[2 * TN_MEMBERS_MAX];
-    int32_t places[2 * TN_MEMBERS_MAX]; /* member index; -1: an unused reservation */
-    char addresses[2 * TN_MEMBERS_MAX][TN_ADDRESS_BYTES_MAX + 1]; /* comma-separated */
+    /* For each entry of `list`, its member index. -1: MemberAdd has reserved the entry, and no node
+     * has joined for it yet. */
+    int32_t places[2 * TN_MEMBERS_MAX];
+    /* Peer addresses, comma-separated. */
+    char addresses[2 * TN_MEMBERS_MAX][TN_ADDRESS_BYTES_MAX + 1];
     uint32_t count;
     bool has_tls;
 };
@@ -268,7 +271,8 @@ static bool has_any_of(const struct tn__etcd_member *member, struct tn__span add
     return false;
 }
 
-/* Is one of these addresses used by a member or reservation other than the one with this id? */
+/* Is one of these peer addresses in use by a member other than `id`? Members that were added with
+ * MemberAdd and have not joined yet count, too. */
 static bool is_taken(struct tn__etcd_call *call, uint64_t id, struct tn__span addresses)
 {
     struct members members;
@@ -322,12 +326,14 @@ void tn__etcd_member_add(struct tn__etcd_call *call)
 struct order {
     struct tn__member_change change; /* must be the first field */
     struct tn__etcd_call *call;
-    int32_t place; /* member index when the call began; -1: the id names a reservation */
+    /* The target's member index when the call began. -1: the target was added with MemberAdd, and
+     * has not joined yet. */
+    int32_t place;
     struct tn__kv_reservation seat; /* the member's address, and whether it is a learner */
 };
 
-/* Find the member or reservation with this etcd id, and prepare a membership change for it in
- * call->detail. NULL: the call was answered with an error. */
+/* Find the member with this etcd id, which may be one that was added and has not joined yet.
+ * Prepare a membership change for it in call->detail. NULL: the call was answered with an error. */
 static struct order *find_member(struct tn__etcd_call *call, uint64_t id)
 {
     if (!may_change(call)) {
@@ -393,8 +399,8 @@ static void cancel_change(struct tn__etcd_call *call)
     TN__HOST_WITH(call->service, cancel_change, &((struct order *)call->detail)->change);
 }
 
-/* The replica calls this when the state of a membership change has changed. The call comes from
- * outside the service, so it needs tn__etcd_event_begin() and tn__etcd_event_end(). */
+/* Callback: the state of a membership change has changed, so its RPC may be answered. It runs
+ * outside the service's event handlers, so it must begin and end a service event itself. */
 static void report_change(struct tn__member_change *change, tn_time now)
 {
     struct tn__etcd_call *call = ((struct order *)(void *)change)->call;
@@ -451,7 +457,7 @@ void tn__etcd_member_update(struct tn__etcd_call *call)
         tn__etcd_fail(call, TN_ETCD_ERROR_URLS_EXIST);
     } else if (!takes_orders(call) || tn__span_compare(seat.address, order->seat.address) == 0) {
         answer_members(call);
-    } else if (order->place < 0) { /* a reservation's id is derived from its address */
+    } else if (order->place < 0) { /* not joined yet: its id is derived from its address */
         tn__etcd_refuse(call, CODE_FAILED_PRECONDITION,
                         "this member has not started yet: remove it, and add it with the new URL");
     } else {

@@ -40,7 +40,8 @@ static struct tn__etcd_part part_of_events(const struct tn__etcd_watch_response 
                                   .ends_count = is_end ? 1 : 0};
 }
 
-/* Write a watch response, or a part of one. `bytes`: of the whole response; 0 if it has one part. */
+/* Write a watch response, or a part of one. `bytes` is the encoded size of the whole response, or 0
+ * if it is written in one part. */
 static void write_events(struct tn__etcd_call *call, const struct tn__etcd_watch_response *response,
                          uint64_t bytes, bool is_end)
 {
@@ -133,7 +134,8 @@ static bool send_part(struct tn__etcd_call *call, struct tn__etcd_long_answer *a
     return true;
 }
 
-/* Count the events that a step has found. The header goes with the first of all events. */
+/* Add a batch of events to the event count and size of a large watch response, which is measured
+ * before it is sent. The response header is counted with the first event. */
 static void measure_events(struct tn__etcd_call *call, struct tn__etcd_long_answer *answer,
                            struct tn__etcd_watch_response *response, bool is_end)
 {

@@ -22,7 +22,8 @@
 #define TN_ETCD_NOTICE_BYTES 256U
 
 struct tn__etcd_long_answer {
-    struct tn__kv_events *events; /* NULL: no long response is in progress */
+    /* Iterator over the events of a watch response that is sent in parts. NULL: there is none. */
+    struct tn__kv_events *events;
     struct tn__etcd_header header;
     int64_t watch_id;
     bool takes_fragments;

@@ -3,7 +3,8 @@
 
 #include "base/assert.h"
 
-/* A subscriber with this many unread events becomes BEHIND: it scans the journal by itself. */
+/* A watcher with this many unread events becomes BEHIND (unsynced, in etcd's terms): it is not
+ * notified of further changes, and scans the store's history by itself. */
 #define FOLLOWER_EVENTS_MAX 1000U
 
 /* Retry delay when another thread has the store's lock. */
@@ -152,8 +153,9 @@ void tn__etcd_take_news(struct tn__service *service, struct tn__etcd_follower *f
 /* ---- Steps ----------------------------------------------------------------------------------- */
 
 /*
- * The feed's cursor has skipped revisions, so the subscriber's journal positions are invalid. It
- * becomes BEHIND if it may have missed an event. Without pending events it was up to date before.
+ * The store has skipped revisions, as when it loads a snapshot, so a watcher's positions in the
+ * history are invalid. Mark the watcher BEHIND (unsynced) if it may have missed an event. A watcher
+ * without pending events was up to date until the skip.
  */
 static void notify_of_jump(struct tn__etcd_feed *feed, struct tn__etcd_follower *follower)
 {
@@ -189,8 +191,9 @@ static void begin_notification(struct tn__etcd_feed *feed, enum tn__etcd_notific
 }
 
 /*
- * Select the next notification for the subscribers, unless one is in progress. False: there is
- * none. Permission changes come last, as a subscriber checks its permissions before each read.
+ * Select what to notify the watchers of next: skipped revisions, a changed key or changed
+ * permissions. False: nothing is pending. Permission changes come last, because a watcher checks
+ * its permissions before each read anyway.
  */
 static bool select_notification(struct tn__service *service, struct tn__kv_news *news)
 {
@@ -258,7 +261,7 @@ void tn__service_changed(struct tn__service *service, tn_time now)
     tn__etcd_event_end(service);
 }
 
-/* Schedule the feed's next step 1 ns from now, so that other events can run between two steps. */
+/* Continue dispatching changes to watchers 1 ns from now, so that other work can run first. */
 void tn__etcd_feed_soon(struct tn__service *service)
 {
     service->feed.step_at = service->now + 1;

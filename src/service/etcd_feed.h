@@ -51,7 +51,7 @@ struct tn__etcd_follower {
     struct tn__etcd_entry entry; /* must be the first field */
     struct tn__kv_watcher watcher;
     enum tn__etcd_following state;
-    uint32_t events_count; /* events found for this subscriber since it was last SYNCED */
+    uint32_t events_count; /* events queued for this subscriber since it was last up to date */
     /*
      * Called when this subscriber gets something to read. It must not change any subscriber. If it
      * is NULL, `owner` is a client's call, and the feed schedules that call to run instead.
@@ -66,7 +66,7 @@ static inline bool tn__etcd_has_news(const struct tn__etcd_follower *follower)
     return follower->state == TN_ETCD_FOLLOWER_WOKEN || follower->state == TN_ETCD_FOLLOWER_BEHIND;
 }
 
-/* ---- With the lock --------------------------------------------------------------------------- */
+/* ---- With the store's lock ------------------------------------------------------------------- */
 
 /* Subscribe to the changes of the keys in `request`. The caller has set `wake` and `owner`. */
 void tn__etcd_follow(struct tn__service *service, struct tn__etcd_follower *follower,
@@ -91,8 +91,8 @@ enum tn__kv_watch_outcome tn__etcd_find_news(struct tn__service *service,
                                              struct tn__kv_watcher *moved,
                                              struct tn__etcd_watch_response *response);
 
-/* The subscriber's position after a bounded number of changes that are no events for it. It stops
- * before its next event. The precondition is that of tn__etcd_find_news(). */
+/* Return the subscriber's position in the store's history after skipping a bounded number of
+ * changes that it does not watch. Call it only after tn__etcd_feed_step() has returned true. */
 struct tn__kv_watcher tn__etcd_skip_others(struct tn__service *service,
                                            const struct tn__etcd_follower *follower);
 

@@ -158,7 +158,7 @@ static void begin_leader(struct tn__etcd_call *call, struct tn__arena *arena)
     tn_assert(key->length == 0);
     struct tn__etcd_place *place = &observation->place;
     struct tn__etcd_range_response found;
-    /* Its key range may point into `key`. */
+    /* Stop watching first: the watched key range may point into `key`, which is rewritten below. */
     tn__etcd_unfollow(call->service, &observation->follower);
     if (!tn__etcd_search_place(call, place, arena, &found)) {
         return;
@@ -179,7 +179,8 @@ static void begin_leader(struct tn__etcd_call *call, struct tn__arena *arena)
     key->length = leader->key.count;
     tn__etcd_follow_key(call, &observation->follower, (struct tn__span){key->bytes, key->length},
                         (struct tn__span){0}, revision + 1, false);
-    observation->follower.watcher.whole_bytes_max = UINT32_MAX; /* limit work, not bytes */
+    /* Read a revision's events in several steps only to limit the work, not for their size. */
+    observation->follower.watcher.whole_bytes_max = UINT32_MAX;
     tell_leader(call, leader, revision, false);
 }
 

@@ -25,20 +25,22 @@ struct tn__etcd_place {
 bool tn__etcd_make_place(struct tn__etcd_call *call, struct tn__span name,
                          struct tn__etcd_place *place);
 
-/* May the caller read the keys of this lock or election [with the lock]? If not, fail the call. */
+/* May the client read the keys of this lock or election? If not, fail the call. The caller holds
+ * the store's lock. */
 bool tn__etcd_may_read_place(struct tn__etcd_call *call, const struct tn__etcd_place *place);
 
 /*
- * Start or continue the search in the keys of a lock or election [with the lock]. Returns true when
- * it is complete: then `found` has the key, if any, and the revision. Otherwise the call is
- * scheduled to run again, or has failed.
+ * Start or continue the search for the key that `place->wanted` selects among the keys of a lock or
+ * election. The caller holds the store's lock. True: the search is complete, and `found` has the
+ * key, if any, and the revision. False: the call is scheduled to run again, or has failed.
  */
 bool tn__etcd_search_place(struct tn__etcd_call *call, struct tn__etcd_place *place,
                            struct tn__arena *arena, struct tn__etcd_range_response *found);
 
 void tn__etcd_end_search(struct tn__service *service, const struct tn__etcd_place *place);
 
-/* Subscribe the call to a key range [with the lock]. `first`: start revision; 0: the next one. */
+/* Make the call watch a key range from revision `first` on; 0: from the next revision. The caller
+ * holds the store's lock. */
 void tn__etcd_follow_key(struct tn__etcd_call *call, struct tn__etcd_follower *follower,
                          struct tn__span key, struct tn__span range_end, int64_t first,
                          bool only_deletions);

@@ -1,15 +1,18 @@
-/* The producer (etcd_long.h) of responses that end with a list: all leases, or the keys of one
- * lease (kv/kv_listing.h). */
+/* Reads the responses of LeaseLeases (all leases) and LeaseTimeToLive (the keys of one lease) from
+ * the store in bounded parts (kv/kv_listing.h). etcd_long.h sends the parts. */
 #include "service/etcd_long.h"
 
 #include "kv/kv_listing.h"
 
 struct list_answer {
-    struct tn__etcd_long answer; /* the first member */
+    struct tn__etcd_long answer; /* must be the first field */
     struct tn__kv_listing *listing;
-    struct tn__etcd_lease_time_to_live_response lease; /* without keys; id 0: all are listed */
-    bool has_header;                                   /* this pass has given its first part */
-    /* The last part, as one of the two responses. */
+    /* The LeaseTimeToLive response, apart from its list of keys. If its `id` is 0, the call is
+     * LeaseLeases instead, which lists all leases. */
+    struct tn__etcd_lease_time_to_live_response lease;
+    bool has_header; /* the first part of the response, which has the header, was produced */
+    /* The part of the response that was read last: `leases` for LeaseLeases, `keys` for
+     * LeaseTimeToLive. */
     struct tn__etcd_lease_leases_response leases;
     struct tn__etcd_lease_time_to_live_response keys;
 };

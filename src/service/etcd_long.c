@@ -9,7 +9,8 @@
 
 /* ---- Parts as protobuf ----------------------------------------------------------------------- */
 
-/* The tags and lengths before an operation's response. `bytes` NULL: only count them. */
+/* Write the protobuf tags and lengths that precede one operation's response in a TxnResponse, and
+ * return their size. If `bytes` is NULL, only compute the size. */
 static size_t write_op_lead(uint32_t which, size_t length, uint8_t *bytes)
 {
     size_t inner = tn__protobuf_write_lead(which, length, NULL);
@@ -40,7 +41,7 @@ void tn__etcd_part_write(const struct tn__etcd_part *part, uint8_t *bytes, size_
 void *tn__etcd_long_take(struct tn__etcd_long *answer, size_t bytes)
 {
     void *taken = tn__arena_take(&answer->arena, bytes);
-    tn_assert(taken != NULL); /* a step is far below the arena's bound */
+    tn_assert(taken != NULL); /* one part of a response is far below the arena's size limit */
     return taken;
 }
 
@@ -48,7 +49,8 @@ void tn__etcd_long_give(struct tn__etcd_long *answer, uint32_t which,
                         const struct tn__etcd_type *type, const void *message, bool is_last)
 {
     struct tn__etcd_step *step = &answer->step;
-    bool begins = *(struct tn__etcd_header *const *)message != NULL; /* its first field */
+    /* A response's first field is its header. */
+    bool begins = *(struct tn__etcd_header *const *)message != NULL;
     step->is_last = is_last;
     if (begins && is_last) {
         step->type = type;
@@ -66,7 +68,8 @@ void tn__etcd_long_give(struct tn__etcd_long *answer, uint32_t which,
     };
 }
 
-/* The length of a response that ends is added to that of the transaction around it. */
+/* Add the parts in `step` to the encoded size of their response, without sending them. When a
+ * nested response is complete, its size is added to that of the enclosing transaction. */
 static void measure_step(struct tn__etcd_call *call, const struct tn__etcd_step *step)
 {
     tn_assert(step->message == NULL);
@@ -94,7 +97,7 @@ static void write_step(struct tn__etcd_call *call, const struct tn__etcd_step *s
     }
 }
 
-/* False: the call has failed. */
+/* Read the next portion of the response from the store. False: the call has failed. */
 static bool read_step(struct tn__etcd_call *call, struct tn__etcd_long *answer)
 {
     size_t bytes_max = call->form->step_bytes != 0 ? call->form->step_bytes : TN_ETCD_STEP_BYTES;
@@ -130,7 +133,7 @@ void tn__etcd_long_step(struct tn__etcd_call *call)
         return;
     }
     tn__arena_clear(&answer->arena);
-    tn__etcd_queue_step(call); /* does nothing after the end of the response */
+    tn__etcd_queue_step(call); /* schedule the next part, unless the response is complete */
 }
 
 /* ---- The handler ----------------------------------------------------------------------------- */

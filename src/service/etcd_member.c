@@ -195,7 +195,8 @@ static void set_busy(struct tn__service *service, bool is_busy)
     if (is_busy) {
         tn__etcd_renewals_wait(service);
     } else if (was_busy) {
-        /* Retry client proposals with the normal, shorter timeout. */
+        /* The slow command that suspended the timeouts has ended. Retry the clients' proposals with
+         * the normal timeout. */
         tn__etcd_cancel_attempts(service);
     }
 }

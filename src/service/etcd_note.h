@@ -3,7 +3,7 @@
  *
  *   offset  bytes  field
  *        0      8  kind (enum tn__note_kind)
- *        8      8  request id, first half: the sender's restart counter
+ *        8      8  request id, first half: the sender's incarnation id, new at each restart
  *       16      8  request id, second half: a number that is unique since that restart
  *       24      8  slot
  *       32         items of 16 bytes: the id of a lease, and a value
@@ -30,7 +30,8 @@ enum tn__note_kind {
     TN_NOTE_ASK_LEADER, /* member to leader: how long ago was each lease renewed? (Y8) */
     TN_NOTE_AGES,       /* reply to ASK_* (Y5); values: nanoseconds since the last renewal */
     TN_NOTE_UNSURE,     /* reply to ASK_VOTERS: the lease ages are unknown; no items */
-    TN_NOTE_BUSY,       /* interim reply to RENEW during a long command (Y11); no items */
+    /* Interim reply to RENEW, without items: the leader is applying a slow command (Y11). */
+    TN_NOTE_BUSY,
     TN_NOTE_KINDS_END,
 };
 
@@ -44,7 +45,7 @@ enum tn__note_wish {
 
 struct tn__note_id {
     uint64_t run;
-    uint64_t number; /* 0: no request */
+    uint64_t number; /* unique within the sender's incarnation `run`; 0: no request */
 };
 
 struct tn__note_item {

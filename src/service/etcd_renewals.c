@@ -104,8 +104,8 @@ void tn__etcd_send_to_voters(struct tn__service *service, tn_member_set but,
 }
 
 /*
- * Send a reply without items. The feature level is not checked: the request proves that the cluster
- * has reached it, even if this member lags.
+ * Reply to a lease renewal message with a header only. The feature level is not checked: the
+ * request proves that the cluster supports these messages, even if this member lags.
  */
 void tn__etcd_answer_note(struct tn__service *service, tn_node_id to, enum tn__note_kind kind,
                           struct tn__note_id id)
@@ -175,7 +175,7 @@ void tn__etcd_take_own_notes(struct tn__service *service)
 void tn__etcd_renewals_hasten(struct tn__service *service)
 {
     if (!tn__etcd_holds_renewals(service)) {
-        return; /* the next maintenance pass detects a new feature level */
+        return; /* a periodic check detects when the feature level allows in-memory renewals */
     }
     service->renewals.survey.again_at = service->now;
     if (service->renewals.line.again_at != TN_TIME_NEVER) {
@@ -184,9 +184,9 @@ void tn__etcd_renewals_hasten(struct tn__service *service)
 }
 
 /*
- * Suspend lease expiry for two ticks (seconds) while the store executes a long command. The command
- * may end just before the next tick. That leaves a client that has timed out one tick to retry,
- * even at a member that has only just become the leader.
+ * Suspend lease expiry for two ticks (seconds) while the store applies a slow, multi-step command.
+ * The command may end just before the next tick. That leaves a client that has timed out one tick
+ * to retry, even at a member that has only just become the leader.
  */
 void tn__etcd_renewals_wait(struct tn__service *service)
 {

@@ -32,7 +32,8 @@
 
 #include "service/etcd_internal.h"
 
-/* The interval at which a member resends an unanswered lease renewal or lease age query. */
+/* The interval at which a member resends an unanswered lease renewal, or an unanswered query for
+ * the time since each lease was renewed. */
 static inline tn_time tn__etcd_again_ns(const struct tn__service *service)
 {
     return service->options.election_ns / 16;
@@ -41,8 +42,9 @@ static inline tn_time tn__etcd_again_ns(const struct tn__service *service)
 /* ---- etcd_renewals.c ------------------------------------------------------------------------- */
 
 /*
- * Refresh this member's cached status in the store's group (term, voters, slots), and adapt the
- * lease age query and the renewals in flight to it [with the lock].
+ * Refresh this member's cached consensus status (term, voters, log positions). If the term or the
+ * voters have changed, drop the lease renewals that it is replicating. Also update its query for
+ * the time since each lease was renewed. The caller holds the store's lock.
  */
 void tn__etcd_look_at_standing(struct tn__service *service);
 
@@ -68,7 +70,7 @@ tn_member_set tn__etcd_voter_bit(const struct tn__service *service, tn_node_id i
 /* Is `count` a majority of the voters? */
 bool tn__etcd_is_majority(const struct tn__service *service, uint32_t count);
 
-/* ---- etcd_lease.c: without the lock ---------------------------------------------------------- */
+/* ---- etcd_lease.c: without the store's lock -------------------------------------------------- */
 
 void tn__etcd_line_init(struct tn__service *service);
 /* Handle the leader's reply to a batch of lease renewals: a RENEWED or BUSY message. */
@@ -80,7 +82,7 @@ void tn__etcd_take_renewed(struct tn__service *service, const struct tn__note *n
 void tn__etcd_line_again(struct tn__service *service);
 void tn__etcd_line_check(const struct tn__service *service);
 
-/* ---- etcd_rounds.c: with the lock ------------------------------------------------------------ */
+/* ---- etcd_rounds.c: with the store's lock ---------------------------------------------------- */
 
 void tn__etcd_take_renew(struct tn__service *service, tn_node_id from, const struct tn__note *note);
 void tn__etcd_take_hold(struct tn__service *service, tn_node_id from, const struct tn__note *note);
@@ -92,20 +94,22 @@ void tn__etcd_take_held(struct tn__service *service, tn_node_id from, const stru
 void tn__etcd_begin_rounds(struct tn__service *service);
 void tn__etcd_drop_rounds(struct tn__service *service);
 
-/* ---- etcd_survey.c: with the lock ------------------------------------------------------------ */
+/* ---- etcd_survey.c: with the store's lock ---------------------------------------------------- */
 
 void tn__etcd_age_query_init(struct tn__service *service);
 /*
- * Start, restart or end the lease age query after this member's status in the group was refreshed.
- * `former` is the previous status.
+ * Start, restart or end this member's query for the time since each lease was renewed. Called after
+ * its consensus status (term, voters) was refreshed. `former` is the previous status.
  */
 void tn__etcd_age_query_update(struct tn__service *service, const struct tn__standing *former);
 /* Handle another member's query for the time since each lease was renewed (ASK_* message). */
 void tn__etcd_handle_age_query(struct tn__service *service, tn_node_id from,
                                const struct tn__note *note);
-/* Handle a reply to this member's lease age query: an AGES or UNSURE message. */
+/* Handle a reply (AGES or UNSURE) to this member's query for the time since each lease was
+ * renewed. */
 void tn__etcd_take_ages(struct tn__service *service, tn_node_id from, const struct tn__note *note);
-/* Continue the lease age query when its timer is due. This function releases the store's lock. */
+/* Timer handler: continue this member's query for the time since each lease was renewed. This
+ * function releases the store's lock. */
 void tn__etcd_age_query_timer(struct tn__service *service);
 
 /*

@@ -1,16 +1,17 @@
-/* Transactions. One that can write is a command. One that only reads is read in steps at one
- * revision (kv/kv_reading.h), by a producer (etcd_long.h). The same producer reads the long response
- * of a put, a deletion or a transaction that was executed. */
+/* etcd's Txn RPC. A transaction that can write goes through the log. A read-only one is read from
+ * the store in bounded steps at one revision (kv/kv_reading.h), and sent in parts (etcd_long.h).
+ * The same code sends the large response of a put, a deletion or a transaction that was applied. */
 #include "service/etcd_long.h"
 
 #include "base/assert.h"
 
 struct txn_answer {
-    struct tn__etcd_long answer;    /* the first member */
-    struct tn__kv_reading *reading; /* NULL: it has not begun */
+    struct tn__etcd_long answer;    /* must be the first field */
+    struct tn__kv_reading *reading; /* cursor over the response; NULL: reading has not begun */
 };
 
-/* What the last step has read of this piece. The outermost response gets the full header. */
+/* Describe, for sending, the part of one operation's response (`piece`) that was just read from the
+ * store. The outermost response gets the full response header. */
 static struct tn__etcd_part part_of_piece(struct tn__etcd_long *answer,
                                           const struct tn__kv_piece *piece)
 {
@@ -27,7 +28,7 @@ static struct tn__etcd_part part_of_piece(struct tn__etcd_long *answer,
         type = &tn__etcd_delete_range_response_type;
         message = op->response_delete_range;
     }
-    struct tn__etcd_header **header = message; /* each response begins with it */
+    struct tn__etcd_header **header = message; /* the header is each response's first field */
     if (piece->depth == 0 && *header != NULL) {
         answer->header.revision = (*header)->revision;
         *header = &answer->header;
@@ -42,7 +43,8 @@ static struct tn__etcd_part part_of_piece(struct tn__etcd_long *answer,
     };
 }
 
-/* One part for each piece. That of a transaction leaves out its operations, which follow it. */
+/* Add one message part to answer->step for each operation or transaction in `stretch`. A
+ * transaction's part omits the responses of its operations, which follow as parts of their own. */
 static void list_parts(struct tn__etcd_long *answer, const struct tn__kv_stretch *stretch)
 {
     struct tn__etcd_step *step = &answer->step;
@@ -117,7 +119,7 @@ static const struct tn__etcd_producer txn_producer = {next_of_txn, end_txn};
 void tn__etcd_answer_reading(struct tn__etcd_call *call)
 {
     struct txn_answer *txn = tn__etcd_long_begin(call, &txn_producer, sizeof(*txn), true);
-    tn_assert(txn != NULL); /* the caller has lifted the arena's bound */
+    tn_assert(txn != NULL); /* cannot fail: the caller has removed the arena's size limit */
     txn->reading = call->ask.result.reading;
     call->ask.result.reading = NULL;
     tn__etcd_ask_clear(&call->ask);

@@ -7,7 +7,8 @@
 
 #define TERM_ENTRIES_MAX 6U
 
-/* The logs keep capacity for this many tn__history_settle() calls after the last random term. */
+/* The simulated Raft logs reserve space for this many calls of tn__history_settle(), each of which
+ * appends two entries. */
 #define SETTLINGS_MAX 32U
 
 static uint32_t draw_between(uint64_t *random, uint32_t least, uint32_t most)

@@ -24,7 +24,7 @@ struct tn__history_log {
 struct tn__history_voter {
     struct tn__history_log log;
     uint32_t index;    /* the last log index that its database has applied */
-    uint32_t snapshot; /* index of its snapshot record */
+    uint32_t snapshot; /* log index of the snapshot record in its WAL */
     uint32_t restored; /* id of the snapshot from which its data directory was restored */
     bool is_compacting;
 };
@@ -41,12 +41,12 @@ struct tn__etcd_history {
  * nothing unless they are a majority. */
 void tn__history_run(struct tn__etcd_history *history, tn_member_set running, uint64_t *random);
 
-/* Do what the operator is advised to do after a refused takeover: run all etcd voters from the same
- * snapshot, write one key, and stop them when all have applied it. */
+/* Simulate what an operator should do if tenure refuses to migrate etcd's data: run all etcd voters
+ * from the same snapshot, write one key, and stop them when all have applied it. */
 void tn__history_settle(struct tn__etcd_history *history);
 
-/* Fill in what this voter reports about its etcd files in a takeover, except `name` and
- * `secret`. */
+/* Fill in the summary of this voter's etcd files that members compare when they migrate from etcd.
+ * `name` and `secret` are not set. */
 void tn__history_state(const struct tn__etcd_history *history, uint32_t voter,
                        struct tn__takeover_statement *statement);
 

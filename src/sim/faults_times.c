@@ -25,8 +25,8 @@ void tn__faults_retime(void *context, uint64_t halvings)
     if (next == faults->nodes_count || tn__faults_below(faults, 4ULL * faults->nodes_count) == 0) {
         halvings = tn__faults_below(faults, 3);
     } else if (!tn__world_is_up(world, faults->nodes_count)) {
-        /* Restart only while no clone of a node runs (fault.C9), as a clone keeps its own
-         * options. */
+        /* Restart the member only while no duplicate process of a node runs (fault.C9), because a
+         * duplicate would keep its own lease duration. */
         restart_with_time(faults, next, (uint32_t)halvings);
     }
     tn__faults_wake(faults, tn__faults_span(faults, faults->options.episode_ns / 2),

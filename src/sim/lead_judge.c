@@ -28,7 +28,8 @@ static uint32_t find_leader(const struct trial *trial)
     return TN_WORLD_NONE;
 }
 
-/* Whether the process is free of failed writes and slow jobs left over from fault injection. */
+/* Whether the simulated process has recovered from fault injection: its disk writes succeed, and no
+ * pending work (write, apply, checkpoint) is delayed by more than `election_ns`. */
 static bool is_prompt(const struct trial *trial, const struct tn__world_process *process)
 {
     struct tn_lease_status lease;
@@ -151,7 +152,8 @@ void tn__lead_judge_try(struct tn__world *world, struct tn__log_judge *judge,
     if (kind < 2) {
         try_one_stuck(&trial, leader, kind == 0 ? leader : other);
     } else if (world->options.varies == 0) {
-        /* Only with fixed options: otherwise priorities may move the leader lease (H3). */
+        /* Run this test only if the simulation does not vary the nodes' options. Otherwise node
+         * priorities may move the leader lease (H3). */
         try_all_stuck(&trial, leader);
     }
     set_stuck(&trial, 0);

@@ -41,7 +41,7 @@ struct tn__lock_trials {
     struct tn__lock_clients *clients;
     struct tn__lock_trials_options options;
     uint64_t random;
-    uint32_t voters[TN_MEMBERS_MAX]; /* processes, in a random order */
+    uint32_t voters[TN_MEMBERS_MAX]; /* process indexes of the running voters, shuffled */
     uint32_t voters_count;
     struct entrant entrants[ENTRANTS_MAX];
     uint32_t entrants_count;
@@ -264,8 +264,9 @@ static void judge_race(struct tn__lock_trials *trials)
         const struct entrant *entrant = &trials->entrants[i];
         winners += entrant->turns;
         excused += entrant->has_lost && do_attempts_end_early(trials);
-        /* "Held" may come one message delay before `won`: a majority grants a lease before its
-         * owner gets their replies. */
+        /* A client may get the answer "lock is held" up to one message delay before any member
+         * knows that it has won the lock, because a majority grants a lease before its owner gets
+         * their replies. */
         if (entrant->verdict == TN__CLIENT_HELD &&
             entrant->answered + trials->options.delay_ns < trials->won) {
             tn__world_object(trials->world, entrant->process, "lock.held",

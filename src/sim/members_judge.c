@@ -20,7 +20,7 @@ const char *const tn__change_words[TN_CHANGES_COUNT] = {
 
 /* The operator's requests of one kind: removals or promotions. */
 struct judged_requests {
-    tn_node_id open;       /* the member that the pending request names; 0: none is pending */
+    tn_node_id open;       /* target of the pending removal or promotion; 0: none is pending */
     uint64_t restart_word; /* incarnation id of the process that serves the pending request */
     uint32_t allowed;      /* members whose request has succeeded or has an unknown outcome */
 };

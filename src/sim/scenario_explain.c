@@ -331,7 +331,8 @@ static void explain_commit(struct tn__story *story, const struct tn__sight *sigh
 
 /* ---- What happens ---------------------------------------------------------------------------- */
 
-/* Propose a sentence for the current step about a message that has arrived or was lost. */
+/* Offer a sentence about a message that has arrived or was lost, as a candidate for the explanation
+ * of the scenario's current step. */
 static void explain_end(struct tn__story *story, const struct tn__world_frame *frame, bool arrived)
 {
     const char *label = tn__sequence_label(story->sequence, frame->arrow - 1);
@@ -352,7 +353,7 @@ static void explain_end(struct tn__story *story, const struct tn__world_frame *f
 static void explain_frame(struct tn__story *story, const struct tn__world_frame *frame,
                           uint32_t sight)
 {
-    if (frame->arrow == 0) { /* the frame is not shown in the sequence diagram */
+    if (frame->arrow == 0) { /* the message is not shown in the sequence diagram */
         return;
     }
     if (sight != TN_SIGHT_FRAME) {

@@ -22,7 +22,7 @@
 
 struct tn__service_clients_options {
     uint64_t seed;
-    uint32_t writers_count; /* 0: there are no clients at all */
+    uint32_t writers_count; /* clients that put and read keys; 0: there are no clients at all */
     uint32_t sessions_count;
     uint32_t watchers_count;
     uint32_t has_auth;        /* 1: the admin enables authentication */

@@ -5,7 +5,7 @@
 #include "kv/kv_import.h"
 #include "sim/service_clients_internal.h"
 
-/* A peer URL for MemberAdd that no node has, so its reservation is never used by a member. */
+/* A peer URL that no simulated node has. A member that MemberAdd adds with it never starts. */
 #define SPARE_URL "http://spare:1"
 
 static void take_members(struct tn__service_client *client, const void *response,
@@ -22,8 +22,8 @@ static void list_members(struct tn__service_client *client)
     tn__client_call(client, "Cluster/MemberList", &request, take_members);
 }
 
-/* Give the member a second peer URL. If it is the unused reservation (SPARE_URL), usually promote
- * or remove it instead. */
+/* Give the member a second peer URL. If it is the placeholder member that never starts (SPARE_URL),
+ * usually promote or remove it instead. */
 static void change_member(struct tn__service_client *client, const struct tn__etcd_member *member)
 {
     struct tn__span urls[] = {member->peer_urls.at[0], tn__span_of("http://second:1")};

@@ -47,7 +47,7 @@ struct tn__service_client {
     void (*act)(struct tn__service_client *client);
     uint64_t generation; /* number of the current timer; older timers are ignored */
     uint32_t process;
-    const char *token; /* NULL: none */
+    const char *token; /* auth token; NULL: the client has not logged in */
     bool is_root;
     bool needs_login;
     bool has_short_think_time; /* pause less between calls, as during the admin's setup */
@@ -61,7 +61,8 @@ struct tn__service_client {
     struct tn__client_session session;
     struct tn__client_watch watches[TN_CLIENT_WATCHES_MAX];
     const struct tn__etcd_members_response *members; /* last member list received; NULL: none */
-    /* For the admin client, the index of its next setup request. For others, the failed logins. */
+    /* For the admin client, the index of its next request that sets up users and roles. For other
+     * clients, the number of failed logins. */
     uint32_t step;
 };
 

@@ -72,9 +72,10 @@ static void read_keys(const struct writer *writer)
                     NULL);
 }
 
-/* The writing transaction puts two keys if the first was modified recently. Otherwise it deletes
- * that key and reads a range. Half of the writing transactions have an extra read between or before
- * their writes. The read-only transaction has a nested transaction that compares all keys. */
+/* Send a random Txn request. The writing variant puts two keys if the first was modified recently.
+ * Otherwise it deletes that key and reads a range. Half of the writing transactions have an extra
+ * read between or before their writes. The read-only variant nests a transaction that compares all
+ * keys. */
 static void run_txn(const struct writer *writer, bool only_reads)
 {
     uint32_t place = below(writer, KEYS);

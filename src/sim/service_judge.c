@@ -139,7 +139,8 @@ static void see_asked(struct tn__service_judge *judge, const struct tn__sight *s
 
 /* ---- What clients get ------------------------------------------------------------------------ */
 
-/* Whether a member is executing a long command in steps. No fault is injected during that time. */
+/* Whether any member is applying a large command in several steps. The simulator injects no fault
+ * during that time. */
 static bool has_long_command(const struct tn__service_judge *judge)
 {
     bool has = false;
@@ -250,8 +251,9 @@ static void see_answered(struct tn__service_judge *judge, const struct tn__sight
 
 /* ---- Members --------------------------------------------------------------------------------- */
 
-/* The cluster is not steady for one election timeout plus one command: a new leader waits until the
- * former leader's lease expires, and a commit waits for read leases. */
+/* Suspend the checks that assume a stable leader, for one election timeout plus the latency of one
+ * command. A new leader waits until the former leader's lease expires, and a commit waits for read
+ * leases. */
 void tn__service_judge_unsettle(struct tn__service_judge *judge)
 {
     tn_time at = judge->world->now + tn__judged_election(judge) + judge->command_ns;
