@@ -88,12 +88,13 @@ struct tn__service_judge; /* Opaque. */
 struct tn__service_judge *tn__service_judge_new(struct tn__world *world, tn_time command_ns);
 void tn__service_judge_free(struct tn__service_judge *judge);
 
-/* `is_calm` true: from now on the only faults are restarts and leader hand-overs, one at a time.
- * The cluster counts as steady soon after the last of them. False: any fault may occur again. */
+/* With `is_calm`, the judge assumes from here on that the only faults are restarts and leader
+ * transfers, one at a time. It expects timely responses soon after the last of them. Without
+ * `is_calm`, any fault may occur again. */
 void tn__service_judge_calm(struct tn__service_judge *judge, bool is_calm);
 
-/* Call this before a leader hands over. The judge then expects no timely responses for one election
- * timeout plus the latency of one command. */
+/* Call this before a leadership transfer. For one election timeout plus the latency of one command,
+ * the judge then does not require timely responses. */
 void tn__service_judge_unsettle(struct tn__service_judge *judge);
 
 /* Whether the cluster is steady (no faults, a stable leader) and no client waits for a response

@@ -124,7 +124,9 @@ void tn__judge_hash(struct tn__service_judge *judge, struct tn__judged_call *cal
 {
     const struct tn__etcd_hash_kv_response *response = parcel->message;
     if (response == NULL || response->hash_revision <= judge->imported_at) {
-        return; /* an import arrives in parts, which change the hash without a new revision */
+        /* Skip revisions up to the last data import: its parts change the hash without a new
+         * revision. */
+        return;
     }
     uint64_t hash = (uint64_t)response->hash + 1;
     if (first_value(&judge->hashes, (uint64_t)response->hash_revision, hash) != hash) {

@@ -18,30 +18,34 @@
 #include "check/kv_model.h"
 #include "sim/service_judge.h"
 
-/* The store after one command. A state is identified by its index in judge->states; state 0 is the
- * empty store. */
+/* The state of the judge's reference model of the store after one command. A state is identified by
+ * its index in judge->states; state 0 is the empty store. */
 struct tn__judged_state {
     uint64_t slot;
     int64_t revision;
     int64_t compacted;
     uint32_t level;
-    uint32_t passwords; /* how often the user's password has been set */
+    uint32_t passwords; /* how often the test user's password has been set */
     /* `passwords` plus how often authentication was enabled. Both events invalidate tokens. */
     uint32_t logins;
     uint8_t password;
     bool has_auth;
     bool is_granted; /* the test user may access the guarded keys, which need an extra permission */
-    bool is_claimed; /* a client's response was matched to this result */
-    uint64_t digest; /* hash of the command without its client prefix; 0: no client sent it */
+    bool is_claimed; /* the judge has matched a client's response to `result` */
+    /* Hash of the command, without the prefix that identifies its client; 0: no client sent it. */
+    uint64_t digest;
     struct tn__span result;
 };
 
 /* The credentials of a call. */
 struct tn__judged_login {
-    struct tn__span token; /* empty: the call is anonymous */
+    struct tn__span token; /* the auth token; empty: the call is anonymous */
     bool is_root;
-    uint32_t passwords; /* the token is invalid in model states with a higher `passwords` count */
-    /* The model state's `logins` count when the login began. The token is no older. */
+    /* How often the user's password had been set at the login. A later change invalidates the
+     * token. */
+    uint32_t passwords;
+    /* The number of events that invalidate tokens (password changes, enabling authentication)
+     * before the login began. Only a later such event justifies the error "invalid token". */
     uint32_t logins;
 };
 
@@ -49,8 +53,8 @@ struct tn__judged_login {
 enum tn__judged_need {
     TN_NEED_NOTHING = 0,
     TN_NEED_USER,
-    /* Only in the method table: the request's key decides between TN_NEED_USER and
-     * TN_NEED_GUARDED. */
+    /* The permission depends on the request's key: TN_NEED_USER or TN_NEED_GUARDED. Only the table
+     * of RPC methods uses this value. */
     TN_NEED_KEY,
     TN_NEED_GUARDED, /* the extra permission for keys that start with TN_GUARDED_LETTER */
     TN_NEED_ROOT,
@@ -70,26 +74,29 @@ struct tn__judged_call {
     enum tn__judged_need need;
     const void *request; /* the first request message; NULL: none */
     tn_time sent_at;
-    uint32_t from;   /* index of the oldest model state that the response may reflect */
-    uint32_t to;     /* index of the member's state when it wrote the response being checked */
-    uint64_t digest; /* hash of the call's command; 0: the request is not itself a command */
+    uint32_t from; /* index of the oldest model state that the response may reflect */
+    /* Index of the model state that the serving member had reached when it wrote the response. */
+    uint32_t to;
+    /* Hash of the log command that the request becomes; 0: the request is not itself a command. */
+    uint64_t digest;
     bool is_refused; /* the call was refused, so its command must never be executed */
 
     struct tn__judged_request *requests; /* on a stream: the requests that get one response each */
     uint32_t requests_count;
-    uint32_t answers_count; /* the number of responses; on a stream, only those to `requests` */
-    struct tn__judged_watcher *watchers; /* defined in service_judge_watch.c */
+    /* Responses received so far. On a stream, only responses to `requests` count. */
+    uint32_t answers_count;
+    struct tn__judged_watcher *watchers; /* the watchers created on this Watch stream */
     uint32_t watchers_count;
     int64_t *cancelled; /* watch ids in the client's cancel requests */
     uint32_t cancelled_count;
-    bool wants_progress; /* a progress request is unanswered */
+    bool wants_progress; /* the client's watch progress request has no response yet */
     bool has_wanted_progress;
     struct tn__buffer parts; /* the bytes of a RangeStream or Snapshot response received so far */
-    int64_t observed;        /* Observe: the revision of the last response */
+    int64_t observed;        /* for an election's Observe call: the last response's revision */
 
     /* How long the call has waited since its last response, while the member was running. */
     tn_time waited;
-    tn_time owed; /* how long a response has been due in a steady cluster */
+    tn_time owed; /* how long a response has been due, without faults and with a stable leader */
 };
 
 struct tn__judged_method {
@@ -99,8 +106,8 @@ struct tn__judged_method {
      * check. */
     void (*answered)(struct tn__service_judge *judge, struct tn__judged_call *call,
                      const struct tn__world_parcel *parcel);
-    /* Whether an up-to-date member has a response to send on this call. If the pointer is NULL, a
-     * response is always due. */
+    /* Returns whether a member that has applied the whole log must send a response on this call. If
+     * this function pointer is NULL, a response is always due. */
     bool (*owes)(struct tn__service_judge *judge, struct tn__judged_call *call);
 };
 
@@ -110,31 +117,33 @@ struct tn__judged_lease {
     int64_t ttl;
     uint32_t granted;    /* index of the model state in which the lease was granted */
     uint32_t ended;      /* index of the model state in which the lease ended; 0: it is live */
-    bool has_expired;    /* it ended by expiry, not by revocation */
+    bool has_expired;    /* the lease ended by expiry, not by revocation */
     tn_time promised_at; /* the lease must last for its TTL from this time */
     tn_time touched_at;  /* when the latest grant or renewal reached a member */
-    /* When the last member learned of the grant, and at least one heartbeat after the commit. That
-     * member counts the lease's age from then, and a new leader may adopt that age. */
+    /* When the last member learned that the grant is committed, but at least one heartbeat after
+     * the commit. That member counts the lease's age from then, and a new leader may adopt that
+     * age. */
     tn_time learned_by;
     /* The number of renewals without a response. They may still take effect until the cluster is
      * steady (no faults, a stable leader). */
     int32_t unanswered;
 };
 
-/* The key of a Lock or Campaign call, identified by its create_revision. */
+/* The key that a Lock or Campaign call has created. `revision` is the key's create_revision. */
 struct tn__judged_bid {
     int64_t revision;
-    bool is_held; /* true: a client acquired the lock with it; false: a member deleted it */
+    /* True: a client acquired the lock with this key. False: a member deleted the key. */
+    bool is_held;
 };
 
 struct tn__judged_member {
-    uint64_t opens_at; /* the member must execute this slot before it answers */
-    uint64_t executed; /* its executed slot at the last periodic check */
-    tn_time stuck;     /* how long it has had committed slots without executing any */
-    tn_time led_at;    /* when it last knew a leader, started, or resumed from a pause */
-    /* When its store was last reset by a restart or loaded from a checkpoint. */
+    uint64_t opens_at; /* the member must execute this log slot before it serves clients */
+    uint64_t executed; /* the member's last executed log slot at the judge's last check */
+    tn_time stuck;     /* how long the member has had committed slots without executing any */
+    tn_time led_at;    /* when the member last knew a leader, started, or resumed from a pause */
+    /* When the member's store was last reset by a restart or loaded from a checkpoint. */
     tn_time replaced_at;
-    /* When it last replayed a command that was committed before `replaced_at`. */
+    /* When the member last replayed a command that was committed before `replaced_at`. */
     tn_time replayed_at;
 };
 
@@ -146,15 +155,15 @@ struct tn__judged_values {
 
 struct tn__service_judge {
     struct tn__world *world;
-    struct tn__kv_model model; /* never compacted, so it has every revision */
+    struct tn__kv_model model; /* the reference store; never compacted, so it has all revisions */
     struct tn__judged_state *states;
-    uint32_t last; /* index of the newest state */
+    uint32_t last; /* index of the newest entry in `states` */
     /* Indexed by log slot: when a member first knew that the slot is committed. */
     tn_time *committed_at;
     uint64_t slots_count;
     struct tn__judged_call *calls; /* indexed by stream number */
     uint64_t calls_count;
-    uint64_t first_open; /* all calls before this index have ended */
+    uint64_t first_open; /* all entries of `calls` before this index have ended */
     struct tn__judged_lease *leases;
     uint32_t leases_count;
     struct tn__judged_login *logins;
@@ -162,7 +171,8 @@ struct tn__service_judge {
     struct tn__judged_bid *bids;
     uint32_t bids_count;
     struct tn__judged_member members[TN_WORLD_NODES_MAX];
-    uint64_t *joined_at; /* by member id: the last committed slot when the member was added */
+    /* Indexed by member id: the last committed log slot when the member was added. */
+    uint64_t *joined_at;
     uint32_t ids_count;
     struct tn__judged_values numbers; /* maps tenure's member id to the member's id in etcd's API */
     struct tn__judged_values leaders; /* maps a term to the member id of its leader */
@@ -170,9 +180,10 @@ struct tn__service_judge {
     int64_t imported_at; /* the last revision at which an import of data has written keys */
 
     tn_time command_ns;
-    tn_time calm_at;   /* when fault injection stopped; TN_TIME_NEVER: it is on */
-    tn_time steady_at; /* when the cluster counts as steady; TN_TIME_NEVER: faults are on */
-    uint32_t leader;   /* the leader's process at the last periodic check */
+    tn_time calm_at; /* when fault injection stopped; TN_TIME_NEVER: it is on */
+    /* The time from which the judge requires timely responses; TN_TIME_NEVER: faults are on. */
+    tn_time steady_at;
+    uint32_t leader; /* index of the leader's simulated process at the judge's last check */
     uint64_t leader_version;
 };
 
@@ -187,7 +198,7 @@ struct tn__service_judge {
 #define APPEND(array, count, ...)                                                                  \
     ((array) = tn__grown(array, count, sizeof((array)[0])), (array)[(count)++] = (__VA_ARGS__))
 
-/* The header is the first field of each response. */
+/* Return the etcd ResponseHeader of the response in `parcel`. It is each response's first field. */
 static inline const struct tn__etcd_header *tn__judged_header(const struct tn__world_parcel *parcel)
 {
     return *(struct tn__etcd_header *const *)parcel->message;
@@ -195,7 +206,8 @@ static inline const struct tn__etcd_header *tn__judged_header(const struct tn__w
 
 /* ---- service_judge.c ------------------------------------------------------------------------- */
 
-/* The real time in which the slowest allowed clock advances by `span`. */
+/* The real time that passes while a member's clock, at the slowest allowed drift, advances by
+ * `span`. */
 tn_time tn__judged_real_span(const struct tn__service_judge *judge, tn_time span);
 tn_time tn__judged_election(const struct tn__service_judge *judge);
 
@@ -204,11 +216,12 @@ tn_time tn__judged_election(const struct tn__service_judge *judge);
 void tn__judge_stored(struct tn__service_judge *judge, const struct tn__sight *sight);
 /* The index of the model state after this log slot was executed. */
 uint32_t tn__judged_state_at(const struct tn__service_judge *judge, uint64_t slot);
-/* Record the digest of the command that the call's request becomes, to find it in the log. */
+/* Store the hash of the request's log command in call->digest, so that the judge can find the
+ * command in the log. */
 void tn__judge_command(struct tn__service_judge *judge, struct tn__judged_call *call,
                        enum tn__kv_command command);
-/* Whether `revision` is that of a model state from call->from to call->to. Reports a violation if
- * not. */
+/* Whether the store had `revision` at some time during the call (model states call->from to
+ * call->to). Reports a linearizability violation if not. */
 bool tn__judge_revision(struct tn__service_judge *judge, const struct tn__judged_call *call,
                         int64_t revision);
 /* The key-value pair of `key` at a revision. NULL: the key does not exist. */
@@ -247,15 +260,15 @@ void tn__judge_leader_record(struct tn__service_judge *judge, uint32_t process);
 
 /* Record a lease that the most recently executed command has granted. */
 void tn__judge_lease_granted(struct tn__service_judge *judge, int64_t id, int64_t ttl);
-/* Record that a member has learned that the slots `first` to `last` are committed. The member did
- * not have them before its start. */
+/* Record that a member has just learned that the log slots `first` to `last` are committed, for the
+ * leases granted in them. Slots that the member had before it started are excluded. */
 void tn__judge_grants_learned(struct tn__service_judge *judge, uint64_t first, uint64_t last);
 void tn__judge_lease_ended(struct tn__service_judge *judge, int64_t id, bool has_expired);
 /* Record a lease renewal that a client sends. */
 void tn__judge_renewal_sent(struct tn__service_judge *judge, struct tn__judged_call *call,
                             const struct tn__world_parcel *parcel);
-/* A LeaseKeepAlive call is still in progress, so its unanswered renewals may take effect now.
- * Advances `touched_at` of their leases. */
+/* Set `touched_at` to the current time for each lease with an unanswered renewal on this open
+ * LeaseKeepAlive stream, because that renewal may still take effect. */
 void tn__judge_touches(struct tn__service_judge *judge, const struct tn__judged_call *call);
 /* Check that no lease is overdue to expire (lease.P3). Call this only while the cluster has no
  * faults and a stable leader. */
@@ -280,12 +293,13 @@ void tn__judge_rights_changed(struct tn__service_judge *judge, uint32_t command,
 struct tn__judged_login tn__judged_login_of(const struct tn__service_judge *judge,
                                             const char *token);
 enum tn__judged_need tn__judged_need_of(struct tn__span key);
-/* Check that one of the model states `from` to `to` gives the call the permission `need`. */
+/* Check that the call's user had the permission `need` in at least one of the model's states `from`
+ * to `to`. */
 void tn__judge_allowed(struct tn__service_judge *judge, const struct tn__judged_call *call,
                        enum tn__judged_need need, uint32_t from, uint32_t to);
 bool tn__judged_is_denial(enum tn__etcd_error error);
-/* Check that a model state from call->from to call->to justifies this authentication or permission
- * error. */
+/* Check that this authentication or permission error was justified at some time during the call
+ * (model states call->from to call->to). */
 void tn__judge_denied(struct tn__service_judge *judge, const struct tn__judged_call *call,
                       enum tn__etcd_error error);
 

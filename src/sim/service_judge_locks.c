@@ -49,14 +49,14 @@ void tn__judge_withdrawn(struct tn__service_judge *judge, const struct tn__etcd_
     note_bid(judge, pair, false);
 }
 
-/* Lock and Campaign requests both start with the fields name and lease. */
+/* Return the lease id of a Lock or Campaign request. Both start with the fields name and lease. */
 static int64_t lease_of(const struct tn__judged_call *call)
 {
     return ((const struct tn__etcd_lock_request *)call->request)->lease;
 }
 
-/* Whether a key with the call's lease exists under the lock name, so that the call is in the
- * queue. */
+/* Whether the call is in the lock's queue at this revision: a key with the call's lease exists
+ * under the lock name. */
 static bool is_queued(const struct tn__service_judge *judge, const struct tn__judged_call *call,
                       int64_t revision)
 {

@@ -66,7 +66,7 @@ static struct tn__span kept(struct tn__service_judge *judge, struct tn__span byt
     return (struct tn__span){memcpy(take(judge, bytes.count), bytes.at, bytes.count), bytes.count};
 }
 
-/* Whether `result` encodes this error, or this response if there is no error. */
+/* Whether a command's encoded `result` equals `error`, and also `response` if there is no error. */
 static bool is_result(struct tn__service_judge *judge, struct tn__span result,
                       enum tn__etcd_error error, const struct tn__etcd_type *type,
                       const void *response)
@@ -77,7 +77,8 @@ static bool is_result(struct tn__service_judge *judge, struct tn__span result,
                              tn__world_encoded(judge->world, type, response)) == 0);
 }
 
-/* A copy of the response as the store produces it: the header has only the revision. */
+/* Copy `response`, and clear all header fields but the revision. The store's own results have such
+ * a header, so the two can be compared. */
 static void *bare(struct tn__service_judge *judge, const struct tn__etcd_type *type,
                   const void *response)
 {
@@ -121,8 +122,9 @@ static void judge_once(struct tn__service_judge *judge, uint64_t digest)
 
 /* ---- Executions ------------------------------------------------------------------------------ */
 
-/* Any kind of command from the leader may expire leases. Revoke them in the model too, in the order
- * in which the store deleted their keys. */
+/* Revoke in the model each lease that the last command has expired in the store. Any kind of
+ * command from the leader may expire leases. The order is that in which the store deleted their
+ * keys. */
 static void end_leases(struct tn__service_judge *judge, struct tn__kv *kv)
 {
     struct tn__kv_watcher watcher = {
@@ -347,8 +349,8 @@ void tn__judge_range(struct tn__service_judge *judge, struct tn__judged_call *ca
     }
 }
 
-/* Concatenated protobuf messages decode as one merged message, so the parts are joined and checked
- * as a whole. The last part has the header. */
+/* Check one message of a RangeStream response. Concatenated protobuf messages decode as one, so the
+ * messages are joined and checked as a whole. The last one has the header. */
 void tn__judge_range_part(struct tn__service_judge *judge, struct tn__judged_call *call,
                           const struct tn__world_parcel *parcel)
 {

@@ -6,15 +6,17 @@
 #include "check/watch_judge.h"
 #include "sim/service_judge_internal.h"
 
-/* The service sends a progress notification at its first tick after the interval has passed. */
+/* The period of the service's timer. A watch progress notification is sent at the first tick after
+ * its interval has passed. */
 #define TICK_NS TN_SECOND
 
 struct tn__judged_watcher {
     const struct tn__etcd_watch_create_request *request;
     int64_t id;
-    /* The number of cancel requests sent before this watch; they do not apply to it. */
+    /* The number of cancel requests on the stream before this watch was requested. They do not
+     * cancel it. */
     uint32_t cancels_before;
-    int64_t next; /* `wanted` has the expected events below this revision */
+    int64_t next; /* the first revision whose expected events are not in `wanted` yet */
     bool is_over;
     /* The watch started at a past revision, and no response shows that it caught up. */
     bool reads_history;
@@ -22,7 +24,7 @@ struct tn__judged_watcher {
     tn_time responded_at;
     struct tn__etcd_event *wanted;
     struct tn__watch_judge judge;
-    struct tn__etcd_event *joined; /* events of the fragments received so far */
+    struct tn__etcd_event *joined; /* events received so far of a fragmented watch response */
     size_t joined_count;
 };
 
@@ -217,7 +219,8 @@ static void take_message(struct tn__service_judge *judge, struct tn__judged_call
         (whole.events.count == 0 && !request->progress_notify)) {
         CALL_BREAKS("watch", "watcher %" PRId64 " has not asked for such a message", watcher->id);
     }
-    /* The member may have started a long response at an earlier state of the store. */
+    /* The user needs the read permission in at least one state since the last event's revision. The
+     * member may have begun to write a long response at any of those states. */
     if (whole.events.count > 0) {
         int64_t revision = whole.events.at[whole.events.count - 1].kv->mod_revision;
         uint32_t from = call->to;

@@ -56,8 +56,9 @@ static void run_init(struct tn__start_world *world, struct tn__start_machine *ma
     tn_assert(error == TN_OK);
 }
 
-/* Make the machine's directory a new cluster of one member, restored from `backup`. With `backup`
- * 0, this simulates `tenure recover`. Returns false if the directory belongs to no member. */
+/* Make the machine's data directory a new cluster of one member, restored from the backup with the
+ * number `backup`. With 0, this simulates `tenure recover`. Returns false if the directory belongs
+ * to no member. */
 static bool go_alone(struct tn__start_world *world, struct tn__start_machine *machine,
                      uint8_t backup)
 {

@@ -30,9 +30,9 @@ struct tn__start_counts {
     uint64_t joined;
     /* Starts that were refused because a cluster of the same name was running. */
     uint64_t duplicates;
-    uint64_t old_copies;   /* members that were told that their directory is out of date */
+    uint64_t old_copies;   /* members that learned that their data directory is a stale copy */
     uint64_t two_clusters; /* handshakes between members of different clusters */
-    uint64_t torn_starts;  /* crashes during a disk operation of a start */
+    uint64_t torn_starts;  /* crashes during a disk operation of a starting node */
 };
 
 /* Run the simulation with one seed. Returns false if an invariant is violated; `why` then names

@@ -15,10 +15,13 @@
 /* A connection that a starting machine has dialled. */
 struct tn__start_dial {
     enum { TN_DIAL_IDLE = 0, TN_DIAL_HELLO, TN_DIAL_ANSWER, TN_DIAL_REFUSAL } phase;
-    uint64_t far_epoch; /* in TN_DIAL_HELLO: the target's `epoch` when it accepted the connection */
+    /* In TN_DIAL_HELLO: the target machine's `epoch` when it accepted the connection. If that epoch
+     * changes, the target has closed the connection. */
+    uint64_t far_epoch;
     struct tn__hello hello;         /* in TN_DIAL_HELLO and TN_DIAL_ANSWER: the message in flight */
     struct tn__start_reply refusal; /* in TN_DIAL_REFUSAL: the refusal in flight */
-    uint32_t ended_count; /* how many connections to this target have ended in the current round */
+    /* Connections to this peer that have ended in the current round of handshakes. */
+    uint32_t ended_count;
 };
 
 struct tn__start_machine {
@@ -27,7 +30,8 @@ struct tn__start_machine {
     enum { TN_MACHINE_DOWN = 0, TN_MACHINE_STARTS, TN_MACHINE_SERVES } state;
     struct tn__sim_disk *disk;
     struct tn__sim_disk *old_copy; /* an earlier copy of `disk`; NULL: none was made */
-    uint64_t epoch;                /* rises when the machine closes its connections */
+    /* Incremented each time the machine closes all its connections. */
+    uint64_t epoch;
     struct tn__start start;
     struct tn__start_dial dials[TN_START_MACHINES - 1];
     struct tn__node_file file;
@@ -38,15 +42,15 @@ struct tn__start_machine {
     struct tn__directory found; /* what the data directory held when the start began */
     uint64_t begun_at;
     uint64_t serves_since;
-    /* The step at which the directory became a member's; 0: it belongs to no member. */
+    /* The simulation step since which the data directory belongs to a member; 0: to none. */
     uint64_t owned_at;
     const struct tn__start_cluster *cluster; /* the cluster in which this machine served last */
-    bool has_founded;                        /* this start was the first of its cluster */
+    bool has_founded;                        /* the running process has founded a new cluster */
 };
 
 struct tn__start_cluster {
     struct tn__roster newest;
-    bool has_served; /* a voter of this cluster has completed its start */
+    bool has_served; /* a voter of this cluster has finished starting, and served */
     uint8_t backup;  /* the number of the backup that the store was restored from; 0: none */
 };
 
@@ -57,7 +61,8 @@ struct tn__start_world {
     bool is_calm;
     /* Entry i: the link between the two machines other than i is cut. */
     bool is_cut[TN_START_MACHINES];
-    /* Indexed like `is_cut`: the step since which the link has lost nothing. */
+    /* For each link, indexed like `is_cut`: the simulation step since which it has lost no
+     * message. */
     uint64_t intact_since[TN_START_MACHINES];
     struct tn__start_machine machines[TN_START_MACHINES];
     struct tn__start_cluster clusters[TN_START_CLUSTERS_MAX];
@@ -82,8 +87,8 @@ static inline bool tn__start_is_active(const struct tn__start_machine *machine)
 void tn__start_world_draw(struct tn__start_world *world, void *bytes, size_t count);
 void tn__start_world_violate(struct tn__start_world *world, const struct tn__start_machine *machine,
                              const char *what);
-/* Fill in the HELLO that the machine's options give. With `has_list` (--peers) its members are all
- * machines, otherwise this machine alone. */
+/* Build the machine's handshake message (HELLO). With `has_list` (--peers) its member list has all
+ * machines, otherwise only this one. */
 void tn__start_world_hello(const struct tn__start_machine *machine, bool has_list,
                            struct tn__hello *hello);
 void tn__start_world_boot(struct tn__start_world *world, struct tn__start_machine *machine);
@@ -91,16 +96,16 @@ void tn__start_world_stop(struct tn__start_world *world, struct tn__start_machin
                           enum tn__sim_disk_crash crash);
 /* Simulate the next event of a machine that is starting. */
 void tn__start_world_advance(struct tn__start_world *world, struct tn__start_machine *machine);
-/* A starting machine gets a HELLO on a connection that it has not dialled. */
+/* Deliver a handshake message (HELLO) to a starting machine on an incoming connection. */
 void tn__start_world_accept(struct tn__start_machine *machine, const struct tn__hello *hello,
                             struct tn__hello_answer *answer);
 
 /* start_world_members.c */
-/* Find the cluster with this roster's cluster id. Returns NULL if no member of it has served
- * yet. */
+/* Find the cluster with the cluster id of `roster` (a member list). Returns NULL if no member of
+ * that cluster has served yet. */
 struct tn__start_cluster *tn__start_world_cluster(struct tn__start_world *world,
                                                   const struct tn__roster *roster);
-/* Make the machine a running member. Its start has reached TN_START_DONE. */
+/* Turn a machine whose startup has reached TN_START_DONE into a running member. */
 void tn__start_world_serve(struct tn__start_machine *machine);
 void tn__start_world_admit(struct tn__start_world *world, struct tn__start_machine *member,
                            const struct tn__hello *hello, struct tn__hello_answer *answer);

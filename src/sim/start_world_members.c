@@ -1,5 +1,5 @@
-/* Running members in the simulation of starts (start_world.h): their handshakes, and the model of
- * their cluster log. */
+/* Running members in the simulation of node starts (start_world.h): their handshakes, and a model
+ * of the replicated log that commits their membership changes. */
 #include "sim/start_world_internal.h"
 
 #include <string.h>
@@ -62,7 +62,7 @@ static void learn_roster(struct tn__start_world *world, struct tn__start_machine
     }
 }
 
-/* ---- The cluster log ------------------------------------------------------------------------- */
+/* ---- The model of the log of membership changes ---------------------------------------------- */
 
 static struct tn__members_view view_of(const struct tn__start_world *world,
                                        const struct tn__start_machine *member)
@@ -90,8 +90,8 @@ static struct tn__start_cluster *find_quorum(struct tn__start_world *world,
     if (!tn__quorum_reached(view_of(world, member).connected & own->voters, own->voters)) {
         return NULL;
     }
-    /* Require a connected member with the newest roster. Otherwise a majority of outdated disk
-     * copies would continue from their old roster, which the manual forbids. */
+    /* This member or a connected one must have the newest member list. Otherwise a majority of
+     * stale disk copies would continue from their old list, which the manual forbids. */
     bool is_known = false;
     for (uint32_t i = 0; i < TN_START_MACHINES; i++) {
         is_known |= (i == member->index || (member->greeted >> i & 1U) != 0) &&
@@ -173,7 +173,8 @@ void tn__start_world_change(struct tn__start_world *world, struct tn__start_mach
 
 /* ---- Handshakes ------------------------------------------------------------------------------ */
 
-/* `member` handles the HELLO of `sender`. Returns false if `member` refuses the handshake. */
+/* Deliver the handshake message (HELLO) of `sender` to `member`. Returns false if `member` refuses
+ * it. */
 static bool read_hello(struct tn__start_world *world, struct tn__start_machine *member,
                        struct tn__start_machine *sender, uint32_t dialled,
                        struct tn__hello_answer *answer)

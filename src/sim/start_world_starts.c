@@ -11,7 +11,8 @@
 
 #define TARGETS (TN_START_MACHINES - 1)
 
-/* A round of a start times out only after this many connection attempts to each other machine. */
+/* A starting machine may time out only after this many connection attempts to each other
+ * machine. */
 #define DIALS_MIN 3U
 
 void tn__start_world_draw(struct tn__start_world *world, void *bytes, size_t count)
@@ -38,7 +39,7 @@ static struct tn__start_machine *target_of(struct tn__start_world *world,
 
 /* ---- The options ----------------------------------------------------------------------------- */
 
-/* A machine's address is its name. */
+/* Build the machine's handshake message. In this simulation, its name is also its address. */
 void tn__start_world_hello(const struct tn__start_machine *machine, bool has_list,
                            struct tn__hello *hello)
 {
@@ -93,7 +94,8 @@ static bool has_served(const struct tn__directory *directory)
            !tn__node_record_is_founded(&directory->record);
 }
 
-/* Should the start of `machine` have found the cluster of `other`? */
+/* Whether `other` belongs to a different cluster that `machine` should have detected while it
+ * started (inv.B1). */
 static bool was_in_sight(const struct tn__start_world *world,
                          const struct tn__start_machine *machine,
                          const struct tn__start_machine *other)
@@ -147,9 +149,9 @@ static void judge_opening(struct tn__start_world *world, struct tn__start_machin
         cluster->has_served = true;
         judge_founding(world, machine);
     }
-    /* The founder of a restored cluster completes its start last, so the first node to do so may
-     * have an empty directory. After a crash during its start, the founder's own directory may lack
-     * the backup's id. */
+    /* Decide whether this node shows which backup its cluster was restored from. The first node to
+     * finish starting may have an empty directory, because the founder finishes last. After a crash
+     * during startup, even the founder's directory may lack the backup's id. */
     bool is_own = found->is_readable && memcmp(found->record.members.cluster_id, roster->cluster_id,
                                                sizeof(roster->cluster_id)) == 0;
     bool is_new = cluster->backup == 0 && roster->founded > 1 &&
@@ -200,7 +202,7 @@ static void ignore_log(void *context, const char *text)
     tn_maybe(context == NULL || text == NULL);
 }
 
-/* Run the states of the start that need no other machine: INSPECT, CONFIGURE and OPEN. */
+/* Run the states of a node's startup that need no other machine: INSPECT, CONFIGURE and OPEN. */
 static int run_local_states(struct tn__start_world *world, struct tn__start_machine *machine,
                             struct tn__text *why)
 {
@@ -219,8 +221,8 @@ static int run_local_states(struct tn__start_world *world, struct tn__start_mach
     return error;
 }
 
-/* Continue the start after a state has ended with the result `error`. As in tenured, the machine
- * keeps listening if the start is retried. */
+/* Continue the machine's startup after one of its states has ended with the result `error`. After
+ * TN_ERROR_NOT_MEMBER the machine starts again at once, so it keeps listening, as tenured does. */
 static void go_on(struct tn__start_world *world, struct tn__start_machine *machine, int error,
                   struct tn__text *why)
 {

@@ -40,13 +40,13 @@ struct link {
 struct voter {
     struct disk disk;
     enum { PROCESS_DOWN, PROCESS_TAKES_OVER, PROCESS_NODE } process;
-    uint32_t writes; /* disk writes done so far in the current takeover state */
-    bool is_late;    /* this process started after another voter had finished its takeover */
+    uint32_t writes; /* disk writes done so far in the current `takeover.state` */
+    bool is_late;    /* this process started after another voter had migrated from etcd */
     struct tn__takeover takeover;
     struct tn__hello hello;
     struct link from[VOTERS];
     uint32_t plans_count;
-    /* All takeover plans that this voter has ever stored. */
+    /* The id of each plan for the migration from etcd that this voter has ever stored (inv.X2). */
     uint8_t plans[PLANS_MAX][TN_TAKEOVER_PLAN_BYTES];
 };
 
@@ -54,8 +54,11 @@ struct world {
     uint64_t random;
     uint32_t count;
     struct tn__etcd_history etcd;
-    bool is_settled; /* the operator has repaired etcd's files, as a refused takeover advised */
-    /* etcd has run since the start, or since the operator last removed the fence files */
+    /* The operator has repaired etcd's files, as tenured advised when it refused to convert
+     * them. */
+    bool is_settled;
+    /* etcd has run since the simulation began, or since the operator last removed the fence files,
+     * which keep etcd from starting. */
     bool has_etcd_run;
     bool serves;
     struct tn__takeover_counts *counts;
@@ -198,7 +201,8 @@ static void read_files(struct world *world, uint32_t self)
         voter->disk.stored.own != 0 && voter->takeover.state == TN_TAKEOVER_STATED;
 }
 
-/* Do one disk write of the state TN_TAKEOVER_PREPARING. Returns whether it was the last. */
+/* Simulate the next disk write of TN_TAKEOVER_PREPARING, in which the voter converts etcd's data.
+ * Returns true after the last write. */
 static bool prepare(struct voter *voter)
 {
     const struct tn__takeover *takeover = &voter->takeover;
@@ -324,8 +328,8 @@ static void work(struct world *world, uint32_t self)
     }
 }
 
-/* Models the bootstrap check: the cluster serves once all voters have finished the takeover and run
- * as nodes. Then check the invariants. */
+/* Let the cluster serve once all voters have finished the migration from etcd and run as nodes, and
+ * then check the invariants. This stands in for the real founding of the cluster (census.h). */
 static void serve_if_all_are_done(struct world *world)
 {
     const struct disk *founder = NULL;

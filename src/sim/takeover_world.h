@@ -21,10 +21,12 @@
 struct tn__takeover_counts {
     uint64_t crashes;
     uint64_t refusals;
-    /* Stored takeover plans that a restart discarded because etcd had written since. */
+    /* Migrations from etcd that a voter had prepared, and discarded at a restart because etcd had
+     * written since. */
     uint64_t void_plans;
     uint64_t removals; /* fence files (they keep etcd from starting) that the operator removed */
-    /* Fence files written by a member that started after another had finished. */
+    /* Fence files (they keep etcd from starting) written by a member that started after another had
+     * finished its migration. */
     uint64_t late_fences;
     uint64_t copies; /* members that copy the store from a peer instead of converting their own */
 };

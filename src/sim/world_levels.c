@@ -13,7 +13,8 @@
 
 /* ---- Starts ---------------------------------------------------------------------------------- */
 
-/* For inv.U2: whether all members in this process's roster are running the newest build now. */
+/* Whether all members in this process's member list are running the newest build. The feature level
+ * may rise only after that was true once (inv.U2). */
 static bool are_all_upgraded(const struct tn__world_process *process)
 {
     const struct tn__roster *roster = &process->greeting.hello.members;
@@ -34,7 +35,8 @@ void tn__sim_levels_look(const struct tn__world_process *process)
 void tn__sim_levels_start(struct tn__world_process *process, struct tn__hello *hello)
 {
     uint32_t level = process->data.disk != NULL ? process->node_file.record.level : process->level;
-    /* The old build would refuse the directory, so start a newer one. */
+    /* A build that does not support the data directory's feature level would refuse to start, so
+     * simulate a newer build. */
     if (process->level_known < level) {
         process->level_known = level;
     }
@@ -42,7 +44,7 @@ void tn__sim_levels_start(struct tn__world_process *process, struct tn__hello *h
     hello->version_max = tn__protocol_of_level(process->level_known);
 }
 
-/* ---- A level rises --------------------------------------------------------------------------- */
+/* ---- Raising the feature level --------------------------------------------------------------- */
 
 void tn__sim_on_levels(void *context, const struct tn__levels *levels)
 {

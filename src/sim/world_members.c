@@ -64,8 +64,8 @@ int tn__world_admit(struct tn__world *world, uint32_t process, const struct tn__
         ++*place;
         tn_assert(*place < roster.count);
     }
-    /* From now on the process at this position is the new member. Other members may not know that
-     * yet. */
+    /* The simulated process with the assigned member index becomes the new member, with an empty
+     * disk. Other members may not know that yet. */
     node = &world->processes[*place];
     tn__world_crash(world, *place, TN_SIM_DISK_LOSE_ALL, 0);
     tn__sim_disk_free(node->data.disk);

@@ -1,9 +1,9 @@
 /* The options with which a simulated process opens a group (a replicated log).
  *
- * If options.varies is set, each opening picks them at random, so the members differ from each
- * other and from their earlier runs. The log's window and mode vary only where the group must cope
- * with that (G7): in a cluster that was founded at feature level 3, and at a member that has the
- * group's recorded settings. */
+ * If options.varies is set, they are picked at random at each opening, so they differ between
+ * members and between restarts. window_slots and mode vary only where the group must tolerate that
+ * (G7): in a cluster that was founded at feature level 3, or at a member that already has the
+ * settings that the group has recorded in its log. */
 #include <stdlib.h>
 
 #include "base/assert.h"

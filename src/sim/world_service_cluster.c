@@ -12,8 +12,9 @@ static struct tn__world_process *process_of(void *context)
     return ((struct tn__world_service *)context)->process;
 }
 
-/* Return the process, to give its replica an event. The running job then ends with the replica's
- * end-of-iteration work (tn__sim_turn_end). */
+/* Return the simulated process, for a caller that passes an event to its replica. Sets
+ * `needs_turn`, so that the simulator then ends the replica's event loop iteration
+ * (tn__sim_turn_end). */
 static struct tn__world_process *enter(void *context)
 {
     ((struct tn__world_service *)context)->needs_turn = true;
@@ -89,7 +90,7 @@ void tn__sim_service_health(void *context, struct tn__facts *facts)
 struct world_backup {
     struct tn__service_backup shown; /* must be the first field */
     struct tn__kv *kv;
-    /* tenure's format; exactly one of `copy` and `snapshot` (etcd's) is set */
+    /* Exactly one is set: `copy` for a backup in tenure's format, `snapshot` for one in etcd's. */
     struct tn__kv_copy *copy;
     struct tn__kv_snapshot *snapshot;
 };

@@ -13,7 +13,8 @@
 #include "sim/world_internal.h"
 #include "sim/world_service.h"
 
-/* The longest delay between two steps of one call. The store may execute commands in between. */
+/* The service handles a long call in steps. This is the longest simulated delay between two of
+ * them. The store may execute commands in between. */
 #define TURN_NS_MAX (500 * TN_MICROSECOND)
 
 #define BACKPRESSURE_ONE_IN 8U
@@ -26,8 +27,8 @@
 #define OPEN_MESSAGES_MAX 3U
 
 struct open_message {
-    size_t start; /* offset in stream->parts */
-    size_t bytes; /* the length that the service announced */
+    size_t start; /* the offset of this nested message in stream->parts */
+    size_t bytes; /* the message's length, as the service announced it in advance */
     uint32_t which;
     const struct tn__etcd_type *type;
 };
@@ -36,8 +37,8 @@ struct stream_call {
     struct tn__etcd_call call; /* must be the first field */
     struct tn__world_stream *stream;
     struct open_message open[OPEN_MESSAGES_MAX]; /* indexed by nesting depth */
-    tn_time turn_at;       /* the earliest real time of the call's next step */
-    bool has_backpressure; /* backpressure blocks the call until its next step */
+    tn_time turn_at;       /* the earliest real time at which the service continues the call */
+    bool has_backpressure; /* injected backpressure blocks the call until `turn_at` */
 };
 
 static struct tn__world_stream *stream_of(const struct tn__etcd_call *call)
@@ -137,8 +138,9 @@ static void break_connection(struct tn__world_stream *stream)
 
 /* ---- From the client to the member ----------------------------------------------------------- */
 
-/* Send a message or control event of the client. It arrives together with the previous one,
- * `before`, if both are sent at the same time. `after_ns` is an extra delay. */
+/* Send a client's message, or its opening or closing of the stream, to the member. It arrives
+ * together with the previous one, `before`, if both are sent at the same time. `after_ns` is an
+ * extra delay. */
 static void send_parcel(struct tn__world_parcel *parcel, const struct tn__world_parcel *before,
                         tn_time after_ns)
 {
@@ -378,8 +380,8 @@ static bool await_room(struct tn__etcd_call *call, size_t bytes)
     return !own->has_backpressure;
 }
 
-/* The service asks for another step of this call. That needs no scheduling, because
- * tn__sim_streams_run() runs after each event anyway. */
+/* The service calls this when the call has more work to do. Nothing needs scheduling, because
+ * tn__sim_streams_run() continues such calls after each event. */
 static void queue(struct tn__etcd_call *call)
 {
     tn_assert(call->has_more);
@@ -410,7 +412,8 @@ static void free_call(struct tn__etcd_call *call)
         .await_room = await_room, .is_grpc = (grpc)                                                \
     }
 
-/* Indexed by options.measures: the second transport stands for gRPC. */
+/* The two simulated transports. The second stands for gRPC. A stream uses it if options.measures is
+ * set, which means that it needs the length of a long response in advance, as gRPC does. */
 static const struct tn__etcd_form forms[2] = {FORM(false), FORM(true)};
 
 /* ---- At the member --------------------------------------------------------------------------- */
@@ -454,8 +457,8 @@ static bool take_input(struct tn__world_service *host, struct tn__world_stream *
     return stream->unseen == NULL || stream->unseen->arrives_at > now;
 }
 
-/* Run the call's next step if it is due, and send its output if the client is ready to read.
- * Returns false once the whole response is sent. */
+/* Let the service continue the call if that is due, and send its output if the client is ready to
+ * read. Returns false once the whole response is sent. */
 static bool give_output(struct tn__world_service *host, struct tn__world_stream *stream)
 {
     struct tn__etcd_call *call = stream->call;

@@ -1,10 +1,10 @@
-/* Lease times in the simulated world (lease/lease_times.h): the times that a process is configured
- * with, and those that it stores. */
+/* Lease durations in the simulator (lease/lease_times.h): those that a process is configured with,
+ * and those that it writes to disk. */
 #include "base/assert.h"
 #include "sim/world_internal.h"
 
-/* The largest step of a coarse clock. Lease times are rounded up to a multiple of it. An owner
- * whose lease expired between two steps would otherwise keep acting until the next one. */
+/* The longest tick of a simulated coarse clock. Lease durations are rounded up to a multiple of it.
+ * Otherwise an owner whose lease expired between two ticks would keep acting until the next one. */
 #define STEP_NS_MAX (4 * TN_MILLISECOND)
 
 static bool may_differ(const struct tn__world_process *process)
@@ -61,8 +61,8 @@ void tn__sim_on_lease_time(void *context, uint32_t table, tn_time proposer_ns)
     }
     tn_assert(proposer_ns == tn__world_asked(process, table).proposer_ns);
     world->counts.retimed++;
-    /* In a quarter of the cases, skip writing the lease times to the node file. That simulates a
-     * write that comes too late. */
+    /* In a quarter of the cases, do not store the new lease durations on disk. That simulates a
+     * write that has not happened by the next restart. */
     if (!process->is_dying && tn__sim_random(process) % 4 != 0) {
         tn_maybe(tn__node_file_write_times(&process->node_file, process->replica->lease_ns) == 0);
     }

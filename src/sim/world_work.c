@@ -6,16 +6,16 @@
 #include "base/assert.h"
 #include "kv/kv_internal.h"
 
-/* The units of work by which one step of a request may exceed its budget: the tree nodes of its
- * last searches, and one path through a heap. */
+/* A long request runs in steps, each with a work budget. A step may exceed it by this many units:
+ * the tree nodes of its last searches, and one path through a heap. */
 #define STEP_SLACK_LOOKS 4U
 
-/* A put is never split into steps. It costs one unit of work per this many bytes of its value
- * (kv_txn.c). */
+/* The store executes a put in one piece, and counts one unit of work per this many bytes of its
+ * value (kv_txn.c). */
 #define PUT_BYTES_PER_LOOK 256U
 
-/* Each call may do twice the work budget of a step, because a list request both collects and
- * returns items in one step. */
+/* Assert that the service did bounded work for `calls_count` client calls. Each may use twice its
+ * work budget (step_looks_max), because a list request collects and returns items at once. */
 void tn__sim_service_turned(struct tn__world_service *host, uint32_t calls_count)
 {
     uint64_t step = 2 * (uint64_t)host->service.options.step_looks_max + STEP_SLACK_LOOKS;
@@ -47,12 +47,13 @@ void tn__sim_service_release(void *context)
     uint64_t put = host->service.options.request_bytes_max / PUT_BYTES_PER_LOOK;
     tn_assert(host->is_held);
     host->is_held = false;
-    /* The work under the lock may be twice a step's budget. Listing or copying the store both
-     * collects and returns items, and a command may start a range at the end of a step. */
+    /* The work under the store's lock may be twice the budget (step_looks_max). Listing or copying
+     * the store both collects and returns items, and a command may start a range read when its
+     * budget is almost used up. */
     tn_assert(work.looks - host->held_work.looks <= 2 * (step + STEP_SLACK_LOOKS) + put);
     tn_assert(work.swept - host->held_work.swept <= step);
     tn_assert(work.told - host->held_work.told <= step + 1);
-    /* A watch stream may do four times a step's work budget, and its last watcher may add twice the
-     * budget. */
+    /* Under the store's lock, a watch stream may use four times the work budget (step_looks_max),
+     * and its last watcher may add twice that budget. */
     tn_assert(work.followed - host->held_work.followed <= 6 * step + STEP_SLACK_LOOKS);
 }

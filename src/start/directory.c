@@ -5,8 +5,8 @@
 
 #include "base/text.h"
 
-/* The search for a nested data directory tries at most this many directory entries. A data
- * directory has few files of other programs. */
+/* The search for a data directory nested inside the given one tries at most this many entries. That
+ * is enough, because a data directory has few files of other programs. */
 #define NESTED_TRIES_MAX 256U
 
 struct inspection {

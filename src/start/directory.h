@@ -9,20 +9,25 @@
 
 #include "store/node_file.h"
 
-/* The start creates this file in a directory made by `tenure init` when it finds a running cluster
- * of the same name. Later starts then refuse the directory. */
+/* A starting node creates this file in its data directory, made by `tenure init`, when it finds a
+ * running cluster of the same name. The node then refuses to start on that directory. */
 #define TN_DIRECTORY_DUPLICATE_FILE "duplicate"
 
 #define TN_PATH_BYTES 4200U
 
 /* What a data directory holds. All fields are zero if it is empty or missing. */
 struct tn__directory {
-    bool has_etcd;  /* the directory has etcd's database, in member/snap */
-    bool has_fence; /* it has the file that keeps etcd from starting after a takeover (fence.h) */
-    bool has_prepared;  /* it has files that a restore or a takeover has not moved into place yet */
-    bool has_node_file; /* it has a node file (a member's identity), in any format, even damaged */
-    bool is_duplicate;  /* it has the file TN_DIRECTORY_DUPLICATE_FILE */
-    bool is_readable;   /* the node file could be read, so `record` is valid */
+    bool has_etcd; /* the directory has etcd's database, in member/snap */
+    /* The directory has the file that keeps etcd from starting after a migration (fence.h). */
+    bool has_fence;
+    /* The directory has files that a restore or a migration from etcd has not moved into place
+     * yet. */
+    bool has_prepared;
+    /* The directory has a node file (a member's identity), in any format, even a damaged one. */
+    bool has_node_file;
+    /* The directory has TN_DIRECTORY_DUPLICATE_FILE: a cluster of its name was found running. */
+    bool is_duplicate;
+    bool is_readable; /* the node file could be read, so `record` is valid */
     struct tn__node_record record;
     /* The name of a subdirectory that is itself a data directory, or "" if there is none. It is
      * searched for only if this directory has no member's data. */

@@ -29,7 +29,8 @@ static size_t print_fence(const struct tn__fence *fence, char bytes[FENCE_BYTES_
     return text.length;
 }
 
-/* Copy the word at `*at`, and move past it and the blank or line end after it. */
+/* Copy the text at `*at` up to the next space or newline into `word`, and move `*at` past that
+ * separator. */
 static void read_fence_word(const char **at, char *word, size_t word_size)
 {
     size_t length = strcspn(*at, " \n");
@@ -112,8 +113,8 @@ int tn__fence_store(const struct tn__files *files, tn__file directory,
 {
     char text[FENCE_BYTES_MAX];
     tn__file file;
-    /* Sync the directory first, so that the prepared files survive any crash that the plan file
-     * survives. */
+    /* Sync the directory first. The files converted from etcd's data must be durable before the
+     * file that is written here, which records that they are complete. */
     int error = files->operations->sync_directory(files->context, directory);
     if (error == TN_OK) {
         error = files->operations->open(files->context, directory, FENCE_STORED,

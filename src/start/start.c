@@ -46,8 +46,8 @@ static int refuse_takeover(const struct tn__start *start, const char *reason, st
     return TN_ERROR_CONFLICT;
 }
 
-/* Read the members from the fence file that the takeover from etcd has left. etcd ignores
- * --initial-cluster on a used directory, so that option may be out of date. */
+/* Read the member list from the file "proxy", which the migration from etcd has left. It replaces
+ * --initial-cluster, which may be out of date because etcd ignores it on a used directory. */
 static int follow_fence(struct tn__start *start, bool is_restored, struct tn__text *why)
 {
     tn__file directory;
@@ -167,8 +167,9 @@ int tn__start_inspect(struct tn__start *start, struct tn__text *why)
     }
     bool is_restored = found->is_readable && tn__is_restored(&found->record.restored);
     bool has_served = found->has_node_file && !is_restored;
-    /* Take over from etcd if only etcd has data here. Also resume a takeover that crashed after it
-     * wrote its fence file, but before it moved the prepared files into place. */
+    /* Migrate from etcd if only etcd has data here. Also resume a migration that crashed after it
+     * wrote the file that keeps etcd from starting, but before it moved the converted files into
+     * place. */
     if (options->takes_over && !start->has_taken_over && !has_served &&
         (found->has_fence ? found->has_prepared : found->has_etcd && !found->has_node_file)) {
         start->state = TN_START_TAKE_OVER;
@@ -294,7 +295,8 @@ static bool rename_member(const struct tn__start *start, struct tn__node_file *f
     }
     struct tn__roster members = file->record.members;
     memcpy(members.cluster_id, options->entropy.cluster_id, sizeof(members.cluster_id));
-    /* Differ from the id that tn__census_offer() may make of the same random bytes. */
+    /* Flip a bit, so that this cluster id differs from the one that tn__census_offer() may later
+     * take from the same random bytes. */
     members.cluster_id[0] ^= 1;
     memset(members.names[0], 0, sizeof(members.names[0]));
     memcpy(members.names[0], start->settings.hello.name, sizeof(members.names[0]));

@@ -42,12 +42,12 @@
 #include "start/fence.h"
 #include "wire/handshake.h"
 
-/* How long a starting node waits for its peers, in the states ASK and OFFER together. The program
- * may then begin another start. */
+/* How long a starting node waits for its peers, in TN_START_ASK and TN_START_OFFER together. The
+ * program may then retry the startup. */
 #define TN_START_ASK_MS 5000U
 
-/* How long one start waits if the node has no peer address to contact, and so waits for `tenure
- * init`. */
+/* How long one startup attempt waits if the node has no peer address to contact. Such a node waits
+ * for the operator to run `tenure init`. */
 #define TN_START_ALONE_MS 1000U
 
 enum tn__start_state {
@@ -60,7 +60,7 @@ enum tn__start_state {
     TN_START_DONE,
 };
 
-/* Fresh random bytes for each start. */
+/* Random ids, generated anew each time a node starts. */
 struct tn__start_entropy {
     uint8_t disk_id[TN_DISK_ID_BYTES];
     uint8_t cluster_id[16];
@@ -74,10 +74,13 @@ struct tn__start_options {
     const char *name;    /* the name of this member */
     const char *wal_dir; /* etcd's WAL directory; NULL: member/wal */
     bool takes_over;     /* the caller can convert a data directory of etcd (TN_START_TAKE_OVER) */
-    bool recalls_name;   /* the options name no cluster, so use the name stored in the directory */
-    /* The options name no cluster, so an empty directory adopts the members' name. */
+    /* No cluster name was configured, so use the name stored in the data directory. */
+    bool recalls_name;
+    /* No cluster name was configured, so a node with an empty directory adopts the name of the
+     * cluster that it joins. */
     bool learns_name;
-    /* The cluster name that an earlier start of this process learned, or "". */
+    /* The cluster name that an earlier startup attempt of this process learned from the members, or
+     * "". */
     const char *learned_name;
     struct tn__start_entropy entropy;
     void *context;
@@ -98,17 +101,18 @@ struct tn__start_settings {
      * those of --peers, or this node alone. */
     struct tn__hello hello;
     char addresses[TN_ADDRESS_BYTES_MAX + 1]; /* where other members reach this node */
-    bool founds;            /* an empty directory founds a cluster, without admission */
+    /* With an empty data directory, the node founds a new cluster instead of joining one. */
+    bool founds;
     bool follows;           /* this node joins as a member that never votes */
     uint32_t targets_count; /* the number of peers to contact; below TN_MEMBERS_MAX */
     struct tn__start_target targets[TN_MEMBERS_MAX];
 };
 
 enum tn__reply_kind {
-    TN_REPLY_NONE = 0,    /* the first connection is under way */
+    TN_REPLY_NONE = 0,    /* the first connection to the peer has not ended yet */
     TN_REPLY_UNREACHABLE, /* no connection could be made */
     TN_REPLY_BROKEN,      /* the connection has failed before an answer */
-    /* The peer sent a REFUSAL, or a HELLO for which tn__start_hello() gave `error`. */
+    /* The peer refused the handshake, or tn__start_hello() rejected the peer's HELLO. */
     TN_REPLY_REFUSED,
 };
 
@@ -122,11 +126,12 @@ struct tn__start_reply {
 };
 
 enum tn__start_question {
-    /* May this node join or found a cluster? For an empty directory, or a restored one with
-     * --peers. */
+    /* The node asks its peers whether it may join or found a cluster. This applies to an empty data
+     * directory, and to a restored one with --peers. */
     TN_QUESTION_ADMISSION = 0,
-    TN_QUESTION_OTHER_CLUSTER, /* does a cluster of this name exist already? (inv.B1) */
-    TN_QUESTION_SETTLED,       /* the peers' answers allow the node to open its directory */
+    /* The node asks its peers whether a cluster of the same name exists already (inv.B1). */
+    TN_QUESTION_OTHER_CLUSTER,
+    TN_QUESTION_SETTLED, /* the peers' answers allow the node to open its directory */
 };
 
 struct tn__start {
@@ -135,33 +140,38 @@ struct tn__start {
     struct tn__directory directory;
     bool has_taken_over;
 
-    /* Results of INSPECT and ASK that the caller uses in TN_START_CONFIGURE. */
+    /* What the node has learned from its data directory and its peers. The caller computes its
+     * settings from these fields in TN_START_CONFIGURE. */
     struct tn__fence fence;
-    /* The voters in `fence`, left by a takeover from etcd, replace --peers and --join. */
+    /* The directory was migrated from etcd, so the voters in `fence` replace --peers and --join. */
     bool follows_fence;
-    bool lists_fence; /* those voters act as --peers; if false, as addresses of --join */
+    /* The voters in `fence` act as --peers. If false, they act as the addresses of --join. */
+    bool lists_fence;
     char cluster[TN_NAME_BYTES_MAX + 1]; /* if not "", replaces the cluster name of the options */
-    bool has_learned_name;               /* this start has learned `cluster` from the members */
+    /* This startup attempt has learned the name in `cluster` from the members. */
+    bool has_learned_name;
 
     struct tn__start_settings settings;
     enum tn__start_question question;
 
-    /* The handshake message that this node sends in ASK and OFFER. `hello.members` lists the peers
-     * to contact first, and this node last. */
+    /* The handshake message that this node sends before it is a member (TN_START_ASK and
+     * TN_START_OFFER). `hello.members` lists the peers to contact, and then this node. */
     struct tn__hello hello;
     struct tn__hello offer;
     struct tn__census census;
-    uint32_t round; /* the value of `census.round` when the caller made its current connections */
+    /* The value of `census.round` when the caller opened its current connections. When the two
+     * differ, this round of handshakes is over. */
+    uint32_t round;
     struct tn__start_reply replies[TN_MEMBERS_MAX]; /* indexed like `settings.targets` */
 
     /* The member list, member id and feature level with which TN_START_OPEN opens the directory,
      * after this node was admitted or has founded the cluster. */
-    struct tn__roster admitted; /* its count is 0 until then */
+    struct tn__roster admitted; /* `admitted.count` is 0 until this node is a member */
     tn_node_id node;
     uint32_t level;
 };
 
-/* `options->path`, `name` and `wal_dir` must outlive the start. */
+/* Initialize `start`. The strings `path`, `name` and `wal_dir` of `options` must outlive it. */
 void tn__start_init(struct tn__start *start, const struct tn__start_options *options);
 
 /* Run TN_START_INSPECT: examine the data directory, and choose the next state. Errors, explained in
@@ -175,8 +185,9 @@ void tn__start_taken_over(struct tn__start *start);
 /* End the state TN_START_CONFIGURE with the settings that the caller has computed. */
 void tn__start_configured(struct tn__start *start, const struct tn__start_settings *settings);
 
-/* Run TN_START_OPEN. If the state is then TN_START_DONE, `node_file` is open and the caller owns
- * it. Errors, explained in `why`: as tn__convert_open(). */
+/* Run TN_START_OPEN: try to open the node file (the member's identity). If the state is then
+ * TN_START_DONE, `node_file` is open and the caller owns it. Errors, explained in `why`: as
+ * tn__convert_open(). */
 int tn__start_open(struct tn__start *start, struct tn__node_file *node_file, struct tn__text *why);
 
 /* ---- ASK and OFFER (start_ask.c) ---------------------------------------------------------------

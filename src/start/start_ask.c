@@ -88,8 +88,8 @@ void tn__start_begin_asking(struct tn__start *start, const uint8_t disk_id[TN_DI
         }
         tn__census_restore(&start->census, &hello->restored);
         start->question = has_list(start) ? TN_QUESTION_ADMISSION : TN_QUESTION_OTHER_CLUSTER;
-        /* Release afc5a8d9 can't read `hello->restored`. Require a protocol version that makes it
-         * refuse this HELLO. */
+        /* The old release afc5a8d9 can't read `hello->restored`. Require a newer protocol version,
+         * so that a peer of that release refuses this handshake. */
         hello->version_min =
             has_list(start) ? tn__protocol_of_level(record->level) : TN_PROTOCOL_VERSION_LEVELS;
     }
@@ -160,15 +160,15 @@ static enum finding judge_replies(const struct tn__start *start)
     return worst;
 }
 
-/* A connection also breaks when the peer ends its own round of HELLOs. So a broken connection does
- * not replace an earlier reply that showed another cluster. */
+/* Record the peer's latest reply. A connection also breaks when the peer just ends its own round of
+ * handshakes, so a broken connection does not replace a reply that showed another cluster. */
 void tn__start_reply(struct tn__start *start, uint32_t target, const struct tn__start_reply *reply)
 {
     tn_assert(target < start->settings.targets_count);
     bool is_news = start->question != TN_QUESTION_OTHER_CLUSTER ||
                    judge_reply(reply) != FINDING_OPEN ||
                    judge_reply(&start->replies[target]) != FINDING_IN_THE_WAY;
-    /* Once the round is over, keep the replies that ended it. */
+    /* Once this round of handshakes is over, keep the replies that decided its outcome. */
     if (is_news && !tn__start_poll(start)) {
         start->replies[target] = *reply;
     }
@@ -268,8 +268,9 @@ static int answer_newcomer(struct tn__start *start, const struct tn__hello *thei
     return error;
 }
 
-/* Handle the answer of a dialled peer that has no cluster either. Returns TN_ERROR_NOT_MEMBER if
- * nothing is wrong with the answer. */
+/* Handle the HELLO with which a dialled peer answers that it belongs to no cluster either. Returns
+ * TN_ERROR_NOT_MEMBER in the normal case, and another error if the peer's setup conflicts with this
+ * node's. */
 static int hear_newcomer(struct tn__start *start, const struct tn__hello_arrival *arrival,
                          struct tn__text *why)
 {
@@ -277,8 +278,8 @@ static int hear_newcomer(struct tn__start *start, const struct tn__hello_arrival
     const struct tn__hello *theirs = arrival->hello;
     int32_t place = tn__roster_find_name(&census->roster, theirs->name);
     if (has_list(start) && census->round <= 2) {
-        /* A peer without --peers answers only a restored node. It counts as agreeing with this
-         * node's list. */
+        /* A peer without --peers has no member list, and answers only a node that was restored from
+         * a backup. Treat that peer as if it had this node's list. */
         const struct tn__roster *list =
             theirs->listed.count > 0 ? &theirs->members : &start->settings.hello.members;
         bool is_expected = strcmp(theirs->name, start->hello.members.names[arrival->dialled]) == 0;
@@ -306,7 +307,8 @@ static int hear_newcomer(struct tn__start *start, const struct tn__hello_arrival
     bool is_self = memcmp(theirs->disk_id, start->hello.disk_id, sizeof(theirs->disk_id)) == 0;
     if (!is_self && !has_list(start) && tn__is_restored(&theirs->restored)) {
         tn__text_add(why, "%s is from tenure %s, too", theirs->name, name_origin(theirs));
-        /* A restored peer of release 0.2.0 answers with a HELLO instead of a refusal. */
+        /* Both directories would found a cluster. A restored peer of release 0.2.0 does not refuse
+         * in that case but answers with a HELLO, so this node reports the conflict. */
         return TN_ERROR_WRONG_CONFIGURATION;
     }
     tn__text_add(why, "%s is no member yet", theirs->name);
@@ -338,8 +340,8 @@ void tn__start_hello(struct tn__start *start, const struct tn__hello_arrival *ar
     struct tn__text why;
     *answer = (struct tn__hello_answer){.error = TN_ERROR_BUSY, .member = TN_HELLO_NO_MEMBER};
     tn__text_init(&why, answer->why, sizeof(answer->why));
-    /* Once this node is admitted or the round of the bootstrap check is over, refuse further HELLOs
-     * as busy. */
+    /* Once this node is admitted, or the current round of handshakes is over, refuse further HELLOs
+     * with TN_ERROR_BUSY. */
     bool is_open = start->admitted.count == 0 && start->census.round == start->round;
     if (is_open && theirs->node != TN_HELLO_NEWCOMER) {
         find_own_place(start, arrival);
@@ -381,8 +383,8 @@ static void log_start(const struct tn__start *start, const char *text, const cha
     start->options.log(start->options.context, line);
 }
 
-/* Found the cluster, after all members of --peers have answered both rounds of the bootstrap check.
- * A restored node first offers its member list to the others. */
+/* Found the cluster, after all members of --peers have confirmed twice that they belong to none. A
+ * node that was restored from a backup first offers its member list to the others. */
 static int end_census(struct tn__start *start)
 {
     struct tn__census *census = &start->census;
@@ -412,9 +414,10 @@ static int end_census(struct tn__start *start)
     return error;
 }
 
-/* End the search for another cluster of this name (inv.B1). If one runs, a directory of `tenure
- * init` is marked, so that it stays refused even if that cluster is unreachable later. A restored
- * directory is not marked: the operator may still be stopping the former members. */
+/* End the search for another cluster of this name (inv.B1). If one runs, a directory made by
+ * `tenure init` gets the file "duplicate", so that it stays refused even if that cluster is
+ * unreachable later. A restored directory does not: the operator may still be stopping the former
+ * members. */
 static int end_search(struct tn__start *start, struct tn__text *why)
 {
     if (judge_replies(start) != FINDING_IN_THE_WAY) {

@@ -27,7 +27,7 @@ void tn__takeover_init(struct tn__takeover *takeover, const struct tn__takeover_
     takeover->state = TN_TAKEOVER_READING;
 }
 
-/* ---- The plan -------------------------------------------------------------------------------- */
+/* ---- The plan: which voter's etcd database the cluster starts from --------------------------- */
 
 static uint64_t hash_of_statement(const struct tn__takeover_statement *statement)
 {
@@ -36,9 +36,9 @@ static uint64_t hash_of_statement(const struct tn__takeover_statement *statement
     return XXH3_64bits(bytes, count - TN_TAKEOVER_SECRET_BYTES);
 }
 
-/* Compute the takeover plan, whose id is a hash of all voters' statements about their etcd files.
- * Voters that convert their own database need the same token secret, so the hash includes a part of
- * the secret of `source`. */
+/* Compute the plan for the migration from etcd, in which voter `source` has the newest database.
+ * The plan's id hashes all voters' summaries of their etcd files. It also covers a part of the auth
+ * token secret of `source`, which all voters that convert their own database must share. */
 static struct tn__takeover_plan plan_with(const struct tn__takeover *takeover, uint32_t source)
 {
     const struct tn__takeover_statement *own = &takeover->statements[takeover->options.self];
@@ -53,7 +53,7 @@ static struct tn__takeover_plan plan_with(const struct tn__takeover *takeover, u
         tn__put_u64(hashes + 8 * i, hash_of_statement(&takeover->statements[i]));
     }
     XXH128_hash_t hash = XXH3_128bits_withSeed(hashes, sizeof(hashes), tn__get_u64(top->secret));
-    /* A plan id is never zero, because zero means no plan. */
+    /* Set the lowest bit of the id, because an id of zero means that no migration is prepared. */
     tn__put_u64(plan.record.plan, hash.low64 | 1);
     tn__put_u64(plan.record.plan + 8, hash.high64);
     return plan;
@@ -68,8 +68,8 @@ static tn_member_set prepared_for(const struct tn__takeover *takeover, const uin
     return voters;
 }
 
-/* Change the state, and schedule a message to all voters. `plan` is the id of the plan that this
- * voter has stored, or NULL if it has none. */
+/* Change the state, and schedule a status message to all voters. `plan` is the id of the migration
+ * that this voter has prepared on disk, or NULL if there is none. */
 static void enter_takeover_state(struct tn__takeover *takeover, enum tn__takeover_state state,
                                  const uint8_t *plan)
 {
@@ -97,8 +97,9 @@ static void advance_takeover(struct tn__takeover *takeover)
     tn_member_set prepared = prepared_for(takeover, takeover->plan.record.plan);
     if ((prepared >> self & 1U) == 0) {
         enter_takeover_state(takeover, TN_TAKEOVER_PREPARING, NULL);
-        /* X6: all voters have stored the plan, so the voter with the newest data commits it */
     } else if (self == source && prepared == all_voters(takeover)) {
+        /* X6: all voters have prepared the same migration, so the voter with the newest etcd
+         * database commits it. */
         takeover->state = TN_TAKEOVER_FENCING;
     }
 }
@@ -109,7 +110,8 @@ void tn__takeover_read(struct tn__takeover *takeover, const struct tn__takeover_
     tn_assert(takeover->state == TN_TAKEOVER_READING);
     takeover->statements[takeover->options.self] = *own;
     takeover->heard |= 1U << takeover->options.self;
-    /* X5: etcd has not changed the files, so the stored plan is still valid */
+    /* If etcd has not changed its files since this voter prepared the migration, that preparation
+     * is still valid (X5). */
     if (stored->own == hash_of_statement(own)) {
         enter_takeover_state(takeover, TN_TAKEOVER_PREPARED, stored->plan);
     } else {
@@ -150,8 +152,9 @@ void tn__takeover_hello(const struct tn__takeover *takeover, struct tn__hello *h
     tn__put_u64(hello->disk_id, XXH3_64bits(ids, sizeof(ids)));
 }
 
-/* Handle the HELLO of a starting node that runs the bootstrap check (census.h). If that node was
- * restored with the plan that this voter has stored, the takeover is decided. */
+/* Handle the HELLO of a node that tries to found or join a cluster (census.h). If that node has
+ * finished the same migration from etcd that this voter has prepared, the migration is
+ * committed. */
 static void greet_census(struct tn__takeover *takeover, const struct tn__hello *theirs)
 {
     if (!tn__is_restored(&theirs->restored) ||
@@ -160,7 +163,7 @@ static void greet_census(struct tn__takeover *takeover, const struct tn__hello *
     }
     if (takeover->state == TN_TAKEOVER_PREPARED &&
         (prepared_for(takeover, theirs->restored.backup) >> takeover->options.self & 1U) != 0) {
-        /* X7: write the file that keeps etcd from starting */
+        /* X7: the migration is committed, so create the file that keeps etcd from starting. */
         takeover->state = TN_TAKEOVER_FENCING;
     } else {
         memcpy(takeover->other, theirs->name, sizeof(takeover->other));
@@ -227,13 +230,13 @@ void tn__takeover_greet(struct tn__takeover *takeover, const struct tn__hello *o
 void tn__takeover_connected(struct tn__takeover *takeover, uint32_t voter)
 {
     takeover->unsent |= 1U << voter;
-    /* A node that is still restored with another plan sends its HELLO again, which sets this
-     * again. */
+    /* Clear the name of the node that has restored different data. If that conflict remains, the
+     * node's next HELLO sets the name again. */
     takeover->other[0] = '\0';
 }
 
-/* Forget the stored plan of the disconnected voter: etcd may be restarted there, which would make
- * that plan invalid. */
+/* Stop counting the disconnected voter as prepared for the migration. etcd may be restarted there
+ * and change its files. */
 void tn__takeover_disconnected(struct tn__takeover *takeover, uint32_t voter)
 {
     memset(takeover->prepared[voter], 0, sizeof(takeover->prepared[voter]));

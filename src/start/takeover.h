@@ -35,28 +35,32 @@
 #define TN_TAKEOVER_MESSAGE_BYTES_MAX (TN_TAKEOVER_PLAN_BYTES + TN_TAKEOVER_STATEMENT_BYTES_MAX)
 
 enum tn__takeover_state {
-    /* The caller loads etcd's database, and describes it to tn__takeover_read(). */
+    /* The caller loads etcd's database and log, and passes a summary to tn__takeover_read(). */
     TN_TAKEOVER_READING = 1,
     TN_TAKEOVER_STATED,
-    /* The caller deletes the old plan, prepares the files, and stores `plan.record`. */
+    /* The caller deletes the record of any earlier attempt, converts etcd's database to tenure's
+     * files if `plan.keeps` is set, and then writes `plan.record` to disk. */
     TN_TAKEOVER_PREPARING,
     TN_TAKEOVER_PREPARED,
-    TN_TAKEOVER_FENCING, /* the caller renames the plan file, so that it keeps etcd from starting */
-    TN_TAKEOVER_MOVING,  /* the caller moves the prepared files into place */
+    /* The caller renames the file `proxy.new` to `proxy`, which keeps etcd from starting. */
+    TN_TAKEOVER_FENCING,
+    TN_TAKEOVER_MOVING, /* the caller moves the files converted from etcd's data into place */
     TN_TAKEOVER_DONE,
     TN_TAKEOVER_REFUSED, /* the takeover is impossible; none of etcd's files was changed */
 };
 
-/* What a voter stores on disk about a takeover plan. All zero: no plan is stored. */
+/* What a voter writes to disk when it has prepared the migration from etcd. `plan` is the id of
+ * that migration, the same at all voters. All zero: nothing is prepared. */
 struct tn__takeover_record {
     uint8_t plan[TN_TAKEOVER_PLAN_BYTES];
-    uint64_t own; /* hash of this voter's statement about its etcd files, without the secret */
+    /* Hash of this voter's summary of its etcd files, without the auth token secret. */
+    uint64_t own;
 };
 
 struct tn__takeover_plan {
     struct tn__takeover_record record;
     uint32_t source;
-    /* This voter converts its own database; if false, it copies the store from a peer. */
+    /* This voter converts its own etcd database. If false, it copies the store from a peer. */
     bool keeps;
 };
 
@@ -68,20 +72,26 @@ struct tn__takeover_options {
     char names[TN_MEMBERS_MAX][TN_MEMBER_NAME_BYTES_MAX + 1];
     uint32_t count;
     uint32_t self;
-    struct tn__takeover_record stored; /* the plan that an earlier start has stored */
+    /* The migration that this voter prepared on disk before its restart; all zero: none. */
+    struct tn__takeover_record stored;
 };
 
 struct tn__takeover {
     struct tn__takeover_options options;
     enum tn__takeover_state state;
-    /* Voters whose entry in `statements` is valid; it stays so after a disconnection. */
+    /* Voters whose summary of their etcd files is in `statements`. A disconnected voter stays in
+     * this set. */
     tn_member_set heard;
     tn_member_set unsent; /* voters that have not been sent this voter's latest message */
     struct tn__takeover_statement statements[TN_MEMBERS_MAX];
-    /* The id of the plan that each voter has stored; zero: none. */
+    /* For each voter, the id of the migration from etcd that it has prepared on disk; zero:
+     * none. */
     uint8_t prepared[TN_MEMBERS_MAX][TN_TAKEOVER_PLAN_BYTES];
-    struct tn__takeover_plan plan; /* valid in TN_TAKEOVER_PREPARING */
-    /* The name of a restored node whose plan this voter has not stored, or "". */
+    /* Which voter's etcd database is the newest, and whether this voter converts its own. Valid in
+     * TN_TAKEOVER_PREPARING. */
+    struct tn__takeover_plan plan;
+    /* The name of a node that has restored data from a backup or migration that this voter has not
+     * prepared, or "". It is reported to the operator. */
     char other[TN_MEMBER_NAME_BYTES_MAX + 1];
     char why[400]; /* in TN_TAKEOVER_REFUSED: the reason */
 };
@@ -94,8 +104,8 @@ void tn__takeover_read(struct tn__takeover *takeover, const struct tn__takeover_
 /* Report that the disk work of the state PREPARING, FENCING or MOVING is done and durable. */
 void tn__takeover_done(struct tn__takeover *takeover);
 
-/* Turn a node's ordinary HELLO into the one that this voter sends during the takeover. An ordinary
- * node refuses such a HELLO. */
+/* Turn a node's ordinary handshake message (HELLO) into the one that this voter sends while it
+ * migrates from etcd. An ordinary node refuses such a HELLO. */
 void tn__takeover_hello(const struct tn__takeover *takeover, struct tn__hello *hello);
 
 /* Handle a peer's HELLO, and fill in `answer`. `ours` is the result of tn__takeover_hello(). */

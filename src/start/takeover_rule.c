@@ -74,7 +74,7 @@ bool tn__takeover_judge(const struct tn__takeover_statement *statements, uint32_
 {
     tn_assert(count > 0);
     *source = 0;
-    /* X1: the source is the first voter whose database has the highest index */
+    /* X1: choose the first voter whose etcd database has applied the highest Raft index. */
     for (uint32_t i = 1; i < count; i++) {
         *source = statements[i].index > statements[*source].index ? i : *source;
     }
@@ -95,7 +95,7 @@ bool tn__takeover_judge(const struct tn__takeover_statement *statements, uint32_
                          (unsigned long long)own->revision);
             return false;
         }
-        if (own->snapshot > top->index || /* X3: a snapshot that is newer than all databases */
+        if (own->snapshot > top->index || /* X3: the log names a snapshot above all databases */
             may_lose_write(statements, count, own, top->index)) {
             tn__text_add(why,
                          "etcd's log at %s may have acknowledged writes that no database file "

@@ -30,15 +30,16 @@ struct tn__takeover_statement {
     uint64_t index;      /* the Raft index of the last entry that etcd's database has applied */
     uint64_t revision;   /* the revision of etcd's database */
     uint64_t keys_hash;  /* hash of the keys that exist in the database */
-    uint64_t state_hash; /* hash of the whole state of a store that has loaded the database */
-    uint64_t snapshot;   /* index of the log's highest snapshot record */
+    uint64_t state_hash; /* hash of tenure's whole store after it has loaded etcd's database */
+    uint64_t snapshot;   /* Raft index of the highest snapshot record in etcd's log */
     /* The last index of the older log entries that did not fit into `runs`; 0: all fit. */
     uint64_t omitted;
     uint32_t runs_count;
     /* The newest log entries above `index`, as ranges with one term each. */
     struct tn__raft_run runs[TN_TAKEOVER_RUNS_MAX];
     char name[TN_MEMBER_NAME_BYTES_MAX + 1];
-    /* random; that of the voter with the newest database signs the auth tokens */
+    /* A random key. The key of the voter with the newest database signs the cluster's auth
+     * tokens. */
     uint8_t secret[TN_TAKEOVER_SECRET_BYTES];
 };
 

@@ -10,16 +10,19 @@
 #define COUNTERS_PER_NS 4U
 #define CLOCK_CEILING_MAX (3ULL << 61)
 
-/* LEAD_MAX is how far the stored ballot ceiling may be ahead of the one that a correct clock gives.
- * Within that range, a restore raises the ceiling by at least RAISE_MIN. */
+/* A restore derives the new ballot ceiling (a bound above all used ballots) from the date, unless
+ * the stored ceiling exceeds the date's by more than LEAD_MAX. Within that limit, the ceiling rises
+ * by at least RAISE_MIN. */
 #define LEAD_MAX (TN_CEILING_STRIDE << 10)
 #define RAISE_MIN (TN_CEILING_STRIDE << 5)
 
-/* If the stored ballot ceiling is further ahead than LEAD_MAX, the new one still rises with the
- * date, but this many times slower. So it uses few of the remaining ballot counters. */
+/* If the stored ballot ceiling exceeds the date's by more than LEAD_MAX, the new ceiling still
+ * rises with the date, but this many times slower. So a restore uses up few of the remaining
+ * ballots. */
 #define SLOWER 256U
 
-/* The ballot ceiling that belongs to a date, or 0 if the date is out of range. */
+/* Map a date to a ballot ceiling (a bound above all used ballots) that rises with time. Returns 0
+ * if the date is out of range. */
 static uint64_t ceiling_of_date(uint64_t date_ns)
 {
     if (date_ns < FIRST_DATE_NS || date_ns - FIRST_DATE_NS > CLOCK_CEILING_MAX / COUNTERS_PER_NS) {

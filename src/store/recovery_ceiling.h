@@ -25,8 +25,8 @@
 struct tn__recovery_ceiling {
     /* The new ballot ceiling; 0: too few ballot counters are left for another cluster. */
     uint64_t ceiling;
-    /* False: the date is invalid, or far behind the old ceiling. An earlier restore may then have
-     * issued higher fencing tokens. */
+    /* Whether `ceiling` follows the date. False if the date is invalid, or gives a ceiling far
+     * below the old one. An earlier restore may then have issued higher fencing tokens. */
     bool is_by_clock;
 };
 

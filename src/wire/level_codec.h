@@ -15,7 +15,8 @@
 #include "wire/frame.h"
 
 enum tn__level_message_kind {
-    TN_LEVEL_MESSAGE_QUESTION = 1, /* is the process at this connection still alive? */
+    /* Asks the peer to confirm that the process which made this connection still runs (U2). */
+    TN_LEVEL_MESSAGE_QUESTION = 1,
     TN_LEVEL_MESSAGE_ANSWER,
     TN_LEVEL_MESSAGE_NOTICE, /* the sender has written a feature level to its node file */
 };
@@ -26,11 +27,13 @@ struct tn__level_message {
     uint8_t stored;
 };
 
-/* Write a whole frame of TN_FRAME_LEVEL_BYTES. The kind and length of `header` are set here. */
+/* Encode `message` as a network frame of TN_FRAME_LEVEL_BYTES. The frame's header is `header`, with
+ * the kind and length filled in. */
 void tn__level_message_write(uint8_t *bytes, const struct tn__frame_header *header,
                              const struct tn__level_message *message);
 
-/* Decode the body of a LEVEL frame that tn__frame_open() has accepted. False: it is invalid. */
+/* Decode a network frame about feature levels, after tn__frame_open() has accepted it. Returns
+ * false if its body is invalid. */
 bool tn__level_message_read(const uint8_t *bytes, struct tn__level_message *message);
 
 #endif

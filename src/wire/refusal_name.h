@@ -9,8 +9,8 @@
 
 #include "wire/handshake.h"
 
-/* Append `name` to the frame that tn__refusal_write() has made, and return the new length. A name
- * with control characters is left out. */
+/* Append the cluster's name to the handshake refusal that tn__refusal_write() has put in `bytes`,
+ * and return the new length. A name with control characters is left out. */
 uint32_t tn__refusal_add_name(uint8_t *bytes, uint32_t length, const char *name);
 
 /*
