@@ -53,6 +53,9 @@ int64_t tn__tls_context_left_s(const struct tn__tls_context *context);
 /* A certificate that expires sooner than this is worth a warning. */
 #define TN_TLS_EXPIRY_DAYS 30
 
+/* Has this side's certificate expired, or does it or one of its CAs expire soon? NULL: no. */
+bool tn__tls_context_expires_soon(const struct tn__tls_context *context);
+
 /* Write what an operator should know of files that can be used: a certificate that expires soon, a
  * key that all users can read, a revocation list that is out of date. False: nothing. */
 bool tn__tls_context_remark(const struct tn__tls_context *context,

@@ -282,6 +282,13 @@ int64_t tn__tls_context_left_s(const struct tn__tls_context *context)
     return seconds_until(X509_get0_notAfter(SSL_CTX_get0_certificate(context->ssl)));
 }
 
+bool tn__tls_context_expires_soon(const struct tn__tls_context *context)
+{
+    return context != NULL &&
+           (tn__tls_context_left_s(context) <= 0 ||
+            tn__tls_add_expiring(NULL, context->ssl, &(struct tn__tls_files){0}) > 0);
+}
+
 static bool has_old_list(const struct tn__tls_context *context)
 {
     for (int i = 0; i < sk_X509_CRL_num(context->lists); i++) {
@@ -297,16 +304,11 @@ bool tn__tls_context_remark(const struct tn__tls_context *context,
 {
     struct tn__text remark;
     tn__text_init(&remark, text, text_size);
-    int64_t left_s = tn__tls_context_left_s(context);
     if (tn__tls_add_own_dates(&remark, context->ssl, "this member")) {
         tn__text_add(&remark, ". This member's certificate file is %.160s. ",
                      files->certificate_file);
-    } else if (left_s < TN_TLS_EXPIRY_DAYS * 86400) {
-        tn__text_add(&remark, "certificate %.160s expires in %lld days, on ",
-                     files->certificate_file, (long long)(left_s / 86400));
-        tn__tls_add_date(&remark, X509_get0_notAfter(SSL_CTX_get0_certificate(context->ssl)));
-        tn__text_add(&remark, ": renew it. ");
     }
+    (void)tn__tls_add_expiring(&remark, context->ssl, files);
     if (context->key_is_open) {
         tn__text_add(&remark,
                      "every user of this machine has access to the key %.160s: run chmod o= on it, "

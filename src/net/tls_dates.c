@@ -71,6 +71,52 @@ bool tn__tls_add_own_dates(struct tn__text *text, SSL_CTX *context, const char *
     return is_found;
 }
 
+/* Returns 1 if the certificate expires soon. One that has expired is no longer in use, or
+ * tn__tls_add_own_dates() reports it. */
+static uint32_t add_if_expiring(struct tn__text *text, const X509 *certificate, bool is_ca,
+                                const char *file)
+{
+    const ASN1_TIME *end = X509_get0_notAfter(certificate);
+    int days = 0;
+    int seconds = 0;
+    if (ASN1_TIME_diff(&days, &seconds, NULL, end) != 1 || days < 0 || seconds < 0 ||
+        days >= TN_TLS_EXPIRY_DAYS) {
+        return 0;
+    }
+    if (text != NULL) {
+        char names[90];
+        tn__tls_names_of(certificate, names, sizeof(names));
+        if (is_ca) {
+            tn__text_add(text, "the CA certificate of %s in %.160s", names, file);
+        } else {
+            tn__text_add(text, "certificate %.160s", file);
+        }
+        tn__text_add(text, " expires in %d days, on ", days);
+        tn__tls_add_date(text, end);
+        tn__text_add(text, ": renew it. ");
+    }
+    return 1;
+}
+
+uint32_t tn__tls_add_expiring(struct tn__text *text, SSL_CTX *context,
+                              const struct tn__tls_files *files)
+{
+    STACK_OF(X509) *intermediates = NULL;
+    STACK_OF(X509) *trusted = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(context));
+    uint32_t count =
+        add_if_expiring(text, SSL_CTX_get0_certificate(context), false, files->certificate_file);
+    (void)SSL_CTX_get0_chain_certs(context, &intermediates); /* it can't fail */
+    for (int i = 0; i < sk_X509_num(intermediates); i++) {
+        count +=
+            add_if_expiring(text, sk_X509_value(intermediates, i), true, files->certificate_file);
+    }
+    for (int i = 0; i < sk_X509_num(trusted); i++) {
+        count += add_if_expiring(text, sk_X509_value(trusted, i), true, files->ca_file);
+    }
+    sk_X509_pop_free(trusted, X509_free);
+    return count;
+}
+
 bool tn__tls_add_dates(struct tn__text *text, const SSL *session, int reason,
                        const struct tn__tls_owners *owners)
 {

@@ -26,6 +26,13 @@ void tn__tls_add_date(struct tn__text *text, const ASN1_TIME *time);
 bool tn__tls_add_own_dates(struct tn__text *text, SSL_CTX *context, const char *owner);
 
 /*
+ * Count the certificates of `context` that expire within TN_TLS_EXPIRY_DAYS: its own, its
+ * intermediate CAs and the trusted CAs. With a `text`, also describe each, and name its file.
+ */
+uint32_t tn__tls_add_expiring(struct tn__text *text, SSL_CTX *context,
+                              const struct tn__tls_files *files);
+
+/*
  * If `session` has failed because of a certificate's validity dates, describe that in `text` and
  * return true. `reason` is OpenSSL's reason code for the failure.
  */

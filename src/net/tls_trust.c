@@ -7,6 +7,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include <openssl/err.h>
 #include <openssl/x509v3.h>
 
 #include <tenure/limits.h>
@@ -83,6 +84,68 @@ bool tn__tls_expect_host(SSL *session, const char *host)
     return SSL_set1_host(session, host) == 1 && SSL_set_tlsext_host_name(session, server) == 1;
 }
 
+/* ---- Chains (rule 4) ------------------------------------------------------------------------- */
+
+/* The most certificates in a chain that is completed here. */
+#define CHAIN_LENGTH_MAX 10
+
+static bool is_signed_by(X509 *certificate, const X509 *issuer)
+{
+    ERR_set_mark();
+    bool is_signed = X509_verify(certificate, X509_get0_pubkey(issuer)) == 1;
+    ERR_pop_to_mark();
+    return is_signed;
+}
+
+/* Is `issuer` the next link of the chain? OpenSSL reports a wrong key usage when it checks that. */
+static int is_issuer(X509_STORE_CTX *chain, X509 *certificate, X509 *issuer)
+{
+    (void)chain;
+    int verdict = X509_check_issued(issuer, certificate);
+    bool has_key_ids =
+        X509_get0_authority_key_id(certificate) != NULL && X509_get0_subject_key_id(issuer) != NULL;
+    return (verdict == X509_V_OK || verdict == X509_V_ERR_KEYUSAGE_NO_CERTSIGN) &&
+           (has_key_ids || is_signed_by(certificate, issuer));
+}
+
+/* Append the candidate that has signed the last certificate of `links`. False: there is none. */
+static bool add_signer(STACK_OF(X509) * links, const STACK_OF(X509) * candidates)
+{
+    X509 *last = sk_X509_value(links, sk_X509_num(links) - 1);
+    for (int i = 0; i < sk_X509_num(candidates); i++) {
+        X509 *candidate = sk_X509_value(candidates, i);
+        if (X509_cmp(candidate, last) != 0 && is_issuer(NULL, last, candidate) == 1) {
+            return X509_add_cert(links, candidate, X509_ADD_FLAG_UP_REF) == 1;
+        }
+    }
+    return false;
+}
+
+/*
+ * OpenSSL ends a chain at a certificate whose issuer has its own name, and calls it self-signed.
+ * Continue the chain from there. True: it ends at a trusted CA. OpenSSL then goes on to check all
+ * of its links: signatures, dates, constraints and purposes.
+ */
+static bool complete_chain(X509_STORE_CTX *chain)
+{
+    STACK_OF(X509) *links = X509_STORE_CTX_get1_chain(chain);
+    bool is_trusted = false;
+    bool has_grown = links != NULL;
+    while (has_grown && !is_trusted && sk_X509_num(links) < CHAIN_LENGTH_MAX) {
+        const X509 *last = sk_X509_value(links, sk_X509_num(links) - 1);
+        STACK_OF(X509) *trusted = X509_STORE_CTX_get1_certs(chain, X509_get_issuer_name(last));
+        is_trusted = add_signer(links, trusted);
+        has_grown = is_trusted || add_signer(links, X509_STORE_CTX_get0_untrusted(chain));
+        sk_X509_pop_free(trusted, X509_free);
+    }
+    if (is_trusted) {
+        X509_STORE_CTX_set0_verified_chain(chain, links);
+    } else {
+        sk_X509_pop_free(links, X509_free);
+    }
+    return is_trusted;
+}
+
 /* ---- Verification ---------------------------------------------------------------------------- */
 
 static SSL *session_of(const X509_STORE_CTX *chain)
@@ -90,9 +153,9 @@ static SSL *session_of(const X509_STORE_CTX *chain)
     return X509_STORE_CTX_get_ex_data(chain, SSL_get_ex_data_X509_STORE_CTX_idx());
 }
 
-/* Would Go accept the host name or key usage that OpenSSL has rejected (rules 2 and 3 of
+/* Would Go accept the host name, key usage or chain that OpenSSL has rejected (rules 2 to 4 of
  * tls_trust.h)? */
-static bool is_allowed_by_go(const X509_STORE_CTX *chain)
+static bool is_allowed_by_go(X509_STORE_CTX *chain)
 {
     X509 *certificate = X509_STORE_CTX_get_current_cert(chain);
     X509_VERIFY_PARAM *expected = X509_STORE_CTX_get0_param(chain);
@@ -109,6 +172,9 @@ static bool is_allowed_by_go(const X509_STORE_CTX *chain)
         uint32_t use = SSL_is_server(session_of(chain)) == 1 ? XKU_SSL_CLIENT : XKU_SSL_SERVER;
         return (X509_get_extended_key_usage(certificate) & (use | XKU_ANYEKU)) != 0;
     }
+    case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
+    case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
+        return complete_chain(chain);
     default:
         return false;
     }
@@ -126,6 +192,7 @@ static int on_verdict(int accepted, X509_STORE_CTX *chain)
 void tn__tls_trust(SSL_CTX *context)
 {
     X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), X509_V_FLAG_PARTIAL_CHAIN);
+    X509_STORE_set_check_issued(SSL_CTX_get_cert_store(context), is_issuer);
     SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, on_verdict);
 }
 

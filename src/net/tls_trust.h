@@ -6,6 +6,8 @@
  *  2. A host name may end with a dot. A wildcard may precede a single label ("*.etcd"), and may
  *     match a label with underscores. An IPv4 address may be written as IPv6.
  *  3. Only the extended key usage limits a certificate's purpose, and "any" allows everything.
+ *  4. Where names are equal and no key identifiers tell certificates apart, signatures decide the
+ *     chain. So a certificate may have the subject of its CA, and two CAs may have one subject.
  */
 #ifndef TN_NET_TLS_TRUST_H
 #define TN_NET_TLS_TRUST_H
@@ -14,7 +16,7 @@
 
 #include <openssl/ssl.h>
 
-/* Require a peer certificate, and verify it as leniently as Go does (this file's rules 1 to 3). */
+/* Require a peer certificate, and verify it as leniently as Go does (this file's rules 1 to 4). */
 void tn__tls_trust(SSL_CTX *context);
 
 /* On the connecting side: require a certificate for `host`, an IP address or a name. */

@@ -413,12 +413,12 @@ static int open_rest(struct tn_node *node, char *why, size_t why_size)
     if (error == 0 && node->file_writer.open) {
         error = tn__node_opener_start(node);
     }
-    if (error == 0) {
+    if (error == 0) { /* late, as a start that fails is tried again */
+        tn__node_files_remark(node);
         error = tn__node_certificates_watch(node);
     }
-    if (error == 0) { /* the last, as a start that fails is tried again */
+    if (error == 0) {
         tn__node_reporter_start(node);
-        tn__node_files_remark(node);
     }
     return error;
 }

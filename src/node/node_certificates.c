@@ -23,6 +23,9 @@
  * other, so changed files are read when they are the same at two looks. */
 #define LOOK_NS (500 * TN_MILLISECOND)
 
+/* The watcher checks the dates of the certificates in use at every so many polls. */
+#define POLLS_PER_DATE_CHECK 10U
+
 /* One port and its files. */
 struct port {
     const char *clients; /* the clients of that port, for messages */
@@ -131,14 +134,19 @@ void tn__node_certificates_close(struct tn_node *node)
     tn__tls_context_close(node->client_tls);
 }
 
+/* Log a warning about the files, unless it is the last one again. It names the days that a
+ * certificate has left, so it is repeated daily. Under the watcher's mutex, once it runs. */
 static void remark(const struct tn_node *node, const struct port *port,
                    const struct tn__tls_context *context)
 {
     char text[900];
     struct tn__tls_files names = names_of(port);
-    if (tn__tls_context_remark(context, &names, text, sizeof(text))) {
+    bool has_text = tn__tls_context_remark(context, &names, text, sizeof(text));
+    uint64_t hash = has_text ? XXH3_64bits(text, strlen(text)) : 0;
+    if (has_text && hash != port->stamps->remarked) {
         tn__node_log(node, TN_LEVEL_WARNING, "TLS for %s: %s", port->clients, text);
     }
+    port->stamps->remarked = hash;
 }
 
 void tn__node_files_remark(struct tn_node *node)
@@ -192,6 +200,7 @@ static int reload(struct tn_node *node, const struct port *port, char *why, size
     if (error != 0) {
         return error;
     }
+    port->stamps->remarked = 0; /* each reload repeats its warning */
     remark(node, port, exchange.fresh);
     error = tn__node_call(node, exchange_on_loop, &exchange, true);
     if (error != 0) {
@@ -224,10 +233,13 @@ static void *watch_files(void *argument)
     ports_of(node, ports);
     tn__node_serve(node);
     pthread_mutex_lock(&watcher->mutex);
-    while (!watcher->stop) {
+    for (uint64_t polls = 1; !watcher->stop; polls++) {
         for (uint32_t i = 0; i < 2; i++) {
             if (ports[i].files->used) {
                 look_at_files(node, &ports[i]);
+            }
+            if (ports[i].files->used && polls % POLLS_PER_DATE_CHECK == 0) {
+                remark(node, &ports[i], *ports[i].context);
             }
         }
         tn__worker_sleep(watcher, tn__clock_awake() + LOOK_NS);

@@ -48,8 +48,9 @@ void tn__node_report_alone(const struct tn_node *node, enum tn_level level)
 {
     tn__node_log(node, level,
                  "data directory %s holds a cluster of its own, in which this node is the only "
-                 "member. So --join is not used. To join another cluster, stop this node and "
-                 "move the directory aside. Keep it: it has the only copy of its keys",
+                 "member. So --join is not used. After tenure recover that is right: replace the "
+                 "other members. To join another cluster instead, stop this node and move the "
+                 "directory aside. Keep it: it has the only copy of its keys",
                  node->config.data_dir);
 }
 
@@ -63,14 +64,10 @@ void tn__node_check_alone(struct tn_node *node, tn_time before, tn_time now)
 
 /* ---- Reports --------------------------------------------------------------------------------- */
 
-static bool expires_soon(const struct tn__tls_context *context)
-{
-    return context != NULL && tn__tls_context_left_s(context) < TN_TLS_EXPIRY_DAYS * 86400;
-}
-
 void tn__node_health_report(struct tn_node *node)
 {
-    bool expires = expires_soon(node->peer_tls) || expires_soon(node->client_tls);
+    bool expires = tn__tls_context_expires_soon(node->peer_tls) ||
+                   tn__tls_context_expires_soon(node->client_tls);
     uint32_t troubles = (node->failure.reason != NULL ? TN_TROUBLE_DAMAGED : 0) |
                         (tn__node_halt_fault(node) != NULL ? TN_TROUBLE_HALTED : 0) |
                         (tn__node_disk_fault(node) != NULL ? TN_TROUBLE_DISK_FAULT : 0) |

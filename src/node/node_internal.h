@@ -82,9 +82,10 @@ void tn__node_calls_free(struct tn_node *node);
 
 /* Stamps of the files of one port (node_certificates.c), under the mutex of their watcher. */
 struct tn__node_stamps {
-    uint64_t used;    /* of the files that are in use */
-    uint64_t seen;    /* at the last look */
-    uint64_t refused; /* of the last files whose fault was logged */
+    uint64_t used;     /* of the files that are in use */
+    uint64_t seen;     /* at the last look */
+    uint64_t refused;  /* of the last files whose fault was logged */
+    uint64_t remarked; /* a hash of the last warning about the files in use */
 };
 
 /* Errors: as tn__tls_context_open(). */

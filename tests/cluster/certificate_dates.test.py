@@ -4,6 +4,7 @@ import pathlib
 import re
 import sys
 import tempfile
+import time
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE), str(HERE.parent / "house")]
@@ -22,7 +23,7 @@ def openssl(words):
     assert status == 0, error
 
 
-def issue(name, authority, years):
+def issue(name, authority, years, end=None):
     """`authority` None: a CA. Only `openssl ca` takes dates of the past in all versions."""
     extension = "subjectAltName=IP:127.0.0.1" if authority else "basicConstraints=CA:true"
     openssl(f"req -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN={name} "
@@ -30,7 +31,7 @@ def issue(name, authority, years):
     signer = f"-cert {authority}.pem" if authority else "-selfsign"
     openssl(f"ca -config ca.cnf -batch -notext {signer} -keyfile {authority or name}.key "
             f"-in {name}.csr -out {name}.pem -startdate {years[0]}0102030405Z "
-            f"-enddate {years[1]}0102030405Z")
+            f"-enddate {end or years[1] + '0102030405Z'}")
 
 
 def flags(prefix, authority, name):
@@ -68,6 +69,20 @@ def peer_port(name, certificates):
     stop_all()
 
 
+def a_running_member_warns():
+    """Both certificates have more than 30 days left when they are made."""
+    end = time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + 30 * 86400 + 3))
+    issue("ending_ca", None, GOOD, end)
+    issue("ending", "ending_ca", GOOD, end)
+    members = Cluster(1, scratch=tempfile.mkdtemp(dir=SCRATCH))
+    members.start(0, *flags("client-", "ending_ca", "ending"))
+    check_log("a_running_member_warns_of_its_certificate", members, 0,
+              r"certificate \S+/ending.pem expires in 29 days")
+    check_log("and_of_that_of_its_ca", members, 0,
+              r"CA certificate of ending_ca in \S+/ending_ca.pem expires in 29 days")
+    stop_all()
+
+
 def main():
     (SCRATCH / "index").touch()
     (SCRATCH / "ca.cnf").write_text(
@@ -89,6 +104,7 @@ def main():
                 f"the server's CA {EXPIRED}", f"this member's CA {EXPIRED}")
     peer_port("a_dialled_member", ["old", "good"])
     peer_port("a_dialling_member", ["good", "old"])
+    a_running_member_warns()
 
 
 play(main, suite, SCRATCH)
