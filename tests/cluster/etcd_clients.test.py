@@ -4,6 +4,7 @@ import base64
 import json
 import pathlib
 import re
+import signal
 import socket
 import subprocess
 import sys
@@ -76,7 +77,8 @@ def json_messages_are_chunks(store):
             ("transaction", "kv/txn", {"success": [{"request_range": jobs}, nested]},
              lambda got: len(got["responses"][1]["response_txn"]["responses"][0]
                              ["response_range"]["kvs"])),
-            ("list", "lease/timetolive", {"ID": lease, "keys": True}, lambda got: len(got["keys"]))]:
+            ("list", "lease/timetolive", {"ID": lease, "keys": True},
+             lambda got: len(got["keys"]))]:
         got = list(chunks(store, path, **body))
         suite.check(f"a_long_{name}_is_one_chunk",
                     len(got) == 1 and count(json.loads(got[0])) == KEYS, len(got))
@@ -173,7 +175,8 @@ def alerts(store):
     time.sleep(1)  # the wait that must not count
     store.must("lock/unlock", key=key)
     waiter.join()
-    name = next(name for name in before if re.match(r'grpc_server_handling_seconds_sum.*"Lock"', name))
+    name = next(name for name in before
+                if re.match(r'grpc_server_handling_seconds_sum.*"Lock"', name))
     suite.check("waiting_for_a_lock_is_no_latency",
                 0 < metrics(store)[name] - before[name] < queued + 0.5)
 
@@ -210,6 +213,28 @@ def base64_in_lines(store):
                 "must be base64" in store.ask("kv/put", key="YWJj\n YWJj").get("message", ""))
 
 
+def waiting_writes():
+    """Without a quorum 60 MB of puts wait. That is more than a member reads ahead of a client."""
+    members = cluster.Cluster(2, scratch=SCRATCH, flags=["--bootstrap"])
+    members.start_all()
+    members.wait_ready()
+    with grpc.insecure_channel(members.endpoint(0)) as channel:
+        put = channel.unary_unary("/etcdserverpb.KV/Put")
+        read = channel.unary_unary("/etcdserverpb.KV/Range")
+        put(message((1, b"first")), 60, wait_for_ready=True)
+        members.members[1].send_signal(signal.SIGSTOP)
+        puts = []
+        for number in range(60):
+            puts.append(put.future(message((1, b"%d" % number), (2, bytes(10**6))), 60))
+            time.sleep(0.01)  # so that few of them interleave
+        answer = read.future(message((1, b"first"), (7, 1)), 60).result()
+        suite.check("a_short_call_is_read_beside_waiting_writes",
+                    2 in fields_of(answer) and not any(waiting.done() for waiting in puts))
+        members.members[1].send_signal(signal.SIGCONT)
+        faults = [waiting.exception() for waiting in puts]
+        suite.check("the_windows_open_again", not any(faults), faults)
+
+
 def main():
     store = Store(SCRATCH, "a", "--quota-backend-bytes", "500000000").start().wait_open()
     json_messages_are_chunks(store)
@@ -219,6 +244,7 @@ def main():
     alerts(store)
     base64_in_lines(store)
     versions(store)
+    waiting_writes()
 
 
 cluster.play(main, suite, SCRATCH)

@@ -82,7 +82,7 @@ static void end_command(struct tn__grpc_call *own)
 {
     struct tn__grpc *grpc = own->grpc;
     grpc->commands_count -= own->is_command;
-    if (own->is_command && grpc->is_held_back) {
+    if (own->is_command && (grpc->is_narrow || grpc->is_held_back)) {
         tn__api_queue(grpc->connection);
     }
     own->is_command = false;

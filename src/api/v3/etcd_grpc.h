@@ -18,10 +18,11 @@
  *
  * Bounds. nghttp2 takes bytes out of `out` only as far as the client allows it to send, and a
  * family writes no more before `out` is empty. What a client sends ahead is bounded for each
- * stream, and counts as the client's share of memory (tn__api_hold()). From two thirds of that
- * share on, a connection is not read while its calls wait for a turn, a command or a read, as their
- * end frees memory. A client that sends frames without a use is disconnected
- * (docs/etcd_compatibility.md, Hostile clients). */
+ * stream, and counts as the client's share of memory (tn__api_hold()). While calls wait for a
+ * command or a read, the streams get narrow windows from a quarter of that share on. Renewals,
+ * pings and cancellations are still read. A client that gets to two thirds all the same, as by
+ * many connections, is not read until calls end. A client that sends frames without a use is
+ * disconnected (docs/etcd_compatibility.md, Hostile clients). */
 #ifndef TN_API_ETCD_GRPC_H
 #define TN_API_ETCD_GRPC_H
 
@@ -89,6 +90,7 @@ struct tn__grpc {
     size_t bytes;               /* held for all calls */
     uint32_t blocks;            /* TN_API_BLOCK_BYTES each, that they are counted with */
     uint32_t commands_count;    /* calls that end with their command or read */
+    bool is_narrow;             /* the windows of the streams are narrow because of them */
     bool is_held_back;          /* the connection is not read because of them */
     uint32_t useless_count;     /* frames without a use; falls with time */
     uint32_t message_bytes_max; /* that the client may send */
