@@ -1,10 +1,11 @@
 /*
  * Health problems (*troubles*) that keep a member from working, or need an operator soon. From
- * TN_FEATURE_HEALTH on, each member reports its own to all others, in a message of 16 bytes:
+ * TN_FEATURE_HEALTH on, each member reports its own to all others, in this message:
  *
  *   offset  bytes  field
  *        0      8  TN_HEALTH_NOTE_KIND
  *        8      8  a set of enum tn__trouble. Unknown bits are ignored
+ *       16  8 * n  the ids of the members to which the sender has no connection
  *
  * Reports may be lost, so the runtime repeats them. A report is valid until its connection ends. No
  * protocol depends on reports: they only decide what operators are shown (etcd/probes.h).
@@ -19,7 +20,8 @@
 /* The message type of a health report. It is higher than the types of the other messages that
  * bypass the log (service/etcd_note.h, api/v1/api_hints.h), so that they do not collide. */
 #define TN_HEALTH_NOTE_KIND 512U
-#define TN_HEALTH_NOTE_BYTES 16U
+#define TN_HEALTH_NOTE_HEAD_BYTES 16U
+#define TN_HEALTH_NOTE_BYTES_MAX (TN_HEALTH_NOTE_HEAD_BYTES + 8U * TN_MEMBERS_MAX)
 
 /* The health problems of a member, as bits of a set. The most serious one comes first. */
 enum tn__trouble {
@@ -44,6 +46,7 @@ struct tn__health {
     uint32_t of_world;
     tn_member_set have_reported;       /* members that sent a health report since they connected */
     uint32_t reported[TN_MEMBERS_MAX]; /* each member's reported problems, by member index */
+    tn_member_set unreached[TN_MEMBERS_MAX]; /* whom each member has reported as not connected */
 };
 
 /* The API's name for the most serious health problem in a set; NULL: the set is empty. */
@@ -53,11 +56,15 @@ const char *tn__trouble_name(uint32_t troubles);
  * full disk"); NULL: the set is empty. */
 const char *tn__trouble_text(uint32_t troubles);
 
-void tn__health_note_write(uint8_t bytes[TN_HEALTH_NOTE_BYTES], uint32_t troubles);
+/* Write a health report, and return its length. `ids` has the members' ids by member index. */
+size_t tn__health_note_write(uint8_t bytes[TN_HEALTH_NOTE_BYTES_MAX], uint32_t troubles,
+                             const tn_node_id *ids, tn_member_set unreached);
 
 bool tn__health_is_note(struct tn__span note);
 
-/* Record the health report of the member with index `place`. False: the report is malformed. */
-bool tn__health_take_note(struct tn__health *health, uint32_t place, struct tn__span note);
+/* Record the health report of the member with index `place`. `ids` has the ids of `count` members,
+ * by member index. False: the report is malformed. */
+bool tn__health_take_note(struct tn__health *health, uint32_t place, const tn_node_id *ids,
+                          uint32_t count, struct tn__span note);
 
 #endif

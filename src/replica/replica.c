@@ -378,11 +378,13 @@ enum tn__frame_fault tn__replica_frame(struct tn__replica *replica, uint32_t mem
     if (header->kind == TN_FRAME_NOTE) {
         const struct tn__span note = {bytes + TN_FRAME_HEADER_BYTES,
                                       header->length - TN_FRAME_HEADER_BYTES};
-        bool is_taken =
-            tn__health_is_note(note)
-                ? member < TN_MEMBERS_MAX && tn__health_take_note(&replica->health, member, note)
-                : replica->world.note == NULL ||
-                      replica->world.note(replica->world.context, header->sender, note);
+        bool is_taken = tn__health_is_note(note)
+                            ? member < TN_MEMBERS_MAX &&
+                                  tn__health_take_note(&replica->health, member,
+                                                       replica->frames.options.members,
+                                                       replica->frames.options.members_count, note)
+                            : replica->world.note == NULL ||
+                                  replica->world.note(replica->world.context, header->sender, note);
         return is_taken ? TN_FRAME_FAULT_NONE : TN_FRAME_FAULT_ITEM;
     }
     return TN_FRAME_FAULT_KIND;

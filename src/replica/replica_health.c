@@ -43,16 +43,20 @@ void tn__replica_report_health(struct tn__replica *replica, uint32_t of_world, t
                                uint64_t random)
 {
     const struct tn__frames_options *options = &replica->frames.options;
-    uint8_t note[TN_HEALTH_NOTE_BYTES];
+    uint8_t note[TN_HEALTH_NOTE_BYTES_MAX];
     tn__replica_enter(replica, now, random);
     replica->health.of_world = of_world;
     if (tn__replica_level(replica) < TN_FEATURE_HEALTH) {
         return;
     }
-    tn__health_note_write(note, find_own_troubles(replica));
+    tn_member_set unreached = tn__members_all(options->members_count) &
+                              ~tn__member_bit(options->self) &
+                              ~replica->frames.connected[TN_CHANNEL_CONTROL];
+    size_t length =
+        tn__health_note_write(note, find_own_troubles(replica), options->members, unreached);
     for (uint32_t member = 0; member < options->members_count; member++) {
         if (member != options->self) {
-            tn__frames_send_note(&replica->frames, member, note, sizeof(note));
+            tn__frames_send_note(&replica->frames, member, note, length);
         }
     }
 }
@@ -85,6 +89,23 @@ uint64_t tn__replica_last_slot(const struct tn__replica *replica)
     return last;
 }
 
+/* Would one of the other `fit` members still reach a quorum of them without `member`? */
+static bool has_possible_leader(const struct tn__replica *replica, uint32_t member,
+                                struct tn__members_view fit)
+{
+    const struct tn__health *health = &replica->health;
+    const struct tn__roster *roster = &replica->members.roster;
+    tn_member_set voters = tn__roster_voters(roster);
+    bool has = (voters & tn__member_bit(member)) == 0;
+    for (uint32_t i = 0; i < roster->count && !has; i++) {
+        struct tn__members_view reached = fit;
+        reached.connected &= (health->have_reported >> i & 1U) != 0 ? ~health->unreached[i] : ~0U;
+        has = i != member && ((fit.connected & voters) >> i & 1U) != 0 &&
+              tn__members_may_stop(roster, member, &reached);
+    }
+    return has;
+}
+
 bool tn__replica_may_stop(const struct tn__replica *replica, uint32_t member)
 {
     const struct tn__roster *roster = &replica->members.roster;
@@ -96,5 +117,5 @@ bool tn__replica_may_stop(const struct tn__replica *replica, uint32_t member)
         }
     }
     bool votes = (tn__roster_voters(roster) >> member & 1U) != 0;
-    return tn__members_may_stop(roster, member, &view) && (!votes || replica->members.is_followed);
+    return has_possible_leader(replica, member, view) && (!votes || replica->members.is_followed);
 }

@@ -158,12 +158,15 @@ static void U4_a_roster_of_a_later_level_shows_that_level(void **state)
     end(replica);
 }
 
-static enum tn__frame_fault report(struct tn__replica *replica, uint32_t member, uint32_t troubles)
+static enum tn__frame_fault report(struct tn__replica *replica, uint32_t member, uint32_t troubles,
+                                   tn_member_set unreached)
 {
-    uint8_t bytes[TN_FRAME_HEADER_BYTES + TN_HEALTH_NOTE_BYTES];
-    const struct tn__frame_header header = {
-        .kind = TN_FRAME_NOTE, .length = sizeof(bytes), .sender = (tn_node_id)(member + 1)};
-    tn__health_note_write(bytes + TN_FRAME_HEADER_BYTES, troubles);
+    uint8_t bytes[TN_FRAME_HEADER_BYTES + TN_HEALTH_NOTE_BYTES_MAX];
+    size_t length = tn__health_note_write(bytes + TN_FRAME_HEADER_BYTES, troubles,
+                                          replica->frames.options.members, unreached);
+    const struct tn__frame_header header = {.kind = TN_FRAME_NOTE,
+                                            .length = TN_FRAME_HEADER_BYTES + (uint32_t)length,
+                                            .sender = (tn_node_id)(member + 1)};
     return tn__replica_frame(replica, member, bytes, &header, replica->now, 1);
 }
 
@@ -180,14 +183,20 @@ static void a_member_with_a_trouble_counts_as_absent(void **state)
     tn__replica_report_health(replica, TN_TROUBLE_BACKUP, 60 * TN_SECOND, 1);
     assert_int_equal(tn__replica_troubles(replica, 0), TN_TROUBLE_BACKUP);
     assert_false(tn__replica_may_stop(replica, 1)); /* c has not reported yet */
-    assert_int_equal(report(replica, 1, 0), TN_FRAME_FAULT_NONE);
+    assert_int_equal(report(replica, 1, 0, 0), TN_FRAME_FAULT_NONE);
     for (uint32_t trouble = 1; trouble < TN_TROUBLES_END; trouble <<= 1) {
         if (trouble != TN_TROUBLE_UNKNOWN) {
-            assert_int_equal(report(replica, 2, trouble), TN_FRAME_FAULT_NONE);
+            assert_int_equal(report(replica, 2, trouble, 0), TN_FRAME_FAULT_NONE);
             assert_int_equal(tn__replica_may_stop(replica, 1), trouble >= TN_TROUBLE_BACKUP);
             assert_true(tn__replica_may_stop(replica, 2));
         }
     }
+    /* b and c do not reach each other, so they could not commit without a. */
+    assert_true(tn__replica_may_stop(replica, 0));
+    assert_int_equal(report(replica, 1, 0, 1U << 2), TN_FRAME_FAULT_NONE);
+    assert_int_equal(report(replica, 2, 0, 1U << 1), TN_FRAME_FAULT_NONE);
+    assert_false(tn__replica_may_stop(replica, 0));
+    assert_true(tn__replica_may_stop(replica, 1) && tn__replica_may_stop(replica, 2));
     tn__replica_disconnected(replica, 2);
     tn__replica_connected(replica, 2, 2, 1, &program, replica->now, 1);
     assert_int_equal(tn__replica_troubles(replica, 2), TN_TROUBLE_UNKNOWN);
