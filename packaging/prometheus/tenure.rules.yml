@@ -43,6 +43,14 @@ groups:
           summary: "the disk of {{ $labels.instance }} has damaged data, or does not answer"
           description: "tenure status has the reason, and the member's messages say what to do. Restart no other member meanwhile."
 
+      - alert: TenureDiskFull
+        expr: tenure_health_condition{name="disk_full"} > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "the disk of {{ $labels.instance }} is full, so it stores no writes"
+          description: "Free space there; the member then goes on by itself. Restart no other member meanwhile."
+
       - alert: TenureLogStalled
         expr: tenure_groups_stalled > 0
         for: 5m

@@ -86,8 +86,11 @@ static bool take_founding(struct tn__node_flags *read, struct tn_node_options *o
         }
     }
     if (options->members_count > 0 && own_address == NULL) {
-        return tn__flags_refuse(&read->flags, "--initial-cluster: does not name this member, %s",
-                                options->name);
+        return tn__flags_refuse(
+            &read->flags,
+            "--initial-cluster: does not name this member, %s. Check --name and "
+            "ETCD_NAME, which override the name in a configuration file",
+            options->name);
     }
     forget_list(options, own_address);
     if (existing) {

@@ -19,6 +19,7 @@
 #include <sys/mman.h>
 
 #include "base/assert.h"
+#include "base/lasting.h"
 #include "base/random.h"
 #include "os/clock.h"
 #include "os/memory.h"
@@ -164,6 +165,11 @@ static void log_incident(const struct tn_node *node, const struct tn_notice *not
     const char *sentence = notice->reason < sizeof(sentences) / sizeof(sentences[0])
                                ? sentences[notice->reason]
                                : NULL;
+    /* A member that has just joined or started has yet to learn the others' counters. */
+    if (notice->reason == TN_REASON_COUNTER_LEAP &&
+        node->replica->now < node->opened_at + TN_LASTING_S * TN_SECOND) {
+        return;
+    }
     /* A full table is nothing that is broken: leases in it are renewed. */
     enum tn_level level = notice->reason == TN_REASON_FULL ? TN_LEVEL_WARNING : TN_LEVEL_ERROR;
     tn__node_log(node, level, "member %s: %s", member_name(node, notice->node),

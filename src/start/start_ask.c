@@ -491,8 +491,7 @@ static void explain_search(const struct tn__start *start, struct tn__text *why)
 {
     int32_t member = find_member_reply(start, TN_ERROR_WRONG_CLUSTER);
     if (member >= 0) {
-        tn__text_add(why,
-                     " would be a second cluster: a member of one with this name runs at %.*s. ",
+        tn__text_add(why, " would be a second cluster: one with this name already runs at %.*s. ",
                      first_address_bytes(start, (uint32_t)member),
                      start->settings.targets[member].addresses);
         if (is_from_init(start)) {

@@ -142,6 +142,7 @@ def recovers(world):
         world.start(name, "--join", f"127.0.0.1:{world.peers['c']}")
     suite.check("the_cluster_grows_again", world.wait_for_voters("a", "b", "c"), world.log("a"))
     suite.check("new_members_have_the_store", wait_for(lambda: world.puts("a")), world.log("a"))
+    suite.check("they_call_no_member_faulty", "ballot counter" not in world.logs(), world.logs())
 
 
 def a_dead_member_leaves(world):

@@ -112,8 +112,8 @@ static int make(struct tn__tool *tool, struct tn__restore *restore, struct tn__k
         tn__cmd_print(stdout,
                       "%s has %llu keys, at revision %lld. It founds a new cluster: start %s%s "
                       "there. If the members have a list (--peers, --initial-cluster), each other "
-                      "one needs the same backup or an empty data directory. Without a list, only "
-                      "an empty one will do\n",
+                      "one needs the same backup or an empty data directory. With --join, restore "
+                      "on this machine only\n",
                       restore->data_dir, (unsigned long long)status.keys_count,
                       (long long)status.revision, is_named ? "member " : "one member",
                       is_named ? restore->name : "");
