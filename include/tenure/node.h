@@ -284,7 +284,7 @@ struct tn_node_options {
     uint32_t client_login_required;
     uint32_t client_certificate_user; /* enum tn_certificate_user. [TN_CERTIFICATE_USER_NAME] */
     /* The version of etcd that the store reports, such as "3.5.24", for a client that refuses the
-     * default. It changes nothing else. [that of the newest etcd that this release was tested with] */
+     * default. It changes nothing else. [the newest that this release was tested with] */
     const char *store_etcd_version;
 };
 

@@ -30,6 +30,10 @@ struct tn__standing {
     uint64_t version; /* this member's term as leader (S1); 0: it is not the leader */
     /* The log slot that raised the feature level to `level`. 0: a checkpoint set the level. */
     uint64_t level_slot;
+    /* Identifies the leader lease that this member knows to be held. It differs after each lapse of
+     * that lease. 0: none is known. */
+    uint64_t tenure;
+    tn_time led_at; /* when a majority last renewed that lease, on this member's clock */
     uint32_t level; /* the feature level (format version) of the applied state */
     uint32_t loads; /* incremented when the state machines start loading a checkpoint (K2) */
     bool is_loading;

@@ -433,6 +433,10 @@ bool tn__kv_renew_again(const struct tn__kv *kv, const struct tn__kv_renewals *l
 /* Y1, Y2: set the age to 0. Returns the TTL; 0: there is no such lease. */
 int64_t tn__kv_touch(struct tn__kv *kv, int64_t id);
 
+/* Y10: set the age to 0 for a renewal that has to wait, unless the lease is marked for expiry in
+ * this `version` of the leader. The renewal is counted later, by tn__kv_touch(). */
+void tn__kv_touch_early(struct tn__kv *kv, int64_t id, uint64_t version);
+
 /* Y3: has tn__kv_expired() named the lease in this version of the leader? */
 bool tn__kv_is_marked(const struct tn__kv *kv, int64_t id, uint64_t version);
 
@@ -450,11 +454,12 @@ int64_t tn__kv_lease_after(const struct tn__kv *kv, int64_t id);
 /* Whole seconds of the TTL; -1: there is no such lease. */
 int64_t tn__kv_seconds_left(const struct tn__kv *kv, int64_t id);
 
-/* The leases whose time is over by this member's clock, as a command of up to `leases_max`. Returns
- * how many; 0: `bytes` has nothing. `*due` gets the time when the next one may be over. A lease is
- * named again until the command is executed: call this again when that is done. `version`: of this
- * member as the leader, which marks the leases; 0: below TN_FEATURE_HELD_RENEWALS. */
-uint32_t tn__kv_expired(struct tn__kv *kv, uint64_t version, uint32_t leases_max,
+/* The leases that had expired at `as_of` on this member's clock, as a command of up to
+ * `leases_max`. Returns how many; 0: `bytes` has nothing. `*due` gets the time when the next one
+ * may expire. A lease is named again until the command is executed: call this again when that is
+ * done. `version`: of this member as the leader, which marks the leases; 0: below
+ * TN_FEATURE_HELD_RENEWALS. */
+uint32_t tn__kv_expired(struct tn__kv *kv, uint64_t version, tn_time as_of, uint32_t leases_max,
                         struct tn__buffer *bytes, tn_time *due);
 
 /* TTL -1: there is no such lease. The response has no header, and kv_listing.h gives its keys. */

@@ -11,10 +11,15 @@ static tn_time now_of(const struct tn__kv *kv)
     return kv->host.now(kv->host.context);
 }
 
-static void touch_lease(struct tn__kv_store *store, struct tn__kv_lease *lease, tn_time now)
+static void reset_age(struct tn__kv_store *store, struct tn__kv_lease *lease, tn_time now)
 {
     tn__kv_age_lease(store, lease, 0, now);
     lease->survey = store->surveys_count;
+}
+
+static void touch_lease(struct tn__kv_store *store, struct tn__kv_lease *lease, tn_time now)
+{
+    reset_age(store, lease, now);
     store->counters.leases_renewed += 1;
 }
 
@@ -154,6 +159,14 @@ int64_t tn__kv_touch(struct tn__kv *kv, int64_t id)
     return lease->ttl;
 }
 
+void tn__kv_touch_early(struct tn__kv *kv, int64_t id, uint64_t version)
+{
+    struct tn__kv_lease *lease = tn__kv_find_lease(kv->store, id);
+    if (lease != NULL && lease->mark != version) {
+        reset_age(kv->store, lease, now_of(kv));
+    }
+}
+
 bool tn__kv_is_marked(const struct tn__kv *kv, int64_t id, uint64_t version)
 {
     const struct tn__kv_lease *lease = tn__kv_find_lease(kv->store, id);
@@ -208,12 +221,11 @@ static tn_time end_of_lease(const struct tn__kv_lease *lease)
                                                        : TN_TIME_NEVER;
 }
 
-uint32_t tn__kv_expired(struct tn__kv *kv, uint64_t version, uint32_t leases_max,
+uint32_t tn__kv_expired(struct tn__kv *kv, uint64_t version, tn_time as_of, uint32_t leases_max,
                         struct tn__buffer *bytes, tn_time *due)
 {
-    tn_time now = now_of(kv);
-    if (kv->store->command.state == TN_KV_PAUSES) { /* renewals may be waiting for the command */
-        *due = now;
+    if (version == 0 && kv->store->command.state == TN_KV_PAUSES) {
+        *due = as_of; /* renewals may be waiting in the log, behind the command */
         return 0;
     }
     struct tn__arena arena;
@@ -222,10 +234,10 @@ uint32_t tn__kv_expired(struct tn__kv *kv, uint64_t version, uint32_t leases_max
     struct tn__kv_walk walk;
     tn__kv_tree_seek(&kv->store->dues, (struct tn__kv_place){0}, &walk);
     struct tn__kv_lease *lease = tn__kv_tree_next(&walk);
-    if (lease != NULL && end_of_lease(lease) <= now) {
+    if (lease != NULL && end_of_lease(lease) <= as_of) {
         expiries.leases.at = tn__kv_take(&arena, leases_max * sizeof(expiries.leases.at[0]));
     }
-    while (lease != NULL && end_of_lease(lease) <= now && expiries.leases.count < leases_max) {
+    while (lease != NULL && end_of_lease(lease) <= as_of && expiries.leases.count < leases_max) {
         expiries.leases.at[expiries.leases.count++] =
             (struct tn__kv_expiry){lease->id, lease->renewal};
         lease->mark = version;

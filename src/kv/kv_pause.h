@@ -17,7 +17,7 @@
  *   status, quota       read the totals, which are rolled back in the same way. Counters are not.
  *   keys of a lease     are found by tn__kv_lease_walk. Pausing records in `detached` the replaced
  *                       versions that had a lease. A lease is removed in the last step.
- *   garbage collection  (the sweep) does nothing, and tn__kv_expired() returns no lease.
+ *   garbage collection  (the sweep) does nothing.
  *
  * Linearizable reads wait for the command's end, because its slot is not executed before. A command
  * that revokes several leases creates a revision for each, and each is visible once it is complete.

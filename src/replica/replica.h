@@ -631,6 +631,10 @@ void tn__replica_follow(struct tn__replica *replica, const struct tn__replica_gr
 
 /* S1: the version in which this node leads the group; 0: it does not lead. */
 uint64_t tn__replica_version(const struct tn__replica_group *group, tn_time now);
+
+/* Fill in `tenure` and `led_at`: what this member knows of the group's leader lease. */
+void tn__replica_known_tenure(const struct tn__replica_group *group, tn_time now,
+                              struct tn__standing *standing);
 /* A new tenure lasts for a while: is this node known as the leader, and fit to be it? */
 void tn__replica_look_at_tenure(struct tn__replica_group *group);
 

@@ -38,6 +38,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/crc32c.h"
+#include "base/numbers.h"
 #include "base/random.h"
 #include "lease/quorum.h"
 #include "log/log_outrun.h"
@@ -376,6 +377,19 @@ tn_node_id tn__replica_leader(const struct tn__replica *replica, uint32_t group,
     const struct tn__replica_group *led = find_led(replica, group);
     struct tn_request request;
     return led != NULL ? view_lease(led, now, &request).node : 0;
+}
+
+/* A member that gets no announcement from the owner knows only the owner's id, not its token. */
+void tn__replica_known_tenure(const struct tn__replica_group *group, tn_time now,
+                              struct tn__standing *standing)
+{
+    struct tn_request request;
+    if (group->table >= 0) {
+        const struct tn_lease_view view = view_lease(group, now, &request);
+        tn_time whole = one_lease(group->replica, group);
+        standing->tenure = view.token != 0 ? view.token : view.node;
+        standing->led_at = now - tn__smaller(now, whole - tn__smaller(whole, view.remaining));
+    }
 }
 
 uint32_t tn__replica_count_leaderless(const struct tn__replica *replica, uint32_t except,

@@ -48,6 +48,7 @@ void tn__replica_standing(const struct tn__replica *replica, uint32_t group, tn_
         return;
     }
     standing->version = tn__replica_version(here, now);
+    tn__replica_known_tenure(here, now, standing);
     const struct tn__executed_voters voters = tn__executor_standing(here->executor, standing);
     standing->voters = name_voters(replica, &voters);
 }

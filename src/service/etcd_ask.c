@@ -281,7 +281,7 @@ static void move_backlog(struct tn__service *service)
     backlog->is_moving = false;
 }
 
-/* The command was executed, but an earlier attempt may have proposed it. False: its result is lost. */
+/* The command was executed, maybe from an earlier attempt. False: its result is lost. */
 static bool find_result(struct tn__etcd_ask *ask)
 {
     struct tn__kv_long_result *result = &ask->result;

@@ -32,8 +32,7 @@
 /* Timeout of a maintenance proposal. */
 #define KEEPER_COMMAND_NS (10 * TN_SECOND)
 
-/* Limits of lease expiry: leases revoked by one command, and such commands per maintenance pass. */
-#define EXPIRED_MAX 500U
+/* The most commands that revoke expired leases in one maintenance pass. */
 #define EXPIRIES_MAX 20U
 
 /* The maximum number of compacted key versions that are freed in one step. */
@@ -68,16 +67,10 @@ static void guard_memory(struct tn__service *service)
 static bool expire_leases(struct tn__service *service)
 {
     struct tn__etcd_keeper *keeper = &service->keeper;
-    tn_time due;
     tn_assert(keeper->expiries_count < EXPIRIES_MAX);
-    tn__etcd_look_at_standing(service);
-    uint64_t version = tn__etcd_surveyed_version(service); /* Y3 */
-    bool may_end = tn__etcd_holds_renewals(service) ? version != 0 : TN__HOST(service, leads);
-    if (!may_end || service->now < service->renewals.no_end_before ||
-        tn__kv_expired(service->kv, version, EXPIRED_MAX, &keeper->ask.command, &due) == 0) {
+    if (!tn__etcd_expire(service, &keeper->ask)) {
         return false;
     }
-    keeper->ask.leader_version = version; /* Y4 */
     keeper->expiries_count += 1;
     return keeper->expiries_count < EXPIRIES_MAX;
 }

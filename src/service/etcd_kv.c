@@ -1,5 +1,5 @@
-/* Range and RangeStream: producers (etcd_long.h) that scan the keys at one revision. Puts, deletions
- * and compactions need no handler: see tn__etcd_change(). */
+/* Range and RangeStream: producers (etcd_long.h) that scan the keys at one revision. Puts,
+ * deletions and compactions need no handler: see tn__etcd_change(). */
 #include "service/etcd_long.h"
 
 #include <string.h>

@@ -67,7 +67,6 @@ static void stand_in_line(struct tn__etcd_call *call)
     line->last = call;
 }
 
-/* A call whose client has gone leaves at once. Its items stay in the request. */
 static void leave_line(struct tn__etcd_call *call)
 {
     struct tn__etcd_line *line = &call->service->renewals.line;
@@ -80,15 +79,42 @@ static void leave_line(struct tn__etcd_call *call)
     }
 }
 
-/* Make the request of the first calls. */
+/* A call whose client has gone leaves at once. Its items stay in the request, and its other
+ * renewals go into the next one: a client that has timed out has still renewed in time (Y10). */
+static void abandon_renewals(struct tn__etcd_call *call)
+{
+    struct tn__service *service = call->service;
+    struct tn__buffer *abandoned = &service->renewals.line.abandoned;
+    const struct wishes *wishes = wishes_of(call);
+    bool is_queued = wishes->before != NULL || service->renewals.line.first == call;
+    for (size_t i = wishes->asked_count;
+         is_queued && tn__etcd_holds_renewals(service) && i < wishes->leases.count; i++) {
+        if (abandoned->length == 0) {
+            tn__note_begin(abandoned, service->options.memory, TN_NOTE_RENEW,
+                           tn__etcd_new_question(service), 0);
+        }
+        if (tn__note_of(abandoned).count < TN_NOTE_ITEMS_MAX) {
+            tn__note_add(abandoned, service->options.memory,
+                         (struct tn__note_item){wishes->leases.at[i].id, TN_NOTE_WISH_RENEW});
+        }
+    }
+    leave_line(call);
+}
+
+static bool has_queued_wishes(const struct tn__etcd_line *line)
+{
+    return line->first != NULL || line->abandoned.length > 0;
+}
+
+/* Make the request of the first calls. Abandoned renewals follow, and are kept until all fit. */
 static void gather_wishes(struct tn__service *service)
 {
     struct tn__etcd_line *line = &service->renewals.line;
     uint32_t count = 0;
-    tn_assert(line->request.length == 0 && line->first != NULL);
+    tn_assert(line->request.length == 0 && has_queued_wishes(line));
     tn__note_begin(&line->request, service->options.memory, TN_NOTE_RENEW,
                    tn__etcd_new_question(service), 0);
-    line->asked_at = service->now;
+    line->asked_at = line->gathered_at = service->now;
     for (const struct tn__etcd_call *call = line->first; call != NULL && count < TN_NOTE_ITEMS_MAX;
          call = wishes_of(call)->after) {
         struct wishes *wishes = wishes_of(call);
@@ -98,6 +124,15 @@ static void gather_wishes(struct tn__service *service)
             int64_t lease = wishes->leases.at[wishes->asked_count++].id;
             tn__note_add(&line->request, service->options.memory,
                          (struct tn__note_item){lease, wishes->wish});
+        }
+    }
+    if (line->abandoned.length > 0) {
+        const struct tn__note abandoned = tn__note_of(&line->abandoned);
+        for (uint32_t i = 0; i < abandoned.count && count + i < TN_NOTE_ITEMS_MAX; i++) {
+            tn__note_add(&line->request, service->options.memory, tn__note_item(&abandoned, i));
+        }
+        if (count + abandoned.count <= TN_NOTE_ITEMS_MAX) {
+            tn__note_drop(&line->abandoned, service->options.memory);
         }
     }
 }
@@ -136,7 +171,7 @@ static void move_line(struct tn__service *service)
         return;
     }
     line->again_at = TN_TIME_NEVER;
-    if (line->first != NULL) {
+    if (has_queued_wishes(line)) {
         gather_wishes(service);
         (tn__etcd_holds_renewals(service) ? send_request : propose_request)(service);
     }
@@ -176,6 +211,27 @@ static bool answer_renewals(struct tn__etcd_call *call, const struct tn__etcd_he
     return kept > 0;
 }
 
+/* Y10: after a long wait, read further messages of the calls that are queued behind the request.
+ * The next request then has every renewal that has reached this member. */
+static void take_queued_messages(struct tn__service *service)
+{
+    const struct tn__etcd_line *line = &service->renewals.line;
+    const struct tn__etcd_call *last = line->last;
+    struct tn__etcd_call *next = line->first;
+    while (next != NULL) {
+        struct tn__etcd_call *call = next;
+        const struct wishes *wishes = wishes_of(call);
+        next = call != last ? wishes->after : NULL;
+        if (call->state == TN_ETCD_RENEWS && wishes->asked_count == 0 &&
+            wishes->wish == TN_NOTE_WISH_RENEW) {
+            leave_line(call);
+            if (tn__etcd_resume(call)) {
+                take_renewals(call);
+            }
+        }
+    }
+}
+
 /* The request has ended, with `answer` or with an error. Its calls go to the end of the line if
  * they want more. If a lease has to wait, the next request does, unless another call comes. */
 static void end_request(struct tn__service *service, const struct tn__note *answer,
@@ -190,6 +246,12 @@ static void end_request(struct tn__service *service, const struct tn__note *answ
     tn__etcd_header(service, &header);
     tn__kv_status(service->kv, &status);
     tn__etcd_unlock(service);
+    if (answer == NULL) {
+        tn__note_drop(&line->abandoned, service->options.memory);
+    } else if (tn__etcd_holds_renewals(service) &&
+               service->now - line->gathered_at > TN_ETCD_LONG_WAIT_NS) {
+        take_queued_messages(service);
+    }
     while (line->first != NULL && wishes_of(line->first)->asked_count > 0) {
         struct tn__etcd_call *call = line->first;
         struct wishes *wishes = wishes_of(call);
@@ -210,7 +272,7 @@ static void end_request(struct tn__service *service, const struct tn__note *answ
     }
     tn__note_drop(&line->request, service->options.memory);
     line->again_at =
-        line->first != NULL ? service->now + tn__etcd_again_ns(service) : TN_TIME_NEVER;
+        has_queued_wishes(line) ? service->now + tn__etcd_again_ns(service) : TN_TIME_NEVER;
     if (has_news || line->has_newcomer) {
         line->has_newcomer = false;
         move_line(service);
@@ -422,7 +484,7 @@ static void take_renewals(struct tn__etcd_call *call)
 void tn__etcd_lease_keep_alive(struct tn__etcd_call *call)
 {
     static const struct tn__etcd_family family = {
-        .take_latest = renew_again, .take_messages = take_renewals, .end = leave_line};
+        .take_latest = renew_again, .take_messages = take_renewals, .end = abandon_renewals};
     begin_wishes(call, &family, TN_NOTE_WISH_RENEW);
     take_renewals(call);
 }

@@ -19,6 +19,7 @@ void tn__etcd_renewals_end(struct tn__service *service)
     struct tn__etcd_renewals *renewals = &service->renewals;
     tn__etcd_drop_rounds(service);
     tn__note_drop(&renewals->line.request, service->options.memory);
+    tn__note_drop(&renewals->line.abandoned, service->options.memory);
     tn__note_drop(&renewals->survey.page, service->options.memory);
     tn__note_drop(&renewals->survey.early, service->options.memory);
     tn__note_drop(&renewals->own, service->options.memory);
@@ -45,6 +46,7 @@ void tn__etcd_look_at_standing(struct tn__service *service)
     if (standing->version != former.version || /* Y2 */
         memcmp(&standing->voters, &former.voters, sizeof(former.voters)) != 0) {
         tn__etcd_drop_rounds(service);
+        tn__etcd_expiry_reset(service);
     }
     tn__etcd_age_query_update(service, &former);
 }
@@ -184,14 +186,13 @@ void tn__etcd_renewals_hasten(struct tn__service *service)
 }
 
 /*
- * Suspend lease expiry for two ticks (seconds) while the store applies a slow, multi-step command.
- * The command may end just before the next tick. That leaves a client that has timed out one tick
- * to retry, even at a member that has only just become the leader.
+ * If renewals go through the log, a long command suspends lease expiry for two ticks (seconds). The
+ * command may end just before the next tick, which leaves one tick for a client to retry.
  */
 void tn__etcd_renewals_wait(struct tn__service *service)
 {
-    service->renewals.line.asked_at = service->now;                       /* Y11 */
-    service->renewals.no_end_before = service->now + 2 * TN_ETCD_TICK_NS; /* Y10 */
+    service->renewals.line.asked_at = service->now; /* Y11 */
+    service->renewals.expiry.not_before = service->now + 2 * TN_ETCD_TICK_NS;
 }
 
 tn_time tn__etcd_renewals_deadline(const struct tn__service *service)

@@ -1,7 +1,7 @@
 /*
  * Lease renewals in memory, from feature level TN_FEATURE_HELD_RENEWALS on. A renewal is not
  * written to disk. A majority records it in memory, and each new leader queries a majority for the
- * *age* of each lease: the time since its last renewal. docs/renewals.md has the rules Y1 to Y11.
+ * *age* of each lease: the time since its last renewal. docs/renewals.md has the rules Y1 to Y13.
  *
  *   client --> line (etcd_lease.c) --RENEW--> round (etcd_rounds.c) --HOLD--> voters
  *          <--                    <-RENEWED-- at the leader         <-HELD--
@@ -31,6 +31,12 @@
 #define TN_SERVICE_ETCD_RENEWALS_H
 
 #include "service/etcd_internal.h"
+
+/*
+ * A renewal that waits longer than this for entries to be executed delays lease expiry (Y10). The
+ * grace period of each lease covers shorter waits.
+ */
+#define TN_ETCD_LONG_WAIT_NS (TN_KV_GRACE_NS / 2)
 
 /* The interval at which a member resends an unanswered lease renewal, or an unanswered query for
  * the time since each lease was renewed. */
@@ -93,6 +99,22 @@ void tn__etcd_take_held(struct tn__service *service, tn_node_id from, const stru
  */
 void tn__etcd_begin_rounds(struct tn__service *service);
 void tn__etcd_drop_rounds(struct tn__service *service);
+
+/* ---- etcd_expiry.c: with the lock ------------------------------------------------------------ */
+
+/* Forget the renewals and the quorum check in flight: the term or the voters have changed. */
+void tn__etcd_expiry_reset(struct tn__service *service);
+/* The member with index `place` has sent a batch of renewals for which the leader has no round. */
+void tn__etcd_expiry_take_renew(struct tn__service *service, uint32_t place,
+                                const struct tn__note *note);
+/* The batch of renewals from the member with index `place` has been waiting since `came_at`. */
+void tn__etcd_expiry_round_waits(struct tn__service *service, uint32_t place, tn_time came_at);
+/* A majority has acknowledged a HOLD message that was first sent at `sent_at`. */
+void tn__etcd_expiry_take_quorum(struct tn__service *service, tn_time sent_at);
+void tn__etcd_expiry_take_held(struct tn__service *service, tn_node_id from,
+                               const struct tn__note *note);
+/* On the leader: make `ask` the proposal that revokes expired leases. False: there is none. */
+bool tn__etcd_expire(struct tn__service *service, struct tn__etcd_ask *ask);
 
 /* ---- etcd_survey.c: with the store's lock ---------------------------------------------------- */
 

@@ -11,9 +11,8 @@
  * All rounds are dropped when the term or the voters change.
  *
  * While a long command executes, renewals wait in their rounds and in the members' queues. No lease
- * may expire because of that delay, so expiry is suspended until the renewals have had time to
- * arrive. Another member may have finished the command already, so the leader replies BUSY to its
- * RENEWs.
+ * expires because of that delay (etcd_expiry.c). Another member may have finished the command
+ * already, so the leader replies BUSY to its RENEWs.
  */
 #include "service/etcd_renewals.h"
 
@@ -28,11 +27,6 @@
  * the batch (a HOLD message) to the remaining voters.
  */
 #define SPREAD_NS (2 * TN_MILLISECOND)
-
-/*
- * If renewals wait longer than this for entries to be executed, the leader suspends lease expiry.
- */
-#define LONG_WAIT_NS (TN_KV_GRACE_NS / 2)
 
 static void drop_round(struct tn__service *service, struct tn__etcd_round *round)
 {
@@ -62,6 +56,7 @@ static bool end_if_held(struct tn__service *service, struct tn__etcd_round *roun
     }
     if (tn__note_of(&round->hold).count > 0) {
         service->renewals.spared = ~round->held;
+        tn__etcd_expiry_take_quorum(service, round->held_at);
     }
     tn__etcd_send_note(service, round->from, &round->answer);
     drop_round(service, round);
@@ -94,6 +89,7 @@ static void begin_holding(struct tn__service *service, struct tn__etcd_round *ro
     const struct tn__note wishes = tn__note_of(&round->answer);
     tn_assert(round->state == TN_ETCD_ROUND_WAITS && service->is_held);
     round->state = TN_ETCD_ROUND_HOLDS;
+    round->held_at = service->now;
     round->held = tn__etcd_voter_bit(service, service->renewals.standing.self);
     tn__note_begin(&round->hold, service->options.memory, TN_NOTE_HOLD,
                    tn__etcd_new_question(service), 0);
@@ -127,9 +123,8 @@ void tn__etcd_begin_rounds(struct tn__service *service)
     renewals->rounds_at = TN_TIME_NEVER;
     for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
         struct tn__etcd_round *round = &renewals->rounds[i];
-        if (round->state == TN_ETCD_ROUND_WAITS && service->now - round->came_at > LONG_WAIT_NS) {
-            renewals->no_end_before =
-                tn__larger(renewals->no_end_before, service->now + TN_KV_GRACE_NS);
+        if (round->state == TN_ETCD_ROUND_WAITS) {
+            tn__etcd_expiry_round_waits(service, i, round->came_at);
         }
         if (round->state == TN_ETCD_ROUND_WAITS && round->slot <= renewals->standing.executed) {
             begin_holding(service, round);
@@ -169,6 +164,7 @@ void tn__etcd_take_renew(struct tn__service *service, tn_node_id from, const str
         }
         return;
     }
+    tn__etcd_expiry_take_renew(service, (uint32_t)(round - service->renewals.rounds), note);
     drop_round(service, round);
     round->state = TN_ETCD_ROUND_WAITS;
     round->from = from;
@@ -176,7 +172,11 @@ void tn__etcd_take_renew(struct tn__service *service, tn_node_id from, const str
     round->slot = standing->committed;
     tn__note_begin(&round->answer, service->options.memory, TN_NOTE_RENEWED, note->id, 0);
     for (uint32_t i = 0; i < note->count; i++) {
-        tn__note_add(&round->answer, service->options.memory, tn__note_item(note, i));
+        const struct tn__note_item wish = tn__note_item(note, i);
+        tn__note_add(&round->answer, service->options.memory, wish);
+        if (round->slot > standing->executed && wish.value == TN_NOTE_WISH_RENEW) { /* Y10 */
+            tn__kv_touch_early(service->kv, wish.lease, standing->version);
+        }
     }
     tn__etcd_begin_rounds(service);
 }
@@ -198,6 +198,7 @@ void tn__etcd_take_hold(struct tn__service *service, tn_node_id from, const stru
 
 void tn__etcd_take_held(struct tn__service *service, tn_node_id from, const struct tn__note *note)
 {
+    tn__etcd_expiry_take_held(service, from, note);
     for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
         struct tn__etcd_round *round = &service->renewals.rounds[i];
         if (round->state == TN_ETCD_ROUND_HOLDS &&

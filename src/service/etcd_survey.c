@@ -7,6 +7,9 @@
  *
  * A query goes through the leases in id order, one page per request. Loading a checkpoint, or a new
  * term of this member as leader, invalidates the query. A change of the voters restarts it.
+ *
+ * Time without a working leader does not count (Y13). A member that has seen the leader lease lapse
+ * reports ages as of its last renewal, until it has queried the next leader.
  */
 #include "service/etcd_renewals.h"
 
@@ -24,6 +27,10 @@
 
 /* A new leader waits this many election timeouts for a majority to report lease ages (Y7). */
 #define PAGE_TIMEOUT_ELECTIONS 3U
+
+/* A member reads its status four times a second. After a longer pause than this it may have missed
+ * an outage, and the messages that it reads afterwards are stale. */
+#define POLL_GAP_NS (500 * TN_MILLISECOND)
 
 /* ---- What the member knows ------------------------------------------------------------------- */
 
@@ -73,6 +80,14 @@ static bool are_same_voters(const struct tn__standing_voters *one,
     return memcmp(one, other, sizeof(*one)) == 0;
 }
 
+/* The time since the lease was last renewed, as this member reports it: without an outage (Y13). */
+static tn_time reported_age(const struct tn__service *service, int64_t lease)
+{
+    tn_time outage = service->now - tn__smaller(service->now, service->renewals.survey.outage_at);
+    tn_time age = tn__kv_age(service->kv, lease);
+    return age - tn__smaller(age, outage);
+}
+
 /* ---- Replying to queries --------------------------------------------------------------------- */
 
 /*
@@ -97,7 +112,7 @@ static bool answer_age_query(struct tn__service *service, tn_node_id from,
     for (uint32_t i = 0; i < note->count; i++) {
         int64_t lease = tn__note_item(note, i).lease;
         tn__note_add(&ages, service->options.memory,
-                     (struct tn__note_item){lease, tn__kv_age(service->kv, lease)});
+                     (struct tn__note_item){lease, reported_age(service, lease)});
     }
     tn__etcd_send_note(service, from, &ages);
     tn__note_drop(&ages, service->options.memory);
@@ -137,6 +152,9 @@ static void finish_age_query(struct tn__service *service)
     struct tn__etcd_survey *survey = &service->renewals.survey;
     enter_age_query_state(service, TN_ETCD_SURVEY_IDLE);
     survey->has_finished = true;
+    if (service->renewals.standing.tenure != 0) { /* Y13 */
+        survey->outage_at = TN_TIME_NEVER;
+    }
     survey->voters = service->renewals.standing.voters;
     tn__etcd_member_surveyed(service);
 }
@@ -158,12 +176,30 @@ static void begin_to_lead(struct tn__service *service)
     enter_age_query_state(service, TN_ETCD_SURVEY_ASKS_VOTERS);
 }
 
+/*
+ * Y13: record the start of an outage if the leader lease may have lapsed since the `former` status.
+ * Returns true if a leader is known again, which this member should query for lease ages.
+ */
+static bool note_outage(struct tn__service *service, const struct tn__standing *former)
+{
+    struct tn__etcd_survey *survey = &service->renewals.survey;
+    const struct tn__standing *standing = &service->renewals.standing;
+    bool has_paused = standing->version == 0 && service->now > survey->polled_at + POLL_GAP_NS;
+    bool has_lapsed = standing->tenure != former->tenure || has_paused;
+    survey->polled_at = service->now;
+    if (has_lapsed && former->tenure != 0) {
+        survey->outage_at = tn__smaller(survey->outage_at, former->led_at);
+    }
+    return has_lapsed && standing->tenure != 0;
+}
+
 void tn__etcd_age_query_update(struct tn__service *service, const struct tn__standing *former)
 {
     struct tn__etcd_survey *survey = &service->renewals.survey;
     const struct tn__standing *standing = &service->renewals.standing;
     bool has_loaded = standing->loads != former->loads;
     bool has_other_voters = !are_same_voters(&standing->voters, &former->voters);
+    bool is_led_again = note_outage(service, former);
     if (has_loaded) { /* Y9 */
         survey->has_finished = false;
     }
@@ -178,10 +214,12 @@ void tn__etcd_age_query_update(struct tn__service *service, const struct tn__sta
         }
         return;
     }
-    if (former->version != 0 || has_loaded || has_other_voters) {
+    if (former->version != 0 || has_loaded || has_other_voters || is_led_again) {
         enter_age_query_state(service, TN_ETCD_SURVEY_IDLE);
     }
-    bool is_current = survey->has_finished && are_same_voters(&survey->voters, &standing->voters);
+    bool awaits_ages = survey->outage_at != TN_TIME_NEVER && standing->tenure != 0;
+    bool is_current =
+        survey->has_finished && !awaits_ages && are_same_voters(&survey->voters, &standing->voters);
     if (survey->state == TN_ETCD_SURVEY_IDLE && !is_current && /* Y8 */
         tn__etcd_holds_renewals(service) && !standing->is_loading) {
         enter_age_query_state(service, TN_ETCD_SURVEY_CATCHES_UP);
@@ -220,6 +258,7 @@ void tn__etcd_age_query_init(struct tn__service *service)
     service->renewals.survey = (struct tn__etcd_survey){
         .ask = {.service = service, .done = on_caught_up},
         .again_at = TN_TIME_NEVER,
+        .outage_at = 0, /* no leader has been seen yet */
     };
 }
 
@@ -254,7 +293,7 @@ static void end_page(struct tn__service *service)
     for (uint32_t i = 0; i < page.count; i++) {
         struct tn__note_item result = tn__note_item(&page, i);
         if (tells) {
-            result.value = tn__smaller(result.value, tn__kv_age(service->kv, result.lease));
+            result.value = tn__smaller(result.value, reported_age(service, result.lease));
         }
         tn__kv_set_age(service->kv, result.lease, survey->gives_up ? 0 : result.value);
         survey->last_lease = result.lease;

@@ -292,8 +292,10 @@ struct tn__service_options {
 struct tn__etcd_line {
     struct tn__etcd_call *first; /* the calls of the batch in flight come first */
     struct tn__etcd_call *last;
-    struct tn__buffer request; /* the RENEW message in flight; empty: none */
-    struct tn__etcd_ask ask;   /* used if the renewals go through the log */
+    struct tn__buffer request;   /* the RENEW message in flight; empty: none */
+    struct tn__etcd_ask ask;     /* used if the renewals go through the log */
+    struct tn__buffer abandoned; /* unsent renewals whose clients have gone, as a RENEW message */
+    tn_time gathered_at;         /* when the batch in flight was first sent */
     tn_time asked_at;
     tn_time again_at;  /* when to resend the batch, or to send the next one */
     bool has_newcomer; /* a call has arrived while the batch was in flight */
@@ -312,10 +314,29 @@ struct tn__etcd_round {
     tn_member_set held;
     tn_member_set spared; /* voters that get the renewals only if the others reply late */
     tn_time came_at;
+    tn_time held_at; /* in state HOLDS: when the leader began to replicate the batch */
     uint64_t slot;
     /* The reply to the sender; in state WAITS it still has the request's values. */
     struct tn__buffer answer;
     struct tn__buffer hold;
+};
+
+/* What the leader knows of the lease renewals that are queued at one member (etcd_expiry.c). */
+struct tn__etcd_remote_queue {
+    struct tn__note_id last; /* of the member's last RENEW in this term; zero: none */
+    tn_time sent_up_to;      /* the leader has all renewals that reached the member before this */
+    tn_time until;           /* until then, later renewals may be queued at the member */
+};
+
+/* The leader's state for deciding which leases may expire (etcd_expiry.c). */
+struct tn__etcd_expiry {
+    struct tn__etcd_remote_queue queues[TN_MEMBERS_MAX]; /* by member index */
+    tn_time quorum_at; /* the last time at which a majority is known to have taken renewals */
+    /* The empty HOLD message in flight that checks for a majority; a zero id: none. */
+    struct tn__note_id check;
+    tn_time check_at;
+    tn_member_set check_held;
+    tn_time not_before; /* if renewals go through the log: no lease expires before this time */
 };
 
 enum tn__etcd_survey_state {
@@ -333,6 +354,10 @@ struct tn__etcd_survey {
     struct tn__standing_voters voters; /* the voters when the last query finished */
     struct tn__etcd_ask ask;           /* the linearizable read by which the member catches up */
     tn_time again_at;
+    /* Y13: this member has seen no working leader since this time, so it reports lease ages as of
+     * then. TN_TIME_NEVER: there is no such outage. */
+    tn_time outage_at;
+    tn_time polled_at; /* when this member last read its status in the group */
     uint64_t slot;
     int64_t last_lease; /* the highest lease id whose age the query has settled; 0: none */
     bool gives_up;      /* no majority has replied, so the remaining leases count as just renewed */
@@ -357,8 +382,8 @@ struct tn__etcd_renewals {
     struct tn__etcd_survey survey;
     struct tn__etcd_round rounds[TN_MEMBERS_MAX]; /* by the member index of the sender */
     tn_time rounds_at;                            /* when to poll the waiting `rounds` */
-    tn_member_set spared;  /* voters not needed for the majority of the last batch of renewals */
-    tn_time no_end_before; /* no lease expires before this time, as renewals were delayed */
+    tn_member_set spared; /* voters not needed for the majority of the last batch of renewals */
+    struct tn__etcd_expiry expiry;
 };
 
 /* The tasks of one maintenance pass, in their order (etcd_keeper.c). */

@@ -396,6 +396,7 @@ static void check_members(struct tn__service_judge *judge)
     }
     if (version == 0 || version != judge->leader_version) {
         tn__service_judge_unsettle(judge);
+        tn__judge_outage(judge, version, CHECK_INTERVAL_NS);
     }
     judge->leader_version = version;
 }
@@ -483,6 +484,7 @@ void tn__service_judge_free(struct tn__service_judge *judge)
     free(judge->committed_at);
     free(judge->calls);
     free(judge->leases);
+    free(judge->outages);
     free(judge->logins);
     free(judge->bids);
     free(judge->joined_at);

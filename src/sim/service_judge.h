@@ -18,6 +18,7 @@
  *   lease.P1  no lease expires before its TTL has passed since its grant or an acknowledged renewal
  *   lease.P2  no renewal is acknowledged that was sent after the lease's end was committed
  *   lease.P3  in a steady cluster a lease expires soon after its TTL
+ *   lease.P4  time in which no member leads does not count towards a TTL
  *   watch     the rules of check/watch_judge.h; a watcher that has missed nothing is not cancelled
  *   holder    Lock and Campaign succeed only for the oldest key, and no member deletes that key
  *   rights    a state in the call's window justifies each success and each denial

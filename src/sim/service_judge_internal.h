@@ -127,6 +127,13 @@ struct tn__judged_lease {
     /* The number of renewals without a response. They may still take effect until the cluster is
      * steady (no faults, a stable leader). */
     int32_t unanswered;
+    tn_time credit_max; /* the most that outages since `touched_at` may have prolonged the lease */
+};
+
+/* A time in which no member has led, from the first to the last check that found none. */
+struct tn__judged_outage {
+    tn_time from;
+    tn_time to;
 };
 
 /* The key that a Lock or Campaign call has created. `revision` is the key's create_revision. */
@@ -166,6 +173,8 @@ struct tn__service_judge {
     uint64_t first_open; /* all entries of `calls` before this index have ended */
     struct tn__judged_lease *leases;
     uint32_t leases_count;
+    struct tn__judged_outage *outages;
+    uint32_t outages_count;
     struct tn__judged_login *logins;
     uint32_t logins_count;
     struct tn__judged_bid *bids;
@@ -273,6 +282,9 @@ void tn__judge_touches(struct tn__service_judge *judge, const struct tn__judged_
 /* Check that no lease is overdue to expire (lease.P3). Call this only while the cluster has no
  * faults and a stable leader. */
 void tn__judge_late_leases(struct tn__service_judge *judge);
+/* A periodic check, `interval` after the last one, has found no leader or a new one. `version` is
+ * that leader's term, or 0. */
+void tn__judge_outage(struct tn__service_judge *judge, uint64_t version, tn_time interval);
 
 /* ---- service_judge_watch.c ------------------------------------------------------------------- */
 

@@ -63,6 +63,8 @@ static void touch(struct tn__service_judge *judge, int64_t id, tn_time at, int32
 {
     struct tn__judged_lease *lease = find_lease(judge, id, judge->last, judge->last);
     if (lease != NULL) {
+        bool is_steady = judge->world->now >= judge->steady_at;
+        lease->credit_max = is_steady ? 0 : lease->credit_max;
         lease->touched_at = tn__larger(lease->touched_at, at);
         lease->unanswered += unanswered;
     }
@@ -100,12 +102,31 @@ static tn_time lifetime_min(const struct tn__service_judge *judge,
            tn__judged_real_span(judge, TN_KV_GRACE_NS);
 }
 
+/* The end of the lease's TTL in real time, if time without a leader does not count (P4). A member
+ * learns of the last renewal of the leader lease late, by up to an election timeout. */
+static tn_time end_beside_outages(const struct tn__service_judge *judge,
+                                  const struct tn__judged_lease *lease)
+{
+    tn_time end = lease->promised_at + lifetime_min(judge, lease);
+    for (uint32_t i = 0; i < judge->outages_count && judge->outages[i].from < end; i++) {
+        tn_time from =
+            tn__larger(judge->outages[i].from, lease->promised_at) + tn__judged_election(judge);
+        end += judge->outages[i].to - tn__smaller(judge->outages[i].to, from);
+    }
+    return end;
+}
+
 static void judge_early(struct tn__service_judge *judge, const struct tn__judged_lease *lease)
 {
     if (lease->has_expired &&
         time_of(judge, lease->ended) < lease->promised_at + lifetime_min(judge, lease)) {
         LEASE_BREAKS("lease.P1", "has ended at %" PRIu64 " ns, and was promised at %" PRIu64,
                      time_of(judge, lease->ended), lease->promised_at);
+    } else if (lease->has_expired &&
+               judge->states[lease->granted].level >= TN_FEATURE_HELD_RENEWALS &&
+               time_of(judge, lease->ended) < end_beside_outages(judge, lease)) {
+        LEASE_BREAKS("lease.P4", "has ended at %" PRIu64 " ns, but outages leave it until %" PRIu64,
+                     time_of(judge, lease->ended), end_beside_outages(judge, lease));
     }
 }
 
@@ -178,6 +199,24 @@ static tn_time ttls_restarted_at(const struct tn__service_judge *judge)
                : judge->steady_at + SURVEY_ELECTIONS * tn__judged_election(judge);
 }
 
+void tn__judge_outage(struct tn__service_judge *judge, uint64_t version, tn_time interval)
+{
+    tn_time now = judge->world->now;
+    if (version == 0 && (judge->leader_version != 0 || judge->outages_count == 0)) {
+        APPEND(judge->outages, judge->outages_count, (struct tn__judged_outage){.from = now});
+    }
+    if (version == 0) {
+        judge->outages[judge->outages_count - 1].to = now;
+    }
+    /* Members date an outage from the last renewal of the leader lease that they have polled. It
+     * lasts until they have asked the new leader for the leases' ages. */
+    tn_time edges = tn__judged_election(judge) + tn__judged_real_span(judge, EXPIRY_POLL_NS) +
+                    judge->command_ns;
+    for (uint32_t i = 0; i < judge->leases_count; i++) {
+        judge->leases[i].credit_max += interval + (version != 0 ? edges : 0);
+    }
+}
+
 void tn__judge_late_leases(struct tn__service_judge *judge)
 {
     uint32_t drift = judge->world->options.lease.drift_ppm;
@@ -192,7 +231,10 @@ void tn__judge_late_leases(struct tn__service_judge *judge)
         begins = lease->unanswered > 0 ? tn__larger(begins, judge->steady_at) : begins;
         begins = tn__larger(begins, lease->learned_by);
         tn_time ttl = (tn_time)lease->ttl * (TN_SECOND / MILLION) * (MILLION + drift);
-        tn_time due = tn__larger(begins, restarted_at) + tn__judged_real_span(judge, ttl);
+        tn_time whole = tn__judged_real_span(judge, ttl);
+        tn_time due = tn__larger(begins, restarted_at) + whole;
+        /* An outage prolongs a lease by its length, but leaves it no more than its TTL. */
+        due = tn__smaller(due + lease->credit_max, tn__larger(due, judge->steady_at + whole));
         if (lease->ended == 0 && judge->world->now > tn__larger(due, judge->steady_at) + slack) {
             LEASE_BREAKS("lease.P3", "is still there, and was last renewed at %" PRIu64 " ns",
                          lease->touched_at);

@@ -28,7 +28,7 @@ static int64_t renew(struct stage *stage, int64_t id)
 static uint32_t expired(struct stage *stage, uint32_t leases_max, tn_time *due)
 {
     stage->command.length = 0;
-    return tn__kv_expired(stage->kv, 1, leases_max, &stage->command, due);
+    return tn__kv_expired(stage->kv, 1, stage->now, leases_max, &stage->command, due);
 }
 
 static void test_a_grant_has_a_shortest_and_a_longest_time(void **state)

@@ -119,7 +119,7 @@ static void read_all(struct stage *stage)
     play->pauses_count += !is_whole;
     struct tn__buffer ends = {0};
     tn_time due;
-    assert_true(is_whole || tn__kv_expired(stage->kv, 1, 9, &ends, &due) == 0);
+    assert_true(is_whole || tn__kv_expired(stage->kv, 0, stage->now, 9, &ends, &due) == 0);
     (void)tn__kv_sweep(stage->kv, 50);
     tn__arena_clear(&arena);
 }

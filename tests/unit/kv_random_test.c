@@ -407,7 +407,7 @@ static void step_time(struct play *play)
     play->stages[1].now = first->now;
     tn_time due;
     first->command.length = 0;
-    uint32_t count = tn__kv_expired(first->kv, 1, 99, &first->command, &due);
+    uint32_t count = tn__kv_expired(first->kv, 1, first->now, 99, &first->command, &due);
     tn__kv_model_expire(play->model, first->now - TN_KV_GRACE_NS);
     if (count > 0) {
         stage_execute(first, first->command.bytes, first->command.length);

@@ -60,11 +60,13 @@ static struct {
     uint32_t level;  /* feature level of new entries */
     uint32_t owner;
     uint64_t owner_record; /* the owner's leader record; 0: not committed yet */
+    uint64_t tenures;      /* counts the owners of the leader lease */
     enum link links[MEMBERS][MEMBERS];
     struct flight flights[4096];
     uint32_t flights_count;
     tn_time now;
     tn_time promised_until;
+    tn_time credit_max; /* by which outages may have prolonged LEASE since its promise */
 } world;
 
 /* ---- The host -------------------------------------------------------------------------------- */
@@ -173,6 +175,8 @@ static void host_standing(void *context, struct tn__standing *standing)
     *standing = member->standing;
     standing->committed = place_of(member) == world.owner ? world.committed : standing->executed;
     standing->version = host_leads(context) ? world.owner_record : 0;
+    standing->tenure = world.owner != NOBODY ? world.tenures : 0;
+    standing->led_at = member->stage.now;
     standing->voters.count = (uint16_t)__builtin_popcount(member->voters);
     for (uint32_t i = 0; i < MEMBERS; i++) {
         standing->voters.ids[i] = (member->voters >> i & 1U) != 0 ? (tn_node_id)(i + 1) : 0;
@@ -341,6 +345,7 @@ static void pass_ms(uint32_t milliseconds)
     settle();
     for (uint32_t ms = 0; ms < milliseconds; ms += 10) {
         world.now += 10 * TN_MILLISECOND;
+        world.credit_max += world.owner == NOBODY ? 10 * TN_MILLISECOND : 0;
         for (uint32_t i = 0; i < MEMBERS; i++) {
             world.members[i].stage.now +=
                 10 * (TN_MILLISECOND + world.members[i].gains * DRIFT_PPM);
@@ -378,6 +383,8 @@ static void lead(uint32_t leader)
     append((struct entry){.leader = leader + 1});
     world.owner = leader;
     world.owner_record = world.committed;
+    world.tenures += 1;
+    world.credit_max += 250 * TN_MILLISECOND; /* members poll their status at this interval */
     settle();
 }
 
@@ -393,6 +400,7 @@ static void grant_lease(void)
 {
     commit(TN_KV_LEASE_GRANT, &(struct tn__etcd_lease_grant_request){.id = LEASE, .ttl = TTL});
     world.promised_until = world.now + TTL * TN_SECOND;
+    world.credit_max = 0;
 }
 
 static inline void revoke_lease(void)
@@ -541,6 +549,7 @@ static void form_write(struct tn__etcd_call *call, const struct tn__etcd_type *t
     tn_time until = client->sent_at + (tn_time)renewed->ttl * TN_SECOND;
     if (renewed->id == LEASE && renewed->ttl > 0 && until > world.promised_until) {
         world.promised_until = until;
+        world.credit_max = 0;
     }
 }
 
@@ -606,7 +615,7 @@ static void expect_end_in_time(void)
 {
     const tn_time late = TTL * TN_SECOND / 1000000 * DRIFT_PPM + TN_SECOND;
     while (has_lease(world.owner)) {
-        assert_true(world.now <= world.promised_until + late);
+        assert_true(world.now <= world.promised_until + world.credit_max + late);
         pass_ms(10);
     }
 }

@@ -135,6 +135,7 @@ static void a_leader_that_hears_nobody_begins_the_time_anew(void **state)
     pass_ms(300);
     assert_true(client.answers_count == 1 && client.ttl >= TTL - 1);
     leave(&client);
+    isolate(B, OPEN);
     expect_end();
 }
 
@@ -149,7 +150,7 @@ static void a_member_that_is_behind_answers_a_survey_before_it_stops(void **stat
     c->upto = UINT64_MAX;
     settle();
     assert_true(tn__service_may_stop(&c->service));
-    stop(C);
+    restart(C);
     expect_end_in_time();
 }
 
@@ -167,7 +168,7 @@ static void thousands_of_leases_are_renewed_and_surveyed_in_parts(void **state)
     assert_int_equal(client.answers_count, COUNT);
     leave(&client);
     isolate(C, OPEN);
-    pass(2);
+    pass_ms(2500);
     lead(C);
     pass_ms(100);
     for (int64_t id = FIRST; id < FIRST + COUNT; id++) {
@@ -453,11 +454,11 @@ static void Y6_a_touch_outlasts_the_result(void **state)
     struct client client;
     world.links[A][C] = CUT;
     send_renewal(&client, A);
-    deliver(B, A); /* B's old age of the lease */
-    deliver(B, A); /* B confirms the renewal */
+    world.links[B][A] = OPEN; /* B's old age of the lease, and its confirmation of the renewal */
+    settle();
     assert_int_equal(client.answers_count, 1);
     leave(&client);
-    deliver(C, A);
+    world.links[C][A] = OPEN;
     expect_end_in_time();
 }
 

@@ -1,4 +1,4 @@
-/* Lease renewals that wait for a long command or for a leader: Y10 and Y11 of docs/renewals.md. */
+/* Lease renewals that wait for a long command or for a leader: Y10 to Y13 of docs/renewals.md. */
 #include "renewals_stage.h"
 
 #include "base/feature_level.h"
@@ -111,6 +111,161 @@ static void Y10_a_client_has_time_to_come_again_after_a_long_command(void **stat
     renew(B);
 }
 
+#define OTHER (LEASE + 1)
+
+static void grant_other_lease(void)
+{
+    commit(TN_KV_LEASE_GRANT, &(struct tn__etcd_lease_grant_request){.id = OTHER, .ttl = 600});
+}
+
+/* The voters are always one command of a second behind, so each renewal of OTHER waits. */
+static void Y10_a_lease_ends_beside_long_commands(void **state)
+{
+    (void)state;
+    struct client client;
+    grant_other_lease();
+    begin_long_command();
+    for (uint32_t seconds = 0; has_lease(A); seconds++) {
+        assert_true(seconds <= TTL + 5);
+        ask_for(&client, B, "lease/keepalive", OTHER, 1);
+        pass(1);
+        for (uint32_t i = A; i <= C; i++) {
+            world.members[i].upto = world.committed;
+        }
+        commit(TN_KV_PUT, &(struct tn__etcd_put_request){.key = text("k")});
+        pass_ms(10);
+        assert_int_equal(client.answers_count, 1);
+        leave(&client);
+    }
+    for (uint32_t i = A; i <= C; i++) {
+        end_long_command(i);
+    }
+}
+
+/* `first` renews OTHER, and its request waits at the leader. Later renewals queue behind it. */
+static void block_the_queue_of_b(struct client *first)
+{
+    grant_other_lease();
+    begin_long_command();
+    end_long_command(B);
+    end_long_command(C);
+    ask_for(first, B, "lease/keepalive", OTHER, 1);
+    pass(1);
+}
+
+/* The leader finishes the long command, and the next request of B waits for another one. */
+static void expect_lease_to_outlast_two_commands(void)
+{
+    pass(2 * TTL);
+    world.members[A].upto = world.committed;
+    commit(TN_KV_PUT, &(struct tn__etcd_put_request){.key = text("k")});
+    pass(2 * TTL);
+    end_long_command(A);
+    pass(1);
+    assert_true(has_lease(A));
+}
+
+static void Y10_a_renewal_that_is_queued_at_its_member_keeps_the_lease(void **state)
+{
+    (void)state;
+    struct client first;
+    struct client second;
+    block_the_queue_of_b(&first);
+    send_renewal(&second, B);
+    expect_lease_to_outlast_two_commands();
+    assert_true(second.answers_count == 1 && second.ttl == TTL);
+    leave(&first);
+    leave(&second);
+}
+
+static void Y10_so_does_one_that_is_behind_another_on_its_stream(void **state)
+{
+    (void)state;
+    struct client first;
+    struct client second;
+    block_the_queue_of_b(&first);
+    ask_for(&second, B, "lease/keepalive", OTHER, 1);
+    second.next_lease = LEASE;
+    second.leases_end = LEASE + 1;
+    tn__service_messages(&second.call, second.member->stage.now);
+    expect_lease_to_outlast_two_commands();
+    leave(&first);
+    leave(&second);
+}
+
+static void Y10_so_does_one_whose_client_has_timed_out(void **state)
+{
+    (void)state;
+    struct client first;
+    struct client second;
+    block_the_queue_of_b(&first);
+    send_renewal(&second, B);
+    leave(&second);
+    expect_lease_to_outlast_two_commands();
+    leave(&first);
+}
+
+/* The leader has lost its majority, but its leader lease has not run out yet. */
+static void Y12_a_lease_does_not_end_without_a_majority(void **state)
+{
+    (void)state;
+    pass(TTL);
+    isolate(A, CUT);
+    pass(3);
+    assert_true(has_lease(A));
+    isolate(A, OPEN);
+    pass(1);
+    assert_false(has_lease(A));
+}
+
+/* The fixture checks that the lease lasts until the time that is promised here. */
+static void pass_without_a_leader(uint32_t seconds)
+{
+    world.owner = NOBODY;
+    pass(seconds);
+    world.promised_until += seconds * TN_SECOND;
+    world.credit_max -= seconds * TN_SECOND;
+}
+
+static void Y13_time_without_a_leader_does_not_count(void **state)
+{
+    (void)state;
+    pass(TTL / 2);
+    pass_without_a_leader(3 * TTL);
+    lead(B);
+    expect_end_in_time();
+}
+
+static void Y13_the_leader_after_next_knows_that_too(void **state)
+{
+    (void)state;
+    pass(4);
+    pass_without_a_leader(3 * TTL);
+    lead(A);
+    pass(4);
+    stop(A);
+    lead(C);
+    expect_end_in_time();
+}
+
+/* B and C stand still. Afterwards they believe an old announcement of the leader lease at first. */
+static void Y13_a_member_that_was_paused_has_seen_no_leader(void **state)
+{
+    (void)state;
+    pass(4);
+    isolate(A, CUT);
+    world.now += 3 * TTL * TN_SECOND;
+    world.promised_until += 3 * TTL * TN_SECOND;
+    stop(A);
+    world.owner = A;
+    for (uint32_t i = B; i < MEMBERS; i++) {
+        world.members[i].stage.now += 3 * TTL * TN_SECOND;
+    }
+    settle();
+    lead(B);
+    expect_end_in_time();
+}
+
 static int begin(void **state)
 {
     (void)state;
@@ -127,6 +282,14 @@ int main(void)
         STORY(Y11_renewals_wait_while_the_leader_takes_steps),
         STORY(Y11_a_renewal_does_not_wait_for_a_leader_that_is_stuck),
         STORY(Y10_a_client_has_time_to_come_again_after_a_long_command),
+        STORY(Y10_a_lease_ends_beside_long_commands),
+        STORY(Y10_a_renewal_that_is_queued_at_its_member_keeps_the_lease),
+        STORY(Y10_so_does_one_that_is_behind_another_on_its_stream),
+        STORY(Y10_so_does_one_whose_client_has_timed_out),
+        STORY(Y12_a_lease_does_not_end_without_a_majority),
+        STORY(Y13_time_without_a_leader_does_not_count),
+        STORY(Y13_the_leader_after_next_knows_that_too),
+        STORY(Y13_a_member_that_was_paused_has_seen_no_leader),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,139 @@
+/*
+ * Which leases the leader may expire (Y3, Y10, Y12). See etcd_renewals.h.
+ *
+ * A lease must not expire while a renewal that came in time is still waiting. So the leader judges
+ * lease ages as of a *horizon*: the latest time for which both of these hold.
+ *
+ *   It has all renewals    Each member has one batch in flight, and queues later renewals behind
+ *                          it. While that batch waits for a long command, the horizon stands still.
+ *                          The member's next batch moves it on, so it advances under any load.
+ *   A majority took them   Every acknowledged batch shows that. Before a lease expires, the leader
+ *                          also checks for a majority with an empty HOLD message.
+ */
+#include "service/etcd_renewals.h"
+
+#include "base/assert.h"
+#include "base/numbers.h"
+
+/* The most leases that one command revokes. */
+#define EXPIRED_MAX 500U
+
+/* ---- Queued renewals (Y10) ------------------------------------------------------------------- */
+
+/* Members resend their batches at once, but a new leader can't know what is queued behind them. */
+void tn__etcd_expiry_reset(struct tn__service *service)
+{
+    struct tn__etcd_expiry *expiry = &service->renewals.expiry;
+    for (uint32_t place = 0; place < TN_MEMBERS_MAX; place++) {
+        expiry->queues[place] =
+            (struct tn__etcd_remote_queue){.until = service->now + TN_KV_GRACE_NS};
+    }
+    expiry->check = (struct tn__note_id){0};
+}
+
+void tn__etcd_expiry_take_renew(struct tn__service *service, uint32_t place,
+                                const struct tn__note *note)
+{
+    struct tn__etcd_remote_queue *queue = &service->renewals.expiry.queues[place];
+    bool is_next = queue->last.number != 0 && !tn__note_id_equal(queue->last, note->id);
+    bool empties_queue = is_next && note->count < TN_NOTE_ITEMS_MAX;
+    if (empties_queue || queue->until <= service->now) {
+        queue->sent_up_to = service->now;
+    }
+    queue->last = note->id;
+}
+
+void tn__etcd_expiry_round_waits(struct tn__service *service, uint32_t place, tn_time came_at)
+{
+    if (service->now - came_at > TN_ETCD_LONG_WAIT_NS) {
+        service->renewals.expiry.queues[place].until = service->now + TN_KV_GRACE_NS;
+    }
+}
+
+/* ---- The quorum check (Y12) ------------------------------------------------------------------ */
+
+void tn__etcd_expiry_take_quorum(struct tn__service *service, tn_time sent_at)
+{
+    struct tn__etcd_expiry *expiry = &service->renewals.expiry;
+    expiry->quorum_at = tn__larger(expiry->quorum_at, sent_at);
+}
+
+/* Returns true if a majority has acknowledged the check, which is then over. */
+static bool end_check_if_held(struct tn__service *service)
+{
+    struct tn__etcd_expiry *expiry = &service->renewals.expiry;
+    if (!tn__etcd_is_majority(service, (uint32_t)__builtin_popcount(expiry->check_held))) {
+        return false;
+    }
+    tn__etcd_expiry_take_quorum(service, expiry->check_at);
+    expiry->check = (struct tn__note_id){0};
+    return true;
+}
+
+/* Start a check, or resend the one in flight. It keeps its id, because replies may be slow. */
+static void check_quorum(struct tn__service *service)
+{
+    struct tn__etcd_expiry *expiry = &service->renewals.expiry;
+    if (expiry->check.number == 0) {
+        expiry->check = tn__etcd_new_question(service);
+        expiry->check_at = service->now;
+        expiry->check_held = tn__etcd_voter_bit(service, service->renewals.standing.self);
+    }
+    if (!end_check_if_held(service)) {
+        struct tn__buffer hold = {0};
+        tn__note_begin(&hold, service->options.memory, TN_NOTE_HOLD, expiry->check, 0);
+        tn__etcd_send_to_voters(service, expiry->check_held, &hold);
+        tn__note_drop(&hold, service->options.memory);
+    }
+}
+
+void tn__etcd_expiry_take_held(struct tn__service *service, tn_node_id from,
+                               const struct tn__note *note)
+{
+    struct tn__etcd_expiry *expiry = &service->renewals.expiry;
+    if (tn__note_id_equal(expiry->check, note->id)) {
+        expiry->check_held |= tn__etcd_voter_bit(service, from);
+        tn_maybe(end_check_if_held(service));
+    }
+}
+
+/* ---- Expiry ---------------------------------------------------------------------------------- */
+
+/*
+ * The time as of which the leader judges lease ages. A lease expires a grace period after its TTL,
+ * and the majority is needed only at the end of the TTL.
+ */
+static tn_time expiry_horizon(const struct tn__service *service)
+{
+    const struct tn__etcd_expiry *expiry = &service->renewals.expiry;
+    tn_time horizon = tn__smaller(service->now, expiry->quorum_at + TN_KV_GRACE_NS); /* Y12 */
+    for (uint32_t place = 0; place < TN_MEMBERS_MAX; place++) {
+        if (service->now < expiry->queues[place].until) { /* Y10 */
+            horizon = tn__smaller(horizon, expiry->queues[place].sent_up_to);
+        }
+    }
+    return horizon;
+}
+
+bool tn__etcd_expire(struct tn__service *service, struct tn__etcd_ask *ask)
+{
+    tn_time due;
+    tn__etcd_look_at_standing(service);
+    bool is_in_memory = tn__etcd_holds_renewals(service);
+    uint64_t version = tn__etcd_surveyed_version(service); /* Y3 */
+    bool may_end = is_in_memory ? version != 0
+                                : TN__HOST(service, leads) &&
+                                      service->now >= service->renewals.expiry.not_before;
+    if (!may_end) {
+        return false;
+    }
+    tn_time as_of = is_in_memory ? expiry_horizon(service) : service->now;
+    uint32_t count = tn__kv_expired(service->kv, version, as_of, EXPIRED_MAX, &ask->command, &due);
+    if (is_in_memory && due <= service->now + TN_KV_GRACE_NS) {
+        check_quorum(service); /* the TTL of a further lease is over */
+    }
+    if (count > 0) {
+        ask->leader_version = version; /* Y4 */
+    }
+    return count > 0;
+}
