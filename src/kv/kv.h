@@ -273,6 +273,9 @@ struct tn__kv_watcher {
     int64_t compacted; /* when it began: no pin gives it what is below */
     uint64_t first;    /* places in the journal: tn__kv_watch_note() has found its events between */
     uint64_t end;      /* these two, and it reads no others. Equal: it reads all from `next` on */
+    /* Skipping found no event in the first `skipped_count` changes of that revision. */
+    int64_t skipped_revision;
+    uint64_t skipped_count;
     uint32_t whole_bytes_max; /* its owner takes more than this as LONG; 0: never */
     uint32_t looks_count;     /* changes that its last tn__kv_watch_next() has looked at */
     bool no_put;

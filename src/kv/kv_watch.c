@@ -272,7 +272,8 @@ uint32_t tn__kv_watch_skip(const struct tn__kv *kv, struct tn__kv_watcher *watch
     if (watcher->next < later_revision(watcher->compacted, kept_revision(kv))) {
         return 0;
     }
-    uint64_t first = tn__kv_journal_find(batch.journal, watcher->next);
+    uint64_t first = tn__kv_journal_find(batch.journal, watcher->next) +
+                     (watcher->skipped_revision == watcher->next ? watcher->skipped_count : 0);
     uint64_t end = tn__kv_journal_find(batch.journal, store->revision + 1);
     uint64_t place = first;
     while (place < end && place - first < looks_max &&
@@ -281,6 +282,9 @@ uint32_t tn__kv_watch_skip(const struct tn__kv *kv, struct tn__kv_watcher *watch
     }
     watcher->next = later_revision(watcher->next,
                                    place < end ? revision_at(store, place) : store->revision + 1);
+    watcher->skipped_revision = watcher->next;
+    watcher->skipped_count =
+        place < end ? place - tn__kv_journal_find(batch.journal, watcher->next) : 0;
     return (uint32_t)(place - first);
 }
 

@@ -285,6 +285,7 @@ void tn__etcd_feed_timer(struct tn__service *service)
     }
     service->feed.step_at = TN_TIME_NEVER;
     tn__etcd_drop_watchers(service);
+    tn__etcd_skip_further(service);
     (void)tn__etcd_feed_step(service);
     tn__etcd_unlock(service);
 }

@@ -223,6 +223,9 @@ void tn__etcd_feed_check(const struct tn__service *service);
 
 /* Free some of the watchers of closed watch streams (service->left_watches) [with the lock]. */
 void tn__etcd_drop_watchers(struct tn__service *service);
+/* Move the watchers of one stream that can't send past more changes of other keys. Call it with the
+ * store's lock. */
+void tn__etcd_skip_further(struct tn__service *service);
 
 /* ---- etcd_lists.c ---------------------------------------------------------------------------- */
 

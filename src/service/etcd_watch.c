@@ -66,6 +66,8 @@ struct tn__etcd_watch {
     bool wants_progress;
     bool has_requests; /* that the last turn has left */
     bool lacks_room;   /* in this turn */
+    bool is_skipping;  /* it is in the list service->skipping_watches, by `next_skipping` */
+    struct tn__etcd_watch *next_skipping;
     struct tn__etcd_long_answer answer;
 };
 
@@ -492,16 +494,50 @@ static void skip_other_changes(struct tn__etcd_watch *watch)
     const struct watcher *last = watch->line.before->watcher;
     uint64_t looks_end = service->feed.looks_count + service->options.step_looks_max;
     bool goes_on = true;
+    bool has_more = false;
     for (uint32_t i = 0; i < WATCHERS_AT_ONCE && goes_on; i++) {
         struct watcher *watcher = first_of_ring(&watch->line);
+        uint64_t looks_before = service->feed.looks_count;
         const struct tn__kv_watcher moved = tn__etcd_skip_others(service, &watcher->follower);
-        if (moved.next > watcher->follower.watcher.next &&
-            watcher->rights == tn__kv_rights(service->kv)) {
+        bool has_moved =
+            moved.next > watcher->follower.watcher.next || service->feed.looks_count > looks_before;
+        if (has_moved && watcher->rights == tn__kv_rights(service->kv)) {
             move_watcher(watch, watcher, &moved, header.revision);
+            has_more = true;
         } else {
             join_ring(&watch->line, &watcher->turn);
         }
         goes_on = watcher != last && service->feed.looks_count < looks_end;
+    }
+    if (has_more && !watch->is_skipping && first_of_ring(&watch->line) != NULL) {
+        watch->is_skipping = true;
+        watch->next_skipping = service->skipping_watches;
+        service->skipping_watches = watch;
+        tn__etcd_feed_soon(service);
+    }
+}
+
+static void stop_skipping(struct tn__etcd_watch *watch)
+{
+    struct tn__etcd_watch **at = &watch->service->skipping_watches;
+    if (watch->is_skipping) {
+        while (*at != watch) {
+            at = &(*at)->next_skipping;
+        }
+        *at = watch->next_skipping;
+        watch->is_skipping = false;
+    }
+}
+
+void tn__etcd_skip_further(struct tn__service *service)
+{
+    struct tn__etcd_watch *watch = service->skipping_watches;
+    if (watch != NULL) {
+        stop_skipping(watch);
+        skip_other_changes(watch);
+    }
+    if (service->skipping_watches != NULL) {
+        tn__etcd_feed_soon(service);
     }
 }
 
@@ -644,6 +680,7 @@ static void end_watch(struct tn__etcd_call *call)
     struct tn__etcd_watch *watch = call->detail;
     tn_assert(watch->call == call && service->watch_count.streams > 0);
     service->watch_count.streams -= 1;
+    stop_skipping(watch);
     watch->call = NULL;
     watch->next = service->left_watches;
     service->left_watches = watch;

@@ -592,6 +592,8 @@ struct tn__service {
     struct tn__etcd_own_state member;
     struct tn__etcd_feed feed;
     struct tn__etcd_watch *left_watches; /* closed streams whose watchers are not freed yet */
+    /* Streams that can't send, and whose watchers have more changes of other keys to pass. */
+    struct tn__etcd_watch *skipping_watches;
     struct tn__etcd_watch_count watch_count;
 
     struct tn__etcd_call *calls;          /* all calls, the newest first */

@@ -418,12 +418,18 @@ static void a_watcher_behind_its_long_answer_outlasts_a_compaction(void **state)
     for (uint32_t puts = 0; puts < 2; puts++) {
         struct client client;
         put_long_keys();
+        for (uint32_t i = 0; i < LONG_KEYS; i++) {
+            char key[16];
+            snprintf(key, sizeof(key), "m%u", i);
+            (void)put(&world.stage, key, "");
+        }
         WATCH(&client, .key = text("k"), .range_end = text("l"));
         delete_long_keys();
         put_often("other", 10);
         while (client.deletes_count == 0) {
             tn__service_room(&client.call, world.stage.now);
         }
+        assert_int_equal(delete_range(&world.stage, "m", "n"), LONG_KEYS); /* many steps */
         put_often("other", 10);
         tell_change();
         pass(3 * TN_SECOND);
