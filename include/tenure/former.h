@@ -1,7 +1,8 @@
-/* Names of release c710730, so that its programs still compile. New programs need none of them.
+/* Identifiers that release c710730 had, kept so that programs written for it still compile. New
+ * programs need none of them.
  *
- * node.h and group.h include this header. A field that has a former name is an anonymous union of
- * both names, in its own header. */
+ * node.h and group.h include this header. A renamed struct field is not listed here: the struct
+ * itself has an anonymous union of the old and the new name. */
 #ifndef TENURE_FORMER_H
 #define TENURE_FORMER_H
 
@@ -16,16 +17,16 @@ extern "C" {
 struct tn_group;
 
 /*
- * Report that the durable state of each machine covers `slot` [any]: see covered() in
- * state_machine.h. The group may then delete its log up to there, except for the last
- * `log_keep_slots` slots. It keeps the slots above the highest report, until it is closed. The
- * function does not wait.
+ * Report that each state machine of `group` (one replicated log) has durably stored the effects of
+ * all log slots up to `slot`: see covered() in state_machine.h. The group may then delete its log
+ * up to there, except for the last `log_keep_slots` slots. While the group is open, it keeps all
+ * slots above the highest reported one. Any thread may call this function, and it does not wait.
  *
- * The group first makes a checkpoint, without the machines that have no save(). If these have
- * executed values above `slot` by then, the log is deleted only after a later call that covers
- * them. A member whose machine covers less than the checkpoint needs, or that lacks slots which the
- * others have deleted, reports an error and executes nothing. Give it a copy of another member's
- * state.
+ * The group first makes a checkpoint, which omits the state machines that have no save(). If an
+ * omitted machine has executed slots above `slot` by then, the log is deleted only after a later
+ * call reports those slots too. A member reports an error and executes nothing if an omitted
+ * machine's stored state is too old for the checkpoint, or if the member lacks slots that the
+ * others have deleted. Give that member a copy of another member's state.
  *
  * The log is kept, and a warning is logged, if a machine has neither covered() nor save(), and
  * while the cluster has feature level 1. Errors: TN_ERROR_INVALID (`slot` is not executed here
@@ -45,9 +46,9 @@ TN_EXPORT int tn_group_truncate(struct tn_group *group, uint64_t slot);
 #define TN_LOG_DEBUG TN_LEVEL_DEBUG
 
 /*
- * Options of a group that have no effect. A program may set them, and the library does not read
- * them. All share the four bytes of padding after `accept_loss`, so they do not keep their values.
- * With 32-bit pointers there is no such padding.
+ * Obsolete fields of struct tn_group_options. A program may set them, and the library does not read
+ * them. All share the four bytes of padding after `accept_loss`, so they overwrite each other. With
+ * 32-bit pointers there is no such padding, so these fields do not exist.
  */
 #if defined(__GNUC__) && UINTPTR_MAX > UINT32_MAX
 #define TN_FORMER_GROUP_OPTIONS                                                                    \

@@ -7,8 +7,9 @@
  * bytes of each struct, including structs nested in other structs and arrays.
  *   - An option that the program's headers lack has its default.
  *   - A field of a status that the library lacks is set to zero.
- *   - If the program sets an option that the library lacks, or has a callback whose struct is
- *     shorter in the library, the function returns TN_ERROR_OLD_LIBRARY and does nothing.
+ *   - If the program sets an option that the library lacks, the function returns
+ *     TN_ERROR_OLD_LIBRARY and does nothing. The same happens if the library would pass a callback
+ *     a struct that is shorter than in the program's headers.
  *
  * Each header ends with a table of its structs that may grow. All other structs are frozen.
  *

@@ -2,7 +2,8 @@
  *
  * Only a backup's trailer shows where the store's state ends, and a pipe can be read only once. So
  * the reader holds back as many bytes as the trailer may have, until it has seen the end of the
- * file. An etcd snapshot is read in B+tree order, so one from a pipe is copied first. */
+ * file. An etcd snapshot is a B+tree, and reading it needs random access. So a snapshot that comes
+ * from a pipe is first copied into memory. */
 #define _GNU_SOURCE
 #include "backup/backup.h"
 

@@ -1,5 +1,6 @@
 /* Addresses as people write them: "HOST:PORT", where HOST is a name, an IPv4 address, or an IPv6
- * address in brackets. Clients may also have a unix socket, "unix://PATH". Pure. */
+ * address in brackets. An address for client connections may also be a unix socket, "unix://PATH".
+ * These functions only process text, and do no I/O. */
 #ifndef TN_BASE_ADDRESS_TEXT_H
 #define TN_BASE_ADDRESS_TEXT_H
 

@@ -3,7 +3,7 @@
  *
  * Each name below is the level from which a feature may be used. A released level never changes.
  *
- * Pure. */
+ * This header has only constants. */
 #ifndef TN_BASE_FEATURE_LEVEL_H
 #define TN_BASE_FEATURE_LEVEL_H
 
@@ -27,12 +27,13 @@
 /* The feature level assigned to data directories and log entries converted from release c710730. */
 #define TN_FEATURE_CONVERTED 2U
 
-/* From this feature level on, the node's metadata file, each network frame between members, and
- * each checkpoint record the level that they were written at. */
+/* From this feature level on, the writer's feature level is stored in the node's metadata file, in
+ * each network frame between members, and in each checkpoint. */
 #define TN_FEATURE_LEVELS 2U
 
-/* From this feature level on, a member that proposes a key-value command marks the protobuf enum
- * values in it that it does not know (protobuf.h). */
+/* From this feature level on, the proposer of a key-value command sets a marker bit in each
+ * protobuf enum value that is unknown to it (protobuf.h). Readers can then tell a client's unknown
+ * value from one that a later version has defined. */
 #define TN_FEATURE_MARKED_VALUES 2U
 
 /* From this feature level on, a full table for deduplicating proposals evicts cached results
@@ -52,8 +53,8 @@
  * it is complete. */
 #define TN_FEATURE_MEMBER_ORDERS 2U
 
-/* From this feature level on, the member list in a node's configuration need not include members
- * that join later (replica/old_lists.h). */
+/* From this feature level on, a new member can join even if the member lists that the voters were
+ * started with do not name it (replica/old_lists.h). At lower levels such a member is refused. */
 #define TN_FEATURE_OLD_LISTS 2U
 
 /* From this feature level on, members may be configured with different lease durations
@@ -80,16 +81,18 @@
  * size. */
 #define TN_FEATURE_LONG_ANSWERS 2U
 
-/* From this level on, a replicated group records its settings (window of slots in flight, and
- * mode), and its members compare them (replica/settings.h). */
+/* From this feature level on, each replicated log records two settings, and its members compare
+ * them (replica/settings.h): how many slots may be in flight, and whether a leader needs a
+ * lease. */
 #define TN_FEATURE_GROUP_SETTINGS 3U
 
 /* From this level on, a member that lags in applying the log lets another member become the leader
  * (replica/lag.h). */
 #define TN_FEATURE_LAG_QUERIES 3U
 
-/* From this level on, a checkpoint records the last log slot of each state machine, and the slots
- * whose values were skipped. */
+/* From this feature level on, a checkpoint records the last log slot that a state machine has
+ * executed, for each saved machine that also persists its own state. It also lists the slots that
+ * had no effect, such as duplicate requests (replica/skipped_slots.h). */
 #define TN_FEATURE_CHECKPOINT_SLOTS 3U
 
 /* From this feature level on, a member may have several peer addresses in the member list. */

@@ -16,8 +16,9 @@
 
 /* The role that a learner is to get once it has caught up. */
 enum tn__calling {
-    /* The learner joined by itself, without an operator, and is promoted automatically. A cluster
-     * of one voter promotes a second only together with a third. */
+    /* The learner joined by itself, without an operator, and is promoted automatically. If the
+     * cluster has only one voter, the promotion waits until another learner is ready too, because
+     * two voters tolerate no failure. */
     TN_CALLING_OWN = 0,
     TN_CALLING_VOTER,   /* an operator added it as a voter: it is to be promoted */
     TN_CALLING_LEARNER, /* an operator added it as a learner: no automatic promotion */
@@ -47,9 +48,9 @@ enum tn__change_state {
 
 struct tn__member_change {
     struct tn__members_order order;
-    /* True for etcd's membership API (G6): the change is refused unless it can be the cluster's
-     * next membership change, and stays PENDING until it is DONE. Needs TN_FEATURE_MEMBER_ORDERS.
-     * If false, `order` must be a removal. */
+    /* True for etcd's membership API (G6). A change of the voters is then refused if another one
+     * must happen first. An accepted change goes from PENDING to DONE without the state DECIDED.
+     * Needs TN_FEATURE_MEMBER_ORDERS. If false, `order` must be a removal. */
     bool is_strict;
     /* The version that the member list must have, or else the change is refused. 0: any version.
      * Ignored if `is_strict`. */

@@ -22,8 +22,8 @@ struct tn__pause {
 };
 
 /* Record that the event loop did not run between these times, so that slow writes are not blamed on
- * the disk. A shorter pause replaces the recorded one only after the recorded one has been over for
- * its own length, or for TN_PAUSE_GRACE_NS if that is less. */
+ * the disk. Only one pause is stored. After it ends, it is protected for its own duration, but at
+ * most for TN_PAUSE_GRACE_NS. A shorter pause that ends within that time is ignored. */
 static inline void tn__pause_note(struct tn__pause *pause, tn_time begun_at, tn_time ended_at)
 {
     tn_time former_ns = pause->ended_at - pause->begun_at;
@@ -34,8 +34,9 @@ static inline void tn__pause_note(struct tn__pause *pause, tn_time begun_at, tn_
     }
 }
 
-/* The time until which a disk wait that began at `since` is blamed on the event loop's pause, and
- * not on the disk. 0: the pause ended before the wait began. */
+/* A disk wait that overlaps `pause`, a time in which the event loop did not run, seems slow even on
+ * a fast disk. For a wait that began at `since`, return the time from which the disk counts as the
+ * cause. 0: the pause ended before the wait began. */
 static inline tn_time tn__pause_explains_until(const struct tn__pause *pause, tn_time since)
 {
     if (pause->ended_at <= since) {

@@ -1,13 +1,13 @@
 /* Identifies the backup that a data directory was restored from. The node's metadata file keeps
- * this record until the member first serves. The configured members compare their records at
- * bootstrap (start/census.h).
+ * this record until the node first runs as a member of the new cluster. At bootstrap, the nodes of
+ * the initial member list compare their records (start/census.h).
  *
  *   offset  bytes  field (little-endian)
- *        0     16  backup
- *       16      8  revision
- *       24      8  ceiling
+ *        0     16  backup: the beginning of its SHA-256
+ *       16      8  revision of the restored store
+ *       24      8  ceiling: an upper bound of the Paxos ballots that the old cluster has used
  *
- * Pure. */
+ * The functions in this header do no I/O. */
 #ifndef TN_BASE_RESTORED_H
 #define TN_BASE_RESTORED_H
 
@@ -21,12 +21,14 @@
  * has created and that has never served. */
 #define TN_RESTORED_FOUNDED UINT64_MAX
 
-/* The backup that a data directory was restored from. All zero: the directory is empty, or its
- * member has already served. */
+/* The backup that a data directory was restored from. All zero: the directory was not restored, or
+ * the record was cleared when the node first ran as a member of the new cluster. */
 struct tn__restored {
     uint8_t backup[16]; /* the beginning of the backup's SHA-256 */
-    uint64_t revision;  /* the revision of the restored store, at least 1 */
-    uint64_t ceiling;   /* upper bound of earlier ballots, computed by the restore (G4) */
+    uint64_t revision;  /* the key-value store's revision after the restore, at least 1 */
+    /* An upper bound of the Paxos ballots (like Raft terms) that the old cluster has used. The
+     * restore computes it, and the new cluster uses only higher ballots (G4). */
+    uint64_t ceiling;
 };
 
 static inline bool tn__is_restored(const struct tn__restored *restored)

@@ -81,8 +81,9 @@ static const struct struct_shape struct_shapes[sizeof(struct_names) / sizeof(str
 };
 /* NOLINTEND(bugprone-sizeof-expression) */
 
-/* A struct's size in version 0.1.0: the end of that version's last field, minus what nested structs
- * have grown since. */
+/* Compute a struct's size in version 0.1.0. `first_end` is where that version's last field ends in
+ * the current layout. Nested structs that have grown have moved that offset, so subtract their
+ * growth. */
 static size_t first_struct_bytes(enum tn__struct id)
 {
     const struct struct_shape *shape = &struct_shapes[id];
@@ -136,9 +137,10 @@ static unsigned convert_fields(struct sized_bytes to, struct sized_bytes from)
     return lost;
 }
 
-/* Copy `count` structs from the front of `from` to the front of `to`, which may have the layouts of
- * different library versions. The plain fields between two nested structs have the same length in
- * both layouts. Returns nonzero if data did not fit. */
+/* Convert `count` structs of type `id` from the layout of `from` to the layout of `to`, and advance
+ * both buffers past them. Nested structs can differ in size too, so they are converted recursively.
+ * The fields between them have the same size in both layouts, and are copied as they are. Returns
+ * nonzero if a nonzero field did not fit. */
 static unsigned convert_structs(enum tn__struct id, uint32_t count, struct sized_bytes *to,
                                 struct sized_bytes *from)
 {

@@ -46,8 +46,9 @@ struct tn__sized {
 size_t tn__sizes_bytes(const struct tn_size *sizes, enum tn__struct id);
 
 /*
- * Get `count` structs of a program in the library's layout. If the layouts differ, they are copied
- * into the buffer `room`, and fields that the program lacks are zeroed.
+ * Convert `given`, an array of `count` structs from the application, to the library's layout. If
+ * the two layouts differ, the structs are copied into the buffer `room`, and fields that the
+ * application's headers lack are zeroed.
  */
 struct tn__sized tn__sized_take(const struct tn_size *sizes, enum tn__struct id, const void *given,
                                 uint32_t count, void *room);
@@ -57,8 +58,9 @@ struct tn__sized tn__sized_take(const struct tn_size *sizes, enum tn__struct id,
 #define TN__SIZED(sizes, name, given)                                                              \
     tn__sized_take(sizes, TN__STRUCT_##name, given, 1, &(struct name){0})
 
-/* Copy the library's version of a struct (`own`) back to the calling program's. Returns false if a
- * nonzero field is lost because the program's older struct lacks it. */
+/* Copy the structs in `sized->own` (the library's layout) back to `sized->given` (the calling
+ * program's layout). Returns false if a nonzero field is lost because the program's older struct
+ * lacks it. */
 bool tn__sized_give(const struct tn__sized *sized);
 
 /* Return TN_ERROR_OLD_LIBRARY, and write a message that names the struct to `why` (may be NULL). */

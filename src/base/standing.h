@@ -1,6 +1,6 @@
 /*
- * A member's status in a group at one moment. The replica provides it (replica_notes.c) for
- * protocols that run in memory alongside the group's log, such as lease renewals.
+ * A snapshot of a member's status in one replicated log (a *group*). tn__replica_standing() fills
+ * it in, for protocols that run in memory alongside that log, such as lease renewals.
  */
 #ifndef TN_BASE_STANDING_H
 #define TN_BASE_STANDING_H
@@ -25,7 +25,8 @@ struct tn__standing_voters {
 struct tn__standing {
     uint64_t run;      /* identifies this run of the member; new at each start */
     uint64_t executed; /* the last applied log slot */
-    /* The commit index. The state machines have seen no later slot, unless `is_loading`. */
+    /* The commit index. The state machines contain no later slot, except while they load a
+     * checkpoint (`is_loading`), which can be ahead of this index. */
     uint64_t committed;
     uint64_t version; /* this member's term as leader (S1); 0: it is not the leader */
     /* The log slot that raised the feature level to `level`. 0: a checkpoint set the level. */

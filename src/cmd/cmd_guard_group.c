@@ -69,8 +69,8 @@ static bool append(struct pid_list *list, pid_t pid)
 }
 
 /* Signal the command and its descendants, which share the process group of `tenure lock`. All
- * processes are found before the first one gets the signal. Otherwise a process that a signal
- * handler starts to clean up would get the signal, too. */
+ * processes are found before the first one gets the signal. Otherwise, if a signal handler started
+ * a cleanup process, that new process would get the signal too. */
 static void signal_shared(const struct tn__guard_group *group, int number)
 {
     struct pid_list list = {0};
@@ -99,7 +99,7 @@ void tn__guard_group_signal(const struct tn__guard_group *group, int number)
     if (group->is_shared) {
         signal_shared(group, number);
     }
-    /* Signal the command's own process group. A command that was started in the group of `tenure
-     * lock` may have created one too, as timeout(1) and shells do. */
+    /* Signal the process group that the command leads. Even a command that was started in the
+     * process group of `tenure lock` may have moved to its own, as timeout(1) and shells do. */
     (void)kill(-group->command, number);
 }

@@ -102,8 +102,9 @@ int tn__restore_state(const struct tn__node_record *record, uint64_t slot,
     if (error == TN_OK) {
         tn__system_state_init(state, &tn__node_memory, &log, TN_ONCE_CLIENTS_MAX);
         state->slot = slot;
-        /* Record a leader whose term is `slot`. The first elected leader gets a higher term, so the
-         * term that clients see never falls. */
+        /* A leader's term is the log slot that records its election. Record a leader with the term
+         * `slot`. The first real election is recorded in a later slot, so the term that clients see
+         * never falls. */
         state->leader = (struct tn__leader_record){
             .node = slot > 0 ? members->ids[__builtin_ctz(members->voters)] : 0, .version = slot};
     }
@@ -129,8 +130,9 @@ static int write_parts(struct tn_checkpoint *to, const struct tn__system_state *
 }
 
 /* Write the store as a checkpoint whose log slot is the store's revision, and at least 2. A joining
- * member may have slot 1 from elsewhere, so the checkpoint must be above it. Using the revision
- * also keeps the term that etcd clients see from falling. */
+ * member may get slot 1, the initial voters, from the cluster's membership log, so the checkpoint
+ * must be above slot 1. The term that etcd clients see is a log slot, so starting the log at the
+ * revision also keeps that term from falling. */
 static int write_checkpoint(const struct tn__node_file *file, struct tn__kv *kv)
 {
     struct tn__kv_status status;

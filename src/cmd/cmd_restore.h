@@ -11,11 +11,13 @@
  * A node refuses to start in a directory without a node file. So no node ever begins with half of a
  * restored directory, or with an empty store instead of a full one.
  *
- * The cluster id is new. The ballot ceiling is raised (store/recovery_ceiling.h), so fencing tokens
- * go on rising. The log begins after the checkpoint, and members that join get the checkpoint.
+ * The cluster id is new. Its Paxos ballots begin above all those of the old cluster
+ * (store/recovery_ceiling.h), so fencing tokens, which are made from ballots, keep rising. The log
+ * begins after the checkpoint, and members that join get the checkpoint.
  *
- * The node file names the backup, so configured members that were each restored from it form one
- * cluster (start/census.h). Each keeps its checkpoint, so equal backups must give equal states. */
+ * The node file identifies the backup. So nodes that are restored from the same backup and started
+ * with the same member list form one cluster (start/census.h). Each of them uses its own checkpoint
+ * and does not copy another's, so restoring a backup must always give the same state. */
 #ifndef TN_CMD_CMD_RESTORE_H
 #define TN_CMD_CMD_RESTORE_H
 
@@ -28,8 +30,8 @@ struct tn__restore {
     const char *name; /* the name of the new cluster's first member */
     const char *cluster;
     const char *data_dir;
-    /* Identifies the backup. Its `ceiling`, the upper bound of ballots, is from
-     * tn__restore_raise(). */
+    /* Identifies the backup. Set `from.ceiling` with tn__restore_raise(), which computes an upper
+     * bound of the Paxos ballots (like Raft terms) that the old cluster has used. */
     struct tn__restored from;
 };
 
@@ -39,8 +41,10 @@ extern const struct tn__memory tn__restore_memory;
 /* Create an empty key-value store without locking, for use by one thread. */
 struct tn__kv *tn__restore_store(void);
 
-/* Compute the ballot ceiling (the upper bound of all fencing tokens) of a cluster that replaces one
- * whose ceiling was `known`. The result depends on the current date. */
+/* Compute the *ceiling* for a cluster that replaces a lost one: a bound above all Paxos ballots of
+ * the lost cluster, and so above its fencing tokens, which are made from ballots. `known` is the
+ * last known ceiling. The lost cluster may have passed it, so the result also grows with the
+ * date. */
 struct tn__recovery_ceiling tn__restore_raise(uint64_t known);
 
 /* Initialize `state`, the metadata that a checkpoint holds besides the store (such as the leader),
@@ -67,9 +71,10 @@ void tn__restore_clean_up(tn__file opened);
  * `of_owner`, because a server seldom runs as root. The two may be the same directory. */
 void tn__restore_give(tn__file directory, tn__file of_owner);
 
-/* Make this directory's member the only member of a new cluster. `from->ceiling` is the upper bound
- * of earlier ballots (G4). In a recovery without a backup, the other fields of `from` are zero.
- * Open `file` with tn__node_file_look() first. Errors: as tn__node_file_recover(). */
+/* Rewrite the node's metadata file `file`, so that the node is the only member of a new cluster.
+ * That cluster uses only Paxos ballots above `from->ceiling` (G4). `tenure recover` reuses a data
+ * directory and has no backup, so it leaves the other fields of `from` zero. Open `file` with
+ * tn__node_file_look() first. Errors: as tn__node_file_recover(). */
 int tn__restore_alone(struct tn__node_file *file, const struct tn__restored *from);
 
 #endif

@@ -27,9 +27,10 @@ static void note(struct tn__facts *facts, enum tn__fact fact, bool holds, const 
     }
 }
 
-/* Report each lease table (a class of locks) in which this node does not vote yet after a restart.
- * The store needs only the last table, which elects its leader. Another table counts as in use
- * while this node knows a lock in it, so that lock clients can see why they wait. */
+/* After a restart, this node waits before it votes on leases. Each lease table (a class of locks)
+ * has its own wait. Report each wait, and whether its table is in use: only then does it fail the
+ * probes for clients. The last table is always in use, because it holds the lease of the store's
+ * leader. Another table is in use if this node knows a lock in it, or has no store. */
 static void gather_waits(const struct tn__api *api, const struct tn_lease_status *lease,
                          tn_time now, struct tn__facts *facts)
 {
@@ -107,8 +108,9 @@ static void gather_store(struct tn__api *api, tn_time now, struct tn__facts *fac
 }
 
 /* In a rolling restart, operators stop the next member when this one is ready. So a member that is
- * meant to vote is ready only when it is a voter in the member list and, if the store is in use,
- * votes on the store's log. */
+ * meant to vote is ready only when the member list shows it as a voter. If the store is in use, the
+ * member must also be able to vote on the store's log. That log has its own set of voters, and this
+ * member's copy of it may be damaged or behind. */
 static void gather_vote(const struct tn__api *api, struct tn__facts *facts)
 {
     const struct tn_node *node = api->node;

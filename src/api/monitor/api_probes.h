@@ -40,9 +40,10 @@ void tn__api_probes_look(struct tn__api *api, tn_time now);
  */
 int tn__api_announce(struct tn_node *node);
 
-/* A member that has never used its store passes the probes, and the first request opens the store.
+/* The store is opened only on first use, so a member passes the health probes before that. The
+ * first request then opens the store, and must wait until the members have elected a leader for it.
  * tn__api_awaits_first_leader() returns true if a request that arrived at `begun_at` should keep
- * waiting for the store to open and to elect its first leader. */
+ * waiting for these two steps. */
 #define TN_API_FIRST_ELECTION_NS (3 * TN_SECOND) /* added to the usual wait for a leader */
 bool tn__api_awaits_first_leader(struct tn__api *api, tn_time begun_at);
 

@@ -8,7 +8,7 @@
 #include "api/v3/etcd_grpc.h"
 #include "base/assert.h"
 
-/* Most headers in one response. The status page has the most. */
+/* The maximum number of headers in one response. The status page needs the most. */
 #define HEADERS_MAX 16U
 
 enum exchange_state {
@@ -108,7 +108,8 @@ static struct tn__http_request *request_in(const struct tn__exchange *exchange,
     return is_read ? &inner->request : NULL;
 }
 
-/* Schedule the stream's virtual connection (`inner`) once its request is complete or has failed. */
+/* If the stream's request is complete or has failed to parse, queue `inner` (the connection object
+ * that represents this stream), so that the event loop answers the request. */
 static void queue_if_over(const struct tn__exchange *exchange)
 {
     if (request_in(exchange, TN__HTTP_STATE_DONE) != NULL ||

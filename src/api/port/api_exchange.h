@@ -37,8 +37,8 @@ struct tn__http2_stream {
 
 /* ---- For etcd_http2.c: what the client sends ------------------------------------------------- */
 
-/* Start serving a plain HTTP request on the HTTP/2 stream `id`. NULL: out of memory, or no
- * connection slot is free for the client. */
+/* Start serving a non-gRPC request on the HTTP/2 stream `id`. The stream counts as one connection.
+ * NULL: out of memory, or the connection limit allows this client no further connection. */
 struct tn__exchange *tn__exchange_new(struct tn__grpc *grpc, int32_t id);
 
 void tn__exchange_header(struct tn__exchange *exchange, struct tn__span name,
@@ -66,11 +66,12 @@ void tn__exchange_flush(struct tn__exchange *exchange);
 size_t tn__exchange_unsent(const struct tn__exchange *exchange);
 uint64_t tn__exchange_sent(const struct tn__exchange *exchange);
 
-/* Reset the HTTP/2 stream. The virtual connection that serves it ends when the reset is sent. */
+/* Reset the HTTP/2 stream. The struct tn__connection that represents the stream is closed when the
+ * reset is sent. */
 void tn__exchange_cut(struct tn__exchange *exchange);
 
-/* Call when the virtual (inner) connection that serves the stream ends. An incomplete response
- * resets the stream. */
+/* Call this when the struct tn__connection that represents the HTTP/2 stream is closed. If the
+ * response is incomplete, the stream is reset. */
 void tn__exchange_leave(struct tn__exchange *exchange);
 
 #endif

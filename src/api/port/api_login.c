@@ -1,14 +1,15 @@
 /*
- * Authenticates and authorizes a request outside etcd's API.
+ * Authenticates and authorizes requests for tenure's own endpoints, which are not in etcd's API.
  *
  * Only the etcd service can check a user, and it may have to wait for the store. So the request
- * starts a service call without messages, which carries the required permission, the token and the
- * certificate's user.
+ * starts an etcd call that has no request or response body. That call carries only the required
+ * permission, the token and the certificate's user. The connection's states are:
  *
- *     READING --tn__api_check_user()--> ETCD --granted--> AUTHORIZED --its turn--> tn__api_serve()
- *                                         '----refused--> the error is the answer
+ *     READING --tn__api_check_user()--> ETCD (waits for the etcd call) --granted--> AUTHORIZED
+ *                                          '----refused--> the client gets the error
  *
- * The request is then served from the connection's queue, not inside the service's callback.
+ * An AUTHORIZED connection is queued, so tn__api_serve() runs later from the event loop, and not
+ * inside the service's callback.
  */
 #define _GNU_SOURCE
 #include <stdlib.h>

@@ -1,5 +1,7 @@
-/* The functions of tenure/node.h and tenure/group.h whose structs may grow. base/sizes.h converts
- * the structs. Callbacks get the library's own structs, so they must not expect longer ones. */
+/* The functions of tenure/node.h and tenure/group.h that take structs to which later versions may
+ * add fields. base/sizes.h converts these structs between the calling program's layout and the
+ * library's. Structs passed to callbacks are not converted, so a program is refused if its
+ * callbacks expect longer structs than the library has. */
 #include <stdlib.h>
 
 #include "base/sizes.h"
@@ -55,9 +57,10 @@ int tn_node_open_sized(const struct tn_size *sizes, struct tn_node **node,
     return error != TN_OK ? error : tn__own_node_open(node, &taken.own, why, why_size);
 }
 
-/* After flag parsing, set `array->given` to the member or table array that the calling program gets
- * back. If no flag has replaced the array, that is the program's own. Otherwise it is a copy of
- * `parsed` in the program's struct layout, held in `*kept` until the next call. */
+/* After flag parsing, set `array->given` to the array (of members or of lease tables) to return to
+ * the calling program. If no flag has replaced the array, `given` stays the array that the program
+ * passed in. Otherwise it becomes a copy of `parsed` in the program's struct layout. `*kept` owns
+ * that copy until a later call replaces it. */
 static int give_array(struct tn__sized *array, const void *parsed, uint32_t count, void **kept)
 {
     if (parsed == array->own) {

@@ -1,6 +1,6 @@
-/* The exported symbols that programs of version 0.1.0 call in place of the headers' inline
- * functions. tenure/sizes.h defines them: each calls its tn_f_sized() with the struct sizes of that
- * version. */
+/* Exports the public headers' inline functions as symbols, because programs compiled against
+ * version 0.1.0 link to them. TN_FIRST_SYMBOLS makes tenure/sizes.h define the symbols here. Each
+ * calls the function of the same name plus `_sized`, with the struct sizes of version 0.1.0. */
 #define TN_FIRST_SYMBOLS
 #include <tenure/tenure.h>
 

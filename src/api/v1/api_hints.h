@@ -9,8 +9,8 @@
  * request. Queries and replies may be lost. Hints are only displayed, and no decision depends on
  * them.
  *
- * Both are sent as best-effort peer messages (*notes*), from TN_FEATURE_HINTS on. Their kind
- * numbers are above those of service/etcd_note.h.
+ * Queries and replies are best-effort peer messages (*notes*), sent from feature level
+ * TN_FEATURE_HINTS on. Their kind numbers are above those of service/etcd_note.h.
  *
  *   offset  bytes  field
  *        0      8  kind (enum tn__hint_kind)
@@ -19,11 +19,12 @@
  *       16      8  HOLDER: nanoseconds since the grant
  *       24      8  HOLDER: nanoseconds until the lock ends
  *       32      4  HOLDER: clients that wait
- *       36      1  table
+ *       36      1  index of the lock's lease table (its class of locks)
  *       37      3  lengths of the three texts
- *       40    192  name, label and address of the holder, 64 bytes each
+ *       40    192  the lock's name, the holder's label and the holder's address, 64 bytes each
  *
- * Unused fields are zero. A member without a lock holder or an open store does not reply.
+ * Unused fields are zero. A member ignores QUERY_HOLDER if none of its clients holds the lock, and
+ * QUERY_LAG if its store is not open.
  */
 #ifndef TN_API_API_HINTS_H
 #define TN_API_API_HINTS_H
@@ -34,7 +35,9 @@
 
 #define TN_HINT_KEPT_NS (5 * TN_SECOND)
 #define TN_HINT_TEXT_BYTES 64U
-#define TN_HINT_HOLDERS_MAX 256U /* cached lock holders; more than one page of the list of locks */
+/* Capacity of the cache of lock holders. It exceeds the number of locks on one page of
+ * /v1/leases. */
+#define TN_HINT_HOLDERS_MAX 256U
 
 enum tn__hint_kind {
     TN_HINT_QUERY_LAG = 256,
@@ -78,9 +81,9 @@ bool tn__hints_take(struct tn__api *api, tn_node_id from, struct tn__span note, 
  * earlier query. False: none is cached. */
 bool tn__hints_ask_lag(struct tn__api *api, tn_node_id member, tn_time now, uint64_t *slots);
 
-/* Query the member that owns the lock `view` for the client that holds it. This does not wait. It
- * returns the cached reply to an earlier query for the same fencing token, valid until the next
- * peer message. NULL: none is cached. */
+/* Ask which client holds the lock `view`. The query goes to the member that has acquired the lock
+ * on that client's behalf. This function does not wait. It returns the cached reply to an earlier
+ * query for the same fencing token, valid until the next peer message. NULL: none is cached. */
 const struct tn__hint *tn__hints_ask_holder(struct tn__api *api, const struct tn_lease_view *view,
                                             tn_time now);
 

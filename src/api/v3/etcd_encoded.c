@@ -13,9 +13,10 @@
 /* The cache of encoded watch events is emptied before an append once it has this many bytes. */
 #define KEPT_BYTES (2U << 20)
 
-/* The cache entry of one watch event. A transaction can change a key twice in one revision, so the
- * value's address is part of the event's identity. The key is compared too, because loading a
- * checkpoint may reuse that address. */
+/* The cache entry of one watch event. Revision and key do not identify an event, because a
+ * transaction can change a key twice in one revision. So a lookup also compares `value_at`, the
+ * memory address of the event's value, which differs between the two changes. The lookup still
+ * compares the key, because loading a checkpoint may put another key's value at that address. */
 struct tn__etcd_encoding {
     int64_t revision; /* 0: the entry is empty */
     uintptr_t value_at;

@@ -68,7 +68,8 @@ bool tn__etcd_admit(struct tn__etcd_call *call)
 
 void tn__etcd_refuse_unread(struct tn__etcd_call *call)
 {
-    if (call->command != 0) { /* a write: no client retries after gRPC code 2 (Unknown) */
+    /* An executed write must not be repeated. Clients do not retry after gRPC code 2 (Unknown). */
+    if (call->command != 0) {
         tn__etcd_refuse(call, 2,
                         "the request was executed, but its answer is dropped: this client leaves "
                         "its share of 128 MiB of answers unread");
@@ -120,7 +121,8 @@ void tn__etcd_share_room(struct tn__api *api)
         for (uint32_t woken = 0; woken < WOKEN_MAX && api->roomless[i] != NULL; woken++) {
             struct tn__etcd_port_call *port = api->roomless[i];
             if (!has_share(port->connection)) {
-                /* Rotate the wait list: the next call may be of a client that has capacity. */
+                /* This client has too much unsent output. Rotate the wait list, because the next
+                 * call might belong to a client that is below its limit. */
                 api->roomless[i] = port->ring_next;
                 break;
             }

@@ -3,10 +3,11 @@
  *   etcd_http.c     calls as JSON over HTTP/1.1
  *   etcd_grpc.c     calls as protobuf over gRPC (etcd_grpc.h), on connections of etcd_http2.c
  *
- * Room (backpressure). The unsent output (`out`) of a client's calls counts against its share of
- * TN_API_ANSWER_BLOCKS_MAX. The client has room while it holds fewer blocks than are free. A call
- * with room is *admitted*: it may write any length until its client reads a byte. So a share is
- * exceeded by one response at most. Short messages need no room.
+ * Room (backpressure). Unsent output (`out`) is counted in blocks of TN_API_BLOCK_BYTES, and all
+ * clients share a budget of TN_API_ANSWER_BLOCKS_MAX blocks. A client has *room* while it uses
+ * fewer blocks than remain free in that budget. A call whose client has room is *admitted*: it may
+ * buffer output of any length, until the next time that some of its output is sent. So a client
+ * exceeds its limit by one response at most. Short messages need no room.
  *
  * Without room, a handler that can write later waits in api->roomless (tn__etcd_await_room()). A
  * long message of any other handler is refused.

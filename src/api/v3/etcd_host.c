@@ -63,7 +63,9 @@ static void on_stepped(void *context)
 {
     struct tn__etcd_store *store = context;
     atomic_fetch_add_explicit(&store->steps, 1, memory_order_relaxed);
-    if (store->group != NULL) { /* NULL while the group opens and loads the store */
+    /* `group`, the store's replicated log, is NULL while the store is being loaded at its
+     * opening. */
+    if (store->group != NULL) {
         tn__node_group_stepped(store->group);
     }
 }
@@ -97,7 +99,8 @@ static void tell_open(struct tn__errand *errand)
 
 void tn__etcd_store_report_open(struct tn__etcd_store *store)
 {
-    atomic_store(&store->leaders_count, 0); /* earlier leader changes came from log replay */
+    /* Leader changes counted so far were only replayed from the log, so count from zero. */
+    atomic_store(&store->leaders_count, 0);
     tn__node_opener_add(store->node, &store->finishing);
     tn__node_members_publish(store->node);
 }
@@ -188,8 +191,8 @@ void tn__etcd_store_want(struct tn__etcd_store *store)
 
 /* ---- Creation and teardown ------------------------------------------------------------------- */
 
-/* May the data directory hold data of the store? An existing WAL may have its commands, and `tenure
- * restore` leaves only a checkpoint, without a WAL. */
+/* Return true if the data directory might contain data of the store: a WAL, which can hold commands
+ * for the store, or a checkpoint. `tenure restore` leaves only a checkpoint, without a WAL. */
 static bool has_data(const struct tn__node_file *node_file)
 {
     char name[TN_CHECKPOINT_NAME_BYTES];

@@ -1,5 +1,6 @@
-/* The key-value store of a node that serves etcd's API: the host of the service (service.h). It has
- * a group of the replicated log, whose only state machine is kv/kv.h. Nothing here knows HTTP.
+/* The key-value store of a node that serves etcd's API: the host of the service (service.h). The
+ * store has its own *group*: a replicated log, like a Raft group. The group's only state machine is
+ * in kv/kv.h. Nothing here knows HTTP.
  *
  *   etcd_host.c      creation, opening and teardown, and notifications from other threads
  *   etcd_host_table.c  the callbacks through which the service uses the node
@@ -42,25 +43,30 @@ struct tn__etcd_store {
     struct tn__opener_job opening;
     struct tn__opener_job finishing; /* runs after the service has opened the store */
     _Atomic bool is_wanted;
-    /* Set by the opener thread. The event loop uses it only after its task `opened` has run. */
+    /* The store's replicated log. A background thread opens it, sets this field, and queues the
+     * task `opened`. The event loop uses the field only after it has run that task. */
     struct tn_group *group;
-    /* The recovery marker file existed. Set by the opener thread, and read by the loop after
+    /* True if `tenure recover` has left its marker file in the data directory. The thread that
+     * opens the store sets this. The event loop reads it only after it has run the task
      * `opened`. */
     bool was_recovered;
     struct tn__backup_schedule backups; /* started by the opener thread */
     struct tn__etcd_quota quota;
     struct tn__shrink shrink;
-    int64_t compacted; /* the store's compacted revision at the last poll, for `shrink` */
-    bool was_corrupt;  /* the store had the alarm CORRUPT at the last poll */
+    /* The store's compacted revision when its status was last read. A change shows that the store
+     * is about to shrink, so memory can be returned to the OS. */
+    int64_t compacted;
+    bool was_corrupt; /* the store had the alarm CORRUPT at the last poll */
     struct tn__errand opened;
     struct tn__errand changed;
-    struct tn__errand led;          /* loop task: the group has a new leader */
+    struct tn__errand led;          /* event loop task: the store has a new leader */
     struct tn__errand awaited;      /* loop task: `is_watched` has changed */
     _Atomic bool is_watched;        /* each change of the store must queue the task `changed` */
     _Atomic bool is_told;           /* the task `changed` is queued for the event loop */
     _Atomic bool is_led_told;       /* the task `led` is queued for the event loop */
     _Atomic uint64_t leaders_count; /* leader changes applied since the store opened */
-    _Atomic uint32_t steps;         /* counts the steps of long commands, to show progress */
+    /* Shows progress: a long-running command is applied in steps, and each step increments this. */
+    _Atomic uint32_t steps;
 
     /* The fields below are used on the event loop. */
     bool had_log;         /* the data directory had a WAL or a checkpoint at startup */
@@ -87,28 +93,29 @@ static inline struct tn_node *tn__etcd_node_of(const struct tn__etcd_call *call)
 
 /* ---- etcd_host.c ----------------------------------------------------------------------------- */
 
-/* Create the store, without opening its replicated group. The event loop need not run yet. NULL:
- * out of memory. */
+/* Create the store, without opening its replicated log. This may be called before the event loop
+ * has started. NULL: out of memory. */
 struct tn__etcd_store *tn__etcd_store_new(struct tn__api *api);
-/* Start opening the store's group if it has data on disk. The loop must run [not loop]. */
+/* Start opening the store's replicated log if the store has data on disk. Call this while the event
+ * loop is running, but not on the loop's thread. */
 void tn__etcd_store_start(struct tn__etcd_store *store);
 /* Free the store, after the event loop has ended. NULL is allowed. */
 void tn__etcd_store_free(struct tn__etcd_store *store);
 
-/* Mark a data directory whose member continues alone after a recovery, and so may lack writes that
- * clients have seen. The next opening of its store raises the revision by TN_KV_RAISED. The node
- * must not be running. */
+/* Mark a data directory from which `tenure recover` makes a one-member cluster. Its store may lack
+ * writes that clients have seen, so the next opening of the store raises the revision by
+ * TN_KV_RAISED. The node must not be running. */
 int tn__etcd_store_recover(tn__file directory);
 
-/* Have the store's replicated group opened in the background, unless that was already requested
- * [any]. */
+/* Start opening the store's replicated log in the background, unless that is already requested. Any
+ * thread may call this. */
 void tn__etcd_store_want(struct tn__etcd_store *store);
 
-/* Free the caches of encoded watch events. Call this once a second [loop]. */
+/* Free the caches of encoded watch events. Call this once a second, on the event loop's thread. */
 void tn__etcd_store_sweep(struct tn__etcd_store *store);
 
-/* Call when the service starts serving clients from the store. Schedules the last step of the
- * opening, which starts scheduled backups [loop]. */
+/* Call this on the event loop's thread when the service starts serving clients from the store. It
+ * queues the last step of opening the store, which starts the periodic backups. */
 void tn__etcd_store_report_open(struct tn__etcd_store *store);
 
 /* ---- etcd_host_table.c ----------------------------------------------------------------------- */
@@ -117,8 +124,9 @@ void tn__etcd_store_report_open(struct tn__etcd_store *store);
  * tn__etcd_store. */
 extern const struct tn__service_host tn__etcd_host;
 
-/* The role that this learner is to get, according to the reservation that etcd's MemberAdd has made
- * for it [loop]. */
+/* While this member is a learner, return whether it is to become a voter. If etcd's MemberAdd has
+ * registered the member before it joined, that request decides. Call this on the event loop's
+ * thread. */
 enum tn__calling tn__etcd_calling(struct tn__etcd_store *store);
 
 #endif

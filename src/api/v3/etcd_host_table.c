@@ -126,7 +126,7 @@ struct attempt {
     struct tn__errand errand; /* must be the first field */
     struct tn_node *node;
     struct tn__etcd_ask *ask;
-    struct tn_proposal *proposal; /* NULL: a read, or the group has refused the proposal */
+    struct tn_proposal *proposal; /* NULL for a read, or if tn_group_propose() failed */
     int error;
     uint64_t slot;
     tn_time begun_at; /* when the proposal was submitted; 0 for a read */
@@ -154,12 +154,14 @@ static struct attempt *begin_attempt(const struct tn__etcd_store *store, struct 
     return attempt;
 }
 
-/* Pass the outcome of a proposal or read to the event loop [any]. */
+/* Pass the outcome of a proposal or read to the event loop. Any thread may call this. */
 static void end_attempt(struct attempt *attempt, int error)
 {
     attempt->error = error;
     if (!tn__node_errand(attempt->node, &attempt->errand)) {
-        give_outcome(&attempt->errand); /* the node has stopped, so this is the loop's thread */
+        /* The event loop refuses tasks only at shutdown, after the other threads that complete
+         * requests have stopped. So this is the event loop's thread, and a direct call is safe. */
+        give_outcome(&attempt->errand);
     }
 }
 
@@ -270,8 +272,9 @@ static const struct tn__roster *roster_of(void *context)
     return &tn__node_config_of(node_of(context))->roster;
 }
 
-/* Fill in the addresses and connection state of the member with index `place`. The peer connection
- * shows which of that member's client URLs can be reached from here. */
+/* Fill in the addresses and connection state of the member with index `place`. Prefer the client
+ * URL from that member's peer handshake to the one in the member list. The member picks that URL by
+ * the addresses of the peer connection, so that this node can reach it. */
 static void contact_of(void *context, uint32_t place, struct tn__service_contact *contact)
 {
     const struct tn_node *node = node_of(context);
@@ -318,7 +321,9 @@ enum tn__calling tn__etcd_calling(struct tn__etcd_store *store)
 {
     struct tn_group_status group;
     if (!atomic_load(&store->is_wanted)) {
-        return TN_CALLING_OWN; /* no member has the store open */
+        /* This member would open the store if any other member had it open. So the store is unused,
+         * and no MemberAdd request has assigned a role to this member. */
+        return TN_CALLING_OWN;
     }
     return tn__node_groups_look(store->node, TN_STORE_GROUP, &group, 1) != 0
                ? tn__service_calling(&store->service, group.executed, &group.log)

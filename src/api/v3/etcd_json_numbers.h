@@ -1,9 +1,10 @@
 /* Whole numbers in JSON, read exactly.
  *
  * etcd takes ids up to 2^64 - 1 without quotes, and any spelling of a whole number: 30, 30.0, 3e1,
- * each also as a string. jansson refuses an integer above 2^63, and rounds the others to a double.
- * So before jansson reads a message, each such number N is replaced by [null,"N"]. That list is
- * unambiguous, because any other list that contains null is refused. */
+ * each also as a string. jansson refuses an integer of 2^63 or more, and rounds a number with a
+ * fraction or exponent to a double. So before jansson reads a message, each number N that is long,
+ * or has a fraction or exponent, is replaced by [null,"N"]. That list is unambiguous, because any
+ * other list that contains null is refused. */
 #ifndef TN_API_ETCD_JSON_NUMBERS_H
 #define TN_API_ETCD_JSON_NUMBERS_H
 

@@ -1,5 +1,6 @@
 /*
- * The quota of this member's store: applies kv/kv_quota.h to the process, and logs warnings.
+ * The size quota of this member's store. This module limits the store's size by the memory that the
+ * process may use, and logs warnings. The formulas are in kv/kv_quota.h.
  *
  * The memory limits of the process are read once. The functions run on the event loop.
  */
@@ -30,8 +31,9 @@ void tn__etcd_quota_init(struct tn__etcd_quota *quota, struct tn_node *node);
 void tn__etcd_quota_report(const struct tn__etcd_quota *quota);
 
 /* Check the store's size; call this regularly. Warns at 80 % of the quota, and when memory runs
- * short. Returns true if clients have written to a store that is larger than this member's memory
- * allows. That can happen because writes through other members do not check this member's limit. */
+ * short. Returns true if the store is too large for this member's memory, and clients have put
+ * keys or created leases since the last call. Such writes can arrive through other members, because
+ * each member checks requests only against its own limit. */
 bool tn__etcd_quota_look(struct tn__etcd_quota *quota, const struct tn__kv_status *status);
 
 #endif

@@ -53,7 +53,8 @@ struct tn__backup_sink {
     const char *left; /* for error messages: what a failed download leaves behind */
 };
 
-/* Download a backup from a server, or a snapshot if the server is etcd. It is not verified. */
+/* Download a backup from a tenure server, or a snapshot from an etcd server. This function does not
+ * verify the downloaded data. */
 int tn__backup_fetch(struct tn__tool *tool, const struct tn__backup_sink *sink);
 
 #endif

@@ -166,7 +166,8 @@ static struct tn__span value_of(enum kind_name kind, uint32_t number, uint32_t v
     return (struct tn__span){(const uint8_t *)words, kinds[kind].value_bytes};
 }
 
-/* Verify a pair that was read, and return its object. NULL: it is wrong, which ends the run. */
+/* Verify a key-value pair that was read, and return the simulated Kubernetes object with that key.
+ * If the key or the value is wrong, end the benchmark and return NULL. */
 static struct object *check_pair(struct play *play, enum kind_name kind,
                                  const struct tn__etcd_pair *pair)
 {

@@ -38,8 +38,8 @@ struct tn__former_command {
      * command that replaces it. */
     const char *options;
     struct tn__flag own[2]; /* options that only the legacy syntax has, or that differ in it */
-    /* Set if a current command has the same name. Any of these options on the command line shows
-     * that the legacy command is meant. */
+    /* The options that select this legacy command when a current command has the same name. One of
+     * them on the command line is enough. NULL: no current command has this name. */
     const char *marks;
     int (*run)(struct tn__tool *tool);
 };
@@ -59,8 +59,8 @@ static int hold(struct tn__tool *tool)
 }
 
 /* Parse the command line with the current syntax. The variable TENURE_NAME sets --name, a member's
- * name, but the legacy `tenure hold` puts a lock's name there. Such a value is hidden during
- * parsing. */
+ * name, but the legacy `tenure hold` exports a lock's name in both TENURE_NAME and HELD_NAME. So if
+ * the two are equal, TENURE_NAME is unset while the parser runs. */
 static enum tn__flags_outcome read_today(struct tn__flags *options, int argc, char **argv)
 {
     const char *held = getenv(HELD_NAME);
@@ -120,7 +120,8 @@ static int request_lock(struct tn__tool *tool, tn_time wait, struct tn__tool_ans
         tn_time ttl = tn__flag_duration(options, "ttl") / TN_MILLISECOND;
         json_object_set_new(body, "ttl_ms", json_integer((json_int_t)ttl));
     }
-    /* The timeout is divided among the endpoints, and any one of them may need the whole wait. */
+    /* The timeout is divided among the endpoints, and each may block for `wait` until the lock is
+     * free. So add `wait` once per endpoint. */
     tool->timeout = tn__flag_duration(options, "timeout") + wait * tool->nodes_count;
     return tn__tool_call(tool, "POST", "/v1/acquire", body, NULL, answer, status);
 }
@@ -426,8 +427,8 @@ enum tn__flags_outcome tn__former_read(struct tn__former *former, struct tn__fla
     struct tn__flags again;
     make_table(former, command);
     outcome = tn__flags_read(&again, &former->program, argc, former->words);
-    /* `watch` exists in both syntaxes. Without an option that only the legacy one has, it counts as
-     * legacy only if it has no argument. */
+    /* `watch` exists in both syntaxes. The legacy `watch` is meant if the command line has a
+     * legacy-only option, or has no positional argument. */
     if (!is_clear && (outcome != TN_FLAGS_GO_ON || again.arguments_count > 0)) {
         tn__flags_free(&again);
         return TN_FLAGS_WRONG;

@@ -18,7 +18,9 @@ struct tn__former {
 };
 
 /* Parse the first `known` words of the command line with the current syntax, as tn__flags_read()
- * does. If that fails and the command is a legacy one, parse all words with its legacy options. */
+ * does. If that fails and the command is a legacy one, parse all words with its legacy options.
+ * `known` is `argc`, or 2 if argv[1] is an unknown command, so that a later --help cannot hide that
+ * error. */
 enum tn__flags_outcome tn__former_read(struct tn__former *former, struct tn__flags *options,
                                        int argc, int known, char **argv);
 

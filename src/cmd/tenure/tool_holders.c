@@ -13,8 +13,9 @@
 #define URL_BYTES 1200
 #define TIMEOUT_PARTS 5
 
-/* The pause between polls for a lock's holder doubles from MIN to MAX. Each poll (ask=1) makes a
- * member query the member that owns the lock, which never replies if no client holds it. */
+/* The pause between polls for a lock's holder doubles from MIN to MAX, and then polling stops. Each
+ * poll makes the endpoint query the member that has acquired the lock for its clients. That member
+ * never replies if none of its clients holds the lock, so polling needs this limit. */
 #define PAUSE_NS_MIN (10 * TN_MILLISECOND)
 #define PAUSE_NS_MAX (160 * TN_MILLISECOND)
 
