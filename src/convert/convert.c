@@ -17,8 +17,9 @@ static const char copy_name[] = "00000001.new";
 static const char *const node_file_names[2] = {"words.0", "words.1"};
 
 /*
- * Disk space that a conversion needs in addition to one log segment: the two node files (the
- * member's metadata) grow, and startup creates two more.
+ * Disk space that a conversion needs in addition to one log segment: four copies of the node file
+ * (the member's metadata). The two existing copies grow to TN_NODE_RECORD_BYTES each, and startup
+ * writes a temporary replacement for each of them.
  */
 #define CONVERSION_SPARE_BYTES (4ULL * TN_NODE_RECORD_BYTES)
 

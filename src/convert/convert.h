@@ -4,7 +4,8 @@
  * These files know the formats of that release:
  *   former_node_file.h   the node file (the member's metadata) of format 2
  *   former_log.h         the segments of its log
- *   former_groups.h      what its groups lack: a slot 1 that names the voters, and checkpoints
+ *   former_groups.h      its consensus groups (replicated logs), which may lack checkpoints, and
+ *                        whose first log slot does not list the voters
  *
  * A converted directory still differs from a new one. replica/log_envelope.h reads the old headers
  * (envelopes) of its log entries, and recovery and the replica call former_groups.h for its
@@ -27,7 +28,7 @@
  * The old node file does not list the members, so they are taken from this start's options. A wrong
  * list can be corrected until another member has accepted it.
  *
- * Pure: it accesses files through store/file.h.
+ * This module makes no system calls: it accesses files only through store/file.h.
  */
 #ifndef TN_CONVERT_CONVERT_H
 #define TN_CONVERT_CONVERT_H

@@ -76,7 +76,11 @@ int tn__former_group_find_chain(tn__former_read *get_entry, void *context, uint3
     int error = TN_OK;
     uint64_t slot = found->retained;
     tn_assert(slot > 1);
-    do { /* find the first application entry: only its header shows which release wrote it */
+    /*
+     * Check that the old release wrote this log, by the first entry with an application payload.
+     * Other kinds of entries have no payload header, which is what shows the release.
+     */
+    do {
         error = slot <= found->committed ? get_entry(context, key, slot++, &entry, &bytes)
                                          : TN_ERROR_NOT_FOUND;
     } while (error == TN_OK && entry->value.kind != TN_LOG_VALUE_PAYLOAD);

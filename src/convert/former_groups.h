@@ -1,15 +1,19 @@
 /*
  * Consensus groups (replicated logs) of a cluster that the old release c710730 has bootstrapped.
  *
- * Voters. Such a group has no slot 1 that lists its voters (G5): all initial members (*founders*)
- * vote from slot 1 on. A member that has no data of a group cannot know whether the others have
- * any. So in a converted cluster, every application group starts with the founders as voters, as
- * long as a majority of them are still members. The cluster log lists these groups without voters,
- * so that no later member creates them again. Such a member learns the voters from the
- * configuration changes in the group's log.
+ * Voters. In the current release, slot 1 of a group's log lists its voters (G5). An old group has
+ * no such entry: all initial members of the cluster (*founders*) vote from slot 1 on. A member
+ * without data of a group cannot know whether the old release has started that group on other
+ * members. So a converted cluster treats every group of the application as an old one, as long as a
+ * majority of the founders are still members.
  *
- * First slot. In that release, a state machine with the callback covered() could truncate the log
- * without a checkpoint. The group then starts just before the first slot that its log still has.
+ * The cluster log (the internal log that records which groups exist) lists these groups without
+ * voters, so that a member that joins later does not create them again. The joining member learns
+ * the voters from the configuration changes in the group's log.
+ *
+ * First slot. In the old release, a state machine with the callback covered() could truncate the
+ * log without a checkpoint. The group then starts just before the first slot that its log still
+ * has.
  */
 #ifndef TN_CONVERT_FORMER_GROUPS_H
 #define TN_CONVERT_FORMER_GROUPS_H
@@ -22,9 +26,10 @@
 #define TN_FORMER_GROUP_MAX (TN_GROUP_ID_MAX - 2)
 
 /*
- * Set or test the marker at the end of the cluster id, which shows that the cluster was converted
- * from the old disk format. Joining members learn of the conversion from it. A new directory
- * started with --bootstrap lacks the marker, so it belongs to another cluster.
+ * Set or test a marker in the last bytes of the cluster id. The marker tells joining members that
+ * the cluster was converted from the old disk format. A new directory started with --bootstrap gets
+ * an id without the marker. That id differs from the converted cluster's, so the directory belongs
+ * to another cluster.
  */
 void tn__former_roster_mark(struct tn__roster *roster);
 bool tn__former_roster_is_marked(const struct tn__roster *roster);

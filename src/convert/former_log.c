@@ -24,8 +24,9 @@ enum {
     FORMER_ENTRY_FLAGS = 10,
     FORMER_BALLOT_BYTES = 32,
     /*
-     * A flag bit of the old WAL format. In a record, it means that a higher Paxos promise may have
-     * been lost. In an entry, it means that a ballot follows the entry.
+     * A flag bit of the old WAL format, with two meanings. In the flags of a WAL record: the node
+     * may have made and lost a Paxos promise higher than the one in this record. In the flags of a
+     * log entry inside a record: a ballot follows the entry.
      */
     FORMER_FLAG = 2,
     CONVERTED_FLAG = 1,
@@ -47,9 +48,10 @@ struct segment_pass {
 /* ---- Records --------------------------------------------------------------------------------- */
 
 /*
- * Set the version in a log entry's header (envelope) to 0 without changing the entry's CRC. A CRC
- * is linear, so changing four later bytes can compensate. Those bytes belong to the proposal
- * number, which only the proposer needed.
+ * Set the version in a payload's header (envelope) to 0. The payload's CRC must not change, because
+ * the log checksums that members compare depend on it. A CRC is linear, so changing four bytes
+ * after the version can compensate. Those bytes are part of a request counter, which only the
+ * proposing node needed, to answer its caller.
  */
 static void convert_envelope(uint8_t *payload)
 {

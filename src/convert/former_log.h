@@ -2,19 +2,21 @@
  * Converts the write-ahead log of release c710730. Segments, batches and the fixed part of a record
  * have the current layout (store/wal_codec.h). These fields differ:
  *
- *                                       c710730                      converted
- *   flag of a doubtful state            2                            1
- *   flag of an entry with its ballot    2                            1
- *   first slot of a record without      the lowest slot of the log   0
- *     entries
- *   header (envelope) of a payload      version 1, always 40 bytes   level 0, which has 40 bytes
- *   disk id in header and checksums     the former one               the new one
+ *                                                   c710730              converted
+ *   record flag: a Paxos promise may be lost        2                    1
+ *   entry flag: a ballot follows the entry          2                    1
+ *   first slot of a record without entries          log's lowest slot    0
+ *   version byte in a payload's header (envelope)   1                    0
+ *   disk id in segment header and checksums         the old id           the new id
+ *
+ * A payload header with version 0 keeps the old fixed length of 40 bytes.
  *
  * Every byte keeps its offset. Intact data gets new checksums, and the rest is copied. So recovery
  * finds the same end, the same torn tail and the same damage as the old release would.
  *
- * A payload keeps its length and its digest. So the chained checksums (C3) stay equal on all
- * members, however long each log is, and a value that was only accepted can still be chosen.
+ * A payload keeps its length and its digest. Members compare their logs by a running checksum over
+ * these values (C3). So that checksum stays equal on all members, however long each log is, and a
+ * value that was only accepted can still be chosen.
  *
  * Nodes of c710730 never wrote an entry of the kind CONFIGURATION.
  */
@@ -37,7 +39,8 @@ struct tn__former_log {
     /* Output, collected while the WAL segments are read. */
     uint64_t segment_bytes; /* size of the largest segment */
     uint32_t group;         /* the highest consensus group id in the WAL */
-    uint32_t other_node;    /* id of another member whose ballot is in the WAL; 0: none */
+    /* Id of the last member other than `node` whose ballot was found in the WAL; 0: none. */
+    uint32_t other_node;
 };
 
 /*

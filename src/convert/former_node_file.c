@@ -60,9 +60,10 @@ void tn__former_record_write_marked(uint8_t bytes[TN_FORMER_RECORD_BYTES],
 }
 
 /*
- * Convert the restart waits: how long this node must not vote in each lease table after a restart
- * (A4). Each table inherits the wait of the old table at its position. The last table also waits at
- * least as long as the old last one, because consensus groups use it by default.
+ * Convert the restart waits. Each lease table (a set of locks with one lease time) has one: how
+ * long this node must not vote on the table's leases after a restart (A4). New table i inherits the
+ * wait of old table i. Consensus groups use the last table by default, so the last new table also
+ * waits at least as long as the last old table did.
  */
 static void name_restart_waits(const uint8_t *waits, const struct tn__node_file_options *options,
                                struct tn__node_record *record)

@@ -39,8 +39,8 @@ void tn__former_record_write_marked(uint8_t bytes[TN_FORMER_RECORD_BYTES],
 
 /*
  * Convert the member's metadata to the current format, with the members and lease table names from
- * `options`. It gets a new disk id, so that an unconverted log segment is never read as a converted
- * one.
+ * `options`. `record` gets a new disk id (the id of the data directory). Each log segment carries
+ * the disk id, so an unconverted segment is never mistaken for a converted one.
  */
 void tn__former_record_convert(const struct tn__former_record *former,
                                const struct tn__node_file_options *options,

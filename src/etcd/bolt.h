@@ -66,8 +66,9 @@ struct tn__bolt_layout {
 /* ---- Reading: bolt_read.c -------------------------------------------------------------------- */
 
 /*
- * A random-access input of `bytes` bytes. `read` returns exactly `count` bytes from within it. Its
- * errors are passed on, and it writes their messages itself.
+ * A random-access input that is `bytes` long. The callback `read` must copy exactly `count` bytes
+ * from offset `at`; that range is always inside the input. If `read` fails, it writes the error
+ * message itself, and the bbolt reader returns the error code to its caller.
  */
 struct tn__bolt_source {
     void *context;

@@ -30,7 +30,10 @@ struct bolt_meta {
     struct tn__bolt_layout layout;
 };
 
-/* Read the meta page at offset `at`. The second one is at an offset equal to its page size. */
+/*
+ * Read the meta page at offset `at`. A bbolt file has two: pages 0 and 1. So `at` must be 0, or
+ * equal the page size that the meta page records.
+ */
 static int read_bolt_meta(const struct tn__bolt_source *source, uint32_t at, struct bolt_meta *meta)
 {
     uint8_t bytes[TN_BOLT_META_END];

@@ -187,9 +187,10 @@ static void add_child(struct tn__bolt_writer *writer, uint32_t level, struct tn_
 /* ---- Buckets --------------------------------------------------------------------------------- */
 
 /*
- * Must this B+tree leaf be written before `more` bytes are added? A leaf keeps growing while more
- * than an eighth of its pages would be unused, because padding counts against etcd's quota. So it
- * ends at the latest with its first record beyond eight pages.
+ * Must this B+tree leaf be written before `more` bytes are added? Yes if they would need another
+ * page, and the leaf's pages are at least 7/8 full. An emptier leaf keeps growing, because padding
+ * counts against etcd's quota. The growth is bounded: a leaf of eight or more pages is always 7/8
+ * full.
  */
 static bool is_leaf_full(const struct tn__bolt_node *leaf, size_t more)
 {

@@ -9,7 +9,11 @@ struct fact_row {
      * one of them ignores the condition.
      */
     uint32_t own;
-    uint32_t also; /* other probes and checks that fail while the condition holds */
+    /*
+     * The probes (endpoints) and /readyz checks, in addition to those in `own`, that this health
+     * condition makes fail.
+     */
+    uint32_t also;
 };
 
 #define FAILS_READS (TN_CHECK_SERIALIZABLE_READ | TN_CHECK_LINEARIZABLE_READ)
@@ -138,9 +142,12 @@ const char *tn__probe_fault(const struct tn__facts *facts, uint32_t probes, uint
 void tn__probe_list(const struct tn__facts *facts, uint32_t checks, uint32_t excluded,
                     struct tn__text *text)
 {
-    /* The reason "not a member yet" is long and fails all checks, so it is printed only once. */
+    /*
+     * While the node is not a member yet, every check fails with the same long reason. So that
+     * reason is printed only for the first check, and the later ones refer to that check.
+     */
     const char *joining = facts->reasons[TN_FACT_JOINING];
-    const char *first = NULL; /* the first check whose output line shows `joining` */
+    const char *first = NULL; /* name of the check for which `joining` was printed */
     for (uint32_t check = 1; check <= TN_PROBE_CHECKS; check <<= 1) {
         const char *fault = tn__probe_fault(facts, check, excluded);
         if ((check & checks & ~excluded) == 0) {

@@ -30,9 +30,15 @@ enum tn__fact {
      * of locks with one lease time) that is in use.
      */
     TN_FACT_RESTART_WAIT,
-    /* As TN_FACT_RESTART_WAIT, but the lease table is unused. Peers need this node's vote. */
+    /*
+     * As TN_FACT_RESTART_WAIT, but this node knows no lock in that lease table (set of locks). The
+     * wait still matters to the other members, which may need this node's vote on their locks.
+     */
     TN_FACT_IDLE_WAIT,
-    /* After a restart, a single-node cluster must still wait to vote in an unused lease table. */
+    /*
+     * As TN_FACT_IDLE_WAIT, but in a single-node cluster: the node has restarted and cannot grant
+     * leases yet, but only in a lease table (a set of locks) that is not in use.
+     */
     TN_FACT_LONE_IDLE_WAIT,
     TN_FACT_NODE_FILE,       /* the member's metadata file cannot be written */
     TN_FACT_CORRUPT,         /* etcd's CORRUPT alarm is raised */
@@ -48,7 +54,7 @@ enum tn__fact {
     TN_FACT_LACKS_VOTE,      /* this member is meant to be a voter, but is not one yet */
     TN_FACT_NO_VOTER,        /* this member is a non-voter, whether intended or not */
     TN_FACT_OTHER_CLUSTER,   /* a member of another cluster keeps connecting */
-    /* A consensus group of the embedding program has no lease-holding leader. */
+    /* The program that links libtenure has a replicated log of its own without a leader. */
     TN_FACT_LEADERLESS_LOG,
     TN_FACT_MEMBER_AWAY,    /* another member is not connected */
     TN_FACT_MEMBER_TROUBLE, /* another member has reported a problem (replica/health.h) */
@@ -95,7 +101,11 @@ enum tn__probe {
     TN_CHECK_SERIALIZABLE_READ = 1 << 8,
     TN_CHECK_LINEARIZABLE_READ = 1 << 9,
     TN_CHECK_NON_LEARNER = 1 << 10, /* not part of /readyz: a learner may be permanent */
-    TN_ALARM_CORRUPT = 1 << 11,     /* the two alarm bits only let a probe ignore that etcd alarm */
+    /*
+     * TN_ALARM_CORRUPT and TN_ALARM_NOSPACE are not checks. A probe request can exclude one of
+     * them, to ignore the etcd alarm of that name.
+     */
+    TN_ALARM_CORRUPT = 1 << 11,
     TN_ALARM_NOSPACE = 1 << 12,
     TN_PROBE_LIVEZ = 1 << 13,
     TN_PROBE_HEALTH = 1 << 14,
@@ -126,9 +136,12 @@ void tn__probe_list(const struct tn__facts *facts, uint32_t checks, uint32_t exc
 
 /*
  * Detects stalled commits: measures how long a consensus group has had a leader and pending work
- * without committing anything. Starts zeroed. A follower may keep a former leader's uncommitted log
- * slots forever. So a slot counts as pending only if it was accepted between two polls under the
- * same leader.
+ * without committing anything. Starts zeroed. The health probes poll it with
+ * tn__commit_watch_look().
+ *
+ * A follower may keep a former leader's uncommitted log slots forever, so these are not pending
+ * work. A slot counts only if it appeared between two polls that saw the same leader, because then
+ * that leader has proposed it.
  */
 struct tn__commit_watch {
     uint64_t token;     /* identifies the leader's ballot (like a Raft term) at the last poll */

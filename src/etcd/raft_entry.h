@@ -3,9 +3,11 @@
  * The protobuf messages, with their field numbers:
  *
  *     entry    {1 type, 2 term, 3 index, 4 data}; the data is empty, a change or a request
- *     change   {2 kind, 3 member, 4 the member as JSON}
- *     request  {1 or 100 its header, and one more field, whose number is the kind}
- *     v2       {1 id, 2 method, 3 path, 4 value}; standalone, or as a request of kind 2
+ *     change   a membership change: {2 change type, 3 member id, 4 the member as JSON}
+ *     request  a header in field 1 or 100, and one more field that holds the operation. The number
+ *              of that field identifies the operation: for example, 4 is a put.
+ *     v2       a request of etcd's v2 API: {1 id, 2 method, 3 path, 4 value}. It is either the
+ *              entry's whole data, or field 2 of a request.
  */
 #ifndef TN_ETCD_RAFT_ENTRY_H
 #define TN_ETCD_RAFT_ENTRY_H

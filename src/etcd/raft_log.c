@@ -50,7 +50,8 @@ struct raft_reader {
     uint64_t unbroken_from; /* the Raft log has no gap from this index to its end */
     uint64_t full_from;     /* index of the entry that raised NOSPACE; 0: no such alarm */
     /*
-     * An entry has changed the CORRUPT alarm, so NOSPACE does not show whether etcd refuses writes.
+     * True once an entry may have raised or cleared the CORRUPT alarm. After that, etcd may accept
+     * writes although NOSPACE is raised, so no write can be assumed to have been refused.
      */
     bool was_corrupt;
     uint64_t v2_index;                /* the last entry that writes a v2 key */
@@ -176,9 +177,10 @@ static void add_to_runs(struct raft_reader *reader, struct tn__raft_run one)
 }
 
 /*
- * Can this Raft entry be lost without losing data? The NOSPACE alarm and the writes refused under
- * it can, because they change nothing. They lie above the applied index in the database, because
- * etcd 3.4 stores that index only with a successful write.
+ * Can this Raft entry be dropped without losing data? An entry that raises NOSPACE changes no data,
+ * and neither does a write that etcd refused under that alarm. Such entries need this rule: they
+ * look unapplied even if etcd has processed them, because etcd 3.4 stores its applied index only
+ * with a successful write.
  */
 static bool is_harmless_entry(struct raft_reader *reader, enum tn__raft_effect effect,
                               uint64_t index)
@@ -207,7 +209,11 @@ static int take_raft_entry(struct raft_reader *reader, const struct tn__raft_fie
     }
     if (index - 1 > log->last_index || index < reader->unbroken_from) {
         reader->unbroken_from = index;
-        reader->full_from = 0; /* the missing entries may have cleared NOSPACE */
+        /*
+         * Entries before `index` are missing from the WAL, and one of them may have cleared the
+         * NOSPACE alarm. So stop assuming that the alarm is raised.
+         */
+        reader->full_from = 0;
     }
     drop_raft_entries(reader, index);
     log->last_index = index;
@@ -313,8 +319,10 @@ static int take_raft_frame(struct raft_reader *reader, uint64_t head)
         return error;
     }
     /*
-     * Stop decoding after the data field (3), the last one of a WAL record. Otherwise a corrupt
-     * length prefix could make an intact record look like a torn write.
+     * Stop decoding after the data field (3), the last one of a WAL record. If a corrupt length
+     * prefix is too large, the bytes after the record could otherwise be decoded as fields and
+     * replace its CRC or data. The CRC check would then fail, and an intact record could pass for a
+     * torn write.
      */
     struct tn__raft_fields record = {0};
     struct tn__protobuf_field field;

@@ -2,10 +2,14 @@
  * Reads what etcd's write-ahead log (member/wal) and .snap files (member/snap) hold in addition to
  * the database (bolt.h): the ids, the members, and the entries that the database may lack.
  *
+ * The formats, with protobuf messages written as {field number and content, ...}:
+ *
  *     segment  frames, then zeros
- *     frame    u64: 56 bits of length, 3 bits of padding; a record; the padding
+ *     frame    a 64-bit prefix, a record, padding. In the prefix, the low 56 bits are the record's
+ *              length, and the next 3 bits are the padding's length.
  *     record   {1 type, 2 CRC-32C of the data of all records so far, 3 data}
- *     .snap    {1 CRC-32C of 2, 2 {1 the v2 store as JSON, 2 {1 members, 2 index, 3 term}}}
+ *     .snap    {1 CRC-32C of the snapshot, 2 snapshot}
+ *     snapshot {1 etcd's v2 store as JSON, 2 {1 members, 2 index, 3 term}}
  *
  * An entry is dropped, with all later ones, if its index appears again. The log's commit index is
  * not read, because it can be below a write that etcd has acknowledged.
@@ -32,7 +36,11 @@ struct tn__raft_file {
 /* A member of the etcd cluster. A string is empty if etcd's files lack it, or it is too long. */
 struct tn__raft_member {
     uint64_t id;
-    bool is_learner;      /* etcd may have rejected this learner, because of its learner limit */
+    /*
+     * True if the member was added as a learner and not promoted. It may not really be a member:
+     * etcd can reject a learner because of its learner limit, and its files do not record that.
+     */
+    bool is_learner;
     char name[256];       /* a member that was added has none until its first start */
     char peer_urls[1024]; /* the member's peer URLs, separated by commas */
 };
@@ -80,8 +88,9 @@ struct tn__raft_log {
     /* Membership after the last entry; empty if this member has just joined. */
     struct tn__raft_members members;
     /*
-     * The Raft entries above the database's applied index, as ranges in ascending order. Any gap
-     * between them ends at or below the index `snapshot`.
+     * The Raft entries above the database's applied index, as ranges in ascending order. Entries
+     * may be missing between two ranges, but only if a Raft snapshot covers them: their indexes are
+     * at most the field `snapshot` above.
      */
     struct tn__raft_run *runs;
     size_t runs_count;

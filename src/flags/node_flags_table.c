@@ -101,7 +101,10 @@ static const struct tn__flag option_table[] = {
             .argument = "text|json", .fallback = "text", .choices = "text|json|console"),
     TN_FLAG(CHOICE, "log-level", "error, warning, info or debug", .argument = "LEVEL",
             .fallback = "info", .choices = "error|warning|warn|info|debug|panic|fatal"),
-    /* Only tenured has the options from here on, not programs that embed a node (SHARED_COUNT). */
+    /*
+     * The options below exist only in tenured. Programs that embed a node share the options above,
+     * and SHARED_COUNT must equal their number.
+     */
     TN_FLAG(TEXT, "want",
             "this member itself tries to own that lock of\nthe first table; may be repeated",
             .argument = "LOCK", .repeats = true),

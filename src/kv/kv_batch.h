@@ -14,7 +14,11 @@
 struct tn__kv_batch {
     struct tn__kv_store *store;
     struct tn__buffer entries; /* one entry for each key that is not in the tree yet */
-    uint64_t extra_bytes;      /* upper bound on the temporary memory of the waiting keys */
+    /*
+     * Upper bound on the temporary memory that the batch needs to hold and sort the keys that are
+     * not in the tree yet.
+     */
+    uint64_t extra_bytes;
 };
 
 void tn__kv_batch_add(struct tn__kv_batch *batch, struct tn__span key, struct tn__kv_change change,

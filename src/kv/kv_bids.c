@@ -13,8 +13,9 @@ struct indexed_bid {
 };
 
 /*
- * The sort key of a bid (the key NAME/LEASE of a lock's holder or waiter). The length is compared
- * first, so no longer name sorts between two bids of one name.
+ * The sort key of a bid (the key NAME/LEASE of a lock's holder or waiter). Sort keys are compared
+ * by length first. So the bids of one lock are adjacent, even if its name is a prefix of another
+ * lock's name.
  */
 struct tn__kv_place tn__kv_bid_place(const void *item)
 {
@@ -48,8 +49,9 @@ static void free_bid(const struct tn__kv_store *store, struct indexed_bid *bid)
 
 /*
  * Build the item that represents this key version in the index of lock keys. Returns NULL unless
- * the key is NAME/LEASE, with its own lease id in hexadecimal. The comparison starts at the last
- * byte, where most other keys already differ.
+ * the key has the form NAME/LEASE, where LEASE is the hexadecimal id of the lease that the key is
+ * attached to. The key is matched against that id from its last byte, where most other keys already
+ * differ.
  */
 static struct indexed_bid *make_bid(const struct tn__kv_store *store,
                                     const struct tn__kv_version *version)
@@ -138,9 +140,10 @@ static uint64_t count_before(const struct tn__kv_tree *tree, const struct tn__kv
 }
 
 /*
- * Answer the range request from `bids`, the index of lock keys. Returns false if the index lacks
- * some of the range's found->count keys. `probe` is a search key with the lock's name and revision
- * 0.
+ * Answer the range request from the tree `bids`, which indexes the keys of lock holders and
+ * waiters. On entry, found->count is the number of keys in the requested range. Returns false if
+ * some of those keys are not in the index. `probe` is a search key that consists of the lock's name
+ * and revision 0.
  */
 static bool select_bid(const struct tn__kv_tree *bids, const struct tn__etcd_range_request *request,
                        struct indexed_bid *probe, struct tn__kv_found_bid *found)

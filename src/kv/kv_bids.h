@@ -6,8 +6,9 @@
  * NAME/: the oldest, or the last one before their own. store->bids orders the bids by name and
  * create_revision, so that query takes logarithmic time. Other keys are not indexed.
  *
- * The index is only an optimization. It answers a query if it has as many keys of the name as the
- * range has, because it then has all of them. Otherwise the caller scans the range.
+ * The index is only an optimization. A query for the prefix NAME/ uses it only if the index and the
+ * store have the same number of keys with that prefix, because then all those keys are indexed.
+ * Otherwise the caller scans the keys.
  *
  * Invariant:
  *  inv.K10  Each item of `bids` is live, and belongs to a key whose latest version is a bid. There
@@ -21,8 +22,8 @@
 struct tn__kv_place tn__kv_bid_place(const void *item);
 
 /*
- * Update the index of lock keys when a version becomes, or stops being, the latest of its key.
- * Versions of other keys are ignored.
+ * Update the index of lock keys when a version becomes, or stops being, the latest of its key. Both
+ * functions do nothing if the key is not a lock key (NAME/LEASE).
  */
 void tn__kv_bids_add(struct tn__kv_store *store, const struct tn__kv_version *version);
 void tn__kv_bids_remove(struct tn__kv_store *store, const struct tn__kv_version *version);
@@ -36,9 +37,9 @@ struct tn__kv_found_bid {
 };
 
 /*
- * Answer a range request from the index of lock keys (NAME/LEASE). Returns false if the request is
- * not for one key under NAME/ by create_revision, if the range has other keys, or if keys have
- * changed after `revision`.
+ * Answer a range request from the index of lock keys (NAME/LEASE). The request must be for the
+ * prefix NAME/, sorted by create_revision, with limit 1. Returns false for any other request, if
+ * the range has a key that is not in the index, or if keys have changed after `revision`.
  */
 bool tn__kv_bids_find(const struct tn__kv_store *store,
                       const struct tn__etcd_range_request *request, int64_t revision,

@@ -49,8 +49,9 @@ static void add_at_present(struct tn__kv_store *store, struct tn__span key, int6
 /* ---- The file -------------------------------------------------------------------------------- */
 
 /*
- * The bytes of an uploaded part, or an empty span if it is missing. A compacted part counts as
- * missing, because members free compacted data at different times.
+ * The bytes of one uploaded part of the file to import, or an empty span if that part is missing. A
+ * compacted part counts as missing even if it is still in memory: members free compacted data at
+ * different times, but all must get the same result.
  */
 static struct tn__span find_part(const struct tn__kv_store *store, uint32_t part)
 {
@@ -67,8 +68,8 @@ static struct tn__span find_part(const struct tn__kv_store *store, uint32_t part
 }
 
 /*
- * List all parts of the uploaded file. Returns NULL if an earlier part is missing, or has another
- * length than the first one.
+ * List all parts of the uploaded file. `request` carries the last part, and the store has the
+ * others. Returns NULL if a stored part is missing, or differs in length from part 0.
  */
 static struct tn__span *find_parts(const struct tn__kv_store *store,
                                    const struct tn__kv_import *request, struct tn__arena *arena)
@@ -136,8 +137,9 @@ static bool read_imported(const struct tn__kv *kv, struct imported *imported,
 /* ---- The new state --------------------------------------------------------------------------- */
 
 /*
- * Copy the state that survives an import from the old store to the new one. Only commands change
- * those fields, so this needs no lock.
+ * Copy the state that survives an import from the old store to the new one. This needs no lock:
+ * only commands from the log change those fields, they run one at a time, and the import is the
+ * running command.
  */
 static void take_from_former(struct tn__kv_store *store, const struct tn__kv_store *former,
                              const struct tn__kv_import *request)

@@ -1,15 +1,17 @@
 /*
- * See kv_listing.h. A tree collects and sorts the items. The state GIVES then returns them:
+ * Lists the keys of a lease, or all leases, in steps: see kv_listing.h. A listing collects its
+ * items in a sorted tree, and returns them in its last state:
  *
- *     LEASES -----------------------> GIVES
- *     KEYS ---> CHANGES ------------> GIVES
+ *     all leases:        LISTS_LEASES ------------------> LISTING_GIVES
+ *     keys of a lease:   LISTS_KEYS --> LISTS_CHANGES --> LISTING_GIVES
  *
- * KEYS finds the keys that have the lease both now and at the start of the listing. A key that has
- * lost the lease meanwhile is in the journal, so CHANGES finds it.
+ * The result is the state at the listing's start. In LISTS_KEYS, the listing collects the keys that
+ * were attached to the lease at the start and still are. In LISTS_CHANGES, it finds the keys that
+ * were detached meanwhile, in the store's journal (its list of changes in revision order).
  *
- * Leases have no history. LEASES skips those that were granted or renewed after the start. Before a
- * command revokes or renews a lease that the listing has not reached, the command adds that lease
- * to the listing.
+ * Leases have no history. In LISTS_LEASES, the listing skips leases that were granted or renewed
+ * after the start. Before a command revokes or renews a lease that the listing has not reached, the
+ * command adds that lease to the listing.
  */
 #include "kv/kv_listing.h"
 

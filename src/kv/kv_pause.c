@@ -50,8 +50,9 @@ static void list_detached(struct tn__kv_store *store)
 }
 
 /*
- * Swap the store's totals with the saved ones. On a pause this hides the half-applied revision from
- * readers, and on resuming it restores that revision.
+ * Swap the store's totals (key count, sizes, end of the list of changes) with the saved ones. A
+ * command calls this when it releases the lock in the middle of writing a revision, so that readers
+ * see the totals of the last complete revision. It calls this again when it resumes.
  */
 static void exchange_totals(struct tn__kv_store *store)
 {
@@ -103,8 +104,9 @@ void tn__kv_step(struct tn__kv_store *store, uint64_t looks)
 /* ---- The keys of a lease --------------------------------------------------------------------- */
 
 /*
- * Set walk->kept to the next key attached to the lease. Keys that the half-applied revision has
- * changed are skipped: walk->detached has those of them that had the lease before.
+ * Set walk->kept to the next key attached to the lease. Skip keys that a paused command has changed
+ * in its unfinished revision. If such a key was attached to the lease before that change,
+ * walk->detached returns it.
  */
 static void find_kept(struct tn__kv_lease_walk *walk)
 {

@@ -7,20 +7,23 @@
  *                     tn__kv_pause() v  | tn__kv_resume()
  *                                   PAUSES
  *
- * A command may pause with the next revision half applied. Other threads then see the store as of
- * the last complete revision:
+ * A command may pause when it has applied only part of a new revision. Other threads then see the
+ * store as of the last complete revision:
  *
- *   ranges, compares    read at store->revision, so they skip the versions of the next one.
- *   watchers, hashes    read the journal. Pausing rolls its end back, and resuming restores it.
- *   copies              use the same revision and journal end. A checkpoint starts between two
- *                       commands, because the same thread starts it.
- *   status, quota       read the totals, which are rolled back in the same way. Counters are not.
+ *   ranges, compares    read at store->revision, so they skip the unfinished revision's versions.
+ *   watchers, hashes    read the journal (the list of changes in revision order). Pausing rolls its
+ *                       end back, and resuming restores it.
+ *   snapshots           use the same revision and journal end. A checkpoint never starts during a
+ *                       pause, because the executing thread starts it.
+ *   status, quota       read the key count and the sizes, which are rolled back in the same way.
+ *                       The statistics in store->counters are not rolled back.
  *   keys of a lease     are found by tn__kv_lease_walk. Pausing records in `detached` the replaced
  *                       versions that had a lease. A lease is removed in the last step.
  *   garbage collection  (the sweep) does nothing.
  *
- * Linearizable reads wait for the command's end, because its slot is not executed before. A command
- * that revokes several leases creates a revision for each, and each is visible once it is complete.
+ * Linearizable reads wait for the command's end, because only then does its log slot count as
+ * executed. A command that revokes several leases creates a revision for each, and each revision is
+ * visible once it is complete.
  *
  * Invariants:
  *  inv.K7  During a pause no thread changes keys, versions or the journal, or removes a lease. So
@@ -37,8 +40,8 @@
 #include "kv/kv_store.h"
 
 /*
- * Units of work after which a long command briefly releases the store's lock for readers. They take
- * some tens of microseconds.
+ * A long command briefly releases the store's lock for readers after this many units of work. That
+ * much work takes some tens of microseconds.
  */
 #define TN_KV_STEP_LOOKS 256U
 
@@ -62,13 +65,17 @@ struct tn__kv_store *tn__kv_begin_command(struct tn__kv *kv);
 void tn__kv_end_command(struct tn__kv_store *store);
 
 /*
- * Pause the running command, and release the store's lock. Returns false if the caller is a reader
- * and not a command. A reader keeps the lock, and must not call tn__kv_resume().
+ * Pause the running command (a log entry being applied), and release the store's lock. Code that
+ * also serves read requests may call this when no command runs. It then returns false: the caller
+ * keeps the lock, and must not call tn__kv_resume().
  */
 bool tn__kv_pause(struct tn__kv_store *store);
 void tn__kv_resume(struct tn__kv_store *store);
 
-/* Count `looks` units of work. At the limit of a step, a command releases and retakes the lock. */
+/*
+ * Count `looks` units of work. When the running command has done command.looks_max units since it
+ * took the store's lock, it releases and retakes that lock, so that readers can run.
+ */
 void tn__kv_step(struct tn__kv_store *store, uint64_t looks);
 
 /* Iterates in key order over the keys that a lease has at the last complete revision. */

@@ -6,8 +6,8 @@
 #define MEMORY_PER_BYTE 3U
 
 /*
- * The store may always use 1/LEAST_PART of the memory limit, even if an empty member is estimated
- * to need all of it.
+ * The store may always use 1/LEAST_PART of the memory limit, even if the member is estimated to
+ * need the whole limit without storing any keys.
  */
 #define LEAST_PART 16U
 
@@ -15,9 +15,10 @@
 #define DELETION_BYTES 80U
 
 /*
- * The memory reserve is an eighth of the memory limit, and at least this minimum. With less free
- * memory, the store may not grow beyond the size that surely fits. The reserve is for requests in
- * flight, for writes until NOSPACE is raised, and for log replay at the next start.
+ * The memory reserve is an eighth of the memory limit, and at least SPARE_BYTES_MIN. While free
+ * memory is below the reserve, the store may grow only up to `safe_bytes`, the size that always
+ * fits in memory. The reserve is for requests in flight, for writes until NOSPACE is raised, and
+ * for log replay at the next start.
  */
 #define SPARE_BYTES_MIN (128ULL << 20)
 #define SPARE_PART 8U

@@ -1,19 +1,21 @@
 /*
  * Limits the store's size by the memory that the member may use.
  *
- * Any store up to the *safe size* fits. That is a third of the memory that an empty member leaves
- * free: small keys take almost twice their size, deleting them adds a version to each, and a
- * checkpoint from another member is loaded while the current state is still in memory. The default
- * quota is the safe size, and at most 2 GiB.
+ * Any store up to the *safe size* fits. That is a third of the memory that is free when the member
+ * stores no keys. The margin has three reasons: small keys take almost twice their size, deleting
+ * them adds a version to each, and a checkpoint from another member is loaded while the current
+ * state is still in memory. The default quota is the safe size, and at most 2 GiB.
  *
- * A store can exceed the safe size: through a quota that the operator has set, through writes at
- * members with more memory, or in an earlier run. Then the member measures its memory use:
+ * A store can exceed the safe size: the operator may set a higher quota, members with more memory
+ * may accept the writes, or the store may have grown before a restart with less memory. So the
+ * member measures its memory use, and sets a second size limit, the *bound*:
  *
- *   no bound --memory is short--> bound = the store's size then --memory is not short--> no bound
- *                                   '--shorter still: bound = the store's size, if that is lower
+ *   - When memory becomes short, the bound is set to the store's current size.
+ *   - If memory use rises further, the bound is lowered to the store's size, if that is smaller.
+ *   - When memory is sufficient again, the bound is removed.
  *
  * The bound limits the store's size and not memory use, because an allocator may keep memory that
- * the store has freed. It is never below the safe size.
+ * the store has freed. The bound is never below the safe size.
  *
  * No command's result depends on any of this. A member that reaches its limit proposes the NOSPACE
  * alarm, and the log orders that like any other command.
@@ -33,7 +35,11 @@ struct tn__kv_quota {
     uint64_t safe_bytes;
     uint64_t quota_bytes; /* the configured quota, or the default */
     uint64_t bound_bytes; /* the store's size limit while memory is short, or TN_KV_NO_BOUND */
-    uint64_t need_bytes;  /* the memory that was needed when `bound_bytes` was set */
+    /*
+     * The process's memory use when `bound_bytes` was last set, plus the memory that deleting all
+     * keys would add.
+     */
+    uint64_t need_bytes;
 };
 
 /*

@@ -1,7 +1,10 @@
 /*
- * Builds the response to a transaction, put or delete in bounded steps: see kv_reading.h. Each
- * compare and each range scans the store. Until the compares are evaluated, compaction frees no
- * revision that was readable at the start.
+ * Builds the response to a transaction, put or delete in bounded steps: see kv_reading.h. Steps are
+ * needed because a compare or a range operation may scan many keys, and because the previous values
+ * that a put or delete returns may be large.
+ *
+ * The compares decide which revisions a transaction reads. So until they are evaluated, all
+ * revisions that were readable at the start are protected from compaction.
  */
 #include "kv/kv_reading.h"
 
@@ -18,12 +21,16 @@ struct tn__kv_reading {
     struct tn__kv_pin pin;
     struct tn__arena *arena; /* holds each struct tn__kv_piece and transaction response */
     /*
-     * The arena for the response to a write. `arena` then points here, and this struct itself is
-     * allocated in it.
+     * Used only for the response to a write. In that case the field `arena` points to `own`. The
+     * memory of this struct comes from that arena too, so clearing the arena frees the struct.
      */
     struct tn__arena own;
-    int64_t present; /* the store's revision when the read began, or after the write */
-    int64_t lowest;  /* the lowest revision that a range reads */
+    /*
+     * For a read-only transaction: the store's revision when the read began. For the response to a
+     * write: the store's revision after that write.
+     */
+    int64_t present;
+    int64_t lowest; /* the lowest revision that a range reads */
     bool is_corrupt;
     bool is_decided;
     struct tn__etcd_txn_request request;
@@ -368,9 +375,10 @@ static struct tn__etcd_request_op copy_request(struct tn__arena *arena,
 }
 
 /*
- * Prepare to build the response to an executed put, delete or transaction in bounded steps. Only a
- * later command can compact the key versions that the response needs. So this function takes the
- * store's lock only at its end, to pin them against compaction.
+ * Prepare to build the response to an executed put, delete or transaction in bounded steps. This
+ * runs before the next command, and only a command can compact the key versions that the response
+ * needs. So the preparation needs no lock. The store's lock is taken only to pin those versions
+ * against later compaction.
  */
 struct tn__kv_reading *tn__kv_reading_of(struct tn__kv *kv, const struct tn__kv_executed *executed)
 {

@@ -3,18 +3,19 @@
  * long response of an executed command. All functions need the store's lock, which the caller
  * releases between steps.
  *
- *     tn__kv_reading_begin() --> DECIDES: evaluate the compares, also of nested transactions
- *                                   v
- *     a command was executed --> READS: one piece after the other --> tn__kv_reading_end()
- *                                 ^--' starts again after the last piece
+ * A read-only transaction first evaluates its compares, including those of nested transactions. For
+ * an executed command, their results are already known. The steps then return the response from
+ * start to end. A further step starts it again, so that the caller can measure the response in one
+ * pass and send it in a second.
  *
  * The response consists of *pieces*, in wire order: the transaction, then each operation of the
  * chosen branch. A nested transaction is followed directly by its operations. A step returns a
  * *stretch* of consecutive pieces. All errors are found before the first piece is returned.
  *
  * For a command (struct tn__kv_long_result), no key-value pair is copied. A put or a delete finds
- * the previous values in the journal, and a range sees the changes of the operations before it. A
- * pin keeps that data, even if the store is compacted or replaced.
+ * the previous values in the store's list of changes (the journal), and a range sees the changes of
+ * the operations before it. That data is not freed before tn__kv_reading_end(), even if the store
+ * is compacted or replaced.
  */
 #ifndef TN_KV_KV_READING_H
 #define TN_KV_KV_READING_H
@@ -37,9 +38,9 @@ struct tn__kv_piece {
     size_t bytes; /* free for the caller's use; initially 0 */
 
     /* Private to kv_reading.c. */
-    int64_t revision;                     /* the store's revision after the operation */
+    int64_t revision;                     /* the store's revision after `op` was executed */
     const struct tn__kv_changed *changed; /* key ranges that earlier operations have changed */
-    /* Position of the operation's first change in the store's journal. */
+    /* Position of the first change that `op` made, in the store's list of all changes. */
     uint64_t place;
     uint64_t changes_count;
 };

@@ -3,12 +3,13 @@
  * appended, such a file is a *snapshot*.
  *
  * Keys with their revisions and history, the compacted revision, leases, users, roles and alarms
- * are preserved. The file has no members, no auth tokens, and no hash of the journal.
+ * are preserved. The file omits the members, the auth tokens, and the store's running hash of its
+ * changes.
  *
- * An extra bucket, "tenure", has what only tenure needs. etcd copies that bucket unchanged into its
- * own later snapshots, so it holds only data that is harmless when stale.
+ * Data that etcd does not use is in an extra bucket, named "tenure". etcd copies that bucket
+ * unchanged into its own later snapshots, so it holds only data that is harmless when stale.
  *
- * These functions take the lock themselves.
+ * These functions take the store's lock themselves.
  */
 #ifndef TN_KV_KV_SNAPSHOT_H
 #define TN_KV_KV_SNAPSHOT_H
@@ -55,7 +56,11 @@ void tn__kv_snapshot_end(struct tn__kv_snapshot *snapshot);
 /* ---- Reading: kv_snapshot_read.c ------------------------------------------------------------- */
 
 struct tn__kv_snapshot_found {
-    uint64_t ceiling; /* the file's bound on fencing tokens, which may be too low; 0: none */
+    /*
+     * The upper bound on fencing tokens that is stored in the file; 0: none. It may be stale:
+     * tokens issued after tenure wrote it can be higher.
+     */
+    uint64_t ceiling;
     /* Number of keys whose lease is missing. They stay, as in etcd, without a lease. */
     uint64_t orphans;
 };
@@ -72,11 +77,18 @@ int tn__kv_snapshot_load(struct tn__kv *kv, const struct tn__bolt_source *source
 
 /* ---- Comparing: kv_snapshot_compare.c -------------------------------------------------------- */
 
-/* The functions below are for a store that has only loaded a file, and that one thread uses. */
+/*
+ * The functions below require that the store is unchanged since it was loaded from a file, and that
+ * only one thread uses it.
+ */
 
 struct tn__kv_snapshot_hashes {
-    uint64_t keys;  /* hash of the live keys; compactions do not change it */
-    uint64_t state; /* hash of the whole state; stores with equal hashes can be replicas */
+    uint64_t keys; /* hash of the live keys; compactions do not change it */
+    /*
+     * Hash of the whole state. If it is equal for two stores, two members of one cluster may start
+     * from them without copying any data.
+     */
+    uint64_t state;
 };
 
 struct tn__kv_snapshot_hashes tn__kv_snapshot_hashes(const struct tn__kv *kv);

@@ -33,8 +33,9 @@ static uint64_t hash_live_keys(const struct tn__kv_store *store)
 }
 
 /*
- * The state hash includes the hash of the change journal. That covers each key record of the loaded
- * file, including records that an unfinished compaction has left.
+ * The `state` hash includes the hash of the store's journal (its list of changes). Loading a file
+ * appends each key record to the journal. So `state` covers all key records of the file, including
+ * those that an unfinished compaction has left.
  */
 struct tn__kv_snapshot_hashes tn__kv_snapshot_hashes(const struct tn__kv *kv)
 {

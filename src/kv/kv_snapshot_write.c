@@ -1,12 +1,16 @@
 /*
- * Writes the state at one revision as etcd's database file: see kv_snapshot.h.
+ * Writes the state at one revision as etcd's database file: see kv_snapshot.h. The states, in
+ * order:
  *
- *     SORTS --> COUNTS: all buckets, for the layout --> WRITES: all buckets again --> ENDS
+ *     SORTS   sort the key versions from before the compacted revision
+ *     COUNTS  pass over all buckets once, to compute the file's layout
+ *     WRITES  pass over all buckets again, to write them
+ *     ENDS    return the last bytes of the file
  *
  * Like a checkpoint (kv_checkpoint.c), a snapshot copies users and alarms at its start, lists the
- * leases, and pins the rest. The file has all records in revision order. The journal has that
- * order, but the keys that are older than the journal must be sorted first. That takes one pointer
- * each.
+ * leases, and protects the key versions from compaction. The file has all records in revision
+ * order. The store's journal (its list of changes since the last compaction) has that order, but
+ * older key versions must be sorted first. The sort needs memory for one pointer per version.
  */
 #include "kv/kv_snapshot.h"
 

@@ -61,8 +61,9 @@ static int try(struct tn__tool *tool, const char *path, json_t **json)
         return tn__tool_fail(tool, TN_CMD_FAILED, "unreachable", "%s", node->why);
     }
     if (answer.status == 429 || answer.status == 503 || answer.status == 504) {
-        /* A transient error fails the migration. Treating it as a refusal would copy only keys and
-         * leases, although a later run may be able to copy the whole snapshot. */
+        /* A transient error fails the migration. If it counted as a permanent refusal of the
+         * request, the migration would fall back to copying only keys and leases, although a later
+         * run may be able to copy the whole snapshot. */
         return tn__tool_store_refused(tool, answer.json);
     }
     *json = answer.status == 200 ? json_incref(answer.json) : NULL;
@@ -96,8 +97,9 @@ static json_t *marker_range(void)
     return tn__tool_range(TN_KV_IMPORT_MARKER, strlen(TN_KV_IMPORT_MARKER), false);
 }
 
-/* Inspect the target cluster. `*may_change` is set if the target is empty, or if its marker key
- * shows an unfinished migration from this source. */
+/* Inspect the migration's target cluster. `*may_change` is set if the target is empty, or if it has
+ * an unfinished migration from the same source cluster. Such a migration leaves the key
+ * TN_KV_IMPORT_MARKER, whose value names its source. */
 static int inspect_target(struct plan *plan, bool *may_change)
 {
     struct tn__tool *to = plan->import->to;

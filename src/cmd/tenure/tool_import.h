@@ -1,16 +1,17 @@
 /*
- * The exact mode of `tenure migrate`: a snapshot of the source becomes the state of the target
- * (kv/kv_import.h). The steps:
+ * `tenure migrate` by snapshot: a snapshot of the source cluster becomes the state of the target
+ * cluster (kv/kv_import.h). Until the migration is finished, the target has a *marker key*, whose
+ * value names the source. The steps:
  *
  *   check     inspect the data and permissions of both sides; warn of what will be missing, or
  *             refuse
  *   load      load a snapshot of the source into a store in this process, which validates it
- *   users     send the users, roles and the marker key, so that the target is protected from here
- *             on
+ *   users     send the users, roles and the marker key first, so that the target requires a login
+ *             during the upload if the source does
  *   parts     upload the store as a file; its last part replaces the target's state atomically
  *
- * If the source has changed meanwhile, the marker key stays, and the next run replaces everything
- * again.
+ * If the source has changed since the snapshot, the marker key stays, and the next run replaces
+ * everything again.
  */
 #ifndef TN_CMD_TOOL_IMPORT_H
 #define TN_CMD_TOOL_IMPORT_H
@@ -35,8 +36,9 @@ struct tn__import {
  * target needs any, because an earlier run may have copied that user. Returns the exit status. */
 int tn__import_login(struct tn__tool *from, struct tn__tool *to);
 
-/* Copy the source's snapshot to the target if that is possible (see `is_done`). Returns the exit
- * status. */
+/* Import the source's snapshot into the target, and set `import->is_done`. The import is skipped if
+ * the target has other data or does not support imports, or if either side's user lacks the role
+ * root. Returns the exit status. */
 int tn__import_run(struct tn__import *import);
 
 #endif

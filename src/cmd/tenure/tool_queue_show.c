@@ -1,7 +1,8 @@
 /* `tenure who` and `tenure locks` for durable locks (locks kept as keys): see tool_queue.h.
  *
- * The store has no list of locks. So `locks` scans the keys, and reads the queue of each name that
- * has a valid key. */
+ * Each holder or waiter of a lock has a key below NAME/, and these keys are the lock's *queue*. The
+ * store has no list of locks. So `locks` scans the store for such keys, and then reads the queue of
+ * each lock that it has found. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -24,8 +25,9 @@
 
 struct search {
     struct tn__tool *tool;
-    /* True if the locks kept as keys only supplement another list. Then reads are serializable and
-     * go to one member, and a failure is only a warning. */
+    /* True if the command mainly lists native locks, and only adds the durable ones (those stored
+     * as keys). Then reads are serializable and go to one member, and a failure is only a
+     * warning. */
     bool is_optional;
 };
 
@@ -39,7 +41,8 @@ static const char *advise(const char *refusal)
                : "Try --durable";
 }
 
-/* Takes ownership of `request`. `*answer` is valid if the result is TN_CMD_DONE. */
+/* Send a range request to the store. Takes ownership of `request`. `*answer` gets the response, and
+ * is valid only if the result is TN_CMD_DONE. */
 static int read_range(const struct search *search, json_t *request, json_t **answer)
 {
     struct tn__tool *tool = search->tool;
@@ -83,8 +86,9 @@ static json_t *text_of(const json_t *pair, const char *field)
     return text;
 }
 
-/* Describe one key of a lock's queue. A foreign key (one that no lock client has written) gets no
- * label, because its value is not one. */
+/* Describe one holder's or waiter's key of a lock as JSON. The key's value is the client's label (a
+ * text that describes the client). A foreign key, which no lock client has written, has an
+ * unrelated value, so it is shown without a label. */
 static json_t *describe_client(const struct tn__tool_queue *queue, size_t position)
 {
     const json_t *pair = json_array_get(queue->pairs, position);

@@ -17,8 +17,8 @@ static int report(const struct tn__tool *tool, const char *message)
 }
 
 /* Make a lock holder give up the lock: rewrite its key, if that still exists, to raise the key's
- * version. The holder sees that at its next renewal, ends its command in time, and then deletes the
- * key. */
+ * version. The holder (`tenure lock`) sees the new version at its next renewal. Before its lease
+ * expires, it stops the command that it runs under the lock, and then deletes the key. */
 static int dismiss(struct tn__tool *tool, const struct tn__tool_queue *queue, size_t position)
 {
     struct tn__tool_answer answer;
@@ -89,8 +89,8 @@ int tn__queue_unlock_name(struct tn__tool *tool)
     return status;
 }
 
-/* Is one of the lease's keys the key of a durable lock? `keys` is a JSON array of them, in
- * base64. */
+/* Does `lease` hold or wait for a durable lock (a lock stored as keys)? `keys` is a JSON array of
+ * the keys attached to the lease, in base64. */
 static bool has_lock_key(json_t *keys, int64_t lease)
 {
     bool has = false;

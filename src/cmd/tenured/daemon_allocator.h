@@ -1,6 +1,7 @@
-/* tenured does not run with an allocator that is known to overwrite memory.
+/* Keeps tenured from running with mimalloc 3.0.0 or 3.0.1, whose malloc() can return overlapping
+ * blocks.
  *
- * The build links no such version. But the dynamic linker may find one on another machine. */
+ * The build never links these versions. But on another machine the dynamic linker may load one. */
 #ifndef TN_CMD_DAEMON_ALLOCATOR_H
 #define TN_CMD_DAEMON_ALLOCATOR_H
 

@@ -9,8 +9,9 @@
 
 #include "flags/flags.h"
 
-/* May tenured start on the data directory `chosen`, given the one that etcd would use with the same
- * options? If not, the reason is logged. */
+/* Check that tenured may use the data directory `chosen`. Returns false, and logs the reason, if
+ * etcd would use another directory with the same options, that directory has data, and tenured has
+ * not used `chosen` before. */
 bool tn__daemon_check_directory(const struct tn__flags *flags, const char *chosen);
 
 #endif

@@ -35,15 +35,17 @@ int tn__etcd_files_open(struct tn__etcd_files *files, const char *data_dir, cons
                         struct tn__text *why);
 
 /* Load etcd's database into `kv`. Fill in `statement`, the summary of this member's data that the
- * members compare, except for its name. `*ceiling` gets the upper bound of fencing tokens, if the
- * data came from tenure. Errors, with `why`: as tn__kv_snapshot_load(). */
+ * members compare; `statement->name` is not set. If the database stems from a snapshot that tenure
+ * wrote, `*ceiling` gets the upper bound on fencing tokens that is stored in it. Errors, with a
+ * message in `why`: those of tn__kv_snapshot_load(). */
 int tn__etcd_files_load(struct tn__etcd_files *files, struct tn__kv *kv,
                         struct tn__takeover_statement *statement, uint64_t *ceiling,
                         struct tn__text *why);
 
-/* Free the Raft log that was read, and close etcd's files. With `keeps_locks` they stay locked
- * until the process ends. An etcd process that already waits for these locks would otherwise start,
- * because it is past the check of the file that tenured writes to block it. */
+/* Free the Raft log that was read, and close etcd's files. With `keeps_locks` the files stay locked
+ * until this process ends. tenured blocks etcd with a file named `proxy`, but etcd checks for that
+ * file before it waits for the locks. So an etcd that is already waiting would start if the locks
+ * were released. */
 void tn__etcd_files_close(struct tn__etcd_files *files, bool keeps_locks);
 
 #endif

@@ -17,8 +17,9 @@
 /* A shell adds this to the number of the signal that ended a program. */
 #define STATUS_OF_SIGNAL 128
 
-/* Forward signals to the server, and reap children until they have ended. The signals in `taken`
- * must be blocked. Returns the status to exit with. */
+/* Forward signals to the server process, and reap child processes. Returns the server's exit status
+ * when no child is left, or LINGER_S_MAX seconds after the server has ended. The signals in `taken`
+ * must be blocked. */
 static int supervise(pid_t server, const sigset_t *taken)
 {
     int status = -1; /* the server's exit status; -1 while it runs */

@@ -46,9 +46,10 @@ static void free_for_openssl(void *block, const char *file, int line)
     free(block);
 }
 
-/* libuv calls abort() directly after the call that failed, so errno still holds the reason. Any
- * other abort is a bug, or was sent by an operator, and leaves its core file. A failed assertion
- * clears errno. */
+/* SIGABRT handler: exit with a message if libuv has aborted for lack of a resource. libuv calls
+ * abort() directly after the call that failed, so errno still holds the reason. An abort for
+ * another reason (a bug, or an operator's signal) leaves a core file. A failed assertion clears
+ * errno first, so that it is not mistaken for a shortage. */
 static void on_abort(int number, siginfo_t *info, void *context)
 {
     (void)context;
@@ -69,8 +70,9 @@ void tn__daemon_end_on_shortage(void)
     json_set_alloc_funcs(take, free);
     /* This fails if a preloaded library has used OpenSSL, which then keeps its own allocator. */
     (void)CRYPTO_set_mem_functions(take_for_openssl, resize_for_openssl, free_for_openssl);
-    /* libuv returns an error for most failed allocations, so only its realloc is replaced: resize()
-     * exits on failure, without relying on errno. */
+    /* libuv reports most failed allocations as errors, but may abort if realloc fails. So only
+     * realloc is replaced. resize() itself exits on failure, so on_abort() does not have to infer
+     * the cause from errno. */
     (void)uv_replace_allocator(malloc, resize, calloc, free); /* fails only for a NULL */
     struct sigaction action = {.sa_sigaction = on_abort,
                                .sa_flags = (int)(SA_SIGINFO | SA_RESETHAND)};

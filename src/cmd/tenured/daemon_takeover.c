@@ -42,7 +42,8 @@ struct job {
     struct tn__takeover_statement statement;
     /* For the step PREPARING: the contents of a file that will keep etcd from starting again. */
     struct tn__fence fence;
-    /* For the step PREPARING: this member's etcd data equals the newest voter's, so it is kept. */
+    /* For the step PREPARING: true if this member's etcd database equals the newest database among
+     * the voters. The member then converts its own database, and needs no copy from a peer. */
     bool keeps;
     int error;
 };
@@ -133,8 +134,8 @@ static int do_job(struct run *run, enum tn__takeover_state state)
 }
 
 /*
- * The worker thread. It both fills and frees the key-value store, so that the node can reuse that
- * memory at once.
+ * The worker thread. It both fills and frees the key-value store, because the allocator has a heap
+ * for each thread: memory that another thread freed would not be reusable at once.
  */
 static void *work(void *argument)
 {
