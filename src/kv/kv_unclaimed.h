@@ -1,8 +1,9 @@
 /*
- * Keeps large results of this member's commands for a retry. A proposal can time out and still be
- * committed, and then no caller receives its result. The retry is deduplicated, but a large result
- * does not fit into the consensus group's deduplication table. So the store keeps it under the
- * command's id (client, sequence), until the retry claims it.
+ * Keeps the large results of this member's commands until the commands are retried. A proposal can
+ * time out and still be committed, and then no caller receives its result. The retry is
+ * deduplicated, but a large result does not fit into the consensus group's deduplication table. So
+ * the key-value store keeps the result under the command's client id and sequence number, until the
+ * retry claims that result.
  */
 #ifndef TN_KV_KV_UNCLAIMED_H
 #define TN_KV_KV_UNCLAIMED_H
@@ -10,8 +11,9 @@
 #include "kv/kv_reading.h"
 
 /*
- * Keep `reading`, the large result of the command (client, sequence) whose proposal has timed out,
- * for its retry. This function takes the store's lock itself.
+ * Keep the large result of a command whose proposal has timed out, so that a retry of the command
+ * can claim the result. `reading` is the result, and `client` and `sequence` identify the command.
+ * This function takes the store's lock itself.
  */
 void tn__kv_keep_unclaimed(struct tn__kv *kv, uint64_t client, uint64_t sequence,
                            struct tn__kv_reading *reading);
@@ -23,8 +25,8 @@ void tn__kv_keep_unclaimed(struct tn__kv *kv, uint64_t client, uint64_t sequence
 struct tn__kv_reading *tn__kv_claim(struct tn__kv *kv, uint64_t client, uint64_t sequence);
 
 /*
- * Free each result kept for a retry if `is_awaited` returns false for its command, or all of them
- * if `is_awaited` is NULL. The caller holds the store's lock.
+ * Free the kept results that no retry will claim: those for whose command `is_awaited` returns
+ * false. If `is_awaited` is NULL, free all kept results. The caller holds the store's lock.
  */
 void tn__kv_drop_unclaimed(struct tn__kv *kv,
                            bool (*is_awaited)(void *context, uint64_t client, uint64_t sequence),

@@ -1,4 +1,5 @@
-/* Derives a lease's owner from rejections: see lease_refusals.h. */
+/* Finds out which node holds a lease, from the replies in which acceptors reject this node's
+ * attempt to acquire the lease. See lease_refusals.h. */
 #include "lease/lease_refusals.h"
 
 #include "lease/quorum.h"
@@ -31,8 +32,9 @@ bool tn__lease_refusals_count(const struct tn__lease_turn *turn, const struct tn
 }
 
 /*
- * Has this node been connected to the proposer of `ballot` since before it began that attempt to
- * acquire the lease? If so, the proposer announces itself to this node if it wins.
+ * Would the proposer of `ballot` notify this node if that ballot won the lease? The proposer
+ * notifies only connected nodes. So the connection must be older than the ballot, or this node may
+ * have missed the notification.
  */
 static bool gets_announcement(const struct tn_lease *lease, uint32_t table, struct tn_ballot ballot)
 {
@@ -110,8 +112,8 @@ bool tn__lease_refusals_probe(struct tn__lease_turn *turn, uint32_t table,
         return false;
     }
     /*
-     * This node backs off after handing a lease to another node. End that back-off: the successor
-     * has had its head start (H1).
+     * A node that has handed a lease over delays its own attempts, so that its successor can win
+     * (H1). Another node seems to hold the lease already, so cancel any such delay.
      */
     contender->stand_back_until = 0;
     contender->refusals.is_due = contender->proposer.phase != TN__LEASE_IDLE;

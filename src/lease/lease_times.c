@@ -7,9 +7,10 @@
 #include "lease/lease_machine.h"
 
 /*
- * How long an acceptor must hold a lease (D_A), or not vote after a restart (D_Q), if the proposer
- * uses the lease time `proposer_ns` (Q1). `own` is the configured duration, whose safety margin is
- * kept.
+ * Compute how long an acceptor must keep a granted lease, or must not vote after a restart, to
+ * outlast a proposer's lease of the duration `proposer_ns` (Q1). `own` is the configured value of
+ * the period to compute. If `own` exceeds the safe minimum for the configured lease duration, the
+ * result exceeds the safe minimum for `proposer_ns` by the same amount.
  */
 static tn_time outlasting(const struct tn_lease *lease, const struct tn__lease_table *table,
                           tn_time own, tn_time proposer_ns)
@@ -43,8 +44,11 @@ void tn__lease_use_time(struct tn_lease *lease, uint32_t index, tn_time proposer
     struct tn__lease_table *table = tn__lease_table_at(lease, index);
     const struct tn_lease_table_options *asked = &table->asked;
     struct tn_lease_table_options *used = &table->options;
-    if (lease->writes != 0) { /* no attempt begins before the first write of the node file (F1) */
-        /* The deadlines of this node's attempts never decrease (Q4). */
+    /* Before its first write of the node file (its durable state), this node has made no attempt to
+     * acquire a lease (F1), so there is no deadline to preserve. */
+    if (lease->writes != 0) {
+        /* No later attempt gets a deadline before `horizon`. So a renewal with a shorter lease
+         * duration cannot shorten a lease that this node already holds (Q4). */
         table->horizon = now + tn__lease_table_attempt_ns(table, now);
     }
     used->proposer_ns = proposer_ns;

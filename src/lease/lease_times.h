@@ -1,21 +1,25 @@
 /*
- * Changing the lease time while the cluster runs, one member at a time.
+ * Changing the lease time (the duration of a lease) while the cluster runs, one member at a time.
  *
- * A node's options request a lease time, but the node may *use* another one. Rule Q5 in
- * replica/replica_times.c chooses it. Safety does not depend on that choice: Q1 to Q4 prevent
- * overlapping leases, whatever times the members use.
+ * A node's options request a lease time, but the node may *use* another one, which
+ * replica/replica_times.c chooses (Q5). Safety does not depend on that choice: the rules below
+ * prevent overlapping leases, whatever times the members use.
  *
- * Q1  Prepare and Accept carry the lease time that the proposer relies on. The acceptor holds the
- *     lease for that time according to T2, plus the margin of its own options.
+ * Q1  Prepare and Accept carry the lease time that the proposer relies on. The acceptor keeps the
+ *     lease for that time, plus an allowance for clock drift (T2), plus any extra safety margin
+ *     that the acceptor's options configure.
  * Q2  The acceptor's restart wait (its time without votes after a restart) is durably raised before
  *     it accepts a longer lease, and lowered only after that lease has expired (restart_wait.h).
- * Q3  A member's report of a membership change (J5) carries its restart wait. The next change (J6)
- *     waits for the longest one.
- * Q4  The deadlines of a node's attempts never decrease, so no owner loses time that it was
- *     granted. A node takes over no lock (H4) that lasts longer than its own lease time.
+ * Q3  A member that has stored a membership change reports this, with its restart wait (J5). The
+ *     next membership change is delayed by the longest restart wait that was reported (J6).
+ * Q4  Each attempt of a node to acquire or renew a lease has a deadline no earlier than the last
+ *     one. So a lease holder never loses time that it was granted. A node also refuses to take over
+ *     a client's lock from another node (H4) if the lock has more time left than the receiving
+ *     node's lease time.
  *
- * Messages carry lease times only after tn__lease_name_times(). Without that, and with a peer that
- * sends none, all durations must be equal. The handshake and the digest in Prepare check that.
+ * Messages carry lease times only after tn__lease_name_times(). Without that call, or with a peer
+ * that sends no lease times, all members must configure equal durations. The connection handshake
+ * checks that, and each Prepare carries a hash of the durations for the same check.
  */
 #ifndef TN_LEASE_LEASE_TIMES_H
 #define TN_LEASE_LEASE_TIMES_H

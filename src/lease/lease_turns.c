@@ -23,9 +23,9 @@ static struct tn_message *send_hint(struct tn__lease_turn *turn, uint32_t table,
 }
 
 /*
- * Send the members `to` a hint (a Prepare with attempt number 0) that this node waits for the
- * lease. The hint is dropped if the output buffer is full: the next real Prepare has the same
- * effect.
+ * Report to the members in `to` that this node waits for the lease of `contender`. The report is a
+ * hint: a Prepare with a ballot below all real ones, which starts no Paxos round. The hint is
+ * dropped if the output buffer is full, because the next real Prepare has the same effect.
  */
 static void announce_to(struct tn__lease_turn *turn, uint32_t table,
                         const struct tn__lease_contender *contender, tn_member_set to)
@@ -54,8 +54,9 @@ bool tn__lease_turns_is_second(const struct tn__lease_turn *turn, uint32_t table
     const struct tn__lease_table *names = tn__lease_table_at(turn->lease, table);
     const struct tn__lease_name *name = tn__lease_table_name(names, contender->name);
     struct tn_ballot promised = name->acceptor.promised;
-    bool is_attempt = promised.restart_word != UINT64_MAX && /* A3: the promise is not released */
-                      /* The promise is above the minimum that a restart sets (F2). */
+    /* UINT64_MAX marks a promise that no Prepare has caused, as after a Release message (A3). */
+    bool is_attempt = promised.restart_word != UINT64_MAX &&
+                      /* `floor` replaces promises lost in a restart (F2), and is no attempt. */
                       tn_ballot_compare(promised, turn->lease->floor) > 0;
     bool is_recent =
         turn->now + names->options.acceptor_ns < name->kept_until + names->options.back_off_ns;
@@ -120,9 +121,10 @@ void tn__lease_turns_note(struct tn__lease_turn *turn, const struct tn_message *
 }
 
 /*
- * The member index of the waiting voter with the best priority, which is at least as good as
- * `priority`. A tie goes to the first one after this node. Returns this node's own index if none
- * waits.
+ * Choose the next holder of the lease, and return its member index. Candidates are the waiting
+ * voters whose priority value is at most `priority`. The lowest value wins. A tie goes to the first
+ * candidate after this node, in the cyclic order of member indexes. Returns this node's own index
+ * if there is no candidate.
  */
 static uint32_t next_in_turn(const struct tn_lease *lease,
                              const struct tn__lease_contender *contender, uint8_t priority)

@@ -2,19 +2,21 @@
  * Fairness: members that wait for the same lease get it in round-robin order (H5 in docs/lease.md).
  *
  * A Prepare shows that its sender wants the lease, and with which priority. Each contender (a node
- * that wants or owns the lease) records these senders, so the next owner knows them too:
+ * that wants or holds the lease) records these senders, so the next holder knows them too:
  *
  *                          Prepare of m
  *     m does not wait  ------------------>  m waits
  *                      <------------------
  *           Accept or Release of m, or a Release that names m as the successor
  *
- * An owner whose client is done hands the lease over (H1) to the next waiting member, in the cyclic
- * order of member indexes.
+ * When the application releases the lease, the holding node hands it over (H1) to the next waiting
+ * member, in the cyclic order of member indexes.
  *
- * A waiter's next attempt may be a lease time away. So it sends *hints*: a Prepare when it starts
- * to wait, the same to each member that starts to contend later, and a Release when it gives up.
- * Their ballot has the attempt number 0, which is below that of every real attempt.
+ * A waiting member may send no real Prepare for a whole lease duration. So it sends *hints*,
+ * messages that only report whether it waits. It sends a Prepare hint to all other members when it
+ * starts to wait, and again to any member that becomes a contender later. It sends a Release hint
+ * when it gives up. A hint's ballot has the attempt number 0, which is below that of every real
+ * attempt.
  *
  * Invariants
  *   1. A hint changes no acceptor and no attempt. An older version without hints handles it like
@@ -43,23 +45,25 @@ void tn__lease_turns_announce(struct tn__lease_turn *turn, uint32_t table,
                               const struct tn__lease_contender *contender);
 
 /*
- * Does this node wait for its turn to own the lease, and has it just promised another member's
- * ballot? Its own Prepare would preempt that member, whose votes could then block the lease for a
- * lease time.
+ * Is this node waiting for the lease, and has its acceptor just promised another member's ballot?
+ * Then a Prepare from this node would preempt that member's Paxos round. Acceptors that have
+ * already accepted the preempted proposal could then block the lease for a whole lease duration.
  */
 bool tn__lease_turns_is_second(const struct tn__lease_turn *turn, uint32_t table,
                                const struct tn__lease_contender *contender);
 
 /*
  * Send the other members a Release message, to report that this node stops waiting for the lease.
- * Does nothing if this node owns the lease or is acquiring it: that sends its own Release.
+ * Does nothing if this node holds the lease or has a Paxos round in flight. In those cases
+ * tn__lease_give_up() is responsible for the Release.
  */
 void tn__lease_turns_withdraw(struct tn__lease_turn *turn, uint32_t table,
                               const struct tn__lease_contender *contender);
 
 /*
- * If this node owns the lease and another member with `priority` or a better one waits, hand the
- * lease over to that member, as tn__lease_give_up() does. Returns true in that case.
+ * If this node holds the lease, hand it over to the next waiting member, as tn__lease_give_up()
+ * does. Only members whose priority value is at most `priority` qualify (lower is better). Returns
+ * true if the lease is handed over.
  */
 bool tn__lease_turns_pass(struct tn__lease_turn *turn, uint32_t table,
                           struct tn__lease_contender *contender, uint8_t priority,

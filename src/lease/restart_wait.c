@@ -46,7 +46,8 @@ bool tn__restart_wait_fall(struct tn__restart_wait *wait, tn_time now)
         return false;
     }
     wait->named = wait->least;
-    /* The node file record with the lower restart wait may reach the disk at any time. */
+    /* The caller writes the lowered value to disk next. From this point on a restart may read the
+     * lowered value, so `durable` must not be higher. */
     wait->durable = tn__smaller(wait->durable, wait->least);
     return true;
 }
@@ -74,7 +75,8 @@ void tn__restart_wait_failed(struct tn__restart_wait *wait, uint64_t write)
 
 void tn__restart_wait_check(const struct tn__restart_wait *wait)
 {
-    /* Invariant 1 of restart_wait.h: the restart wait in new node file records (`named`) is at
-     * least what this node needs, and at least what is on disk. */
+    /* Invariant 1 of restart_wait.h. Each field is a time without votes after a restart. The value
+     * to write to disk (`named`) is at least the minimum for this node's own lease duration
+     * (`least`), and at least the value that is guaranteed on disk (`durable`). */
     tn_assert(wait->least <= wait->named && wait->durable <= wait->named);
 }

@@ -51,8 +51,8 @@ static uint32_t durable_limit_in(const char *suffix, size_t bytes)
     return (uint32_t)limit;
 }
 
-/* A key belongs to a client of the lock only if a client with this lease would have written exactly
- * these bytes. */
+/* Guess the lock mode from the key's suffix (the part after the lock's name). Then build the suffix
+ * for that mode and `lease`. If the two suffixes differ, return TN_DURABLE_FOREIGN. */
 struct tn__durable_mode tn__durable_parse(const char *key, size_t key_bytes, size_t name_bytes,
                                           int64_t lease)
 {

@@ -4,7 +4,7 @@
  *
  *     NAME/L             a writer; etcd's own clients use this form
  *     NAME/shared-L      a reader
- *     NAME/limitN-L      one of at most N holders
+ *     NAME/limitN-L      a semaphore client: one of at most N holders
  *
  * The queue is all keys below NAME/, ordered by the revision that created them. That revision is
  * the client's fencing token. Any other key below NAME/ is foreign. It counts as a writer, as it
@@ -13,9 +13,10 @@
  * Rules
  *   1  A writer holds the lock when no earlier key exists.
  *   2  A reader holds it when all earlier keys are readers.
- *   3  A limited client holds it when all earlier keys have its limit, and are fewer than that.
- *   4  A reader or limited client is refused when an earlier key has another limit. Readers count
- *      as a limit of their own. A refused client removes its key.
+ *   3  A semaphore client with the limit N holds it when there are fewer than N earlier keys, and
+ *      all of them are semaphore keys with the same N.
+ *   4  A semaphore client is refused when an earlier key is a reader or has a different N. A reader
+ *      is refused when an earlier key is a semaphore key. A refused client removes its key.
  *
  * A decision depends on earlier keys only, and the set of earlier keys can only shrink. So a holder
  * stays a holder, and a waiter has to decide again only after a deletion.
@@ -55,7 +56,8 @@ enum tn__durable_verdict { TN_DURABLE_HOLDS, TN_DURABLE_WAITS, TN_DURABLE_REFUSE
 struct tn__durable_decision {
     enum tn__durable_verdict verdict;
     /* The queue position of the key that blocks the client. For WAITS: a key that must be deleted
-     * first, or TN_DURABLE_ANY_KEY. For REFUSED: the first key with another limit of holders. */
+     * first, or TN_DURABLE_ANY_KEY. For REFUSED: the first key that conflicts with the client. Two
+     * semaphore keys with different limits conflict, and so do a reader and a semaphore key. */
     size_t blocker;
 };
 
@@ -71,9 +73,10 @@ size_t tn__durable_suffix(char suffix[TN_DURABLE_SUFFIX_BYTES], struct tn__durab
 size_t tn__durable_name_bytes(const char *key, size_t key_bytes);
 
 /*
- * Classify a key that is attached to `lease`, for the lock that its first `name_bytes` bytes name.
- * A key of the lock NAME/PART is TN_DURABLE_FOREIGN (not a client's key) for the lock NAME. So is a
- * key that does not contain its own lease id.
+ * Return the lock mode that `key` requests. The first `name_bytes` bytes of the key are the lock's
+ * name, and the key is attached to `lease`. Returns TN_DURABLE_FOREIGN if no client of this lock
+ * would create the key. Examples are a key that does not end with the id of `lease`, and a key of
+ * the separate lock "a/b" when the lock's name is "a".
  */
 struct tn__durable_mode tn__durable_parse(const char *key, size_t key_bytes, size_t name_bytes,
                                           int64_t lease);

@@ -1,4 +1,4 @@
-/* The clients that wait for a lock at this node, for operators. */
+/* Lists the clients of this node that wait for a lock, so that operators can inspect the queue. */
 #ifndef TN_LOCKS_LEASE_WAITERS_H
 #define TN_LOCKS_LEASE_WAITERS_H
 

@@ -1,11 +1,10 @@
 /*
- * Grows a log machine (struct tn_log, the Multi-Paxos state) for a larger window of slots in flight
- * than its options gave (G7).
+ * Moves the Multi-Paxos state (struct tn_log) to larger memory. This is needed when the group has
+ * agreed on a larger window (limit on slots in flight) than this member's options specify (G7).
  *
- * A log machine's ring buffers are allocated once, for the window of its options. If the log
- * records a larger window, the machine stays safe: it proposes and accepts no slot beyond its
- * buffers. But it cannot finish Phase 1 while another member reports such a slot. So its caller
- * moves it to larger memory.
+ * The ring buffers of a struct tn_log are allocated once, for the window in its options. With a
+ * larger agreed window the member stays safe: it proposes and accepts no slot beyond its buffers.
+ * But it cannot finish Phase 1 while another member reports such a slot.
  */
 #ifndef TN_LOG_LOG_ENLARGE_H
 #define TN_LOG_LOG_ENLARGE_H

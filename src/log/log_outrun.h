@@ -1,4 +1,4 @@
-/* Finds the members whose disks are ahead of the leader's own (replica/stall.h). */
+/* Finds the members that have synced more log slots to disk than the leader (replica/stall.h). */
 #ifndef TN_LOG_LOG_OUTRUN_H
 #define TN_LOG_LOG_OUTRUN_H
 
@@ -7,8 +7,8 @@
 /*
  * Choose a successor for a leader whose disk stalls. Candidates are the `connected` voters that
  * have acknowledged more slots than the leader itself, and have no overdue reply. Returns the one
- * with the most slots. Returns 0 if the candidates are not a majority, so none could commit, or if
- * this member is not the leader.
+ * with the most slots. A new leader needs a majority with working disks to commit, so the result is
+ * 0 if the candidates are not a majority. It is also 0 if this member is not the leader.
  */
 tn_node_id tn__log_outrunner(const struct tn_log *log, tn_member_set connected);
 

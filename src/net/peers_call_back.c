@@ -6,11 +6,13 @@
  *                                             <-- HELLO of a joining node: its name and disk id
  *                                             <-- or a REFUSAL, if it is a member
  *
- * The connection ends after the reply. It does not authenticate: a joining node with the cluster
- * key or a verified certificate gets no such call. It uses TLS if the node's own connection does.
+ * This connection ends after the reply. The check is not authentication, and it is skipped for a
+ * joining node that has authenticated with the cluster key or a verified certificate. This member
+ * connects with TLS if the joining node has connected to this member with TLS.
  *
  * Invariants:
- *   1. An address has one entry and at most one connection, and is dialled at most once a tick.
+ *   1. An address has one entry in peers->calls and at most one connection, and is dialled at most
+ *      once a tick.
  *   2. A reply is cached for at most KEPT_TICKS.
  */
 #define _GNU_SOURCE
@@ -22,8 +24,9 @@
 #include "base/assert.h"
 
 /*
- * How long the result of connecting back to a joining node is cached: 10 s. The joining node
- * retries within TN_PEERS_BACK_OFF_MS_MAX.
+ * A member verifies a joining node's address by connecting to it, and caches the result this long:
+ * 10 s. The joining node retries within TN_PEERS_BACK_OFF_MS_MAX (2 s), so its retry finds the
+ * result in the cache.
  */
 #define KEPT_TICKS 20U
 
@@ -134,7 +137,9 @@ const struct tn__hello_found *tn__peers_call_back(struct tn__peers *peers, const
         unused = call->address[0] == '\0' ? call : unused;
     }
     if (unused == NULL) {
-        return &not_yet; /* the table of calls is full; an entry expires after KEPT_TICKS */
+        /* All entries of peers->calls are in use, so this address cannot be verified yet. A later
+         * retry can get an entry, because entries expire after KEPT_TICKS. */
+        return &not_yet;
     }
     *unused = (struct call_back){.peers = peers, .found = not_yet};
     snprintf(unused->address, sizeof(unused->address), "%s", address);

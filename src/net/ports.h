@@ -1,15 +1,16 @@
 /*
- * Listening sockets: binds them, and keeps them open between one listener and the next.
+ * Binds listening sockets, and keeps them open while their listener (the object that accepts
+ * connections on a socket) is replaced.
  *
- * While a node starts, it closes its listeners and creates new ones: after each round of join
- * requests, and on another event loop when it begins to serve. tenured also retries the whole
- * startup. In between, struct tn__ports keeps the sockets open, so that a connection waits in the
- * kernel's backlog and is not refused.
+ * A starting node replaces its listeners after each round of join requests. It replaces them again
+ * when it begins to serve, because it then moves to another event loop. tenured also retries the
+ * whole startup. While no listener exists, struct tn__ports keeps the sockets open, so that a
+ * connection waits in the kernel's backlog and is not refused. The states of a socket:
  *
- *     bound ---> a listener's ---> closed
- *                  |      ^          ^
- *                  v      |          |
- *                  kept in tn__ports -+
+ *     bound ---> used by a listener ---> closed
+ *                   |      ^               ^
+ *                   v      |               |
+ *                   kept in tn__ports -----+
  *
  * One thread uses a struct tn__ports: the one that opens the node.
  */
@@ -25,10 +26,13 @@
 struct tn__port {
     struct sockaddr_storage address; /* unused bytes are zero */
     bool is_ipv6_only;
-    uintptr_t service; /* tag shared by a listener and the listeners that replace it */
+    /* Identifies what the socket serves: the address of the listener's accept callback. A new
+     * listener reuses an open socket only if this value is the same. */
+    uintptr_t service;
 };
 
-/* Listening sockets kept open between one listener and the next. A zeroed struct is empty. */
+/* Listening sockets that stay open after their listener (the object that accepts connections) is
+ * closed, so that a later listener can reuse them. A zeroed struct is empty. */
 struct tn__ports {
     struct tn__kept_port *first;
 };

@@ -71,7 +71,8 @@ bool tn__tls_add_own_dates(struct tn__text *text, SSL_CTX *context, const char *
     return is_found;
 }
 
-/* Returns 1 if the certificate expires soon. One that has expired is no longer in use, or
+/* If the certificate expires soon, add a warning to `text` and return 1. Otherwise return 0, also
+ * for a certificate that has already expired. If an expired certificate is still in use,
  * tn__tls_add_own_dates() reports it. */
 static uint32_t add_if_expiring(struct tn__text *text, const X509 *certificate, bool is_ca,
                                 const char *file)

@@ -87,7 +87,7 @@ bool tn__tls_made_out_to(const struct tn__tls *tls, const char *host, const char
     if (certificate == NULL) {
         return false;
     }
-    /* `host` may be empty, because the handshake of an unknown member may have no address. */
+    /* The caller passes an empty `host` to check the certificate against `name` only. */
     bool fits = host[0] != '\0' && tn__tls_is_for_host(certificate, host);
     if (!fits && name[0] != '.') {
         unsigned flags = X509_CHECK_FLAG_NO_WILDCARDS | X509_CHECK_FLAG_ALWAYS_CHECK_SUBJECT;

@@ -86,7 +86,7 @@ bool tn__tls_expect_host(SSL *session, const char *host)
 
 /* ---- Chains (rule 4) ------------------------------------------------------------------------- */
 
-/* The most certificates in a chain that is completed here. */
+/* The maximum length of a certificate chain that complete_chain() builds. */
 #define CHAIN_LENGTH_MAX 10
 
 static bool is_signed_by(X509 *certificate, const X509 *issuer)
@@ -97,7 +97,8 @@ static bool is_signed_by(X509 *certificate, const X509 *issuer)
     return is_signed;
 }
 
-/* Is `issuer` the next link of the chain? OpenSSL reports a wrong key usage when it checks that. */
+/* Has `issuer` issued `certificate`? An issuer whose key usage forbids signing certificates still
+ * counts here, because OpenSSL reports that error later, when it verifies the finished chain. */
 static int is_issuer(X509_STORE_CTX *chain, X509 *certificate, X509 *issuer)
 {
     (void)chain;
@@ -122,9 +123,10 @@ static bool add_signer(STACK_OF(X509) * links, const STACK_OF(X509) * candidates
 }
 
 /*
- * OpenSSL ends a chain at a certificate whose issuer has its own name, and calls it self-signed.
- * Continue the chain from there. True: it ends at a trusted CA. OpenSSL then goes on to check all
- * of its links: signatures, dates, constraints and purposes.
+ * OpenSSL treats a certificate with equal subject and issuer names as self-signed, and ends the
+ * chain there. But a CA with the same name may have signed that certificate, so continue the chain.
+ * Returns true if the chain reaches a trusted CA. OpenSSL then checks every certificate in the
+ * chain: signatures, dates, constraints and purposes.
  */
 static bool complete_chain(X509_STORE_CTX *chain)
 {
@@ -153,8 +155,8 @@ static SSL *session_of(const X509_STORE_CTX *chain)
     return X509_STORE_CTX_get_ex_data(chain, SSL_get_ex_data_X509_STORE_CTX_idx());
 }
 
-/* Would Go accept the host name, key usage or chain that OpenSSL has rejected (rules 2 to 4 of
- * tls_trust.h)? */
+/* Would Go's TLS library accept the host name, key usage or chain that OpenSSL has rejected? etcd
+ * uses that library, and certificates that work with etcd must work here too (tls_trust.h). */
 static bool is_allowed_by_go(X509_STORE_CTX *chain)
 {
     X509 *certificate = X509_STORE_CTX_get_current_cert(chain);

@@ -1,8 +1,8 @@
 /*
- * Detects data directories of a newer version. Each offline tool scans the whole directory before
- * it changes a file, so that the newer version finds it untouched. A starting node skips this slow
- * scan: it relies on the node file, which records each feature level before any other file uses it
- * (U4).
+ * Detects a data directory that a newer version of tenure has written. Each offline tool scans the
+ * whole directory first, and refuses such a directory before it changes any file. A starting node
+ * skips this slow scan, and checks only the node file (the node's small metadata file). That file
+ * records each feature level (cluster version) before any other file uses the level (U4).
  */
 #ifndef TN_NODE_NODE_LATER_H
 #define TN_NODE_NODE_LATER_H

@@ -19,8 +19,8 @@ static bool is_replaceable(const struct tn_node *node)
     return node->config.roster.version != 0 && !tn__replica_is_alone(node->replica);
 }
 
-/* May log damage have erased a Paxos promise of this member in an open group? Then the member never
- * votes in that group again (V4). */
+/* Is it possible that damage to the WAL has erased one of this member's Paxos promises, in any
+ * consensus group that runs on this node? Then the member never votes in that group again (V4). */
 static bool has_lost_a_promise(const struct tn_node *node)
 {
     const struct tn__replica *replica = node->replica;
@@ -44,7 +44,8 @@ static bool has_lost_a_promise(const struct tn_node *node)
 void tn__store_look_for_lost_promise(struct tn__store *store)
 {
     const struct tn_node *node = store->groups->node;
-    /* A single-node cluster has already logged its advice about the damaged log at startup. */
+    /* A node without other members skips this message. At startup it has already logged that the
+     * WAL is damaged, and how to save the remaining data. */
     if (store->lost_promise_told || tn__replica_is_alone(node->replica) ||
         !has_lost_a_promise(node)) {
         return;
@@ -69,7 +70,8 @@ const char *tn__node_disk_fault(const struct tn_node *node)
     if (store->report.damaged || (store->writer.damaged && tn__replica_is_mute(node->replica))) {
         return "the log is damaged, and not repaired yet: see the messages of this member";
     }
-    if (atomic_load(&store->failed_reads) > 0) { /* the next start finds the lost entries */
+    /* This fault lasts until a restart, which detects the unreadable entries as damage. */
+    if (atomic_load(&store->failed_reads) > 0) {
         return "a part of the log can't be read: see the messages of this member";
     }
     if (tn__replica_has_damaged_checkpoint(node->replica)) {
@@ -154,9 +156,10 @@ static void report_hang(struct tn__store *store, uint32_t key, enum tn__stall_ve
     }
 }
 
-/* Log a disk stall, unless a pause of the whole process may explain it. In that case save it for a
- * later check, because the replica reports each stall only once. A leadership transfer is logged at
- * once, because the disks of other members were seen to be faster. */
+/* Log a disk stall, unless a pause of the whole process may explain it. In that case save the stall
+ * for a later check, because the replica reports each stall only once. With the verdict
+ * TN_STALL_HANDS_OVER, the stall makes this member transfer its leadership, and is always logged at
+ * once. That verdict compares this disk with those of other members, not only with the clock. */
 void tn__store_stalled(void *context, uint32_t key, enum tn__stall_verdict verdict,
                        tn_time waits_ns, tn_node_id successor)
 {

@@ -1,4 +1,5 @@
-/* A group's name in messages. Operators do not know the numbers of the built-in groups. */
+/* Names a consensus group in text for operators. The groups for the key-value store and for
+ * membership get descriptive names, because operators do not know their ids. */
 #ifndef TN_NODE_GROUP_NAME_H
 #define TN_NODE_GROUP_NAME_H
 

@@ -4,7 +4,8 @@
 
 #include "base/text.h"
 
-/* The id of the state machine with the highest persisted slot. */
+/* A state machine may store its own state on disk, up to some log slot. Return the id of the state
+ * machine in `executor` for which that slot is highest. */
 static uint32_t furthest_machine(const struct tn__executor *executor)
 {
     uint32_t place = 0;
@@ -33,8 +34,9 @@ int tn__group_check_covered(const struct tn_group *group, char *why, size_t why_
     return TN_OK;
 }
 
-/* Callback of the linearizable read that finds the end of the cluster's log. It ignores the result,
- * because the replica itself passes the read index to the executor, which applies entries. */
+/* Callback of the linearizable read in tn__group_ask_for_end(). That read is made only for a side
+ * effect: its read index shows where the committed log ends, and is checked against the slots that
+ * the state machines have persisted. The check happens elsewhere, so this callback does nothing. */
 static void ignore_read(void *data, const struct tn_read_result *result)
 {
     (void)data;
@@ -70,10 +72,11 @@ void tn__group_report_covered(struct tn_group *group)
                      group->id, furthest_machine(executor),
                      (unsigned long long)executor->covered_most);
     }
-    /* Warn that the members' states may diverge. At feature level (cluster version) 1 only, the ids
-     * that deduplicate requests are evicted by the size of their cached results. After a restart,
-     * results of entries that a state machine has persisted itself count as 0 bytes. So a restarted
-     * member evicts fewer ids than the others. */
+    /* Warn that the members' states may diverge. At feature level (cluster version) 1, the
+     * deduplication table evicts client ids when the total size of its cached results exceeds a
+     * limit. After a restart, entries that a state machine has persisted itself are not applied
+     * again, so their results count as 0 bytes. The restarted member therefore evicts fewer ids,
+     * and may apply a request that the other members refuse. */
     if (!group->too_large_told && executor->state.once.was_too_large && has_covered(executor)) {
         group->too_large_told = true;
         tn__node_log(group->node, TN_LEVEL_ERROR,

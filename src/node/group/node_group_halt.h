@@ -6,19 +6,21 @@
 #include <tenure/group.h>
 
 /*
- * Log that the group has stopped applying entries, because it met data of a newer version. This is
- * logged once each time the group is opened [the thread that runs the group].
+ * If the consensus group has stopped applying entries because it met data of a newer version, log
+ * that, at most once after each tn_group_open(). Call it on the thread that applies the group's
+ * entries.
  */
 void tn__group_report_halt(struct tn_group *group);
 
-/* Has the group halted, so that it applies no more entries? [any] */
+/* Has the consensus group halted, that is, stopped applying entries? Any thread may call this. */
 bool tn__group_has_halted(const struct tn_group *group);
 
-/* Is the group with this id open and halted? [loop] */
+/* Does the consensus group `id` run on this node, and has it halted (stopped applying entries)?
+ * Call it on the event loop's thread. */
 bool tn__node_group_has_halted(const struct tn_node *node, uint32_t id);
 
-/* The reason why a group of this node has stopped applying entries, as a sentence that contains no
- * quotation marks; NULL: no group has halted [loop]. */
+/* The reason why a consensus group on this node has stopped applying entries, as a sentence without
+ * quotation marks; NULL: no group has stopped. Call it on the event loop's thread. */
 const char *tn__node_halt_fault(const struct tn_node *node);
 
 #endif

@@ -1,7 +1,9 @@
 /* tn_group_value(): a program reads a log entry as its state machines saw it (K4).
  *
- *   loop: is the slot here, and was it skipped? --> its value from memory, or from the store
- *   a value that may be skipped and is not executed yet --> ask the loop again, a moment later */
+ * The calling thread queries the event loop whether this member has the slot, and then takes the
+ * entry from memory or from disk. Some entries, such as repeated requests, are never passed to a
+ * state machine. If that is possible for this entry, the caller polls the event loop until the slot
+ * is applied and the outcome is known. */
 #define _GNU_SOURCE
 #include <string.h>
 #include <time.h>
@@ -20,7 +22,9 @@ struct value_query {
     uint64_t slot;
     enum tn__slot_effect effect;
     bool has_halted;
-    struct tn_log_value value; /* the slot's entry, with a reference; kind NONE: not read yet */
+    /* The slot's log entry. The query holds one reference count on the entry's payload. value.kind
+     * is TN_LOG_VALUE_NONE until the entry has been read. */
+    struct tn_log_value value;
 };
 
 static void retain_value(const struct tn_log_value *value)

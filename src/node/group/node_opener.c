@@ -5,7 +5,7 @@
 #include "node/node_internal.h"
 #include "os/clock.h"
 
-/* The queued job (an attempt to open a built-in group) that is due first; NULL: there is none. */
+/* The queued job that is due first, or NULL if no job is queued. */
 static struct tn__opener_job *find_next_job(const struct tn__node_opener *opener)
 {
     struct tn__opener_job *next = NULL;

@@ -1,9 +1,10 @@
 /*
- * The opener: the thread that opens the node's own groups, the cluster log and the key-value store.
- * Opening reads and writes files, and waits for the loop, so the loop can't do it.
+ * The opener: the thread that opens (loads and starts) the node's two built-in consensus groups.
+ * One group replicates the membership, and the other the key-value store. Opening does file I/O and
+ * waits for the event loop, so it cannot run on the event loop's thread. The states of a job:
  *
  *   IDLE --tn__node_opener_add()--> QUEUED --run() succeeds--> DONE
- *                                    '--' else again after TN_OPENER_RETRY_NS
+ *                                    '--' if run() fails, retry after TN_OPENER_RETRY_NS
  */
 #ifndef TN_NODE_GROUP_NODE_OPENER_H
 #define TN_NODE_GROUP_NODE_OPENER_H
@@ -34,14 +35,16 @@ struct tn__node_opener {
     struct tn__opener_job *first;
 };
 
-/* Start the thread that opens the built-in groups. Errors: TN_ERROR_NO_MEMORY. */
+/* Start the opener thread, which loads and starts the consensus groups for membership and for the
+ * key-value store. Errors: TN_ERROR_NO_MEMORY. */
 int tn__node_opener_start(struct tn_node *node);
 
-/* Queue a job for the thread that opens built-in groups. A job added before is ignored [any]. */
+/* Queue `job` for the background thread that opens consensus groups. Adding the same job a second
+ * time does nothing. Any thread may call this. */
 void tn__node_opener_add(struct tn_node *node, struct tn__opener_job *job);
 
-/* Stop the thread that opens built-in groups. It first runs the queued jobs that it has not tried
- * yet. */
+/* Stop the background thread that opens consensus groups. The thread first runs each queued job
+ * that has never run. It does not retry jobs that have failed. */
 void tn__node_opener_stop(struct tn_node *node);
 
 #endif

@@ -9,8 +9,9 @@
 #include "os/memory.h"
 #include "os/thread.h"
 
-/* The poll interval of the watchdog, which replaces an applier thread that is stuck in one group. A
- * slow state machine delays other groups for at most twice this time. */
+/* The watchdog's poll interval. The applier thread applies the entries of several consensus groups.
+ * The watchdog replaces that thread if two polls in a row find it in the same batch of entries. So
+ * a slow state machine delays the other groups for at most two intervals. */
 #define LOOK_NS (5 * TN_MILLISECOND)
 
 void tn__relief_sleep(sem_t *semaphore, tn_time wait_ns)
@@ -25,7 +26,8 @@ void tn__relief_sleep(sem_t *semaphore, tn_time wait_ns)
 
 /* ---- The executing thread -------------------------------------------------------------------- */
 
-/* Wake the watchdog thread if it sleeps. No wake-up is lost: the applier thread clears `asleep`,
+/* Wake the watchdog thread if it sleeps. `dozes` is true while the watchdog sleeps, and `asleep` is
+ * true while the applier thread sleeps. No wake-up is lost: the applier thread clears `asleep`,
  * then reads `dozes`. The watchdog sets `dozes`, then reads `asleep`. So one of them sees the
  * other's value. */
 void tn__relief_wake(struct tn__relief *relief)
@@ -64,8 +66,9 @@ static void sleep_while_idle(struct tn__relief *relief)
     atomic_store(&relief->dozes, false);
 }
 
-/* The watchdog's loop: poll until the applier thread is stuck in one group while others wait.
- * Returns true if this thread has replaced the applier thread, and false if the node stops. */
+/* The watchdog's work: poll until the applier thread is slow to apply the entries of one consensus
+ * group, while other groups have entries waiting. Returns true if the calling thread has then
+ * replaced the applier thread, and false if the node stops. */
 static bool watch(struct tn__relief *relief)
 {
     uint64_t seen = 0;
@@ -88,8 +91,9 @@ static bool watch(struct tn__relief *relief)
 
 static void *run_spare(void *argument);
 
-/* Have an idle thread become the watchdog of the applier thread, and start a thread if none is
- * idle. If none can start, the next thread that finishes its slow group becomes the watchdog. */
+/* Have an idle thread become the watchdog, which replaces the applier thread when a slow state
+ * machine blocks it. Start a thread if none is idle. If that fails, a replaced applier thread
+ * becomes the watchdog, once it has applied the pending entries of its slow state machine. */
 static int request_watchdog(struct tn__relief *relief)
 {
     int error = TN_OK;
