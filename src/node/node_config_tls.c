@@ -34,7 +34,9 @@ static const char *find_fault(const struct given *given, const struct tn_node_op
     if (tls->ca_file == NULL && tls->crl_file != NULL) {
         return "a revocation list needs the CA certificate, the certificate and the key";
     }
-    if (given->self_signed_years == 0) { /* the client port needs no CA file */
+    /* Without a self-signed certificate, the certificate and key files are required. The peer port
+     * also requires a CA file. */
+    if (given->self_signed_years == 0) {
         return tls->certificate_file != NULL && tls->key_file != NULL &&
                        (tls->ca_file != NULL || given->is_for_clients)
                    ? NULL

@@ -60,8 +60,9 @@ void tn__node_event_if_slow(struct tn_node *node, enum tn__node_event_kind kind,
     }
 }
 
-/* Leader changes are detected from the group's leader lease, which shows them as they happen. The
- * group's log would replay old changes whenever this member starts or catches up. */
+/* Detect leader changes from the lease that the leader of each replicated log (group) holds. Lease
+ * notifications arrive when the change happens. The log's entries are not used for this, because
+ * they would replay old changes whenever this member starts or catches up. */
 void tn__node_events_notice(struct tn_node *node, const struct tn_notice *notice)
 {
     if ((notice->kind != TN_NOTICE_OPENED && notice->kind != TN_NOTICE_LEARNED) ||
@@ -89,7 +90,9 @@ void tn__node_events_notice(struct tn_node *node, const struct tn_notice *notice
                    tn__group_name((uint32_t)group).text, former[0] != '\0' ? " after " : "",
                    former);
     tn__node_event(node, TN_NODE_EVENT_LEADER, "%s", text);
-    if (group == TN_STORE_GROUP) { /* log only for the store: there may be thousands of groups */
+    /* A node may have thousands of replicated logs (groups), so print a message only for the one
+     * that holds the key-value store. */
+    if (group == TN_STORE_GROUP) {
         tn__node_log(node, TN_LEVEL_INFO, "%s", text);
     }
 }

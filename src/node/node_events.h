@@ -33,9 +33,11 @@ enum tn__node_event_kind {
 };
 
 struct tn__node_event {
-    tn_time at;         /* for a burst, the time of its first event */
-    tn_time longest_ns; /* the slowest write of a burst; 0: another kind of event */
-    uint64_t count;     /* how many events were merged into this one; 0: the entry is empty */
+    tn_time at; /* for a burst, the time of its first event */
+    /* Duration of the slowest write merged into this event; 0: the event is not about slow
+     * writes. */
+    tn_time longest_ns;
+    uint64_t count; /* how many events were merged into this one; 0: the entry is empty */
     char text[TN_NODE_EVENT_TEXT_BYTES];
 };
 
@@ -47,7 +49,9 @@ struct tn__node_event_ring {
 struct tn__node_events {
     pthread_mutex_t mutex; /* guards `rings` */
     struct tn__node_event_ring rings[TN_NODE_EVENT_KINDS_END];
-    tn_node_id leaders[TN_GROUP_ID_MAX + 1]; /* [loop] last leader of each group; 0: none seen */
+    /* The last leader seen for each replicated log, by group id; 0: none seen. Only the event
+     * loop's thread uses this array. */
+    tn_node_id leaders[TN_GROUP_ID_MAX + 1];
 };
 
 /* Add an event to the node's list of recent events for operators. A long text is truncated. */
@@ -65,8 +69,9 @@ __attribute__((format(printf, 4, 5))) void tn__node_log_event(struct tn_node *no
 void tn__node_event_if_slow(struct tn_node *node, enum tn__node_event_kind kind, tn_time begun_at,
                             tn_time now);
 
-/* Add an event if this lease notification shows that a group has a new leader. For the key-value
- * store, also log the change [loop]. */
+/* Add an event if `notice`, a report of a lease's owner, shows that a replicated log has a new
+ * leader. For the key-value store's log, also print a message. Call it on the event loop's
+ * thread. */
 void tn__node_events_notice(struct tn_node *node, const struct tn_notice *notice);
 
 void tn__node_events_copy(struct tn_node *node, enum tn__node_event_kind kind,

@@ -1,7 +1,7 @@
 /* The interface of a node for the client API (src/api) and backups (src/backup). They run on the
  * node's event loop, and `struct tn_node` is opaque to them. They read its parts through const
  * pointers, and change it only by the functions here. Call each function on the loop's thread,
- * unless it is marked [any]. */
+ * unless its comment names another thread or allows any thread. */
 #ifndef TN_NODE_NODE_FRONT_H
 #define TN_NODE_NODE_FRONT_H
 
@@ -42,21 +42,24 @@ struct tn__node_front {
     void (*on_timer)(void *context, tn_time now);
     /* The event loop iteration ends: write the buffered output to the sockets. */
     void (*on_turn_end)(void *context);
-    /* Do clients hold or wait for this lock? Then the embedding program may not use its name. */
+    /* Do clients hold or wait for the lock with this name? If so, the program that links this
+     * library may not open a lease with the same name. */
     bool (*uses)(void *context, uint32_t table, const char *name, uint32_t name_bytes);
-    /* This node has lost its vote, so it cannot renew locks. Move them to another member (C9). */
+    /* This node is not a voting member any more, and only voting members can renew locks. Move its
+     * clients' locks to another member (C9). */
     void (*on_vote_lost)(void *context);
-    /* The node has switched to another lease duration for this lease table (Q5). */
+    /* The lease duration of `table`, a set of locks that share one duration, has changed to
+     * `proposer_ns` (Q5). */
     void (*on_lease_time)(void *context, uint32_t table, tn_time proposer_ns);
-    /* Should this node, a learner, become a voter? That depends on the reservation that `etcdctl
-     * member add` made for it. */
+    /* Should this node, a learner, become a voter once it has caught up? The answer depends on
+     * whether `etcdctl member add` has added it as a voter or as a learner. */
     enum tn__calling (*calling)(void *context);
     /* Another member hands a client's lock over to this node (C9). */
     void (*on_lock)(void *context, const struct tn__moved_lock *lock, tn_node_id from, tn_time now);
     /* A member has connected or reconnected, so clients' locks can be handed over to it (C9). */
     void (*on_member)(void *context, tn_node_id member);
-    /* Another member has the key-value store's group (TN_STORE_GROUP) open, and this one has
-     * not. */
+    /* Another member has opened the key-value store's replicated log (TN_STORE_GROUP), but this
+     * node has not opened it. */
     void (*on_store_missing)(void *context);
     /* Handle a message that another member has sent outside the log. False: it is invalid. */
     bool (*on_note)(void *context, tn_node_id from, struct tn__span bytes);
@@ -78,29 +81,31 @@ struct tn__node_front {
     void (*free)(void *context);
 };
 
-/* Create the client API: listen on config.listen_client and set node->front. While the node waits
- * to join a cluster, it has no leases, and the API replies with the text node->waits_for. */
+/* Create the client API: listen on config.listen_client and set node->front. A node that still
+ * waits to join a cluster cannot serve locks, so the API then replies with node->waits_for, a text
+ * that says what the node is waiting for. */
 typedef int tn__node_front_open(struct tn_node *node, char *why, size_t why_size);
 
-/* Open a node, as tn__api_open() does (api/port/api_open.c). `open_front` creates its client
- * API. */
+/* Open a node, and call `open_front` to create the node's client API. tn__api_open()
+ * (api/port/api_open.c) is a wrapper that supplies `open_front`. */
 int tn__node_open(struct tn_node **node, const struct tn_node_options *options,
                   tn__node_front_open *open_front, struct tn__node_opening *opening, char *why,
                   size_t why_size);
 
-/* Register the client API's callbacks, from a tn__node_front_open function. All zero: remove
- * them. */
+/* Register the client API's callbacks. Call this inside a tn__node_front_open function. To remove
+ * the callbacks, pass a `front` whose fields are all zero. */
 void tn__node_set_front(struct tn_node *node, const struct tn__node_front *front);
 /* The `context` that the client API has registered; NULL: there is no client API. */
 void *tn__node_front_of(const struct tn_node *node);
 
 /* ---- Parts of the node ----------------------------------------------------------------------- */
 
-/* The node's configuration. Its options never change, so any thread may read them [any]. Its member
- * list does change. */
+/* The node's configuration, which holds options and the member list. The options never change, so
+ * any thread may read them. Read the member list only on the event loop's thread. */
 const struct tn__node_config *tn__node_config_of(const struct tn_node *node);
-/* While the node is not a member yet: a text that says what it waits for. During that wait the
- * replica, the leases, the handshake state (greeting) and the peers do not exist. */
+/* Returns a text that says what the node is waiting for, or NULL once the node is a member. Until
+ * then, the objects that the next four functions return (replica, leases, handshake state and peer
+ * connections) do not exist. */
 const char *tn__node_wait_of(const struct tn_node *node);
 const struct tn__replica *tn__node_replica_of(const struct tn_node *node);
 const struct tn_lease *tn__node_leases_of(const struct tn_node *node);
@@ -115,11 +120,12 @@ struct tn__net *tn__node_net_of(const struct tn_node *node);
 const char *tn__node_failure_of(const struct tn_node *node);
 /* The time at which the node last read its clock. */
 tn_time tn__node_time_of(const struct tn_node *node);
-/* The node file, which stores the member's identity and an upper bound on its ballots. Use it
- * before the event loop runs. Afterwards only its field `directory` may be read [any]. */
+/* The node file, which stores the member's identity and an upper bound on its ballots. Once the
+ * event loop has started, callers may read only the field `directory`. Any thread may read it. */
 const struct tn__node_file *tn__node_file_of(const struct tn_node *node);
-/* The ballot ceiling in the node file: a durable upper bound on all ballots that this node has
- * answered [not loop; waits for the disk]. */
+/* Returns the ballot ceiling stored on disk: an upper bound on the Paxos ballots of all requests
+ * that this node has replied to. It may wait for a disk write, so do not call it on the event
+ * loop's thread. */
 uint64_t tn__node_stored_ceiling(struct tn_node *node);
 
 /* ---- The loop -------------------------------------------------------------------------------- */
@@ -134,9 +140,10 @@ tn__node_log(const struct tn_node *node, enum tn_level level, const char *format
 /* Copy the error message `text` into the buffer `why`. Does nothing if `why` is NULL. */
 void tn__node_why(char *why, size_t why_size, const char *text);
 
-/* Run `function` on the event loop and wait for its result [any; directly if this is the loop].
- * `must`: queue the call even if too many calls are waiting. Errors: TN_ERROR_BUSY,
- * TN_ERROR_CLOSED, TN_ERROR_WRONG_THREAD (called on another node's loop), those of `function`. */
+/* Run `function` on the event loop and wait for its result. Any thread may call this. On the loop's
+ * own thread, `function` is called directly. `must`: queue the call even if too many calls are
+ * waiting. Errors: TN_ERROR_BUSY, TN_ERROR_CLOSED, TN_ERROR_WRONG_THREAD (called on another node's
+ * loop), those of `function`. */
 int tn__node_call(struct tn_node *node, int (*function)(struct tn_node *node, void *argument),
                   void *argument, bool must);
 
@@ -152,8 +159,9 @@ struct tn__errand {
     void (*run)(struct tn__errand *errand); /* may free its argument */
 };
 
-/* Queue a task for the event loop [any]. The node must have opened a group. Returns false if the
- * loop accepts no more tasks. Then the caller still owns `errand`. */
+/* Queue a task for the event loop. Any thread may call this, once the node has opened at least one
+ * replicated log (group). Returns false if the loop accepts no more tasks. Then the caller still
+ * owns `errand`. */
 bool tn__node_errand(struct tn_node *node, struct tn__errand *errand);
 
 /* Make the event loop do its end-of-iteration work, such as flushing buffered output, before it
@@ -172,22 +180,24 @@ uint64_t tn__node_random(struct tn_node *node);
  * in progress. Errors: TN_ERROR_BUSY (TN_NODE_REQUESTS_MAX are queued), TN_ERROR_CLOSED (the node
  * stops). */
 int tn__node_request(struct tn_node *node, const struct tn_request *request);
-/* Is this lease name reserved for the leader leases of groups? Only groups open such leases, by
+/* Does this name start with TN_GROUP_LEASE_PREFIX? Such names are reserved for the leases that
+ * elect the leaders of replicated logs. Only the library itself requests those leases, by
  * tn__node_lease_open(). */
 bool tn__node_lease_is_reserved(const char *name, size_t name_bytes);
 /* The embedding program's lease on this name, or NULL. The client API checks this before it uses
  * the name for a lock. */
 struct tn_node_lease *tn__node_lease_find(struct tn_node *node, uint32_t table, const char *name,
                                           uint32_t name_bytes);
-/* Record that a client was told that this node owns the name until `deadline`. If the embedding
- * program has the lease on that name, the lease is not released before then. */
+/* Record that a client was told that this node holds the lease `name` until `deadline`. If the
+ * program that links this library holds that lease through this node, a release by the program is
+ * delayed until `deadline`. */
 void tn__node_lease_tell(struct tn_node *node, uint32_t table, const char *name,
                          uint32_t name_bytes, tn_time deadline);
 /* The member to which this node's clients can move when it stops (C9); 0: there is none. `url` gets
  * the URL of that member's client API, or "" if none was announced. */
 tn_node_id tn__node_successor(const struct tn_node *node, char url[TN_CLIENT_URL_BYTES_MAX + 1]);
-/* Hand a client's lock over to a member (C9). The message is lost if that member is not
- * connected. */
+/* Send a client's lock to the member `to`, so that the client can keep the lock through that member
+ * instead of this node (C9). The message is lost if that member is not connected. */
 void tn__node_send_lock(struct tn_node *node, tn_node_id to, const struct tn__moved_lock *lock);
 
 /* ---- Members --------------------------------------------------------------------------------- */
@@ -196,55 +206,63 @@ void tn__node_send_lock(struct tn_node *node, tn_node_id to, const struct tn__mo
  * none. */
 const char *tn__node_other_cluster(const struct tn_node *node, tn_time now);
 void tn__node_members_fill(const struct tn_node *node, struct tn_members *members);
-/* Find a member by name [any]. Returns its member index and sets `id`; -1 and id 0: not found. */
+/* Find a member by name. Returns its member index and sets `id`; -1 and id 0: not found. Any thread
+ * may call this. */
 int32_t tn__node_member_find(struct tn_node *node, const char *name, tn_node_id *id);
-/* Copy the name of the member with this id [any]. The name is "" if no member has the id. */
+/* Copy the name of the member with this id. The name is "" if no member has the id. Any thread may
+ * call this. */
 void tn__node_member_name(struct tn_node *node, tn_node_id id,
                           char name[TN_MEMBER_NAME_BYTES_MAX + 1]);
-/* Start a membership change: see tn__replica_begin_change() [loop]. */
+/* Start a membership change: see tn__replica_begin_change(). Call it on the event loop's thread. */
 void tn__node_begin_change(struct tn_node *node, struct tn__member_change *change);
-/* Stop retrying and reporting a membership change: see tn__replica_cancel_change() [loop]. */
+/* Stop retrying a membership change, and stop calling its `report` callback: see
+ * tn__replica_cancel_change(). Call it on the event loop's thread. */
 void tn__node_cancel_change(struct tn_node *node, struct tn__member_change *change);
-/* Publish this node's client URL in the cluster's member list [loop]. */
+/* Publish this node's client URL in the cluster's member list. Call it on the event loop's
+ * thread. */
 void tn__node_members_publish(struct tn_node *node);
 /* Send a best-effort message to a member, outside the log: see tn__replica_send_note(). */
 void tn__node_send_note(struct tn_node *node, tn_node_id to, struct tn__span note);
 
 /* ---- Groups ---------------------------------------------------------------------------------- */
 
-/* Ids of groups that programs cannot open: the cluster log, which decides who the members are, and
- * the key-value store of the client API. */
+/* Ids of the two built-in replicated logs (groups), which users of the library cannot open. The
+ * cluster log decides who the members are. The store's log holds the client API's key-value
+ * store. */
 #define TN_CLUSTER_GROUP TN_GROUP_ID_MAX
 #define TN_STORE_GROUP (TN_GROUP_ID_MAX - 1)
 
-/* Like tn_group_open(), but the ids of the built-in groups are allowed. If `is_brief` returns true
- * for a command, the event loop itself may execute it and run its callback. If `is_brief` is NULL,
- * the loop executes no command. */
+/* Like tn_group_open(), but it also accepts the reserved ids TN_CLUSTER_GROUP and TN_STORE_GROUP.
+ * An applier thread normally executes commands. If `is_brief` returns true for a command, the event
+ * loop may instead execute the command and run the command's callback. If `is_brief` is NULL, the
+ * loop executes no command. */
 int tn__node_group_open(struct tn_node *node, const struct tn_group_options *options,
                         tn__is_brief *is_brief, struct tn_group **group, char *why,
                         size_t why_size);
 /* Get the status of at most `most` groups, from id `first` on. Returns their number. */
 uint32_t tn__node_groups_look(const struct tn_node *node, uint32_t first,
                               struct tn_group_status *statuses, uint32_t most);
-/* The key by which the replica identifies the open group with this id [loop]; TN_NO_GROUP: no such
- * group is open. */
+/* Convert the public id of an open replicated log (group) to the key that the tn__replica_*()
+ * functions take. Returns TN_NO_GROUP if no such log is open. Call it on the event loop's
+ * thread. */
 uint32_t tn__node_group_key(const struct tn_node *node, uint32_t id);
-/* Transfer the leadership of the group with this id to `successor`; 0: to any other member [loop].
- * Errors: TN_ERROR_NOT_FOUND (no such group with a leader lease is open), those of
- * tn_group_hand_over(). */
+/* Transfer the leadership of the replicated log `id` to `successor`, or to any other member if
+ * `successor` is 0. Call it on the event loop's thread. Errors: TN_ERROR_NOT_FOUND (the log is not
+ * open, or does not elect its leader by a lease), those of tn_group_hand_over(). */
 int tn__node_group_hand_over(struct tn_node *node, uint32_t id, tn_node_id successor);
-/* The member that holds an unexpired leader lease of this group, as far as this node knows; 0: none
- * [loop]. */
+/* The member that holds the unexpired leader lease of the replicated log `id`, as far as this node
+ * knows; 0: none. Call it on the event loop's thread. */
 tn_node_id tn__node_group_leader(const struct tn_node *node, uint32_t id);
-/* The version number that identifies the group's current leadership. It is the same as in
- * tn_group_leader(), but this function does not look up the leader's name [any]. */
+/* The version number that identifies the current leadership of this replicated log, like a Raft
+ * term. tn_group_leader() gives the same number, but also looks up the leader's name. Any thread
+ * may call this. */
 uint64_t tn__node_group_version(const struct tn_group *group);
-/* Set whether something on this node, such as a watcher, waits for each commit of this group. If
- * so, commits are applied without delay: see tn__replica_await() [loop, in a task of
- * tn__node_errand()]. */
+/* Set `is_awaited` while a watcher or other consumer on this node needs every commit of the
+ * replicated log `id`. Commits are then applied without delay: see tn__replica_await(). Call it on
+ * the event loop's thread, inside a task queued by tn__node_errand(). */
 void tn__node_group_await(struct tn_node *node, uint32_t id, bool is_awaited);
 /* Report progress while one log entry takes long to apply, so that this member does not count as
- * stuck [the thread that executes]. */
+ * stuck. Call it on the thread that is applying the entry. */
 void tn__node_group_stepped(struct tn_group *group);
 
 #endif

@@ -1,11 +1,12 @@
 /*
- * The feature level and the lease times in the runtime. The replica decides both when all members
- * agree (replica/levels.h; Q5, replica_times.c), and this file applies the decisions. A level:
+ * Applies a new feature level (cluster version) or lease duration to the running node. The
+ * consensus code decides each when all members agree: see replica/levels.h for levels, and
+ * replica_times.c for durations (Q5).
  *
- *   decided --> the handshake refuses older versions at once; their connections are closed at the
- *               end of the loop iteration
- *           --> the writer of the node file --> tn__node_level_written()
- *   used    --> other threads read it by tn_node_feature_level()
+ * When a level is decided, the handshake refuses peers of older versions at once. Their existing
+ * connections are closed at the end of the loop iteration. The level is also written to disk, and
+ * tn__node_level_written() gets the result. Once this node uses the level, other threads can read
+ * it by tn_node_feature_level().
  */
 #define _GNU_SOURCE
 #include "node/node_level.h"

@@ -1,5 +1,5 @@
 /* Applies changes of the feature level (cluster version) and of lease durations to a running node:
- * see node_level.c [loop]. */
+ * see node_level.c. Call these functions on the event loop's thread. */
 #ifndef TN_NODE_NODE_LEVEL_H
 #define TN_NODE_NODE_LEVEL_H
 
@@ -14,14 +14,17 @@ void tn__node_level_change(void *context, const struct tn__levels *levels);
 /* Call when the write of this feature level to the node file has completed or failed. */
 void tn__node_level_written(struct tn_node *node, uint32_t level, int error);
 
-/* Get each lease table's lease duration at startup: from the node file, or from the options if the
- * node has no such file. */
+/* Get the lease duration of each table (a set of leases that share one duration) at startup. The
+ * durations come from the node's metadata file, or from the options if the node has no such
+ * file. */
 void tn__node_times_at_start(const struct tn_node *node, tn_time lease_ns[TN_TABLES_MAX]);
 
-/* Log each lease table that does not yet use its configured lease duration. */
+/* Log each table (a set of leases that share one duration) that still uses its previous duration. A
+ * newly configured duration takes effect only when all members run with it. */
 void tn__node_times_say_kept(const struct tn_node *node);
 
-/* Log and store a lease table's new lease duration (the replica's callback world.lease_time). */
+/* Log and store the new lease duration of `table`, a set of leases that share one duration. The
+ * consensus code calls this, as its callback `world.lease_time`, when the duration changes. */
 void tn__node_times_change(void *context, uint32_t table, tn_time proposer_ns);
 
 #endif

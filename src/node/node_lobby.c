@@ -22,7 +22,9 @@ static enum tn__frame_fault on_items(void *owner, uint32_t member, const uint8_t
     (void)member;
     (void)bytes;
     (void)header;
-    return TN_FRAME_FAULT_KIND; /* a node that is not open accepts no lease messages */
+    /* The node is still starting, so it rejects these messages of the lease protocol
+     * (PaxosLease). */
+    return TN_FRAME_FAULT_KIND;
 }
 
 static void on_connected(void *owner, uint32_t member, uint64_t restart_word, uint64_t counter)
@@ -142,7 +144,9 @@ static int open_clients(struct tn__lobby *lobby, char *why, size_t why_size)
 {
     struct tn_node *node = lobby->node;
     node->waits_for = lobby->waits_for;
-    node->turn_begun = true; /* so the client API leaves the node's main event loop alone */
+    /* The client API calls tn__node_turn_begin(), which does nothing while this flag is set. That
+     * keeps the API away from the node's main event loop, which does not run yet. */
+    node->turn_begun = true;
     uv_prepare_init(&lobby->loop, &lobby->turn);
     lobby->turn.data = lobby;
     uv_prepare_start(&lobby->turn, on_turn);

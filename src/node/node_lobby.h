@@ -1,12 +1,12 @@
 /*
- * The startup listener (*lobby*): lets a node talk to other nodes before it opens, to join a
- * cluster (node_start.h) or to take over from etcd.
+ * The startup listener (*lobby*): lets a node talk to other nodes while it is still starting. The
+ * node needs that to join a cluster (node_start.h) or to take over from etcd.
  *
- * The node has its options and certificates, but no id and no data. A separate event loop runs
- * while the caller waits (node_loop.h). Peer connections (net/peers.h) use the node's TLS or
- * cluster key. The client port reports what the node is waiting for (api_waiting.c).
+ * At that stage the node has its options and certificates, but no id and no data. A separate event
+ * loop runs while the caller waits (node_loop.h). Peer connections (net/peers.h) use the node's TLS
+ * or cluster key. The client port reports what the node is waiting for (api_waiting.c).
  *
- *   open --> wait, wait ... --> close
+ * Call tn__lobby_open(), then tn__lobby_wait() one or more times, then tn__lobby_close().
  */
 #ifndef TN_NODE_NODE_LOBBY_H
 #define TN_NODE_NODE_LOBBY_H
@@ -16,8 +16,9 @@
 /* At most this many distinct rejections of other nodes are logged. */
 #define TN_LOBBY_REFUSALS_MAX 8U
 
-/* The startup listener of a node that is not open yet. It must be the first field of its owner's
- * struct, because all callbacks get its address as `owner`. */
+/* The temporary event loop and peer connections of a node that is still starting. A struct that
+ * embeds this one must have it as its first field: callbacks get this struct's address in their
+ * argument `owner`, and use it as the address of the outer struct. */
 struct tn__lobby {
     struct tn_node *node;
     uv_loop_t loop; /* uv_stop() on it ends tn__lobby_wait() */
@@ -28,7 +29,8 @@ struct tn__lobby {
     struct tn_node_counters counters;
     uint64_t random;
     uint64_t waited_ms; /* total time spent in tn__lobby_wait() */
-    /* The rejections of peers that were already logged, each as a CRC-32C of address and reason. */
+    /* This node logs each rejection of a peer's connection only once. Each element identifies one
+     * logged rejection, by a CRC-32C of the peer's address and the reason. */
     uint32_t refusals[TN_LOBBY_REFUSALS_MAX];
     uint32_t refusals_count;
     char waits_for[900];

@@ -1,9 +1,9 @@
-/* Event loops that a thread of the program opens or runs.
+/* Initializes and runs a libuv event loop on behalf of an application thread.
  *
- * libuv 1.45 and later keep an io_uring in each loop. When that ring ends, the kernel interrupts
- * each thread that has made or used it, and a system call of that thread fails with EINTR. So these
- * functions do their work on a thread of the library, and return when it has ended. If no thread
- * can be started, the caller does the work. */
+ * libuv 1.45 and later keep an io_uring in each loop. When that io_uring is closed, the kernel
+ * interrupts each thread that has created or used it, and a system call of that thread fails with
+ * EINTR. To protect the application's thread, these functions work on a temporary thread, and
+ * return when that thread has exited. If no thread can be started, the caller does the work. */
 #ifndef TN_NODE_NODE_LOOP_H
 #define TN_NODE_NODE_LOOP_H
 

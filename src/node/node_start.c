@@ -110,7 +110,9 @@ static int configure(struct host *host, struct tn__text *why)
     }
     int error = apply_options(host, &options, why);
     if (error == TN_OK) {
-        host->lobby.waited_ms = 0; /* restart the join timeout: the cluster name may be new */
+        /* Restart the join timeout. The node may have just learned the cluster's name from its
+         * peers, and then asks to join again with that name. */
+        host->lobby.waited_ms = 0;
         fill_settings(host->node, &host->settings);
         tn__start_configured(&host->start, &host->settings);
     }
@@ -188,7 +190,9 @@ static int ask(struct host *host, struct tn__text *why)
         .hello = &start->hello,
         .members = host->members,
         .self = self,
-        .listens = self > 0 ? listens : NULL, /* with no peers, no node will dial this one */
+        /* `self` equals the number of configured peers. If there are none, the node expects no peer
+         * connection during startup, so it does not listen. */
+        .listens = self > 0 ? listens : NULL,
         .on_turn = on_turn,
         .ms_max = self > 0 ? TN_START_ASK_MS : TN_START_ALONE_MS,
     };

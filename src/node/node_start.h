@@ -1,8 +1,9 @@
 /*
  * Drives the startup state machine (start/start.h), on the thread that opens the node.
  *
- * The node gets its configuration, certificates and event loop here, and then its node file. While
- * it asks other nodes or takes over from etcd, it uses the startup listener (node_lobby.h).
+ * This module first sets up the node's configuration, certificates and event loop. It then opens
+ * the node file, which stores the member's identity. While the node asks other nodes to admit it to
+ * the cluster, or takes over from etcd, it uses the startup listener (node_lobby.h).
  */
 #ifndef TN_NODE_NODE_START_H
 #define TN_NODE_NODE_START_H
@@ -17,8 +18,10 @@ struct tn_node;
 /* State that a program keeps between its attempts to open a node. All zero: the library's
  * defaults. */
 struct tn__node_opening {
-    struct tn__ports ports; /* listening sockets; the program closes them after its last try */
-    const char *wal_dir;    /* etcd's WAL directory; NULL: in the data directory */
+    /* Listening sockets, which stay open between attempts to open the node. The caller closes them
+     * after its last attempt. */
+    struct tn__ports ports;
+    const char *wal_dir; /* etcd's WAL directory; NULL: in the data directory */
     /* If the options name no cluster: `recalls_name` uses the name stored in the data directory,
      * and `learns_name` lets an empty directory adopt the other members' cluster name. */
     bool recalls_name;

@@ -1,10 +1,12 @@
 /*
  * Reads that wait until the executor has applied their slot (read index). They have their own
- * queue, so that they do not wait behind log entries.
+ * queue, so that they do not wait behind log entries. Each read takes these steps:
  *
- *   loop: spare --> given     executor: given --the slot is executed--> answered
- *           ^                             '--> waiting, by slots ---------^  |
- *           '---------------- loop: `passed` <-------------------------------'
+ *   1. The event loop takes a record from the free list `spare`, and pushes it onto `given`.
+ *   2. The executor takes it from `given`. Until its slot is applied, the read waits in a list
+ *      sorted by slot. The executor then answers the read, and pushes it onto `answered`.
+ *   3. The event loop takes it from `answered`, calls the callback `passed` to release the
+ *      requester, and returns the record to `spare`.
  *
  * `given` and `answered` are lock-free lists. One side pushes a read (release), and the other side
  * takes the whole list (acquire).

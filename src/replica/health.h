@@ -25,15 +25,18 @@
 
 /* The health problems of a member, as bits of a set. The most serious one comes first. */
 enum tn__trouble {
-    TN_TROUBLE_DAMAGED = 1 << 0,      /* its log is damaged or has failed */
-    TN_TROUBLE_HALTED = 1 << 1,       /* it applies no entries until it is upgraded */
-    TN_TROUBLE_DISK_FULL = 1 << 2,    /* its disk is full, so it cannot write */
-    TN_TROUBLE_DISK_FAULT = 1 << 3,   /* its disk hangs, or a file can't be read or written */
-    TN_TROUBLE_BEHIND = 1 << 4,       /* a group is not open yet, or needs a snapshot */
+    TN_TROUBLE_DAMAGED = 1 << 0,    /* its log is damaged or has failed */
+    TN_TROUBLE_HALTED = 1 << 1,     /* it applies no entries until it is upgraded */
+    TN_TROUBLE_DISK_FULL = 1 << 2,  /* its disk is full, so it cannot write */
+    TN_TROUBLE_DISK_FAULT = 1 << 3, /* its disk hangs, or a file can't be read or written */
+    /* The member has not yet opened one of its replicated logs, or needs a snapshot to catch up. */
+    TN_TROUBLE_BEHIND = 1 << 4,
     TN_TROUBLE_RESTART_WAIT = 1 << 5, /* just restarted: it grants no leases yet */
-    TN_TROUBLE_UNKNOWN = 1 << 6,      /* connected, but has not reported; local only */
-    TN_TROUBLE_BACKUP = 1 << 7,       /* its last scheduled backup has failed */
-    TN_TROUBLE_CERTIFICATE = 1 << 8,  /* one of its certificates expires soon */
+    /* The member is connected, but has sent no health report yet. The observing node sets this bit
+     * itself, and no report contains it. */
+    TN_TROUBLE_UNKNOWN = 1 << 6,
+    TN_TROUBLE_BACKUP = 1 << 7,      /* the member's last scheduled backup has failed */
+    TN_TROUBLE_CERTIFICATE = 1 << 8, /* one of its certificates expires soon */
     TN_TROUBLES_END = 1 << 9,
 
     /* Mask of the problems with which a member does not count as available for a quorum. */

@@ -1,25 +1,27 @@
 /*
- * Detects a member whose state machines lag, so that another member leads instead (S4).
+ * Detects a member that applies a replicated log too slowly, so that another member leads (S4).
  *
- * A leader that does not execute completes no proposal, and its program never learns that it leads.
- * But a long command delays all members alike, and then no other one would be a better leader. So a
- * member compares itself with the others. With L the duration of the group's lease:
+ * A leader that applies no entries completes no proposal, and the application on it never learns
+ * that it leads. But a long command delays all members alike, and then no other member would be a
+ * better leader. So a member compares itself with the others. It is *late* when it is slow to
+ * apply, and it *lags* only if it also fails to catch up with a peer. L is the duration of the
+ * leader's lease:
  *
- *   IDLE     has executed everything. No timer runs.
- *     |      a commit
- *   WATCHED  a check every L / 4
- *     |      a slot that was committed at the previous check is not executed
- *   LATE     each check queries the others. If one that can lead is ahead, its applied slot
- *            becomes the target (the *mark*)
+ *   IDLE     The member has applied everything. No timer runs.
+ *     |      a slot is committed
+ *   WATCHED  The member checks its progress every L / 4.
+ *     |      a slot that was committed at the previous check is still not applied
+ *   LATE     Each check queries the other members. If a member that can lead is ahead, its
+ *            applied slot becomes the target (the *mark*).
  *     |      the mark is not reached within 3 L / 4
- *   LAGS     the member does not campaign, and releases the lease. That ends when it reaches a mark
- *            in time, is no longer late, or has seen no member ahead for L.
+ *   LAGS     The member does not campaign, and releases the lease. This state ends when the member
+ *            reaches a new mark within 3 L / 4, stops being late, or has seen no peer ahead for L.
  *
  * The key-value store reports progress during a long command. A member is not late while it makes
  * such progress, because a needless leader change would cause errors for its clients.
  *
- * So a stuck member lags after at most 3 L / 2 and a round trip. The member that is furthest ahead
- * never lags, so one candidate always remains.
+ * So a stuck member enters LAGS after at most 3 L / 2 and a round trip. The member that is furthest
+ * ahead never enters LAGS, so one candidate always remains.
  */
 #ifndef TN_REPLICA_LAG_H
 #define TN_REPLICA_LAG_H
@@ -34,9 +36,14 @@ struct tn__lag {
     uint64_t due_slot; /* the last committed slot at the last check */
     uint64_t mark;     /* catch-up target: a peer had applied this slot at `marked_at`; 0: none */
     tn_time marked_at;
-    tn_time answered_at; /* when a possible leader last reported a higher applied slot */
-    uint32_t steps;      /* progress count within a slow log entry, as of the last check */
-    tn_node_id ahead;    /* the member that last reported a higher applied slot than this one */
+    /* When a peer that is eligible to lead last reported that it has applied more of the log than
+     * this member. */
+    tn_time answered_at;
+    /* The state machine counts its progress steps while it applies a slow log entry. This is the
+     * count that the last tn__lag_check() saw. */
+    uint32_t steps;
+    /* The peer that most recently reported that it has applied more of the log than this member. */
+    tn_node_id ahead;
     bool lags;
 };
 

@@ -100,8 +100,9 @@ bool tn__levels_take(struct tn__levels *levels, uint32_t level)
 {
     if (level > levels->used) {
         tn__levels_learn(levels, level);
-        /* Use the feature level without waiting for all peers to store it, because the received
-         * message may have to be forwarded. */
+        /* The sender of a received message already uses this feature level (cluster version). This
+         * member may have to forward the message, which requires the same level. So use the level
+         * without waiting for all peers to store it. */
         tn__levels_use(levels, true);
     }
     return level <= levels->used;
@@ -109,7 +110,9 @@ bool tn__levels_take(struct tn__levels *levels, uint32_t level)
 
 void tn__levels_check(const struct tn__levels *levels)
 {
-    /* Invariant 1 of levels.h: used <= stored <= decided <= known. */
+    /* The feature levels (cluster versions) are ordered: the level in use <= the level stored on
+     * disk <= the level that the cluster has decided <= the highest level that this program
+     * supports (invariant 1 of levels.h). */
     tn_assert(levels->used >= TN_FEATURE_LEVEL_FIRST && levels->used <= levels->stored);
     tn_assert(levels->stored <= levels->decided && levels->decided <= levels->known);
     tn_assert(levels->used <= usable_level(levels)); /* invariant 2: each peer supports the level */

@@ -1,25 +1,28 @@
 /*
- * Replacement threads: when one group's state machine is slow, another thread takes over the other
- * groups of its applier (the thread that executes committed entries).
+ * Replacement threads. An applier thread applies the committed entries of several groups
+ * (replicated logs, each with its state machine). When one group's state machine is slow, another
+ * thread takes over the remaining groups.
  *
- * One thread executes all groups of an applier, because a thread switch costs more than most
- * executions. A second thread is its watchdog. "Leader" here means the executing thread, not a
- * group's leader. Each thread has one role at a time:
+ * One thread serves all these groups, because a thread switch costs more than applying most
+ * entries. A second thread is its watchdog. A *run* is one pass in which the applier thread applies
+ * one group's entries. Each thread has one role at a time:
  *
- *   SPARE --no watchdog--> WATCHES --replaces the leader--> LEADS --is replaced--> KEEPS --> SPARE
+ *   SPARE --no watchdog--> WATCHES --takes over--> LEADS --is replaced--> KEEPS --> SPARE
  *
- *   LEADS    It runs the groups in turn. Each run of a group has a sequence number, its ticket.
- *   WATCHES  It replaces the leader if other groups are waiting, and either two polls see the same
- *            run or the group is known to be slow. It sleeps while the leader sleeps.
- *   KEEPS    It executes only the slow group until that has no work, then hands it back.
+ *   LEADS    The applier thread. It does one run after another, and numbers them (the *ticket*).
+ *   WATCHES  The watchdog. It takes over if other groups are waiting, and either two polls see the
+ *            same run or the group is known to be slow. It sleeps while the applier thread sleeps.
+ *   KEEPS    A replaced thread. It serves only the slow group until no work is left, then hands
+ *            that group back.
  *
- * The leader stores the ticket in `run` before the run. After the run it clears `run` by
- * compare-and-swap, and the watchdog does the same to replace it. The thread that succeeds leads.
+ * The applier thread stores the ticket in the field `run` before a run, and clears the field by
+ * compare-and-swap afterwards. To take over, the watchdog tries the same compare-and-swap. The
+ * thread that succeeds is the applier thread from then on.
  *
  * Invariants:
- *   1. Exactly one thread leads, and at most one watches.
- *   2. A thread is started only if none is spare. So there are at most two more threads than groups
- *      that were slow at the same time.
+ *   1. Exactly one thread is the applier thread, and at most one is the watchdog.
+ *   2. A thread is started only if none is spare. So the number of threads is at most 2 + the
+ *      largest number of groups that were slow at the same time.
  */
 #ifndef TN_NODE_NODE_RELIEF_H
 #define TN_NODE_NODE_RELIEF_H
@@ -38,27 +41,34 @@ struct tn__relief_options {
     const struct tn_node *node;
     void *context;
     bool is_off; /* no watchdog thread: a slow applier thread is never replaced */
-    /* The main loop of the applier thread, which applies the entries of several groups. Returns at
-     * shutdown, or when a watchdog has replaced the thread and it has finished its slow group.
-     * `relieves` is true if the previous applier thread is still executing a group. */
+    /* The main loop of the applier thread, which applies the entries of several replicated logs. It
+     * returns at shutdown. A thread that the watchdog has replaced also returns, once it has
+     * finished its slow log. `relieves` is true if the calling thread replaces an applier thread
+     * that is still busy with a slow log. */
     void (*lead)(void *context, bool relieves);
-    bool (*others_wait)(void *context); /* do other groups wait for the applier thread? */
-    const _Atomic bool *asleep;         /* true while the applier thread has no work */
+    /* Are other replicated logs waiting for the applier thread to apply their entries? */
+    bool (*others_wait)(void *context);
+    const _Atomic bool *asleep; /* true while the applier thread has no work */
 };
 
 struct tn__relief {
     struct tn__relief_options options;
     struct tn__crew crew;
-    /* How often the applier thread has begun to apply a group's entries. Only that thread uses
-     * it. */
+    /* Counts the times that the applier thread has begun to apply a replicated log's entries. Only
+     * the applier thread uses this counter. */
     uint64_t tickets;
-    /* Identifies the applier thread's current execution of a group: 2 * its sequence number, + 1 if
-     * the group is known to be slow. 0: no group is being executed. */
+    /* Identifies the current run, in which the applier thread applies one replicated log's entries.
+     * The value is 2 * the run's sequence number, + 1 if that log's state machine is known to be
+     * slow. 0: no run is in progress. */
     _Atomic uint64_t run;
-    _Atomic uint64_t begun; /* sequence number of the latest execution of a group */
-    _Atomic bool dozes;     /* the watchdog thread waits, or is about to, on the semaphore `look` */
+    /* Sequence number of the latest run (one pass of applying a replicated log's entries). */
+    _Atomic uint64_t begun;
+    /* True while the watchdog thread sleeps on the semaphore `look`, and just before it does. */
+    _Atomic bool dozes;
     _Atomic bool stop;
-    _Atomic int spares; /* idle threads, minus pending requests that one become the watchdog */
+    /* The number of idle threads, minus the number of pending requests for a new watchdog
+     * thread. */
+    _Atomic int spares;
     sem_t look;
     sem_t watchdog_wanted;
 };
@@ -71,16 +81,16 @@ int tn__relief_start(struct tn__relief *relief, const struct tn__relief_options 
  * their main loop, options.lead(), to return. */
 void tn__relief_stop(struct tn__relief *relief);
 
-/* Wake the watchdog thread, which replaces a slow applier thread. The applier thread calls this
- * after it clears `asleep`, before it applies entries. */
+/* Wake the watchdog thread, so that it resumes checking whether the applier thread is slow. The
+ * applier thread first clears `asleep`, then calls this, and then applies entries. */
 void tn__relief_wake(struct tn__relief *relief);
 
-/* The applier thread calls this before it applies a group's entries, so that the watchdog can
- * detect a slow group. Pass the result to tn__relief_end_run(). */
+/* The applier thread calls this before it applies the entries of one replicated log, so that the
+ * watchdog thread can detect a slow state machine. Pass the result to tn__relief_end_run(). */
 uint64_t tn__relief_begin_run(struct tn__relief *relief, bool is_slow);
 
-/* The applier thread calls this after it has applied a group's entries. False: it was too slow, so
- * the watchdog thread has taken over its other groups. */
+/* The applier thread calls this after it has applied the entries of one replicated log. Returns
+ * false if applying was so slow that the watchdog thread has taken over the caller's other logs. */
 bool tn__relief_end_run(struct tn__relief *relief, uint64_t run);
 
 /* Sleep until the semaphore is posted, or for at most `wait_ns`. */

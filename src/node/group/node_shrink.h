@@ -1,18 +1,20 @@
 /*
- * Frees memory and disk space when a group's state shrinks. For the host of a state machine that
- * knows its size. The functions run on the event loop.
+ * Frees memory and disk space when the state of a replicated state machine shrinks. The caller must
+ * know the size of that state. The functions run on the event loop.
  *
- * The replica decides on a checkpoint, which frees disk space (replica/checkpoints.h). Memory is
- * returned to the OS when the state has shrunk by an eighth of its peak. That is repeated a few
- * times, because the log frees its values later, after the checkpoint. Only around those times does
- * the allocator release pages eagerly (os/memory.h), because that slows a busy member down.
+ * Disk space is freed by a checkpoint, and replica/checkpoints.h decides when to write one. Memory
+ * is returned to the OS when the state has shrunk by an eighth of its peak. Memory is returned a
+ * few more times afterwards, because the log frees its values only after the checkpoint. The
+ * allocator releases pages eagerly (os/memory.h) only around each return, because eager release
+ * slows a busy member down.
  */
 #ifndef TN_NODE_NODE_SHRINK_H
 #define TN_NODE_NODE_SHRINK_H
 
 #include <tenure/group.h>
 
-/* Schedules the return of memory to the OS after a group's state has shrunk. Starts zeroed. */
+/* Schedules the return of memory to the OS after a state machine's data has shrunk. Starts
+ * zeroed. */
 struct tn__shrink {
     uint64_t bytes_most; /* peak size since the state last shrank */
     uint32_t times_left; /* how many more times memory will be returned to the OS */
@@ -20,8 +22,8 @@ struct tn__shrink {
     tn_time eager_until;
 };
 
-/* Report the approximate size of an open group's state, so that memory and disk space are freed
- * when it shrinks. Call this at least once a second. */
+/* Report the approximate size of the state machine's data in `group`, an open replicated log.
+ * Memory and disk space are freed when that size shrinks. Call this at least once a second. */
 void tn__shrink_look(struct tn__shrink *shrink, struct tn_group *group, uint64_t bytes);
 
 /* Call when the state machine is about to free memory, so that the allocator returns pages to the
