@@ -1,23 +1,23 @@
 /*
- * Prevents a split brain caused by outdated member lists, which stay in unit files while the
- * cluster grows (G1).
+ * Prevents a split brain caused by outdated member lists, which stay in the nodes' configurations
+ * (such as systemd unit files) while the cluster grows (G1). This module has no state and no I/O.
  *
- * A configured member list bootstraps a new cluster when all of its members run with it and with
- * empty data directories (census.h). The existing cluster must not be able to keep a quorum then.
- * So:
+ * If all nodes on such a list start with that list and with empty data directories, they bootstrap
+ * a second cluster (census.h). Call a list *dangerous* while that can happen. A list is not
+ * dangerous if one of its nodes has left the cluster, or runs with another list or none.
  *
- *   While a list can bootstrap a cluster, the voters that it does not name are not a majority.
+ * The existing cluster must lose its quorum if those nodes form a second cluster. So the rule is:
  *
- * A list cannot bootstrap if one of its members has left the cluster, or runs with another list or
- * none. membership.h enforces the rule at each admission and each change of the voters. A node
- * changes the voters only while it is connected to a majority. By the rule, that majority includes
- * a member of each list that can bootstrap. So a list that the node does not know does no harm.
+ *   Every majority of the voters includes a node from each dangerous list.
  *
- * The rule does not cover an operator who configures a list that is already outvoted, or who leaves
- * a removed machine running with its list and an empty directory.
+ * membership.h enforces the rule whenever a node joins or the voters change. A node changes the
+ * voters only while it is connected to a majority. By the rule, that majority includes a node from
+ * each dangerous list, and each connected node announces its list. So the node that makes the
+ * change knows all dangerous lists.
+ *
+ * The rule does not cover an operator who configures a list that already violates it, or who leaves
+ * a removed machine running with its old list and an empty directory.
  * tests/explore/old_lists_search_test.c model-checks all other cases.
- *
- * Pure.
  */
 #ifndef TN_REPLICA_OLD_LISTS_H
 #define TN_REPLICA_OLD_LISTS_H
@@ -34,10 +34,11 @@ struct tn__lists_view {
     tn_member_set voters;
 };
 
-/* May the cluster make this membership change? Not if the voters outside a configured member list
- * become a majority while that list can still bootstrap a second cluster. A list that already
- * violates this rule is ignored, because refusing would not repair that. The other lists are still
- * checked, since the members of the violating one may have dropped it long ago. */
+/* May the cluster make this membership change? The nodes on an old configured member list may be
+ * able to bootstrap a second cluster. Returns false if the change lets the remaining voters form a
+ * majority without those nodes, which risks a split brain. A list that had this risk before the
+ * change is ignored, because refusing would not remove the risk. All other lists are still checked,
+ * because the ignored list may have been out of use for a long time. */
 bool tn__lists_allow(const struct tn__lists_view *before, const struct tn__lists_view *after);
 
 #endif

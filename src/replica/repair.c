@@ -6,9 +6,9 @@
 #include "base/assert.h"
 
 /*
- * Has the event loop seen all group creations that the cluster log (the replicated log of members
- * and groups) has committed? A cluster with a fixed membership has no such log, and opens all
- * groups at startup.
+ * The cluster log (the replicated log of the membership) also records the creation of each
+ * consensus group. Have all committed creations been applied and passed to the event loop's thread?
+ * A cluster with a fixed membership has no cluster log, and opens all groups at startup.
  */
 static bool has_all_foundings(const struct tn__replica *replica)
 {
@@ -19,20 +19,22 @@ static bool has_all_foundings(const struct tn__replica *replica)
     }
     struct tn_log_status status;
     tn_log_status(group->log, replica->now, &status);
-    /* The applier thread adds a group creation to `foundings`, then advances its applied slot. Read
-     * them in the reverse order, so that no creation is missed. */
+    /* The applier thread first adds each newly created consensus group to the queue `foundings`,
+     * and then advances its applied slot. So read the applied slot first and the queue second.
+     * Otherwise a new group could be missed. */
     return tn__executor_executed(group->executor) >= status.committed &&
            atomic_load(&members->cluster_log.foundings) == NULL;
 }
 
-/* Make sure that the damaged WAL has a record for this group, whose own records may all be lost.
- * `key` identifies one creation of a group id. The caller visits creations newest first, so an id
- * that the WAL lacks gets the key of its latest creation. */
+/* Make sure that the damaged WAL keeps a record of this consensus group, even if all the group's
+ * records are lost. A group id can be reused, so `key` has the id and also identifies which use of
+ * the id is meant. If the WAL lacks the id, the first key passed for it is kept. That is the latest
+ * one, because the caller passes the newest groups first. */
 static int keep_named_group(struct tn__recovery *recovery, struct tn__wal *wal, uint32_t key)
 {
     uint32_t id = key & TN_GROUP_ID_MAX;
     if (id >= recovery->groups_count) {
-        return TN_OK; /* this node cannot open such a group */
+        return TN_OK; /* this node cannot open a consensus group with such a high id */
     }
     bool is_unknown = recovery->groups[id] == NULL;
     struct tn__recovery_group *group = tn__recovery_group(recovery, id);

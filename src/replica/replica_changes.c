@@ -42,8 +42,9 @@ static void follow_change(const struct tn__replica *replica, struct tn__member_c
     }
 }
 
-/* Try once to remove a member. TN_OK: the member is leaving. A refused removal must have no effect,
- * so the result is TN_ERROR_BUSY while an earlier proposal of it can still commit. */
+/* Try once to remove a member. TN_OK: the member is leaving. An earlier attempt may have proposed
+ * the removal, and that proposal may still commit. While it can, return TN_ERROR_BUSY (retry)
+ * instead of a refusal, because a removal that is reported as refused must never take effect. */
 static int step_removal(struct tn__replica *replica, struct tn__member_change *change)
 {
     uint32_t version = replica->members.roster.version;

@@ -89,7 +89,8 @@ uint64_t tn__replica_last_slot(const struct tn__replica *replica)
     return last;
 }
 
-/* Would one of the other `fit` members still reach a quorum of them without `member`? */
+/* If `member` stops, is there another healthy voter that is connected to a majority of healthy
+ * voters, and so could lead? `fit` has the members that are healthy and connected. */
 static bool has_possible_leader(const struct tn__replica *replica, uint32_t member,
                                 struct tn__members_view fit)
 {

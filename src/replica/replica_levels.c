@@ -1,17 +1,23 @@
 /*
- * Drives the raising of the feature level on this node (U1 to U5; levels.h has the rules).
+ * Raises the feature level (cluster version) on this node. levels.h has the rules, U1 to U5.
  *
- *   connection, LEVEL frame, other frame, cluster log, node file --> levels --> follow_levels():
- *       a level is decided --> the runtime disconnects older programs, and writes the node file
- *       a level is stored  --> the other members get a notice
- *       a level is used    --> frames and proposals carry it
+ * Handshakes, network frames, committed log entries and completed disk writes update
+ * replica->levels. After each update, follow_levels() acts on the stage that a new level has
+ * reached:
  *
- * The coordinator (replica_members.c) queries the members and proposes the level. Frames and writes
- * can be lost, so both are retried.
+ *   decided  The cluster has committed the level. The runtime (the I/O layer) disconnects peers
+ *            that do not support the level, and writes it to disk.
+ *   stored   The level is on disk. This node notifies the other members.
+ *   used     This node's frames and proposals carry the level.
+ *
+ * The voter that coordinates membership changes (replica_members.c) asks all members to confirm
+ * that they support a new level, and then proposes it. Frames and disk writes can be lost, so both
+ * are retried.
  *
  * Invariant: while a level can be proposed, or is decided and not yet used, the timer
- * members.look_at is set. A node without a data directory needs no timer: it counts a level as
- * stored at once, and produces nothing of that level before it has received a frame of it.
+ * members.look_at is set. A node without a data directory needs no timer. It counts a level as
+ * stored at once, and produces no data in that level's format before it has received a frame with
+ * that level.
  */
 #include <tenure/error.h>
 
@@ -49,8 +55,8 @@ static void show_levels(struct tn__replica *replica)
     }
 }
 
-/* Act on the changes of the feature level state since `former`: notify the peers and the
- * runtime. */
+/* Compare replica->levels, the state of the feature level (cluster version), with its previous
+ * value `former`. Notify the peers of a newly stored level, and the I/O layer of any change. */
 static void follow_levels(struct tn__replica *replica, const struct tn__levels *former)
 {
     struct tn__levels *levels = &replica->levels;
@@ -132,8 +138,9 @@ void tn__replica_level_written(struct tn__replica *replica, uint32_t level, tn_t
     follow_levels(replica, &former);
 }
 
-/* Ask the members that have not replied yet to confirm that they support the feature level. Once
- * all have, propose it (U2). */
+/* Ask the other members to confirm that they support `level`, a new feature level (cluster
+ * version). Skip those that have already confirmed. If all have confirmed, propose `level` instead
+ * (U2). */
 static void query_or_propose(struct tn__replica *replica, uint32_t level)
 {
     uint32_t version = replica->members.roster.version;

@@ -1,6 +1,7 @@
 /*
- * Notes: best-effort messages that the users of a group exchange outside its log. The replica
- * treats them as opaque bytes. They may be lost, and are never written to disk.
+ * Notes: best-effort messages that code on top of a replicated log, such as the etcd service, sends
+ * to other members without going through the log. The replica treats notes as opaque bytes. They
+ * may be lost, and are never written to disk.
  */
 #include "base/assert.h"
 #include "lease/quorum.h"
@@ -18,8 +19,8 @@ void tn__replica_send_note(struct tn__replica *replica, tn_node_id to, const voi
     }
 }
 
-/* Map the voters' member indexes to node ids. An index is left out if another member has reused it
- * since the executor applied this voter set (E12). */
+/* Map the member indexes in `executed`, the last applied voter set, to node ids. Leave an index out
+ * if its voter has since been removed and a new member has taken over the index (E12). */
 static struct tn__standing_voters name_voters(const struct tn__replica *replica,
                                               const struct tn__executed_voters *executed)
 {
@@ -35,8 +36,9 @@ static struct tn__standing_voters name_voters(const struct tn__replica *replica,
     return voters;
 }
 
-/* Read this member's status in the group. The applier thread publishes the voters and the feature
- * level before the slot that changed them. So both are at least as new as standing->executed. */
+/* Read this member's status in a consensus group. The applier thread first publishes new voters or
+ * a new feature level (cluster version), and then advances its applied slot. So the voters and the
+ * level in `standing` are at least as new as the applied slot, standing->executed. */
 void tn__replica_standing(const struct tn__replica *replica, uint32_t group, tn_time now,
                           struct tn__standing *standing)
 {

@@ -1,11 +1,13 @@
 /*
  * Membership changes that joining nodes and operators request (membership.h has the rules).
  *
- *   request --> a rule computes the next roster --> cluster log      the caller retries
- *           '-> the roster has the change already, or the rule refuses it: the final result
+ * For each request, a rule computes the next roster (member list). If the roster already has the
+ * change, or the rule refuses it, that is the final result. Otherwise the next roster is proposed
+ * in the replicated log of the membership, and the caller repeats the request until it gets a final
+ * result.
  *
- * So the replica keeps no state between two requests. replica_members.c carries out the changes
- * that a roster calls for.
+ * Because the caller repeats its request, the replica keeps no state about it. replica_members.c
+ * carries out the changes that a committed roster requires.
  */
 #include <tenure/error.h>
 
@@ -93,8 +95,9 @@ int tn__replica_obey(struct tn__replica *replica, struct tn__members_order *orde
         tn__members_obey(&members->roster, order, &view, may_soon, &next) == TN_OK) {
         return TN_ERROR_BUSY;
     }
-    /* Delay the reply until all groups have applied the new voters, even if the member was promoted
-     * without this request. */
+    /* Report a promotion as done only when all consensus groups have applied the new voters. This
+     * also holds if the member list already shows the member as a voter, so that this request has
+     * nothing to propose. */
     if (order->kind == TN_ORDER_PROMOTE && error == TN_OK && !members->is_followed) {
         return TN_ERROR_BUSY;
     }

@@ -6,7 +6,8 @@
 #include "lease/quorum.h"
 #include "log/log_enlarge.h"
 
-/* The interval between repeated reports that a member has other group settings than this one. */
+/* How often to repeat the report that a peer's settings for a consensus group (such as the limit on
+ * slots in flight) differ from the local settings. */
 #define DIFFERENCE_REPORT_NS (60 * TN_SECOND)
 
 /* ---- Messages -------------------------------------------------------------------------------- */
@@ -39,7 +40,8 @@ static void send_status(const struct tn__replica_group *group, enum tn_log_messa
     }
 }
 
-/* Record the group settings that the message carries. False: the message is invalid here. */
+/* Record the sender's settings for this consensus group (settings.h), which the message carries.
+ * False: the message is malformed, or this member does not exchange settings for the group. */
 static bool record_peer_settings(struct tn__replica_group *group,
                                  const struct tn_log_message *message)
 {
@@ -77,9 +79,10 @@ void tn__replica_stamp_prepare(const struct tn__replica_group *group,
     }
 }
 
-/* Drop the PREPARE and ABORT messages of a member that is configured with another lease table for
- * this group. Its ballots come from a different leader lease, so its ABORT (a rejected ballot) must
- * not end this member's leadership. */
+/* The leader of a consensus group holds a lease in a configured lease table (a namespace of
+ * leases), and takes its ballots from that lease. Drop PREPARE and ABORT (ballot rejected) messages
+ * from a peer that is configured with a different table. That peer's ballots come from an unrelated
+ * lease, so they must not end this member's leadership. */
 bool tn__replica_admits(struct tn__replica_group *group, struct tn_log_message *message)
 {
     if (message->kind == TN_LOG_PREPARE && message->count != 0 &&
@@ -155,8 +158,9 @@ static void report_members(struct tn__replica_group *group, tn_member_set member
     }
 }
 
-/* Switch to the window size (slots in flight) and leader mode that the group's log or a checkpoint
- * has recorded, if they differ from the configured ones. */
+/* Switch to the settings recorded in the consensus group's log or checkpoint, if they differ from
+ * the configured ones: the window size (slots in flight) and the mode (whether the leader needs a
+ * lease). */
 static void adopt_settings(struct tn__replica_group *group, const struct tn_log_status *status)
 {
     struct tn__replica *replica = group->replica;
@@ -207,10 +211,12 @@ bool tn__replica_follow_settings(struct tn__replica_group *group, bool coordinat
     struct tn_log_status status;
     tn_log_status(group->log, replica->now, &status);
     adopt_settings(group, &status);
-    tn__replica_watch_lag(group); /* the feature level may have risen to allow lag checks */
+    /* The checks of whether this member applies entries too slowly need a minimum feature level
+     * (cluster version). The cluster may just have reached that level, so try to start them. */
+    tn__replica_watch_lag(group);
     tn__replica_follow(replica, group);
     if (tn__replica_level(replica) < TN_FEATURE_GROUP_SETTINGS || status.voters == 0 ||
-        group->id == replica->members.group) { /* the membership group has fixed settings */
+        group->id == replica->members.group) { /* the membership log is not configurable */
         return true;
     }
     bool is_recorded = status.recorded != 0;

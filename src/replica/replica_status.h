@@ -1,11 +1,13 @@
 /*
- * The members of a group exchange their status: their settings (settings.h), and how far they have
- * executed (lag.h). For replica*.c only.
+ * The members of a consensus group exchange their status: their settings (settings.h), and the last
+ * slot that they have applied (lag.h). For replica*.c only.
  *
- *   settings are compared, or this member applies late --> STATUS_QUERY to all others --> STATUS
+ * A member sends STATUS_QUERY to all others when it needs to compare settings, or when it is slow
+ * to apply committed entries. Each of them replies with STATUS.
  *
- * Both messages have the same fields, and the receiver uses either. They may be lost, and are never
- * stored. A healthy group with recorded settings sends none.
+ * Both kinds of message carry the sender's status, and the receiver records it in both cases. They
+ * may be lost, and are never stored. A healthy group whose log has recorded its settings sends
+ * none.
  */
 #ifndef TN_REPLICA_REPLICA_STATUS_H
 #define TN_REPLICA_REPLICA_STATUS_H
@@ -15,18 +17,22 @@
 /* Handle a STATUS_QUERY or STATUS message. */
 void tn__replica_take_status(struct tn__replica_group *group, const struct tn_log_message *message);
 
-/* Add this member's group settings (window, mode, lease table) to an outgoing PREPARE (G7). */
+/* Add this member's settings for the consensus group to an outgoing PREPARE (G7): the limit on
+ * slots in flight, whether the leader needs a lease, and the namespace (table) of that lease. */
 void tn__replica_stamp_prepare(const struct tn__replica_group *group,
                                struct tn_log_message *message);
 
-/* May this message be passed to Multi-Paxos? False for a PREPARE or ABORT from a member that takes
- * the group's leader lease from another lease table (G7). Also records the sender's group settings
- * from a PREPARE, and removes them from the message. */
+/* May this message be passed to Multi-Paxos? False for a PREPARE or ABORT if the sender and this
+ * member are configured with different lease tables (namespaces) for the leader's lease (G7). A
+ * PREPARE also carries the sender's settings (settings.h), which this function records and removes
+ * from the message. */
 bool tn__replica_admits(struct tn__replica_group *group, struct tn_log_message *message);
 
-/* Adopt the group settings that the log has recorded. If it has none, compare settings with the
- * other members, and propose them when all agree (G7). `coordinates`: this member proposes if the
- * group has mode FREE and no leader. Returns false while the group's membership must not change. */
+/* Adopt the settings (settings.h) that the consensus group's log has recorded. If the log has none,
+ * compare settings with the other members. When all members agree, the leader proposes the settings
+ * (G7). A group that uses no leader lease (mode FREE) may be without a leader. Then this member
+ * proposes them if `coordinates` is true. Returns false while the group's membership must not
+ * change. */
 bool tn__replica_follow_settings(struct tn__replica_group *group, bool coordinates);
 
 /* Start the periodic lag checks if committed entries are not applied yet (S4). */

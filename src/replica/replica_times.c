@@ -1,8 +1,9 @@
 /*
  * Chooses the lease durations that this node uses. lease/lease_times.h makes any choice safe.
  *
- * Q5  A node keeps the lease time in its node file until all members are connected and configured
- *     with the same time as this node. Then it switches to that time, and has the runtime store it.
+ * Q5  If a node is configured with a new lease duration, it continues to use the old one that it
+ *     has saved on disk. When all members are connected and configured with the new duration, the
+ *     node switches to the new duration and saves it.
  */
 #include "lease/lease_times.h"
 #include "replica/replica.h"

@@ -6,13 +6,14 @@
 #include "lease/quorum.h"
 #include "log/log_enlarge.h"
 
-/* A group's settings as one number: log2 of the window size in bits 0 to 3, the mode in bits 4 and
- * 5, and the index of the lease table in the higher bits. */
+/* A consensus group's settings are encoded as one number. Bits 0 to 3: log2 of the window size (the
+ * limit on slots in flight). Bits 4 and 5: the mode (whether the leader needs a lease). Higher
+ * bits: the index of the lease table (namespace) of that lease. */
 #define WORD_MODE_SHIFT 4U
 #define WORD_TABLE_SHIFT 6U
 
-/* Members exchange their group settings once per round. A connected member that sends none for this
- * many full rounds is assumed not to have opened the group. */
+/* Members exchange their settings for a consensus group in rounds of TN_SETTINGS_ROUND_NS. If a
+ * connected member sends none for this many full rounds, it is assumed not to run that group. */
 #define SILENT_ROUNDS 2U
 
 /* ---- Encoding -------------------------------------------------------------------------------- */
@@ -108,8 +109,9 @@ bool tn__comparison_may_change(const struct tn__comparison *comparison, tn_membe
 
 /* ---- Opening a group ------------------------------------------------------------------------- */
 
-/* Find the log entry that records the group's settings: the first committed one, or else the last
- * accepted one, on which all members had agreed. NULL: there is none. */
+/* Among the log entries that record the consensus group's settings, return the first committed one.
+ * If none is committed, return the last accepted one: settings are proposed only after all members
+ * have agreed on them. NULL: no entry records the settings. */
 static const struct tn_log_entry *find_record(const struct tn__recovery_group *found)
 {
     const struct tn_log_entry *record = NULL;
@@ -123,9 +125,11 @@ static const struct tn_log_entry *find_record(const struct tn__recovery_group *f
     return record;
 }
 
-/* Find the group's window size and leader mode. If no log entry records them, use those of a
- * checkpoint, or those from when this process last opened the group. Failing that, a stored Paxos
- * promise with a fencing token shows that the leader needs a lease (mode LEASED). */
+/* Find the consensus group's window size (slots in flight) and mode (whether the leader needs a
+ * lease). If no log entry records them, use those of a checkpoint, or those from when this process
+ * last opened the group. Failing that, use the options `log`, but choose mode LEASED if the
+ * promised Paxos ballot has a fencing token: only a leader with a lease puts one into its
+ * ballot. */
 static struct tn__settings find_settings(const struct tn__recovery_group *found,
                                          const struct tn_log_configurations *saved,
                                          const struct tn_log_options *log)
@@ -158,7 +162,8 @@ void tn__settings_recover(const struct tn__recovery_group *found, bool has_check
     if (!has_checkpoint) {
         tn__log_configurations_begin(&state->configurations, log);
     }
-    /* The group may have run with larger ring buffers before. Size them for all accepted slots. */
+    /* The ring buffers that keep log slots in memory may have been larger in an earlier run.
+     * Enlarge them so that all accepted but uncommitted slots from that run fit. */
     uint64_t committed = tn__larger(found->recovered.committed, state->slot);
     uint64_t accepted = found->highest > committed ? found->highest - committed : 0;
     tn__log_options_fit_window(log,

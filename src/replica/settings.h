@@ -1,24 +1,26 @@
 /*
- * The options of a group that its safety depends on, and how its members compare them (G7).
+ * The options of a consensus group that its safety depends on, and how its members compare them
+ * (G7).
  *
- *   window       decides from which slot on a membership change takes effect
- *   mode         decides whether a leader needs the lease; read leases rely on that
- *   lease table  decides which lease that is
+ *   window       The limit on slots in flight. It is also the number of slots after which a
+ *                membership change takes effect.
+ *   mode         Whether the leader must hold a lease. Read leases rely on that.
+ *   lease table  The namespace of leases in which the leader holds its lease.
  *
  * The log records the window and the mode (log/log_configuration.h). A group that is created at
- * feature level 3 has the record in slot 1. An older group gets it like this:
+ * feature level (cluster version) 3 has the record in slot 1. An older group gets it like this:
  *
- *   no record --> each member sends its settings to all others, once per round
+ *   no record --> each member sends its settings to all others, once per round (one second)
  *        all members have the same --> the leader proposes the record --> recorded
  *        some differ --> each logs the difference, and membership changes are blocked
  *
- * Received settings are valid until the end of the next round. So a member that is down delays the
- * record, but no membership change.
+ * Received settings expire at the end of the next round. So a member that is down delays the
+ * record, but does not block membership changes.
  *
- * Tables can be added and removed, so the log does not record the table. Each PREPARE carries it,
- * and an acceptor with another table does not promise. So only the table of a majority elects
- * leaders. Members that differ keep sending their settings, and those in a minority do not
- * campaign.
+ * Lease tables can be added and removed, so the log does not record the table. Each PREPARE carries
+ * the sender's table, and an acceptor with a different table does not promise. So a member can
+ * become leader only if a majority uses its table. Members whose tables differ keep sending their
+ * settings, and those in a minority do not campaign.
  *
  * Invariant: `stated` has a valid value for each member in `heard` or `heard_before`.
  */
@@ -33,22 +35,25 @@
 
 struct tn__settings {
     uint32_t window_slots;
-    uint8_t mode;  /* enum tn_log_mode */
-    uint8_t table; /* index of the table that has the leader lease; only for mode LEASED */
+    uint8_t mode; /* enum tn_log_mode */
+    /* Index of the lease table (namespace) in which the leader holds its lease. Valid only if the
+     * mode requires the leader to hold a lease (LEASED). */
+    uint8_t table;
 };
 
-/* State for comparing this member's settings of one group with those of its peers. Starts zeroed,
- * except for `own`. */
+/* State for checking that all members use the same struct tn__settings for one consensus group.
+ * Starts zeroed, except for `own`. */
 struct tn__comparison {
     struct tn__settings own;         /* the settings in use on this member */
     uint16_t stated[TN_MEMBERS_MAX]; /* last received encoded settings, by member index */
     tn_member_set heard;             /* members whose settings arrived in this exchange round */
     tn_member_set heard_before;      /* members whose settings arrived in the previous round */
-    uint32_t rounds;                 /* settings exchanges since the group was opened */
+    uint32_t rounds;                 /* how many times this member has sent `own` to its peers */
     uint32_t proposed_in;            /* round in which this member last proposed the settings */
     tn_member_set reported;          /* members whose differing settings were already reported */
     tn_time round_at;                /* when settings are next exchanged, if that is needed */
-    tn_time report_at;               /* earliest time to report differing members again */
+    /* Earliest time to report again that a peer's settings differ from `own`. */
+    tn_time report_at;
 };
 
 /* Encode the settings as one nonzero number, for messages. */
@@ -80,14 +85,16 @@ static inline tn_member_set tn__comparison_stated(const struct tn__comparison *c
     return comparison->heard | comparison->heard_before;
 }
 
-/* The members whose received settings differ from this member's: in the window size or the mode
- * (other_settings), or in the lease table (other_tables). */
+/* The peers whose last received settings differ from this member's. other_settings compares the
+ * limit on slots in flight, and whether the leader needs a lease. other_tables compares the
+ * namespace (table) of that lease. */
 tn_member_set tn__comparison_other_settings(const struct tn__comparison *comparison);
 tn_member_set tn__comparison_other_tables(const struct tn__comparison *comparison);
 
-/* For a group whose log has not recorded its settings yet: may the settings be proposed
- * (may_record), and may the membership change (may_change)? `others`: all members but this one.
- * `connected`: those of them that could have sent their settings. */
+/* Both apply while a consensus group's log has not recorded its settings (struct tn__settings), and
+ * return false if a peer has sent a different window size or mode. may_record: may the settings be
+ * proposed? All `others` (all peers) must have sent theirs. may_change: may the membership change?
+ * All `connected` peers must have sent their settings, or the wait for them must have timed out. */
 bool tn__comparison_may_record(const struct tn__comparison *comparison, tn_member_set others);
 bool tn__comparison_may_change(const struct tn__comparison *comparison, tn_member_set connected);
 

@@ -1,13 +1,15 @@
 /*
- * The slots whose values had no effect (K4): repeated requests, and requests refused because
- * of their deduplication (once-only) id or because they required another leader.
+ * The log slots whose values were skipped, that is, had no effect when applied (K4). They are
+ * repeated requests, requests refused because of their deduplication id, and requests that were
+ * valid only under a different leader.
  *
- * The log has such a value like any other. Only the execution shows that it is skipped, and the log
- * before a checkpoint is never executed again. So each member keeps these slots for as long as it
- * keeps their values, and writes them into its checkpoints.
+ * Nothing in the log marks a value as skipped. That shows only when the value is applied, and
+ * entries before a checkpoint are never applied again. So each member keeps these slot numbers for
+ * as long as it keeps their values, and writes them into its checkpoints.
  *
- * After a restart, compacted slots may reappear because their segment was still needed. So a
- * checkpoint also records the slot from which its set is complete, and earlier slots are hidden.
+ * Compaction removes slots from this set. But their values can reappear after a restart, if their
+ * WAL segment was still needed for other data. So a checkpoint also records the slot from which its
+ * set is complete, and readers of the log get no earlier slots.
  *
  * Invariant: the slots are strictly ascending.
  */
@@ -24,7 +26,8 @@ struct tn__skipped_slots {
     uint64_t *slots;
     size_t count;
     size_t capacity;
-    uint64_t complete_from; /* the set may lack skipped slots below this one */
+    /* From this slot on, `slots` lists every slot whose value had no effect. */
+    uint64_t complete_from;
     /* `complete_from` as loaded from a checkpoint. Readers of the log see no earlier slots. */
     uint64_t shown_from;
 };
@@ -47,7 +50,8 @@ void tn__skipped_slots_trim(struct tn__skipped_slots *skipped, uint64_t first);
 bool tn__skipped_slots_copy(struct tn__skipped_slots *copy, const struct tn__skipped_slots *skipped,
                             const struct tn__memory *memory, uint64_t last);
 
-/* Write the set as the current part of a checkpoint. Errors: as tn_checkpoint_write(). */
+/* Write the set to the checkpoint `to`, in the section that the caller has started with
+ * tn__checkpoint_begin_part(). Errors: as tn_checkpoint_write(). */
 int tn__skipped_slots_save(const struct tn__skipped_slots *skipped, struct tn_checkpoint *to);
 
 /* Load what tn__skipped_slots_save() wrote into an empty set. Errors: as tn_checkpoint_read();

@@ -1,23 +1,24 @@
 /*
- * Detects a stalled disk, and decides who should lead a group then.
+ * Detects a stalled disk, and decides which member should then lead a consensus group.
  *
  * A leader commits with the votes of other members while its own write is in flight, but only until
- * its buffer for unwritten slots is full. So it must not keep the leader lease for long. Let L be
- * the lease duration, and W the time for which writes have been in flight without any completing:
+ * its buffer for unwritten slots is full. So a leader with a stalled disk must not keep the leader
+ * lease for long. Let L be the lease duration, and W the time for which writes have been in flight
+ * without any completing. Each completed write resets W.
  *
  *   leader       If W >= 2 L, and a majority of other voters has been ahead of its disk for L, it
  *                transfers leadership to one of them. Without such a majority it stays leader: no
  *                other member could commit, and it can still serve reads.
  *   non-leader   If W >= 2 L, and W is at least twice the duration of its last write, it does not
- *                campaign. That includes a lease holder in Phase 1, which has no votes to compare
- *                with.
+ *                campaign. A member that holds the lease but is still in Paxos Phase 1 counts as a
+ *                non-leader, because it has no votes yet that show whether other disks are ahead.
  *
- * If all disks are slow, the leader does not change: none is ahead for L, and the comparison with
- * the last write lets a slow member finish Phase 1 at its second try. Each completed write resets
- * W.
+ * If all disks are slow, the leader does not change, because no voter is ahead for L. A slow member
+ * may give up its first try at Phase 1. But after that its last write is a slow one, so an equally
+ * slow write does not stop its second try.
  *
- * A write sets no timer. W is checked at each notice about the group's lease, and periodically once
- * it is long.
+ * A write sets no timer. W is checked at each event of the group's leader lease, and also
+ * periodically once W has reached L / 4.
  */
 #ifndef TN_REPLICA_STALL_H
 #define TN_REPLICA_STALL_H

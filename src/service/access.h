@@ -1,25 +1,31 @@
-/* Access control of the client port. Each route names a right in its table (etcd_routes.c,
+/*
+ * Access control of the client port. Each route names a right in its table (etcd_routes.c,
  * api/port/api_routes.c), and tn__access_decide() decides whether a client has that right.
  *
- * It is called twice at most. The port calls it first, with TN_USER_UNCHECKED. If the verdict is
- * TN_ACCESS_CHECK_USER, the service waits until the store is open, finds the user, and calls it
- * again (etcd_auth.c). So a store that is still closed never counts as one without authentication.
+ * The port first calls tn__access_decide() with TN_USER_UNCHECKED. If the verdict is
+ * TN_ACCESS_CHECK_USER, the service waits until the store is open, finds the user, and calls the
+ * function a second time (etcd_auth.c). So a store that is still closed never counts as one without
+ * authentication.
  *
- *   right        with a permission file   with authentication on
- *   ROOT_WRITE   "locks": [""]            the role root
- *   USERS        "locks": [""]            the role root
- *   ROOT_READ                             the role root
- *   CLUSTER      "operate"                the role root, if there is no permission file
- *   OPERATE      "operate"
- *   WRITE        "locks": [""]
- *   LOCK         the name under "locks"
- *   READ, PUBLIC
+ * If there is a permission file, the client's entry in it must allow the following. If etcd's
+ * authentication is on, some rights also need a user with the role root.
+ *
+ *   right         the permission file must allow     needs the role root
+ *   ROOT_WRITE    all lock names ("locks": [""])     yes
+ *   USERS         all lock names                     yes
+ *   ROOT_READ     (no requirement)                   yes
+ *   CLUSTER       operator actions ("operate")       only if there is no permission file
+ *   OPERATE       operator actions                   no
+ *   WRITE         all lock names                     no
+ *   LOCK          the name of the requested lock     no
+ *   READ, PUBLIC  (no requirement)                   no
  *
  * With `requires_login`, each right but PUBLIC also needs a user of the store, or a certificate
  * that the permission file lists. While authentication is off there is no user. USERS is granted
- * then, so that an operator can turn it on.
+ * then, so that an operator can turn authentication on.
  *
- * The store checks the permissions for keys after this (kv/kv_permit.c). */
+ * The store checks the permissions for keys after this (kv/kv_permit.c).
+ */
 #ifndef TN_SERVICE_ACCESS_H
 #define TN_SERVICE_ACCESS_H
 
@@ -31,7 +37,7 @@ enum tn__right {
     TN_RIGHT_ROOT_WRITE = 0, /* compact or import the store; change members by etcd's API */
     TN_RIGHT_USERS,          /* change users and roles, turn authentication on and off */
     TN_RIGHT_ROOT_READ,      /* read the whole store, or all its users */
-    TN_RIGHT_CLUSTER,        /* change the members or the leader of a group */
+    TN_RIGHT_CLUSTER,        /* change the cluster's membership, or transfer leadership */
     TN_RIGHT_OPERATE,        /* end and hand over locks of other clients */
     TN_RIGHT_WRITE,          /* change keys and their leases */
     TN_RIGHT_LOCK,           /* acquire and renew a lock */

@@ -133,7 +133,7 @@ static void list_seat(struct tn__etcd_call *call, const struct tn__kv_reservatio
     fill_peer_urls(call, addresses, members->has_tls, member);
 }
 
-/* List the members, and then the reservations of MemberAdd that no member has used yet. */
+/* List the members, and then those that MemberAdd has added but that have not joined yet. */
 static void list_members(struct tn__etcd_call *call, struct members *members)
 {
     const struct tn__roster *roster = TN__HOST(call->service, roster);
@@ -399,8 +399,9 @@ static void cancel_change(struct tn__etcd_call *call)
     TN__HOST_WITH(call->service, cancel_change, &((struct order *)call->detail)->change);
 }
 
-/* Callback: the state of a membership change has changed, so its RPC may be answered. It runs
- * outside the service's event handlers, so it must begin and end a service event itself. */
+/* Callback: a membership change has progressed or ended, so answer its RPC if possible. This is an
+ * entry point into the service. Like each entry point, it calls tn__etcd_event_begin() first and
+ * tn__etcd_event_end() last, which frees the finished RPCs. */
 static void report_change(struct tn__member_change *change, tn_time now)
 {
     struct tn__etcd_call *call = ((struct order *)(void *)change)->call;

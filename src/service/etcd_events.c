@@ -184,8 +184,9 @@ bool tn__etcd_go_on_long(struct tn__etcd_call *call, struct tn__etcd_long_answer
 }
 
 /*
- * A watcher cannot be cancelled in the middle of a message, so the whole call fails. The client
- * learns of the compaction when it watches again.
+ * If a client has stopped reading a long watch response and its revisions have since been
+ * compacted, fail the whole Watch RPC. Cancelling only that watcher is not possible in the middle
+ * of a message. The client learns of the compaction when it watches again.
  */
 void tn__etcd_tick_long(struct tn__etcd_call *call, struct tn__etcd_long_answer *answer)
 {

@@ -34,8 +34,8 @@ struct tn__etcd_long_answer {
     tn_time stepped_at;
 };
 
-/* The limit on the bytes of events in one part of a watch response. A response with twice as many
- * bytes counts as long, and is sent in parts. */
+/* The limit on the bytes of events in one part of a watch response. A response with several events
+ * is sent in parts if their bytes exceed twice this limit. */
 uint32_t tn__etcd_events_bytes(const struct tn__service *service);
 
 /* Write a short watch response at once, in fragments if needed. False: the client's send buffer is
@@ -43,9 +43,11 @@ uint32_t tn__etcd_events_bytes(const struct tn__service *service);
 bool tn__etcd_send_events(struct tn__etcd_call *call, struct tn__etcd_watch_response *response,
                           bool takes_fragments);
 
-/* Measure or send the next part of a long watch response [with the store's lock]. The caller has
- * set `events`, `header`, `watch_id` and `takes_fragments` in `answer`. The call that sends the
- * last part ends the response. False: the next part does not fit into the client's send buffer. */
+/* Process the next part of a long watch response. A first pass over the parts only computes the
+ * response's size, and a second pass sends them. After the last part is sent, `answer` is cleared.
+ * The caller holds the store's lock, and has set `events`, `header`, `watch_id` and
+ * `takes_fragments` in `answer`. False: the next part does not fit into the client's send
+ * buffer. */
 bool tn__etcd_go_on_long(struct tn__etcd_call *call, struct tn__etcd_long_answer *answer);
 
 /* Called once a second. Fails the watch call if its client has stopped reading a long response,

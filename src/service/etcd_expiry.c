@@ -1,14 +1,18 @@
 /*
- * Which leases the leader may expire (Y3, Y10, Y12). See etcd_renewals.h.
+ * Decides which leases the leader may expire (Y3, Y10, Y12). See etcd_renewals.h.
  *
- * A lease must not expire while a renewal that came in time is still waiting. So the leader judges
- * lease ages as of a *horizon*: the latest time for which both of these hold.
+ * A lease must not expire while a renewal that a client sent in time is still waiting. So the
+ * leader checks TTLs against a time that may lie in the past, the *horizon*. Two things limit the
+ * horizon:
  *
- *   It has all renewals    Each member has one batch in flight, and queues later renewals behind
- *                          it. While that batch waits for a long command, the horizon stands still.
- *                          The member's next batch moves it on, so it advances under any load.
- *   A majority took them   Every acknowledged batch shows that. Before a lease expires, the leader
- *                          also checks for a majority with an empty HOLD message.
+ *   Queued renewals  Each member sends the leader one batch of renewals at a time, and queues later
+ *                    ones. While a batch waits for a long command, the leader cannot see the queued
+ *                    renewals, so the horizon stands still. The member's next batch delivers them
+ *                    and moves the horizon forward. So the horizon advances under any load.
+ *   Quorum           A lease expires only if a majority has acknowledged the leader after the end
+ *                    of its TTL. Each batch that the leader replicates (in a HOLD message) gets
+ *                    such acknowledgements. Before a lease expires, the leader also sends an empty
+ *                    HOLD message to get them.
  */
 #include "service/etcd_renewals.h"
 
@@ -20,7 +24,8 @@
 
 /* ---- Queued renewals (Y10) ------------------------------------------------------------------- */
 
-/* Members resend their batches at once, but a new leader can't know what is queued behind them. */
+/* Each member resends its pending batch of lease renewals to a new leader at once, but it may have
+ * more renewals queued. So the new leader delays lease expiry for up to a grace period. */
 void tn__etcd_expiry_reset(struct tn__service *service)
 {
     struct tn__etcd_expiry *expiry = &service->renewals.expiry;
@@ -58,7 +63,7 @@ void tn__etcd_expiry_take_quorum(struct tn__service *service, tn_time sent_at)
     expiry->quorum_at = tn__larger(expiry->quorum_at, sent_at);
 }
 
-/* Returns true if a majority has acknowledged the check, which is then over. */
+/* End the leader's pending quorum check and return true, if a majority has acknowledged it. */
 static bool end_check_if_held(struct tn__service *service)
 {
     struct tn__etcd_expiry *expiry = &service->renewals.expiry;
@@ -70,7 +75,8 @@ static bool end_check_if_held(struct tn__service *service)
     return true;
 }
 
-/* Start a check, or resend the one in flight. It keeps its id, because replies may be slow. */
+/* Start checking that a majority still acknowledges this leader, or resend the pending check. A
+ * resent check keeps its id, so that late replies to the earlier message still count. */
 static void check_quorum(struct tn__service *service)
 {
     struct tn__etcd_expiry *expiry = &service->renewals.expiry;
@@ -100,8 +106,9 @@ void tn__etcd_expiry_take_held(struct tn__service *service, tn_node_id from,
 /* ---- Expiry ---------------------------------------------------------------------------------- */
 
 /*
- * The time as of which the leader judges lease ages. A lease expires a grace period after its TTL,
- * and the majority is needed only at the end of the TTL.
+ * The time against which the leader checks the leases for expiry. A lease expires a grace period
+ * after its TTL ends, and only if a majority has acknowledged the leader since the TTL ended. So
+ * this time may be up to a grace period later than the last such acknowledgement (`quorum_at`).
  */
 static tn_time expiry_horizon(const struct tn__service *service)
 {
@@ -130,7 +137,9 @@ bool tn__etcd_expire(struct tn__service *service, struct tn__etcd_ask *ask)
     tn_time as_of = is_in_memory ? expiry_horizon(service) : service->now;
     uint32_t count = tn__kv_expired(service->kv, version, as_of, EXPIRED_MAX, &ask->command, &due);
     if (is_in_memory && due <= service->now + TN_KV_GRACE_NS) {
-        check_quorum(service); /* the TTL of a further lease is over */
+        /* The next lease to expire is past its TTL. It can expire only after a majority has
+         * acknowledged this leader again. */
+        check_quorum(service);
     }
     if (count > 0) {
         ask->leader_version = version; /* Y4 */

@@ -191,9 +191,10 @@ static void begin_notification(struct tn__etcd_feed *feed, enum tn__etcd_notific
 }
 
 /*
- * Select what to notify the watchers of next: skipped revisions, a changed key or changed
- * permissions. False: nothing is pending. Permission changes come last, because a watcher checks
- * its permissions before each read anyway.
+ * Select what to notify the watchers of next: a jump in the store's revision (as after loading a
+ * snapshot), a changed key, or changed permissions. False: nothing is pending. Permission changes
+ * can safely come last: a watcher checks its permissions before each read, so the delay exposes no
+ * event.
  */
 static bool select_notification(struct tn__service *service, struct tn__kv_news *news)
 {

@@ -1,7 +1,8 @@
 /*
  * The feed dispatches changes of the store to subscribers. It reads the store's journal of changes
- * with one cursor (kv/kv.h), and wakes the subscribers whose keys have changed. The code calls a
- * subscriber a *follower* (unrelated to Raft's): a watcher, an election observer or a lock waiter.
+ * with one cursor (kv/kv.h). For each change, it finds the affected subscribers in an index of
+ * their key ranges, and wakes them. The code calls a subscriber a *follower* (unrelated to Raft's):
+ * a watcher, an election observer or a lock waiter.
  *
  *                  .--the cursor passes one of its events--.
  *                  |                                       v
@@ -21,18 +22,20 @@
  * events, the pin lags by one or two seconds. So a compaction cancels only a follower that has left
  * an event unread for longer.
  *
- * Loading a checkpoint, or TN_KV_RAISE, makes the cursor skip revisions (a *jump*). Each follower
- * that may have missed an event becomes BEHIND, and finds out by itself whether that event is
- * compacted.
+ * The cursor skips revisions (a *jump*) when the store loads a checkpoint, or raises its revision
+ * after a disaster recovery (TN_KV_RAISE). Each follower that may have missed an event becomes
+ * BEHIND, and finds out by itself whether that event is compacted.
  *
  * Steps. A step does a bounded amount of work. It may end within a revision, or among the followers
  * of one change. The timer runs the next step, and so does a follower's call each time it runs.
  *
  * Invariants
- *   F1  The cursor is open, and the host reports changes, exactly while there are followers.
+ *   F1  The cursor is open, and the service's host (its I/O layer) reports changes of the store,
+ *       exactly while there are followers.
  *   F2  The index has exactly the followers that are SYNCED or WOKEN.
  *   F3  Only a WOKEN follower has journal positions.
- *   F4  Except while a jump is dispatched, a SYNCED follower has read all its events up to `seen`.
+ *   F4  Except while a jump is dispatched, a SYNCED follower has read all its events up to the last
+ *       fully dispatched revision (`seen`).
  */
 #ifndef TN_SERVICE_ETCD_FEED_H
 #define TN_SERVICE_ETCD_FEED_H
@@ -76,8 +79,9 @@ void tn__etcd_follow(struct tn__service *service, struct tn__etcd_follower *foll
 void tn__etcd_unfollow(struct tn__service *service, struct tn__etcd_follower *follower);
 
 /*
- * Dispatch a bounded number of the store's changes to the subscribers. Returns false while they are
- * still being notified that the feed has skipped revisions: then none of them may read events.
+ * Dispatch a bounded number of the store's changes to the subscribers. If the store's revision has
+ * jumped, as after loading a snapshot, all subscribers must be notified of that first. Until then
+ * this function returns false, and no subscriber may read events.
  */
 bool tn__etcd_feed_step(struct tn__service *service);
 

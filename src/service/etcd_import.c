@@ -7,8 +7,9 @@
 #define IMPORT_UNIMPLEMENTED 12U /* gRPC status code */
 
 /*
- * Does this part of an imported database fit in the store's quota? The usual quota check is not
- * used, because it could mistake the uploaded parts for compacted history.
+ * Does this part of an imported database fit in the store's quota? The usual check,
+ * tn__kv_has_room(), may count only live keys and uncompacted history. The uploaded parts are
+ * neither, so this function checks the store's total size.
  */
 static bool import_fits_quota(struct tn__service *service, const struct tn__kv_import *request)
 {

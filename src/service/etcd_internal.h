@@ -83,7 +83,8 @@ void tn__etcd_cancel_attempts(struct tn__service *service);
 /* Free the buffers of a proposal or read. Precondition: it is not in flight (state IDLE). */
 void tn__etcd_ask_clear(struct tn__etcd_ask *ask);
 
-/* Free the long results that the store keeps for proposals that have ended [with the lock]. */
+/* The store keeps a large command result until its proposal fetches it. Free the results whose
+ * proposals have ended. The caller holds the store's lock. */
 void tn__etcd_drop_results(struct tn__service *service);
 
 /* ---- etcd_member.c --------------------------------------------------------------------------- */
@@ -124,8 +125,8 @@ void tn__etcd_await_latest(struct tn__etcd_call *call, enum tn__etcd_state state
 void tn__etcd_serve_route(struct tn__etcd_call *call);
 
 /*
- * End the call's wait. It becomes SERVED, or OVER if its client has disconnected. Returns true if
- * its response is still OPEN.
+ * Resume a suspended RPC: set its state to SERVED (running), or to OVER (finished) if its client
+ * has disconnected. Returns true if more may still be written to its response.
  */
 bool tn__etcd_resume(struct tn__etcd_call *call);
 
@@ -157,7 +158,8 @@ void tn__etcd_deny(struct tn__etcd_call *call, enum tn__access_verdict verdict);
 /* Authenticate the call and pass it to its handler, or reject its token. */
 void tn__etcd_serve_user(struct tn__etcd_call *call);
 
-/* Continue authentication after the linearizable read of state FINDS_USER has succeeded. */
+/* Continue authenticating a call whose token was unknown to this member. Called when the
+ * linearizable read that the call was waiting for (in state FINDS_USER) has succeeded. */
 void tn__etcd_find_user(struct tn__etcd_call *call);
 
 /* ---- etcd_cluster.c -------------------------------------------------------------------------- */
@@ -190,7 +192,8 @@ void tn__etcd_keeper_timer(struct tn__service *service);
 
 void tn__etcd_renewals_init(struct tn__service *service);
 void tn__etcd_renewals_end(struct tn__service *service);
-/* Deliver the messages that this member has sent to itself, before the outermost event ends. */
+/* Deliver the messages that this member has sent to itself. Called just before control leaves the
+ * service, by the outermost tn__etcd_event_end(). */
 void tn__etcd_take_own_notes(struct tn__service *service);
 /*
  * Resend pending lease renewals and lease age queries at once, because the store has opened or the
@@ -211,7 +214,9 @@ void tn__etcd_renewals_check(const struct tn__service *service);
 /* Set the timer for the next step of the feed, which dispatches store changes to watchers. */
 void tn__etcd_feed_soon(struct tn__service *service);
 
-/* Called once a second, so that slow watchers delay compaction by at most about two seconds. */
+/* Called once a second. History that watchers have not read yet is protected from compaction. This
+ * function ends that protection for changes that were dispatched one to two seconds ago, so that
+ * slow watchers cannot delay compaction for longer. */
 void tn__etcd_feed_tick(struct tn__service *service);
 
 /* Dispatch more store changes to watchers. Called when service->feed.step_at is due. */
@@ -221,7 +226,8 @@ void tn__etcd_feed_check(const struct tn__service *service);
 
 /* ---- etcd_watch.c ---------------------------------------------------------------------------- */
 
-/* Free some of the watchers of closed watch streams (service->left_watches) [with the lock]. */
+/* Free some of the watchers of closed watch streams (service->left_watches). The caller holds the
+ * store's lock. */
 void tn__etcd_drop_watchers(struct tn__service *service);
 /* Move the watchers of one stream that can't send past more changes of other keys. Call it with the
  * store's lock. */
@@ -230,8 +236,8 @@ void tn__etcd_skip_further(struct tn__service *service);
 /* ---- etcd_lists.c ---------------------------------------------------------------------------- */
 
 /*
- * Respond with this lease and its keys, or with all leases if `lease` is NULL [with the lock]. This
- * replaces the call's handler.
+ * Respond with this lease and its keys, or with all leases if `lease` is NULL. This replaces the
+ * call's handler. The caller holds the store's lock.
  */
 void tn__etcd_answer_list(struct tn__etcd_call *call,
                           const struct tn__etcd_lease_time_to_live_response *lease);

@@ -1,16 +1,20 @@
 /*
  * Periodic maintenance of the store (the *keeper*), driven by the timer.
  *
- * Each pass runs these tasks in order. A task may propose one command, and the pass continues when
- * that has ended. If a command fails, a later pass finds the same work again.
+ * Each pass runs the tasks below in order, and a pause follows it. A task may propose one command.
+ * The pass then waits until that command has ended. If it fails, a later pass finds the same work
+ * again.
  *
- *   MEASURE --> ALARM --> LEASES --> RESERVATIONS --> HISTORY --> a pause --> MEASURE
- *                          '--' more have expired
+ *   MEASURE       measures memory use
+ *   ALARM         raises the NOSPACE alarm if memory is short
+ *   LEASES        revokes expired leases, and repeats if more have expired
+ *   RESERVATIONS  records which members added by MemberAdd have joined or left
+ *   HISTORY       compacts old revisions
  *
  * Compacted data is freed separately, in steps with pauses, so that it never delays lease expiry.
  *
- * A long command may hold the store's lock, and the host's thread has other work meanwhile. So
- * maintenance never blocks on the lock. It retries a moment later.
+ * A long command may hold the store's lock, and the thread that runs the service has other work
+ * meanwhile. So maintenance never blocks on the lock. It retries a moment later.
  */
 #include "service/etcd_renewals.h"
 
@@ -63,7 +67,8 @@ static void guard_memory(struct tn__service *service)
     }
 }
 
-/* Build a command that revokes expired leases. Returns true if another one may follow. */
+/* Build a command that revokes expired leases, if there are any. Returns true if it has built one,
+ * and this maintenance pass is allowed to build another such command. */
 static bool expire_leases(struct tn__service *service)
 {
     struct tn__etcd_keeper *keeper = &service->keeper;

@@ -179,7 +179,8 @@ static void begin_leader(struct tn__etcd_call *call, struct tn__arena *arena)
     key->length = leader->key.count;
     tn__etcd_follow_key(call, &observation->follower, (struct tn__span){key->bytes, key->length},
                         (struct tn__span){0}, revision + 1, false);
-    /* Read a revision's events in several steps only to limit the work, not for their size. */
+    /* Set no byte limit on the events of one revision. Unlike 0, UINT32_MAX still lets a revision
+     * with very many changes be read in several steps, which limits the work per step. */
     observation->follower.watcher.whole_bytes_max = UINT32_MAX;
     tell_leader(call, leader, revision, false);
 }

@@ -30,9 +30,10 @@ bool tn__etcd_make_place(struct tn__etcd_call *call, struct tn__span name,
 bool tn__etcd_may_read_place(struct tn__etcd_call *call, const struct tn__etcd_place *place);
 
 /*
- * Start or continue the search for the key that `place->wanted` selects among the keys of a lock or
- * election. The caller holds the store's lock. True: the search is complete, and `found` has the
- * key, if any, and the revision. False: the call is scheduled to run again, or has failed.
+ * Start or continue a search among the keys of one lock or election. `place->wanted` is the range
+ * request that selects the key. The caller holds the store's lock. True: the search is complete,
+ * and `found` has the key, if any, and the store revision that was searched. False: the RPC is
+ * scheduled to run again, or has failed.
  */
 bool tn__etcd_search_place(struct tn__etcd_call *call, struct tn__etcd_place *place,
                            struct tn__arena *arena, struct tn__etcd_range_response *found);

@@ -49,7 +49,8 @@ void tn__etcd_long_give(struct tn__etcd_long *answer, uint32_t which,
                         const struct tn__etcd_type *type, const void *message, bool is_last)
 {
     struct tn__etcd_step *step = &answer->step;
-    /* A response's first field is its header. */
+    /* Only the first part of a response has a header. The header pointer is the first field of the
+     * response struct, so the cast reads it. */
     bool begins = *(struct tn__etcd_header *const *)message != NULL;
     step->is_last = is_last;
     if (begins && is_last) {

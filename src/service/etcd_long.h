@@ -1,15 +1,20 @@
 /*
- * Sends a response that is read from the store in bounded steps: a range, a transaction, or a list
- * of leases or keys. A *producer* reads one step at a time. This driver decides what becomes of it:
+ * Sends a large response that is read from the store in portions: a range, a transaction, or a list
+ * of leases or keys. In each *step*, a callback (the *producer*) reads one bounded portion. The
+ * state of the response decides what this module does with that portion:
  *
- *   STARTS --the step is a whole message, or the transport needs no length--> WRITES <--> WAITS
- *      '--> MEASURES --the last step: the producer starts again---------------^
+ *   STARTS    The first portion. If the transport must send a message's length before its bytes,
+ *             and the portion is not a whole message, go to MEASURES. Otherwise go to WRITES.
+ *   MEASURES  Only add up the sizes of the portions. After the last one, go to WRITES, and the
+ *             producer starts again at the first.
+ *   WRITES    Send the portion. If the client's send buffer is full, go to WAITS.
+ *   WAITS     Keep the portion until it fits, then go to WRITES. The portion holds pointers to the
+ *             store's keys and values, not copies.
  *
- * To measure a response is to read it twice, but no response is ever held whole. In WAITS the
- * client's send buffer is full, and the step is kept. It only points into the store.
+ * So a measured response is read twice, but no response is ever held in memory as a whole.
  *
- * A call takes one step per iteration of the event loop, so other clients are served in between.
- * Where a step ends has no effect on where a message ends.
+ * An RPC takes one step per iteration of the event loop, so other clients are served in between.
+ * The boundaries of the portions have no effect on the boundaries of the messages.
  */
 #ifndef TN_SERVICE_ETCD_LONG_H
 #define TN_SERVICE_ETCD_LONG_H
@@ -17,8 +22,8 @@
 #include "kv/kv_reading.h"
 #include "service/etcd_internal.h"
 
-/* A part of a large response message. `piece` is the operation or transaction to which the part
- * belongs, and accumulates the encoded size of its response. */
+/* A part of a large response message. `piece` describes the operation or transaction that the part
+ * answers. The encoded sizes of all parts of that answer are summed in piece->bytes. */
 struct tn__etcd_step_part {
     struct tn__etcd_part part;
     struct tn__kv_piece *piece;
@@ -62,7 +67,9 @@ struct tn__etcd_long {
     struct tn__etcd_header header;
     struct tn__arena arena; /* memory for `step`; cleared after each step */
     struct tn__etcd_step step;
-    struct tn__kv_piece only_piece; /* accumulates the size of a response without nested ones */
+    /* The encoded sizes of the response parts passed to tn__etcd_long_give() are summed in
+     * only_piece.bytes. */
+    struct tn__kv_piece only_piece;
 };
 
 /*
@@ -73,17 +80,19 @@ struct tn__etcd_long {
 void *tn__etcd_long_begin(struct tn__etcd_call *call, const struct tn__etcd_producer *producer,
                           size_t bytes, bool is_executed);
 
-/* Read the next portion of the response, and send or measure it. The caller holds the store's lock.
- * The call's make_more() callback also runs this. */
+/* Read the next portion of the response and send it. During a first pass that computes the
+ * message's length, only count the portion's bytes. The caller holds the store's lock. The call's
+ * make_more() callback also runs this. */
 void tn__etcd_long_step(struct tn__etcd_call *call);
 
 /* Allocate zeroed memory that is valid until the current portion of the response is processed. */
 void *tn__etcd_long_take(struct tn__etcd_long *answer, size_t bytes);
 
 /*
- * Store `message`, the part of a response that was just read, in answer->step for sending. Only for
- * responses without nested ones. Only the first part has a header. If that part is also the last
- * one, it is the whole message.
+ * Store `message`, the part of a response that was just read, in answer->step for sending. Do not
+ * use this for a transaction's response, which contains other responses. `message` must have a
+ * header only if it is the first part. If it is both the first and the last part, it is sent as a
+ * complete response.
  */
 void tn__etcd_long_give(struct tn__etcd_long *answer, uint32_t which,
                         const struct tn__etcd_type *type, const void *message, bool is_last);
