@@ -1,16 +1,19 @@
 /*
  * Can this member serve clients? This file opens the store at startup, and checks its health.
  *
- *   CLOSED --tn__service_opened()--> READS --up to date-----> RAISES --> SURVEYS --> OVER
- *                                     '--' retry              (only after a recovery)
+ *   CLOSED   waits for tn__service_opened()
+ *   READS    catches up by a linearizable read, with retries
+ *   RAISES   only after `tenure recover`: raises the revision above any that clients may know
+ *   SURVEYS  learns from other members when each lease was last renewed
+ *   OVER     startup is complete
  *
- * Opening. At startup the store is stale or empty. It opens after a linearizable read. Without a
- * quorum, no state newer than the member's own is available. So after a failed read, the store
- * opens if it has executed all of its own log. A partial first copy does not count: the log must
- * have reached the slot at which this member joined.
+ * Opening. At startup the store is stale or empty. It opens for clients after a linearizable read.
+ * Without a quorum, no state newer than the member's own is available. So after a failed read, the
+ * store opens if it has executed all of its own log. A new member must also have received the log
+ * up to the slot at which it joined.
  *
  * In a rolling restart, operators often stop the next member as soon as this one responds. So calls
- * wait a moment longer, until the member has learned the ages of its leases (Y8).
+ * wait a moment longer, until the member has learned when each lease was last renewed (Y8).
  *
  * Operators assume that a member votes once it answers a linearizable read, and stop the next. So
  * a member that was added in order to vote refuses such reads, and writes, until its vote counts.
@@ -23,10 +26,11 @@
  *               checkpoint;
  *   HALTED      its store executes nothing until the next restart.
  *
- * Clients are then sent to other members, and calls that would otherwise hang are ended:
+ * Clients are then sent to other members, and calls that would otherwise hang are ended. A call has
+ * `needs_leader` if its client asks for an error from a member without a leader.
  *
  *               a stream with `needs_leader`   a call that watches the store   other calls
- *   LEADERLESS  "no leader"                    ends with `needs_leader`        continue
+ *   LEADERLESS  "no leader"                    ends if it has `needs_leader`   continue
  *   BEHIND      "no leader", if it watches     ends                            continue
  *   HALTED      "server stopped"               "server stopped"                "server stopped"
  *
@@ -39,13 +43,16 @@
 #include "base/assert.h"
 #include "base/numbers.h"
 
-/* How long an attempt to open the store waits for a quorum, and the delay after a failed one. */
+/*
+ * At startup, the member catches up by a linearizable read before it serves clients. These are the
+ * timeout of one attempt, and the delay before a failed attempt is retried.
+ */
 #define OPENING_NS (5 * TN_SECOND)
 #define OPENING_PAUSE_NS (50 * TN_MILLISECOND)
 
 /*
- * At startup, client calls wait up to this long for the member to learn when each lease was last
- * renewed. The time counts once there is a leader. OPENING_NS caps the whole wait.
+ * At startup, client calls wait for the member to learn when each lease was last renewed. They wait
+ * at most this long after a leader is known, and at most OPENING_NS in total.
  */
 #define FIRST_AGE_QUERY_NS (500 * TN_MILLISECOND)
 
@@ -195,8 +202,10 @@ static void set_busy(struct tn__service *service, bool is_busy)
     if (is_busy) {
         tn__etcd_renewals_wait(service);
     } else if (was_busy) {
-        /* The slow command that suspended the timeouts has ended. Retry the clients' proposals with
-         * the normal timeout. */
+        /*
+         * The slow command has ended. Proposals sent while it ran have a long timeout. Cancel the
+         * attempts in flight, which makes each proposal retry with the normal timeout.
+         */
         tn__etcd_cancel_attempts(service);
     }
 }
@@ -233,8 +242,9 @@ void tn__etcd_find_fitness(struct tn__service *service)
 }
 
 /*
- * Must a call that requires a leader fail for lack of one? A store that has just opened serves
- * reads before its first election has ended. During that time it also accepts such calls.
+ * Must a call that requires a leader fail? Only if no leader is known, and either the last health
+ * check failed or the call is new. A new call is still accepted between startup and the first
+ * election, because the member already serves reads in that period.
  */
 static bool lacks_leader(const struct tn__service *service, bool is_new)
 {
@@ -245,9 +255,10 @@ static bool lacks_leader(const struct tn__service *service, bool is_new)
 }
 
 /*
- * The error, if any, with which this member must end the call. A call with a proposal in flight
- * waits for its outcome, even if the store has halted. "No leader" guarantees that the call had no
- * effect, so a lock waiter, which has already put its key, gets a timeout instead.
+ * Return the error, if any, with which this member must end the call. If the store has halted, a
+ * call with a proposal in flight gets no error: it waits for its outcome. The error "no leader"
+ * promises that the call had no effect. A call that waits for a lock has already put its key, so it
+ * gets a timeout error in place of "no leader".
  */
 enum tn__etcd_error tn__etcd_obstacle(const struct tn__etcd_call *call, bool is_new)
 {

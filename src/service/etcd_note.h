@@ -5,10 +5,11 @@
  *        0      8  kind (enum tn__note_kind)
  *        8      8  request id, first half: the sender's incarnation id, new at each restart
  *       16      8  request id, second half: a number that is unique since that restart
- *       24      8  slot
- *       32         items of 16 bytes: the id of a lease, and a value
+ *       24      8  in ASK_* messages: the log slot that the receiver must execute before it replies
+ *       32         items of 16 bytes: a lease id, and a value whose meaning depends on the kind
  *
- * A reply has the id of its request. If it has items, they are the request's, with other values.
+ * A reply has the id of its request. A reply with items lists the same leases as the request, and
+ * each value is the result for that lease.
  */
 #ifndef TN_SERVICE_ETCD_NOTE_H
 #define TN_SERVICE_ETCD_NOTE_H
@@ -45,7 +46,7 @@ enum tn__note_wish {
 
 struct tn__note_id {
     uint64_t run;
-    uint64_t number; /* unique within the sender's incarnation `run`; 0: no request */
+    uint64_t number; /* counts the sender's requests since its restart; 0: the id is unset */
 };
 
 struct tn__note_item {

@@ -38,10 +38,17 @@ void tn__etcd_look_at_standing(struct tn__service *service)
     const struct tn__standing former = *standing;
     tn_assert(service->is_held);
     TN__HOST_WITH(service, standing, standing);
-    /* The feature level is reported as 0 while the group is closed. */
+    /*
+     * The feature level (cluster-wide format version) never falls. It is reported as 0 while the
+     * store's log is not open on this member, so keep the highest level seen.
+     */
     standing->level = (uint32_t)tn__larger(standing->level, former.level);
     if (!tn__etcd_holds_renewals(service) || standing->is_loading) {
-        standing->version = 0; /* for lease renewals, this member does not count as the leader */
+        /*
+         * Clear the leader term (`version`), so that the renewal code treats this member as a
+         * follower.
+         */
+        standing->version = 0;
     }
     if (standing->version != former.version || /* Y2 */
         memcmp(&standing->voters, &former.voters, sizeof(former.voters)) != 0) {
@@ -106,8 +113,9 @@ void tn__etcd_send_to_voters(struct tn__service *service, tn_member_set but,
 }
 
 /*
- * Reply to a lease renewal message with a header only. The feature level is not checked: the
- * request proves that the cluster supports these messages, even if this member lags.
+ * Send a reply without lease items to a lease renewal message. tn__etcd_send_note() asserts that
+ * the cluster's feature level allows these messages. This function does not, because this member
+ * may not know the new level yet. The sender does, or it would not have sent the request.
  */
 void tn__etcd_answer_note(struct tn__service *service, tn_node_id to, enum tn__note_kind kind,
                           struct tn__note_id id)
@@ -157,8 +165,9 @@ bool tn__service_note(struct tn__service *service, tn_node_id from, struct tn__s
 }
 
 /*
- * Deliver the messages that this member has sent to itself. The loop ends, because each RENEW with
- * its reply RENEWED either answers the clients' requests or leaves them to the timer.
+ * Deliver the messages that this member has sent to itself. Handling one may send another, but the
+ * loop ends: the reply to a batch of renewals either answers the waiting clients, or leaves their
+ * renewals queued until the resend timer fires.
  */
 void tn__etcd_take_own_notes(struct tn__service *service)
 {
@@ -177,7 +186,11 @@ void tn__etcd_take_own_notes(struct tn__service *service)
 void tn__etcd_renewals_hasten(struct tn__service *service)
 {
     if (!tn__etcd_holds_renewals(service)) {
-        return; /* a periodic check detects when the feature level allows in-memory renewals */
+        /*
+         * Renewals go through the log, so there is no message to resend. A periodic check detects
+         * when the cluster switches to in-memory renewals.
+         */
+        return;
     }
     service->renewals.survey.again_at = service->now;
     if (service->renewals.line.again_at != TN_TIME_NEVER) {
@@ -186,8 +199,9 @@ void tn__etcd_renewals_hasten(struct tn__service *service)
 }
 
 /*
- * If renewals go through the log, a long command suspends lease expiry for two ticks (seconds). The
- * command may end just before the next tick, which leaves one tick for a client to retry.
+ * Called once a second while a long command executes. Renewals that go through the log are stuck
+ * behind that command, so suspend lease expiry for two seconds. The command may end up to a second
+ * from here, which leaves a client one more second to retry its renewal.
  */
 void tn__etcd_renewals_wait(struct tn__service *service)
 {

@@ -3,27 +3,27 @@
  * written to disk. A majority records it in memory, and each new leader queries a majority for the
  * *age* of each lease: the time since its last renewal. docs/renewals.md has the rules Y1 to Y13.
  *
- *   client --> line (etcd_lease.c) --RENEW--> round (etcd_rounds.c) --HOLD--> voters
- *          <--                    <-RENEWED-- at the leader         <-HELD--
+ * Renewing. Each member queues its clients' renewals (the *line*, etcd_lease.c) and sends them to
+ * the leader in batches. The leader replicates each batch in one *round* (etcd_rounds.c):
  *
- *   survey (etcd_survey.c) --ASK_VOTERS--> sure voters          at a new leader
- *                          --ASK_LEADER--> the leader           after a start, a checkpoint, or a
- *                          <-----AGES-----                      change of the voters
+ *   client --> member's queue --RENEW---> leader --HOLD--> voters
+ *          <--                <-RENEWED--        <-HELD---
  *
- * The *line* is a member's queue of renewals. A *round* replicates one batch of them. A *survey* is
- * a lease age query. A voter is *sure* if it knows the ages.
+ * Learning the ages. A member sends an age query (*survey*, etcd_survey.c), and gets AGES replies.
+ * A new leader sends ASK_VOTERS, and counts only the voters that know the ages (are *sure*). Other
+ * members send ASK_LEADER after a restart, a checkpoint load or a change of the voters.
  *
- * Messages may be lost, delayed or duplicated. The queue and the age query resend theirs. A round
- * resends HOLD when its RENEW arrives again. A message to this member itself is delivered at the
- * end of the same event.
+ * Messages may be lost, delayed or duplicated. A member resends RENEW and ASK_* on a timer. The
+ * leader resends HOLD when the same RENEW arrives again. A message from a member to itself is
+ * delivered at the end of the same event.
  *
- * Each step runs with the store locked, and first calls tn__etcd_look_at_standing(). So it sees a
- * consistent view of the leases and the group status. The store keeps each lease's age, renewals
- * and expiry mark (kv/kv.h).
+ * The code for rounds, age queries and expiry runs with the store locked, after a call of
+ * tn__etcd_look_at_standing(). So it sees a consistent view of the leases, the term and the voters.
+ * The store keeps each lease's age, renewals and expiry mark (kv/kv.h).
  *
  * Invariants (tn__etcd_renewals_check)
  *   H1  Rounds, and an age query to the voters, exist only while this member is the leader.
- *   H2  An age query has a page in flight only in the states ASKS_*.
+ *   H2  An age query has a request (`page`) in flight only in the states ASKS_*.
  *   H3  A call is in the queue if and only if its state is RENEWS. The queue then has a timer or a
  *       proposal in flight.
  */
@@ -33,8 +33,9 @@
 #include "service/etcd_internal.h"
 
 /*
- * A renewal that waits longer than this for entries to be executed delays lease expiry (Y10). The
- * grace period of each lease covers shorter waits.
+ * The leader handles a renewal only after it has applied the log entries committed before it. If a
+ * renewal waits longer than this, the leader postpones the expiry of all leases (Y10). Shorter
+ * waits are covered by the grace period that each lease gets after its TTL.
  */
 #define TN_ETCD_LONG_WAIT_NS (TN_KV_GRACE_NS / 2)
 
@@ -49,8 +50,9 @@ static inline tn_time tn__etcd_again_ns(const struct tn__service *service)
 
 /*
  * Refresh this member's cached consensus status (term, voters, log positions). If the term or the
- * voters have changed, drop the lease renewals that it is replicating. Also update its query for
- * the time since each lease was renewed. The caller holds the store's lock.
+ * voters have changed, drop the lease renewals that this member is replicating. If needed, also
+ * start or restart asking other members when each lease was last renewed. The caller holds the
+ * store's lock.
  */
 void tn__etcd_look_at_standing(struct tn__service *service);
 
@@ -59,7 +61,10 @@ bool tn__etcd_holds_renewals(const struct tn__service *service);
 
 struct tn__note_id tn__etcd_new_question(struct tn__service *service);
 
-/* The holder of the leader lease, or else the last leader in the log, as after a start. 0: none. */
+/*
+ * Return the member that holds the leader lease. If none is known, for example just after startup,
+ * return the last leader recorded in the log. 0: neither is known.
+ */
 tn_node_id tn__etcd_likely_leader(const struct tn__service *service);
 
 /* Send a lease renewal message. `to` may be this member. If `to` is 0, the message is dropped. */
@@ -104,7 +109,10 @@ void tn__etcd_drop_rounds(struct tn__service *service);
 
 /* Forget the renewals and the quorum check in flight: the term or the voters have changed. */
 void tn__etcd_expiry_reset(struct tn__service *service);
-/* The member with index `place` has sent a batch of renewals for which the leader has no round. */
+/*
+ * On the leader: record that the member with index `place` has sent a batch of renewals that the
+ * leader is not already processing.
+ */
 void tn__etcd_expiry_take_renew(struct tn__service *service, uint32_t place,
                                 const struct tn__note *note);
 /* The batch of renewals from the member with index `place` has been waiting since `came_at`. */
@@ -113,15 +121,19 @@ void tn__etcd_expiry_round_waits(struct tn__service *service, uint32_t place, tn
 void tn__etcd_expiry_take_quorum(struct tn__service *service, tn_time sent_at);
 void tn__etcd_expiry_take_held(struct tn__service *service, tn_node_id from,
                                const struct tn__note *note);
-/* On the leader: make `ask` the proposal that revokes expired leases. False: there is none. */
+/*
+ * On the leader: build a command that revokes expired leases, and store it in `ask`. Returns false
+ * if no lease may be revoked at this time.
+ */
 bool tn__etcd_expire(struct tn__service *service, struct tn__etcd_ask *ask);
 
 /* ---- etcd_survey.c: with the store's lock ---------------------------------------------------- */
 
 void tn__etcd_age_query_init(struct tn__service *service);
 /*
- * Start, restart or end this member's query for the time since each lease was renewed. Called after
- * its consensus status (term, voters) was refreshed. `former` is the previous status.
+ * Start, restart or end the query in which this member asks the voters or the leader when each
+ * lease was last renewed. Called after the member has refreshed its cached term and voters.
+ * `former` has their previous values.
  */
 void tn__etcd_age_query_update(struct tn__service *service, const struct tn__standing *former);
 /* Handle another member's query for the time since each lease was renewed (ASK_* message). */
@@ -130,8 +142,10 @@ void tn__etcd_handle_age_query(struct tn__service *service, tn_node_id from,
 /* Handle a reply (AGES or UNSURE) to this member's query for the time since each lease was
  * renewed. */
 void tn__etcd_take_ages(struct tn__service *service, tn_node_id from, const struct tn__note *note);
-/* Timer handler: continue this member's query for the time since each lease was renewed. This
- * function releases the store's lock. */
+/*
+ * Timer handler: continue asking other members when each lease was last renewed. The caller holds
+ * the store's lock, and this function releases it.
+ */
 void tn__etcd_age_query_timer(struct tn__service *service);
 
 /*

@@ -1,9 +1,12 @@
 /*
- * The leader's side of lease renewal. In one *round* it renews the leases of a RENEW message and
- * replicates that to a majority with HOLD (Y1, Y2). See etcd_renewals.h. Each member has at most
- * one RENEW in flight, so the leader keeps one round per member.
+ * The leader's side of lease renewal (etcd_renewals.h). A member sends a batch of renewals in a
+ * RENEW message. The leader renews those leases, and sends them to the voters in a HOLD message, to
+ * be recorded in memory (Y1, Y2). This is one *round*. Each member has at most one RENEW in flight,
+ * so the leader keeps one round per member. A round has these states:
  *
- *   FREE --RENEW--> WAITS --what was committed is executed--> HOLDS --a majority--> RENEWED, FREE
+ *   FREE   no batch is in progress
+ *   WAITS  the leader first executes all entries that were committed when the batch arrived
+ *   HOLDS  the leader waits until a majority has acknowledged HOLD, then replies RENEWED
  *
  * HOLD goes first to the voters that acknowledged the last round, and to the others only if those
  * are late. With three voters, that saves a sixth of a renewal's CPU time.
@@ -11,8 +14,9 @@
  * All rounds are dropped when the term or the voters change.
  *
  * While a long command executes, renewals wait in their rounds and in the members' queues. No lease
- * expires because of that delay (etcd_expiry.c). Another member may have finished the command
- * already, so the leader replies BUSY to its RENEWs.
+ * expires because of that delay (etcd_expiry.c). A member that has already finished the command
+ * would let its renewals time out. So the leader answers each RENEW with BUSY, which restarts the
+ * sender's timeout.
  */
 #include "service/etcd_renewals.h"
 
@@ -64,8 +68,9 @@ static bool end_if_held(struct tn__service *service, struct tn__etcd_round *roun
 }
 
 /*
- * Renew or query one lease of a RENEW message (Y1). Returns the value for the reply: seconds,
- * TN_NOTE_MISSING or TN_NOTE_LATER.
+ * Renew one lease that a member has asked for, or only look up its remaining time (Y1). Returns the
+ * lease's remaining seconds, TN_NOTE_MISSING if it does not exist, or TN_NOTE_LATER if the leader
+ * cannot answer yet and the member must retry.
  */
 static uint64_t serve_renew_item(struct tn__service *service, struct tn__etcd_round *round,
                                  struct tn__note_item wish)

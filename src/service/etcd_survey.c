@@ -1,15 +1,17 @@
 /*
- * The lease age query (*survey*): a member learns how long ago each lease was last renewed (Y5 to
- * Y9). See etcd_renewals.h.
+ * The lease age query (*survey*): a member learns the *age* of each lease, which is the time since
+ * its last renewal (Y5 to Y9). See etcd_renewals.h. A query starts and ends in the state IDLE.
  *
- *   IDLE --becomes the leader-------------------------------------> ASKS_VOTERS --> IDLE
- *        --no query yet with these voters----> CATCHES_UP --read--> ASKS_LEADER --> IDLE
+ *   A new leader     asks the voters (ASKS_VOTERS).
+ *   Another member   does a linearizable read (CATCHES_UP), then asks the leader (ASKS_LEADER). It
+ *                    does so if it has not finished a query under the current set of voters.
  *
  * A query goes through the leases in id order, one page per request. Loading a checkpoint, or a new
  * term of this member as leader, invalidates the query. A change of the voters restarts it.
  *
- * Time without a working leader does not count (Y13). A member that has seen the leader lease lapse
- * reports ages as of its last renewal, until it has queried the next leader.
+ * Time without a working leader does not count toward a lease's age (Y13). After the leader lease
+ * has lapsed, a member reports the ages as they were when the leader lease was last renewed. It
+ * does so until it has queried the next leader.
  */
 #include "service/etcd_renewals.h"
 
@@ -25,11 +27,17 @@
 /* The delay before an unanswered request for lease ages is first resent. */
 #define FIRST_PAUSE_NS (4 * TN_MILLISECOND)
 
-/* A new leader waits this many election timeouts for a majority to report lease ages (Y7). */
+/*
+ * A new leader waits this many election timeouts for a majority to report when leases were last
+ * renewed. After that, it treats the remaining leases as just renewed (Y7).
+ */
 #define PAGE_TIMEOUT_ELECTIONS 3U
 
-/* A member reads its status four times a second. After a longer pause than this it may have missed
- * an outage, and the messages that it reads afterwards are stale. */
+/*
+ * A member checks the leader lease four times a second. If two checks are further apart than this,
+ * the lease may have lapsed unnoticed in between. Messages received after such a pause may be old,
+ * so they do not prove that there was a leader.
+ */
 #define POLL_GAP_NS (500 * TN_MILLISECOND)
 
 /* ---- What the member knows ------------------------------------------------------------------- */
@@ -50,8 +58,9 @@ static uint32_t count_changes(const struct tn__standing_voters *from,
 }
 
 /*
- * Does this member reliably know when each lease was last renewed? It does after it has finished a
- * query for that, until the voters have changed twice (Y9).
+ * Does this member reliably know when each lease was last renewed? It does once it has learned that
+ * from other members, and until the voters have changed twice since (Y9). After two changes, an old
+ * and a new majority need not overlap.
  */
 static bool is_sure(const struct tn__service *service)
 {
@@ -80,7 +89,10 @@ static bool are_same_voters(const struct tn__standing_voters *one,
     return memcmp(one, other, sizeof(*one)) == 0;
 }
 
-/* The time since the lease was last renewed, as this member reports it: without an outage (Y13). */
+/*
+ * The time since the lease was last renewed, minus the duration of the current leader outage, if
+ * there is one (Y13). This member reports that value to other members.
+ */
 static tn_time reported_age(const struct tn__service *service, int64_t lease)
 {
     tn_time outage = service->now - tn__smaller(service->now, service->renewals.survey.outage_at);
@@ -160,10 +172,10 @@ static void finish_age_query(struct tn__service *service)
 }
 
 /*
- * A new leader starts to ask the voters when each lease was last renewed (Y7). That is not needed
- * if its term began before in-memory renewals were enabled, because all renewals were in the log.
- * The query covers only leases granted before the term began, even if the service notices the term
- * later: no former leader knew the newer ones.
+ * A new leader starts to ask the voters when each lease was last renewed, because it may have
+ * missed renewals under former leaders (Y7). It skips the query if its term began before in-memory
+ * renewals were enabled: until then, all renewals were in the log. The replies apply only to leases
+ * granted before the first slot of the term, because no former leader knew the newer ones.
  */
 static void begin_to_lead(struct tn__service *service)
 {
@@ -177,8 +189,9 @@ static void begin_to_lead(struct tn__service *service)
 }
 
 /*
- * Y13: record the start of an outage if the leader lease may have lapsed since the `former` status.
- * Returns true if a leader is known again, which this member should query for lease ages.
+ * If the leader lease may have lapsed since the status `former` was read, record when the time
+ * without a leader began (Y13). Returns true if a leader is known again after such a lapse. This
+ * member must then ask that leader when each lease was last renewed.
  */
 static bool note_outage(struct tn__service *service, const struct tn__standing *former)
 {
@@ -227,8 +240,9 @@ void tn__etcd_age_query_update(struct tn__service *service, const struct tn__sta
 }
 
 /*
- * The linearizable read that precedes sending or answering a lease age query has ended. After an
- * error, the timer retries this member's own query, and the other member resends its query.
+ * Completion callback of a linearizable read. This member catches up by that read before it asks
+ * when each lease was last renewed, or answers such a query from a peer. If the read has failed,
+ * the timer retries this member's query, and a peer resends its own.
  */
 static void on_caught_up(struct tn__etcd_ask *ask, enum tn__etcd_error error)
 {
@@ -239,7 +253,10 @@ static void on_caught_up(struct tn__etcd_ask *ask, enum tn__etcd_error error)
     if (error == TN_ETCD_ERROR_NONE) {
         tn__etcd_lock(service);
         tn__etcd_look_at_standing(service);
-        /* Y8: this member has caught up, so log replay resets no more lease ages. */
+        /*
+         * Replaying a grant from the log makes the lease look just renewed. This member has
+         * finished replaying, so it can ask the leader for the true renewal times (Y8).
+         */
         if (survey->state == TN_ETCD_SURVEY_CATCHES_UP) {
             tn__kv_begin_survey(service->kv, service->renewals.standing.committed);
             enter_age_query_state(service, TN_ETCD_SURVEY_ASKS_LEADER);
@@ -282,8 +299,8 @@ static void note_ages(struct tn__service *service, const struct tn__note *ages)
 }
 
 /*
- * Write the lease ages collected for one page of leases to the store (Y6). A leader whose own ages
- * are reliable counts them as one of the replies.
+ * For each lease in the current request (`page`), write the lowest reported time since its last
+ * renewal to the store (Y6). A leader that reliably knows those times includes its own values.
  */
 static void end_page(struct tn__service *service)
 {
@@ -306,9 +323,10 @@ static void end_page(struct tn__service *service)
 }
 
 /*
- * Finish the current page of leases if a majority has reported their ages, or if no majority will
- * (Y7). A voter that replied UNSURE (ages unknown) cannot learn them before this query ends.
- * Returns true if the page is finished.
+ * On a new leader: finish the current request (`page`) if a majority has reported when its leases
+ * were last renewed. Give up after a timeout, or if so many voters have replied UNSURE that the
+ * rest are no majority (Y7). Those voters do not know the times, and can learn them only from this
+ * leader, after its query. Returns true if the request is finished.
  */
 static bool end_page_if_answered(struct tn__service *service)
 {
@@ -328,7 +346,10 @@ static bool end_page_if_answered(struct tn__service *service)
     return true;
 }
 
-/* Build the request for the ages of the next page of leases. False: no lease is left. */
+/*
+ * Build the next request (`page`). It lists the next batch of leases, and asks how long ago each
+ * was last renewed. Returns false if no lease is left.
+ */
 static bool begin_page(struct tn__service *service)
 {
     struct tn__etcd_survey *survey = &service->renewals.survey;
@@ -353,8 +374,9 @@ static bool begin_page(struct tn__service *service)
 }
 
 /*
- * Send or resend the request for the ages of one page of leases. The first retries are quick,
- * because a new leader replies only after its own query, which soon ends.
+ * Send or resend the request that asks when each lease of one batch was last renewed. The first
+ * retries are quick: a new leader ignores the request only for the short time in which it collects
+ * the same information from the voters.
  */
 static void send_age_query(struct tn__service *service)
 {

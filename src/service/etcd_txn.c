@@ -43,8 +43,11 @@ static struct tn__etcd_part part_of_piece(struct tn__etcd_long *answer,
     };
 }
 
-/* Add one message part to answer->step for each operation or transaction in `stretch`. A
- * transaction's part omits the responses of its operations, which follow as parts of their own. */
+/*
+ * Prepare the responses that were just read from the store (`stretch`) for sending: add one entry
+ * to answer->step.parts for each. The entry for a transaction omits the responses nested in it,
+ * which follow as entries of their own.
+ */
 static void list_parts(struct tn__etcd_long *answer, const struct tn__kv_stretch *stretch)
 {
     struct tn__etcd_step *step = &answer->step;

@@ -17,6 +17,7 @@
  *   form     the transport and codec of a call: gRPC or JSON
  *   ask      one operation on the store's replicated log: a proposal or a linearizable read. It
  *            takes one or more *attempts*.
+ *   group    the consensus group that replicates the store's log
  *   note     a best-effort message between the services of two members
  *
  * A call's state names what it waits for:
@@ -33,8 +34,8 @@
  * One put:
  *   1. The transport receives the request and calls tn__service_call(). The service authenticates
  *      the user, checks request, permissions and quota, and builds a command (state PROPOSES).
- *   2. The operation takes a once-only id (a client session that deduplicates retries), or first
- *      registers one with the group. Then it calls host.propose.
+ *   2. The operation needs a client session, whose id deduplicates retries. It reuses an idle
+ *      session, or first registers a new one in the log. Then it calls host.propose.
  *   3. The group commits the command, and the store executes it. The host stores the result in the
  *      operation and calls tn__service_outcome().
  *   4. The service writes the response to the transport, which sends it and calls
@@ -44,10 +45,10 @@
  * and is PARKED. The host opens the group and calls tn__service_opened(). The service waits until
  * the store has executed all that was committed before (etcd_member.c). Then the store is *open*,
  * and the parked calls are served. A call that is parked for 1.5 election timeouts fails with "no
- * leader", unless the store is new.
+ * leader". It waits longer if the store is new and has not elected its first leader yet.
  *
  * Leader failure. An attempt ends without a result, or tn__service_led() cancels it. The retry has
- * the same once-only id, so the command is executed at most once. At the deadline, the client gets
+ * the same session id, so the command is executed at most once. At the deadline, the client gets
  * "no leader" only if no attempt can still be executed. Otherwise it gets "timed out".
  *
  * Leases are renewed by messages between the members, without a log entry (etcd_renewals.h). The
@@ -88,7 +89,8 @@ struct tn_log_status;
 enum tn__etcd_ask_state {
     TN_ETCD_ASK_IDLE = 0,
     TN_ETCD_ASK_READS,
-    TN_ETCD_ASK_REGISTERS, /* registers a client session, which deduplicates retries */
+    /* The operation is registering a client session, which is needed to deduplicate its retries. */
+    TN_ETCD_ASK_REGISTERS,
     TN_ETCD_ASK_PROPOSES,
     TN_ETCD_ASK_WAITS, /* queued in service->backlog, before its first attempt */
     TN_ETCD_ASK_KEEPS, /* for maintenance or startup: one attempt, not deduplicated */
@@ -101,18 +103,25 @@ enum tn__etcd_ask_state {
 struct tn__etcd_ask {
     struct tn__service *service;
     enum tn__etcd_ask_state state;
-    /* Completion callback. From here on, the owner may reuse or free the operation. */
+    /* Called when the operation has ended. The callback may reuse or free the operation. */
     void (*done)(struct tn__etcd_ask *ask, enum tn__etcd_error error);
     struct tn__buffer command;        /* allocated from options.memory; empty: a read */
     struct tn__kv_long_result result; /* set for a proposal */
     uint64_t client;                  /* session id that deduplicates retries; 0: none */
     uint64_t sequence;
     uint64_t leader_version; /* execute only under the leader of this term; 0: any */
-    tn_time begun_at;        /* start of the timeout; some waits reset it */
-    bool may_happen;         /* an attempt ended with TN_ERROR_UNKNOWN, so it may still commit */
-    void *attempt;           /* the host's own state for the attempt in flight */
+    /*
+     * When the operation's timeout began. It is moved forward while a long command executes, and
+     * after a wait in service->backlog.
+     */
+    tn_time begun_at;
+    bool may_happen; /* an attempt ended with TN_ERROR_UNKNOWN, so it may still commit */
+    void *attempt;   /* private data of the I/O layer for the proposal or read in flight */
     struct tn__etcd_ask *before; /* previous in service->proposed or in the backlog */
-    /* Next in that list; for a read, in service->reads or in its batch. */
+    /*
+     * The next operation in service->proposed or in the backlog. For a read: the next one in
+     * service->reads, or among the reads that share one attempt.
+     */
     struct tn__etcd_ask *after;
 };
 
@@ -120,7 +129,8 @@ struct tn__etcd_ask {
 
 /* A member's addresses and connection state, as far as the local member knows them. */
 struct tn__service_contact {
-    const char *addresses; /* comma-separated "HOST:PORT" list; valid until the event ends */
+    /* Comma-separated "HOST:PORT" list; valid until the current tn__service_*() call returns. */
+    const char *addresses;
     char client_url[TN_CLIENT_URL_BYTES_MAX + 1]; /* empty if it is not known */
     bool has_tls;                                 /* its `addresses` use TLS */
     bool is_connected;
@@ -129,20 +139,23 @@ struct tn__service_contact {
 
 /* A backup of the store in progress, which is read piece by piece. */
 struct tn__service_backup {
-    /* Get the next piece, which may be empty. Returns false with the last piece, which never is. */
+    /*
+     * Get the next piece. Returns false if it is the last one. Any piece may be empty, except the
+     * last.
+     */
     bool (*next)(struct tn__service_backup *backup, struct tn__span *piece);
     /* Release the backup. This may also be called before the last piece has been read. */
     void (*end)(struct tn__service_backup *backup);
     uint64_t bytes; /* the expected size of the whole backup; `next` may correct it */
 };
 
-/* Status of the store's log on this member. All zero while its group is not open. */
+/* Status of the store's replicated log on this member. All zero until that log is opened. */
 struct tn__service_facts {
     uint64_t executed;     /* the last executed slot */
     uint64_t committed;    /* the last committed slot */
     uint64_t ahead;        /* the highest slot that another member is known to have committed */
-    uint32_t level;        /* the feature level whose commands this member may propose */
-    uint32_t steps;        /* progress counter: steps of long commands; it wraps */
+    uint32_t level;        /* cluster-wide format version; limits which commands may be proposed */
+    uint32_t steps;        /* incremented as a slow command makes progress; may overflow to 0 */
     bool has_joined;       /* this member is in the configuration of slot `committed` + 1 */
     bool awaits_vote;      /* this member was added as a voter, but does not vote yet */
     bool needs_checkpoint; /* the others have compacted the slots that this member needs next */
@@ -168,14 +181,18 @@ struct tn__etcd_token {
 /* The callbacks through which the service does all its I/O. Each gets options.context. */
 struct tn__service_host {
     /*
-     * Open the store's replicated log, as a client needs it. Then call tn__service_opened() once.
+     * Open the store's replicated log, because a client's call needs the store. When the log is
+     * open, call tn__service_opened() once.
      */
     void (*open)(void *context);
     /* Notification: the store now serves clients. */
     void (*report_open)(void *context);
     /* Fill in the status of the log. `facts` is zeroed. */
     void (*look)(void *context, struct tn__service_facts *facts);
-    /* Is the store new, and may a call from `begun_at` still wait for the first election? */
+    /*
+     * Should a call that arrived at time `begun_at` keep waiting, because the store is new and has
+     * not elected its first leader yet?
+     */
     bool (*awaits_first_leader)(void *context, tn_time begun_at);
     /* Has the store stopped executing commands until the next restart? */
     bool (*has_halted)(void *context);
@@ -187,17 +204,18 @@ struct tn__service_host {
     /* Turn on or off the calls of tn__service_changed() after each change of the store. */
     void (*follow)(void *context, bool follows);
     /*
-     * Update options.quota from the current memory use. Returns true if clients have written to a
-     * store that is already above its memory bound.
+     * Update options.quota from the current memory use. Returns true if the store is larger than
+     * this member's memory allows, and clients have added data since the previous call.
      */
     bool (*measure)(void *context, const struct tn__kv_status *status);
     /* Report to the operator that the NOSPACE alarm was raised or cleared. */
     void (*report_alarm)(void *context, bool is_raised);
 
     /*
-     * Start one attempt that lasts at most `timeout`: propose the command under its session id, or,
-     * in state REGISTERS, register a new session. Exactly one tn__service_outcome() follows, in a
-     * later event. Only a host that has stopped may call that synchronously.
+     * Propose ask->command under its session id, and wait at most `timeout` for the result. If
+     * ask->state is REGISTERS, register a new session instead. Report the result with exactly one
+     * call of tn__service_outcome(), after this callback has returned. Only if the node has stopped
+     * may this callback make that call itself.
      */
     void (*propose)(void *context, struct tn__etcd_ask *ask, tn_time timeout);
     /* Cancel a running attempt of `ask`. tn__service_outcome() is still called for it. */
@@ -226,7 +244,9 @@ struct tn__service_host {
     int (*hand_over)(void *context, tn_node_id successor);
     /* Collect the health conditions of this member. */
     void (*health)(void *context, struct tn__facts *facts);
-    /* Get this member's current term, slots and voters in the store's replicated log. */
+    /*
+     * Get this member's consensus status: its term, the applied and commit index, and the voters.
+     */
     void (*standing)(void *context, struct tn__standing *standing);
     /* Send a message to tn__service_note() of another member. Delivery is not guaranteed. */
     void (*send)(void *context, tn_node_id to, struct tn__span note);
@@ -237,7 +257,10 @@ struct tn__service_host {
      */
     bool (*hash_password)(void *context, struct tn__etcd_call *call, struct tn__span password,
                           const char *hash);
-    /* Sign a token that has `user` and `since`, and encode it as text. False: out of memory. */
+    /*
+     * Sign a token and encode it as text. The caller has set token->user, and token->since (the
+     * version of that user's password). False: out of memory.
+     */
     bool (*write_token)(void *context, struct tn__etcd_token *token,
                         const uint8_t secret[TN_KV_SECRET_BYTES],
                         char text[TN_ETCD_TOKEN_BYTES_MAX + 1]);
@@ -250,9 +273,12 @@ struct tn__service_host {
     /* Get cryptographically secure random bytes. False: none are available. */
     bool (*draw_secret)(void *context, uint8_t secret[TN_KV_SECRET_BYTES]);
 
-    /* Charge the work done since the store was locked, in the units of struct tn__kv_counters. */
+    /*
+     * Subtract work from the budget of this event loop iteration. `looks_count` is the number of
+     * tree nodes, key versions and operations that were processed while the store was locked.
+     */
     void (*charge)(void *context, uint32_t looks_count);
-    /* Is work budget left in this iteration of the event loop? */
+    /* May the service do more work in this event loop iteration? Each iteration has a limit. */
     bool (*has_time)(void *context);
     /*
      * Let this call produce more output (tn__service_room) only in the next iteration of the event
@@ -282,8 +308,9 @@ struct tn__service_options {
     tn_time notify_ns;          /* interval of watch progress notifications */
     uint32_t request_bytes_max; /* limit for a command, and for a fragment of watch events */
     uint32_t step_looks_max;    /* work limit per step of a read or of watch dispatch; 0: 1000 */
-    uint32_t whole_bytes_max;   /* longer responses to writes are sent in steps; 0: 48 KiB */
-    uint32_t reads_max;         /* read attempts in flight at a time; 0: 1024 */
+    /* A write's response above this size is read from the store and sent in parts; 0: 48 KiB. */
+    uint32_t whole_bytes_max;
+    uint32_t reads_max; /* read attempts in flight at a time; 0: 1024 */
 };
 
 /* ---- State ----------------------------------------------------------------------------------- */
@@ -303,7 +330,11 @@ struct tn__etcd_line {
 
 enum tn__etcd_round_state {
     TN_ETCD_ROUND_FREE = 0,
-    TN_ETCD_ROUND_WAITS, /* the renewals wait until the store has executed `slot` */
+    /*
+     * The leader delays a batch of lease renewals until it has executed `slot`, which was the
+     * commit index when the batch arrived.
+     */
+    TN_ETCD_ROUND_WAITS,
     TN_ETCD_ROUND_HOLDS,
 };
 
@@ -314,25 +345,37 @@ struct tn__etcd_round {
     tn_member_set held;
     tn_member_set spared; /* voters that get the renewals only if the others reply late */
     tn_time came_at;
-    tn_time held_at; /* in state HOLDS: when the leader began to replicate the batch */
+    tn_time held_at; /* when the leader began to replicate these renewals; valid in state HOLDS */
     uint64_t slot;
-    /* The reply to the sender; in state WAITS it still has the request's values. */
+    /*
+     * The reply to member `from`, with one item per lease. In state WAITS, the items are still
+     * copies of that member's request. The results overwrite them later.
+     */
     struct tn__buffer answer;
     struct tn__buffer hold;
 };
 
 /* What the leader knows of the lease renewals that are queued at one member (etcd_expiry.c). */
 struct tn__etcd_remote_queue {
-    struct tn__note_id last; /* of the member's last RENEW in this term; zero: none */
-    tn_time sent_up_to;      /* the leader has all renewals that reached the member before this */
-    tn_time until;           /* until then, later renewals may be queued at the member */
+    /* The id of the last batch of renewals that the member sent in this term; zero: none. */
+    struct tn__note_id last;
+    tn_time sent_up_to; /* the leader has all renewals that reached the member before this */
+    /*
+     * Before this time, the leader assumes that the member has queued renewals that it has not sent
+     * yet.
+     */
+    tn_time until;
 };
 
 /* The leader's state for deciding which leases may expire (etcd_expiry.c). */
 struct tn__etcd_expiry {
     struct tn__etcd_remote_queue queues[TN_MEMBERS_MAX]; /* by member index */
-    tn_time quorum_at; /* the last time at which a majority is known to have taken renewals */
-    /* The empty HOLD message in flight that checks for a majority; a zero id: none. */
+    /* When the leader sent the latest renewal message that a majority has acknowledged. */
+    tn_time quorum_at;
+    /*
+     * Before it expires a lease, the leader checks that it still reaches a majority, by sending a
+     * renewal message (HOLD) with no leases. This is that message's id; zero: none is in flight.
+     */
     struct tn__note_id check;
     tn_time check_at;
     tn_member_set check_held;
@@ -349,39 +392,56 @@ enum tn__etcd_survey_state {
 /* The lease age query: a member learns how long ago each lease was renewed (etcd_survey.c). */
 struct tn__etcd_survey {
     enum tn__etcd_survey_state state;
-    /* A lease age query has finished since startup and the last checkpoint load. */
+    /*
+     * This member has learned from other members when each lease was last renewed. A restart or a
+     * checkpoint load resets this flag.
+     */
     bool has_finished;
     struct tn__standing_voters voters; /* the voters when the last query finished */
     struct tn__etcd_ask ask;           /* the linearizable read by which the member catches up */
     tn_time again_at;
-    /* Y13: this member has seen no working leader since this time, so it reports lease ages as of
-     * then. TN_TIME_NEVER: there is no such outage. */
+    /*
+     * When this member lost its leader; TN_TIME_NEVER: there is no outage. The member subtracts the
+     * outage when it reports to peers how long ago a lease was renewed (Y13).
+     */
     tn_time outage_at;
-    tn_time polled_at; /* when this member last read its status in the group */
+    tn_time polled_at; /* when this member last checked whether the leader lease has lapsed */
     uint64_t slot;
-    int64_t last_lease; /* the highest lease id whose age the query has settled; 0: none */
-    bool gives_up;      /* no majority has replied, so the remaining leases count as just renewed */
+    /* The last lease, in id order, whose renewal time this member has learned so far; 0: none. */
+    int64_t last_lease;
+    bool gives_up; /* no majority has replied, so the remaining leases count as just renewed */
 
-    struct tn__buffer page; /* the request in flight, for the ages of some leases; empty: none */
+    /*
+     * The request in flight to the voters or the leader; empty: none. It lists a batch (page) of
+     * leases, and asks how long ago each was renewed.
+     */
+    struct tn__buffer page;
     tn_time asked_at;
     tn_time told_at;
     tn_member_set told;
     tn_member_set unsure;
 
-    /* Another member's query for lease ages. It is answered when the read `ask` has ended. */
+    /*
+     * A saved request from a peer that asks when leases were last renewed. This member answers it
+     * after catching up by the linearizable read in `ask`.
+     */
     struct tn__buffer early;
     tn_node_id early_from;
 };
 
 /* State of the in-memory lease renewals (etcd_renewals.h). */
 struct tn__etcd_renewals {
-    struct tn__standing standing; /* cached term, slots and voters of the store's log */
+    struct tn__standing standing; /* cached term, applied and commit index, and voters */
     uint64_t questions_count;
     struct tn__buffer own; /* a pending message from this member to itself */
     struct tn__etcd_line line;
     struct tn__etcd_survey survey;
-    struct tn__etcd_round rounds[TN_MEMBERS_MAX]; /* by the member index of the sender */
-    tn_time rounds_at;                            /* when to poll the waiting `rounds` */
+    /*
+     * The batches of renewals that the leader is processing, indexed by the member that sent them.
+     */
+    struct tn__etcd_round rounds[TN_MEMBERS_MAX];
+    /* When to check whether a batch in `rounds` can be replicated, or must go to more voters. */
+    tn_time rounds_at;
     tn_member_set spared; /* voters not needed for the majority of the last batch of renewals */
     struct tn__etcd_expiry expiry;
 };
@@ -405,8 +465,9 @@ struct tn__etcd_keeper {
      */
     tn_time chore_at;
     tn_time pause_ns; /* the delay between this maintenance pass and the next */
-    tn_time sweep_at; /* when to free more compacted data; TN_TIME_NEVER: none is known */
-    bool is_full;     /* the alarm NOSPACE, as it was last reported */
+    /* When to free more compacted data; TN_TIME_NEVER: there is no known data to free. */
+    tn_time sweep_at;
+    bool is_full; /* whether the NOSPACE alarm was raised, as last reported to the operator */
     struct tn__kv_history history;
 };
 
@@ -415,7 +476,11 @@ enum tn__etcd_opening {
     TN_ETCD_OPENING_CLOSED = 0,
     TN_ETCD_OPENING_READS,
     TN_ETCD_OPENING_RAISES,
-    TN_ETCD_OPENING_SURVEYS, /* the store is open, but calls wait for the lease age query */
+    /*
+     * The store is open, but calls wait until this member has learned when each lease was last
+     * renewed.
+     */
+    TN_ETCD_OPENING_SURVEYS,
     TN_ETCD_OPENING_OVER,
 };
 
@@ -428,13 +493,25 @@ enum tn__etcd_member_health {
 
 struct tn__etcd_own_state {
     enum tn__etcd_opening opening;
-    struct tn__etcd_ask ask; /* the read or proposal that opens the store */
-    tn_time try_at;          /* when to retry opening; TN_TIME_NEVER: not scheduled */
-    tn_time surveys_until;   /* until when calls wait for the first lease age query */
+    /*
+     * The startup operation that must end before clients are served: a linearizable read, or the
+     * proposal that raises the revision after a recovery.
+     */
+    struct tn__etcd_ask ask;
+    tn_time try_at; /* when to retry opening; TN_TIME_NEVER: not scheduled */
+    /*
+     * At startup, calls wait at most until this time for the member to learn when each lease was
+     * last renewed.
+     */
+    tn_time surveys_until;
 
     /* The health check's state. Valid while the store is open. */
     enum tn__etcd_member_health last_health; /* result of the last check */
-    bool serves_latest;   /* latched once this member is not waiting to become a voter */
+    /*
+     * This member may serve linearizable reads and writes, because it is not waiting to become a
+     * voter. Once set, the flag stays set.
+     */
+    bool serves_latest;
     bool has_had_leader;  /* a new leader was reported since the store opened */
     tn_time led_at;       /* time of the last health check that found a leader */
     tn_time kept_up_at;   /* time of the last health check that found progress or no backlog */
@@ -457,7 +534,7 @@ struct tn__etcd_feed {
     uint64_t followers_count;
     uint64_t woken_count; /* subscribers with something to read (state WOKEN or BEHIND) */
     uint64_t looks_count; /* units of work since startup: changes and subscribers visited */
-    uint64_t told_count;  /* the part of `looks_count` done by tn__etcd_feed_step() */
+    uint64_t told_count;  /* how much of `looks_count` was spent on notifying subscribers */
     tn_time step_at;      /* when to dispatch more changes to subscribers; TN_TIME_NEVER: no need */
 
     /* The fields below are valid only while there are subscribers, such as watchers. */
@@ -466,8 +543,12 @@ struct tn__etcd_feed {
     int64_t seen;                /* all changes up to this revision are dispatched */
     int64_t ticked;              /* `seen` at the last once-a-second tick */
     int64_t released;            /* `seen` at the tick before the last one */
-    int64_t jumped_from;         /* after revisions were skipped: the first one not dispatched */
-    uint32_t rights;             /* version of the permissions at the last notification */
+    /*
+     * The store can skip revisions, for example by loading a checkpoint. After a skip, this is the
+     * first revision of which subscribers were not notified.
+     */
+    int64_t jumped_from;
+    uint32_t rights; /* version of the permissions at the last notification */
 };
 
 /* Counts of the watch streams and watchers on this member. */
@@ -497,7 +578,10 @@ struct tn__etcd_backlog {
     bool is_moving;          /* the queue is being drained; prevents re-entry */
 };
 
-/* Linearizable reads that wait until fewer attempts are in flight (etcd_ask.c). */
+/*
+ * Backpressure: linearizable reads that wait because options.reads_max read requests are already in
+ * flight (etcd_ask.c).
+ */
 struct tn__etcd_reads {
     struct tn__etcd_ask *first;
     struct tn__etcd_ask *last; /* valid only if `first` is not NULL */
@@ -532,7 +616,6 @@ struct tn__etcd_version_count {
     uint64_t begun[2];                        /* calls begun: [0] unary, [1] streaming */
 };
 
-/* Metrics for the clients of this member, since its start. */
 /* The types of requests whose times etcd 3.7 shows in a histogram. */
 enum tn__etcd_timed {
     TN_ETCD_TIMED_RANGE = 0,
@@ -546,7 +629,7 @@ enum tn__etcd_timed {
     TN_ETCD_TIMED_END,
 };
 
-/* The buckets of that histogram end at 1, 2, 4 ... 8192 ms. */
+/* Buckets in the histogram of request durations. Their upper bounds are 1, 2, 4 ... 8192 ms. */
 #define TN_ETCD_REQUEST_BORDERS 14U
 
 struct tn__etcd_request_times {
@@ -555,14 +638,19 @@ struct tn__etcd_request_times {
     tn_time spent;
 };
 
+/* Metrics for the clients of this member, since its start. */
 struct tn__etcd_counters {
     struct tn__etcd_request_times requests[TN_ETCD_TIMED_END][2]; /* [1]: they have succeeded */
     uint64_t failed_commands; /* proposals that failed or timed out */
     uint64_t failed_reads;    /* linearizable reads that failed or timed out */
     uint64_t repeated_reads;  /* retries of linearizable reads */
     uint64_t events;          /* events sent to watchers */
-    uint64_t renewed_again;   /* lease renewals without a log entry */
-    uint64_t received_bytes;  /* gRPC messages, including their length prefixes */
+    /*
+     * Repeated renewals that needed no log entry, because the same lease had just been renewed
+     * through the log.
+     */
+    uint64_t renewed_again;
+    uint64_t received_bytes; /* gRPC messages, including their length prefixes */
     uint64_t sent_bytes;
     struct tn__etcd_version_count versions[TN_ETCD_VERSIONS_MAX]; /* [0]: all other versions */
 };
@@ -574,10 +662,13 @@ struct tn__etcd_counters {
 struct tn__service {
     struct tn__service_options options;
     struct tn__kv *kv;
-    tn_time now;           /* time of the latest event */
-    uint32_t events_count; /* nesting depth of the events in progress */
-    bool is_held;          /* between tn__etcd_lock() and tn__etcd_unlock() */
-    uint64_t held_looks;   /* the store's work counter when its lock was taken */
+    tn_time now; /* time of the latest event */
+    /*
+     * How many of the service's event handlers, such as tn__service_call(), are on the call stack.
+     */
+    uint32_t events_count;
+    bool is_held;        /* between tn__etcd_lock() and tn__etcd_unlock() */
+    uint64_t held_looks; /* the store's work counter when its lock was taken */
     bool is_open;
     tn_time opened_at; /* when the store opened for clients; valid if `is_open` */
     uint64_t term;     /* the highest term reported to a client; 0: none yet */
@@ -596,9 +687,10 @@ struct tn__service {
     struct tn__etcd_watch *skipping_watches;
     struct tn__etcd_watch_count watch_count;
 
-    struct tn__etcd_call *calls;          /* all calls, the newest first */
-    struct tn__etcd_call *leader_waiters; /* calls that wait for a new leader, by `link` */
-    struct tn__etcd_call *over;           /* calls to free at the end of the event */
+    struct tn__etcd_call *calls; /* all calls, the newest first */
+    /* Calls that wait for a new leader; a list chained through call->link. */
+    struct tn__etcd_call *leader_waiters;
+    struct tn__etcd_call *over; /* calls to free at the end of the event */
     /*
      * When all calls are next checked for timeouts; TN_TIME_NEVER: there is no call, and the store
      * is not open.
@@ -641,7 +733,7 @@ void tn__service_stop(struct tn__etcd_call *call, tn_time now);
 void tn__service_gone(struct tn__etcd_call *call, tn_time now);
 /*
  * Report the outcome of host.hash_password. `succeeded`: the password matches, or `hash` was
- * computed. `hash` must stay valid as long as the call.
+ * computed. `hash` must stay valid until the RPC `call` is freed.
  */
 void tn__service_hashed(struct tn__etcd_call *call, bool succeeded, const char *hash, tn_time now);
 
@@ -673,9 +765,9 @@ void tn__service_timer(struct tn__service *service, tn_time now);
 void tn__etcd_lock(struct tn__service *service);
 void tn__etcd_unlock(struct tn__service *service);
 
-/* Fill in a response header [with the lock]. */
+/* Fill in a response header. The caller holds the store's lock. */
 void tn__etcd_header(struct tn__service *service, struct tn__etcd_header *header);
-/* A member's id in etcd's API: 64 bits that are never reused [with the lock]. */
+/* A member's id in etcd's API: 64 bits that are never reused. The caller holds the store's lock. */
 uint64_t tn__etcd_member_number(const struct tn__service *service, tn_node_id id);
 
 /* Has MemberAdd reserved one of these addresses for a member that has not joined yet? */
@@ -688,16 +780,22 @@ enum tn__calling tn__service_calling(struct tn__service *service, uint64_t execu
                                      const struct tn_log_status *log);
 
 /*
- * Does this member know when each lease was last renewed? If not, stopping another member may
- * prolong the leases (Y9).
+ * Does this member know when each lease was last renewed? If not, stopping another member may leave
+ * no majority that knows. A new leader then restarts the TTL of every lease (Y9).
  */
 bool tn__service_is_sure(const struct tn__service *service);
-/* Can the member stop without interrupting a client's proposal or a peer's lease age query? */
+/*
+ * Can this member stop without interrupting work? False while a client's proposal is in flight, or
+ * a peer waits for this member to report when leases were last renewed.
+ */
 bool tn__service_may_stop(const struct tn__service *service);
-/* Should a client that connected at `connected_at` be sent to another member for new calls? */
+/*
+ * Should the client make its new calls at another member? True if this member is unhealthy, and the
+ * client connected (`connected_at`) at least three election timeouts ago.
+ */
 bool tn__service_sends_away(const struct tn__service *service, tn_time connected_at, tn_time now);
 
-/* Does this node know a leader of the group? */
+/* Does this member know a current leader of the store's replicated log? */
 bool tn__etcd_is_led(const struct tn__service *service);
 /* How long a request waits for a leader: one and a half election timeouts. */
 tn_time tn__etcd_hold(tn_time election_ns);
