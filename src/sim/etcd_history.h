@@ -1,5 +1,5 @@
-/* A model of an etcd cluster, to test a takeover of its data. It generates what elections,
- * replication and stops leave in the files of the voters.
+/* A model of an etcd cluster, to test the migration of its data to tenure. The model simulates
+ * elections, replication and shutdowns, and generates the resulting state of each voter's files.
  *
  * A log may lack entries, or end with some that were never acknowledged. A database may lag the
  * commit index by any amount. A snapshot record hides the log entries below it. */
@@ -14,7 +14,7 @@
 #define TN_HISTORY_ENTRIES_MAX 128U
 
 struct tn__history_log {
-    uint32_t last; /* the first entry has index 1 */
+    uint32_t last; /* index of the last entry; entries[0] is unused */
     struct {
         uint32_t term;
         uint32_t write; /* unique id of the write; 0: the entry changes no key */

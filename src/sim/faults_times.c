@@ -25,8 +25,9 @@ void tn__faults_retime(void *context, uint64_t halvings)
     if (next == faults->nodes_count || tn__faults_below(faults, 4ULL * faults->nodes_count) == 0) {
         halvings = tn__faults_below(faults, 3);
     } else if (!tn__world_is_up(world, faults->nodes_count)) {
-        /* Restart the member only while no duplicate process of a node runs (fault.C9), because a
-         * duplicate would keep its own lease duration. */
+        /* Restart the next member only while no extra process runs on a copy of a member's data
+         * directory (fault.C9). That process would keep the old lease duration, and members switch
+         * to a new duration only when all are configured with it. */
         restart_with_time(faults, next, (uint32_t)halvings);
     }
     tn__faults_wake(faults, tn__faults_span(faults, faults->options.episode_ns / 2),
@@ -37,8 +38,9 @@ void tn__faults_retime_all(struct tn__faults *faults)
 {
     for (uint32_t i = 0; i < faults->nodes_count; i++) {
         const struct tn__world_process *process = &faults->world->processes[i];
-        /* Also restart a member whose change of the lease duration is still pending: it may have
-         * missed a reconnection that only its peer saw (fault HALF_OPEN). */
+        /* Also restart a member that still waits to switch to its configured lease duration. It
+         * switches only when all peers have connected with that duration, and it may have missed a
+         * peer's reconnection (fault HALF_OPEN). */
         if (process->halvings != 0 ||
             (process->replica != NULL && process->replica->pending_times != 0)) {
             restart_with_time(faults, i, 0);

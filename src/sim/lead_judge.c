@@ -14,7 +14,8 @@ struct trial {
     struct tn__lead_times times;
 };
 
-/* The process that leads and has executed all earlier slots; TN_WORLD_NONE: there is none. */
+/* Return the process that leads and has executed all log slots from before its election. Returns
+ * TN_WORLD_NONE if there is none. */
 static uint32_t find_leader(const struct trial *trial)
 {
     const struct tn__world *world = trial->world;
@@ -41,7 +42,8 @@ static bool is_prompt(const struct trial *trial, const struct tn__world_process 
     return is;
 }
 
-/* The set of voters, if all are healthy enough to lead and have feature level 3; else 0. */
+/* Return the set of voters if each one is healthy enough to lead, and has the feature level at
+ * which a lagging member gives up leadership (TN_FEATURE_LAG_QUERIES). Otherwise return 0. */
 static tn_member_set find_sound_voters(const struct trial *trial, uint32_t leader)
 {
     const struct tn__world *world = trial->world;
@@ -65,8 +67,8 @@ static void set_stuck(const struct trial *trial, tn_member_set processes)
     }
 }
 
-/* Propose one command at `process`, for the stuck state machines to block on. Returns false if it
- * was not committed: then no state machine blocks. */
+/* Propose one command at `process`. A state machine that set_stuck() has marked blocks when it
+ * reaches this command. Returns false if the command was not committed, so that nothing blocks. */
 static bool commit_at(const struct trial *trial, uint32_t process)
 {
     const struct tn__log_operation operation = {
@@ -97,9 +99,9 @@ static void try_one_stuck(const struct trial *trial, uint32_t leader, uint32_t s
     if (stuck != leader) {
         tn__world_hand_over(world, leader, trial->group, world->processes[stuck].id);
     }
-    /* The member with the stuck state machine can still get the leader lease until it detects its
-     * lag (lag.h). Then one election attempt may fail in a collision, and its votes block the other
-     * members until they expire at the acceptors (P5). */
+    /* The member with the stuck state machine can still win the leader lease until it detects its
+     * lag (lag.h). After that, one election may fail because candidates compete. An acceptor that
+     * voted in that election refuses other candidates until its vote expires (P5). */
     tn_time detected = world->now + 3 * times->lease_ns / 2;
     tn_time until = world->now + 2 * times->lease_ns + times->acceptor_ns + times->election_ns;
     while (world->now < detected || find_leader(trial) == TN_WORLD_NONE ||
@@ -152,8 +154,9 @@ void tn__lead_judge_try(struct tn__world *world, struct tn__log_judge *judge,
     if (kind < 2) {
         try_one_stuck(&trial, leader, kind == 0 ? leader : other);
     } else if (world->options.varies == 0) {
-        /* Run this test only if the simulation does not vary the nodes' options. Otherwise node
-         * priorities may move the leader lease (H3). */
+        /* try_all_stuck() requires that the leader does not change. So it runs only if the
+         * simulation does not vary the nodes' options: a node with a higher priority could
+         * otherwise take over as the leader (H3). */
         try_all_stuck(&trial, leader);
     }
     set_stuck(&trial, 0);

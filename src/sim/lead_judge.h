@@ -9,16 +9,22 @@
 
 #include "sim/log_judge.h"
 
-/* Durations in real time, assuming the slowest clock of any node. */
+/* Durations on the simulator's global clock. Each is long enough for the node with the slowest
+ * local clock. */
 struct tn__lead_times {
-    tn_time lease_ns;    /* how long the leader lease lasts at its owner */
-    tn_time acceptor_ns; /* how long the leader lease lasts at an acceptor */
-    tn_time election_ns; /* how long a new leader may need for its messages and writes */
+    tn_time lease_ns; /* how long the leader lease lasts at its owner */
+    /* How long a voter that has accepted the leader lease refuses other candidates. It exceeds
+     * `lease_ns`, to allow for clock drift. */
+    tn_time acceptor_ns;
+    /* Time allowed for the messages and disk writes of one election, or of committing one
+     * command. */
+    tn_time election_ns;
 };
 
-/* Make state machines of one random group stuck, and check which member leads then. The test runs
- * only if the group has a leader and a second voter that could lead. All members must have executed
- * the whole log. No state machine is stuck afterwards. */
+/* Pick a random group (replicated log), block its state machine on one voter or on all members, and
+ * check which member leads then. The test runs only if the group has a leader and a second voter
+ * that could lead. Before the call, all members must have executed the whole log. The function
+ * unblocks the state machines before it returns. */
 void tn__lead_judge_try(struct tn__world *world, struct tn__log_judge *judge,
                         const struct tn__lead_times *times);
 

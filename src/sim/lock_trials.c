@@ -12,13 +12,14 @@
 #define TURNS_EACH 3U
 
 /* Time limits, in lease durations: for the answer to a try-lock, and for a waiter to get the lock.
- * They are long because colliding attempts block a lock for one lease duration. */
+ * A member needs a majority's votes for a lease on the lock. The limits are long because competing
+ * members can split the votes, which blocks the lock until those votes expire. */
 #define TRY_LEASES 8U
 #define TURN_LEASES 10U
 
-/* How often one member may grant a lock while a client at another member waits for it. Members
- * normally take turns, but the next owner is random until they know of each other's waiters, and
- * after attempts have collided. */
+/* The maximum number of times that the clients of one member may get a lock while a client of
+ * another member waits for it. Members normally take turns. But the order is random until they know
+ * of each other's waiting clients, and after competing members have split the votes. */
 #define OVERTAKEN_MAX 8U
 
 /* One simulated client that competes for the lock in a test. */
@@ -110,17 +111,18 @@ static void end_turn(void *context, uint64_t number)
     }
 }
 
-/* Can attempts to get a lease be aborted early? If resend_ns is below a round trip, one stale vote
- * aborts each attempt before the other responses arrive (P5). Until that vote expires, the member
- * concerned misses its turns at the lock and cannot renew. */
+/* Whether a member may abort its attempts to get a lock's lease too early. It aborts an attempt
+ * after resend_ns if one voter has refused and the others have not replied (P5). So if resend_ns is
+ * below a round trip, a voter that still holds a stale vote for another member can abort every
+ * attempt. Until that vote expires, the aborting member can neither get nor renew the lock. */
 static bool do_attempts_end_early(const struct tn__lock_trials *trials)
 {
     return trials->world->options.lease.tables[0].resend_ns < 3 * trials->options.delay_ns;
 }
 
-/* Check fairness after `process` has granted the lock: count the grant against the clients that
- * wait at other members. Counting starts a little after a request, because a member needs a round
- * trip to announce that it waits. */
+/* Check fairness after the member `process` has granted the lock to one of its clients. Each client
+ * that waits at another member has then been overtaken once more. Counting starts a little after a
+ * client's request, because its member needs a round trip to announce the wait. */
 static void judge_turn(struct tn__lock_trials *trials, uint32_t process)
 {
     if (do_attempts_end_early(trials)) {
@@ -264,9 +266,9 @@ static void judge_race(struct tn__lock_trials *trials)
         const struct entrant *entrant = &trials->entrants[i];
         winners += entrant->turns;
         excused += entrant->has_lost && do_attempts_end_early(trials);
-        /* A client may get the answer "lock is held" up to one message delay before any member
-         * knows that it has won the lock, because a majority grants a lease before its owner gets
-         * their replies. */
+        /* A client may get the answer "lock is held" up to one message delay before the winning
+         * member learns that it has won. The lock is taken once a majority has voted for that
+         * member, but the votes still have to reach it. */
         if (entrant->verdict == TN__CLIENT_HELD &&
             entrant->answered + trials->options.delay_ns < trials->won) {
             tn__world_object(trials->world, entrant->process, "lock.held",
@@ -328,7 +330,7 @@ void tn__lock_trials_queue(struct tn__lock_trials *trials)
         return;
     }
     if (trials->entrants_count > 2 && draw(trials, 2) == 0) {
-        /* Two clients share a member, so that member always has a waiter. */
+        /* Put two clients on one member. While one holds the lock, the other waits there. */
         trials->entrants[1].process = trials->entrants[0].process;
     }
     const tn_time holds[] = {options->delay_ns / 8, 4 * options->delay_ns, options->lease_ns / 8};

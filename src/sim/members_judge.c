@@ -22,7 +22,9 @@ const char *const tn__change_words[TN_CHANGES_COUNT] = {
 struct judged_requests {
     tn_node_id open;       /* target of the pending removal or promotion; 0: none is pending */
     uint64_t restart_word; /* incarnation id of the process that serves the pending request */
-    uint32_t allowed;      /* members whose request has succeeded or has an unknown outcome */
+    /* The members whose removal or promotion is legitimate, because the operator's request for it
+     * has succeeded or has an unknown outcome. */
+    uint32_t allowed;
 };
 
 struct tn__members_judge {
@@ -32,8 +34,9 @@ struct tn__members_judge {
     struct judged_requests removals;
     struct judged_requests promotions;
     uint32_t learners; /* the members that were added as learners */
-    /* The id of the only member when the cluster last had just one. 0 if the cluster has had more
-     * than two members since. */
+    /* The id of the only member when the cluster last had just one. It detects a move to another
+     * machine, in which the cluster grows to two members and shrinks to one. A third member resets
+     * it to 0. */
     tn_node_id sole;
 };
 
@@ -59,7 +62,7 @@ static void count_if(struct tn__members_judge *judge, enum tn__change change, bo
 
 /* ---- Answers --------------------------------------------------------------------------------- */
 
-/* The members that vote on any slot of this group from `first` to `last`. */
+/* The members that vote on any of the slots `first` to `last` in the replicated log `group`. */
 static uint32_t voters_of(const struct tn__judged_group *group, uint64_t first, uint64_t last)
 {
     uint32_t voters = 0;
@@ -96,8 +99,9 @@ static void see_ordered(struct tn__members_judge *judge, const struct tn__sight 
     uint64_t restart_word = judge->world->processes[sight->process].restart_word;
     tn_node_id id = sight->order->member;
     int error = -(int)sight->word;
-    /* The pending removal or promotion may have taken effect if it was never answered, if it timed
-     * out, or if the member that it names is not found. */
+    /* The pending removal or promotion may have taken effect if it was never answered or has timed
+     * out. The same holds if its target is not found: the request itself may have removed that
+     * member. */
     if (requests->open != id || requests->restart_word != restart_word ||
         error == TN_ERROR_NOT_FOUND || error == TN_ERROR_TIMEOUT) {
         requests->allowed |= bit_of(requests->open);

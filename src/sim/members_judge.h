@@ -1,12 +1,13 @@
 /* Checks membership changes in a simulated cluster. It compares the member lists, and the responses
- * to the operator's requests, with what the logs have decided (sim/log_judge.h).
+ * to the operator's requests, with what the logs have decided (sim/log_judge.h). A cluster runs
+ * several replicated logs, called *groups*.
  *
  *   G6.removed    once a removal is acknowledged, the member votes on no later slot of any group
  *   G6.promoted   once a promotion is acknowledged, the member has become a voter in each group
- *   G6.refused    a member leaves, or an added learner votes, only after a request that was not
- *                 refused
- *   G1            while the initial member list can still bootstrap a cluster, the voters outside
- *                 that list are not a majority
+ *   G6.refused    a member is removed, or a learner is promoted, only if the operator requested it
+ *                 and the request was not refused
+ *   G1            the nodes of the initial member list might bootstrap a second cluster. While they
+ *                 can, the other voters must not form a majority: that would allow a split brain
  *
  * It also counts the kinds of change that occurred, in tn__world_counts.changes. */
 #ifndef TN_SIM_MEMBERS_JUDGE_H

@@ -115,8 +115,8 @@ struct tn__lease_acceptor tn__story_acceptor(const struct tn__story *story)
                                  : tn__lease_table_name(table, slot)->acceptor;
 }
 
-/* The real time at which the lease that story->node has accepted expires. TN_TIME_NEVER: it has no
- * live lease. */
+/* Return when the lease that story->node has granted as an acceptor expires, on the simulator's
+ * global clock. Returns TN_TIME_NEVER if that node has granted no lease that is still valid. */
 static tn_time end_of_grant(const struct tn__story *story)
 {
     if (!story->has_leases || !tn__world_runs(story->world, story->node)) {
@@ -331,8 +331,9 @@ static void explain_commit(struct tn__story *story, const struct tn__sight *sigh
 
 /* ---- What happens ---------------------------------------------------------------------------- */
 
-/* Offer a sentence about a message that has arrived or was lost, as a candidate for the explanation
- * of the scenario's current step. */
+/* Describe a message that has arrived or was lost. The sentence becomes the explanation of the
+ * scenario's current step, unless that step has an earlier sentence of the same weight or any
+ * sentence of a higher weight. */
 static void explain_end(struct tn__story *story, const struct tn__world_frame *frame, bool arrived)
 {
     const char *label = tn__sequence_label(story->sequence, frame->arrow - 1);

@@ -201,7 +201,7 @@ static void take_token(struct tn__service_client *client, const void *response,
 }
 
 /* Send an Authenticate request. The admin client switches the non-root user's password between "0"
- * and "1", so that user tries the other one after each failed login. */
+ * and "1". A non-root client therefore tries the other password after each failed login. */
 static void log_in(struct tn__service_client *client)
 {
     const char *password = client->step % 2 == 0 ? "0" : "1";
@@ -275,7 +275,8 @@ void tn__service_clients_rest(struct tn__service_clients *clients, bool rest)
     for (uint32_t i = 0; i < clients->count && wakes; i++) {
         struct tn__service_client *client = &clients->clients[i];
         if (client->call != NULL) {
-            /* Abandon the call: it may wait for a lock that is held with a long lease. */
+            /* Waking the client makes it abandon its open call. That call might otherwise wait a
+             * long time for a lock whose holder has a long lease. */
             wake_in(client, 1);
         } else {
             think(client);

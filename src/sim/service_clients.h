@@ -27,7 +27,8 @@ struct tn__service_clients_options {
     uint32_t watchers_count;
     uint32_t has_auth;        /* 1: the admin enables authentication */
     uint32_t value_bytes_max; /* usual limit for the value of a put */
-    /* fault.N8: share of calls whose request is delayed or whose client vanishes. */
+    /* Percentage of calls with an injected client fault: the request is delayed, or the client
+     * vanishes without closing the call (fault.N8). */
     uint32_t cut_percent;
     tn_time think_ns;
     tn_time delay_ns; /* mean network delay between client and member */
@@ -42,7 +43,7 @@ tn__service_clients_new(struct tn__world *world, const struct tn__service_client
 /* Pause (`rest` true) or resume new calls and lease renewals. Existing watches continue. */
 void tn__service_clients_rest(struct tn__service_clients *clients, bool rest);
 
-/* Stop injecting client faults: no more delayed requests, vanishing clients or moved leaders. */
+/* Stop injecting faults: clients stop delaying requests, vanishing, and calling MoveLeader. */
 void tn__service_clients_heal(struct tn__service_clients *clients);
 
 #endif

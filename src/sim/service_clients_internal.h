@@ -19,8 +19,8 @@
 
 struct tn__service_client;
 
-/* Called when a call ends. `response` is NULL if the call failed. `error` is then etcd's error, or
- * NONE for any other failure. */
+/* Called when a call ends. `response` is NULL if the call failed. If the server returned one of
+ * etcd's errors, `error` names it. In all other cases `error` is TN_ETCD_ERROR_NONE. */
 typedef void tn__client_done(struct tn__service_client *client, const void *response,
                              enum tn__etcd_error error);
 

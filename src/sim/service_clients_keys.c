@@ -72,10 +72,10 @@ static void read_keys(const struct writer *writer)
                     NULL);
 }
 
-/* Send a random Txn request. The writing variant puts two keys if the first was modified recently.
- * Otherwise it deletes that key and reads a range. Half of the writing transactions have an extra
- * read between or before their writes. The read-only variant nests a transaction that compares all
- * keys. */
+/* Send a random Txn request, which tests whether a random key was modified recently. If so, a
+ * writing transaction puts that key and a second one. If not, it deletes that key and reads a
+ * range. Half of the writing transactions have an extra read between or before their writes. With
+ * `only_reads`, both branches read and run a nested Txn, whose condition covers a key range. */
 static void run_txn(const struct writer *writer, bool only_reads)
 {
     uint32_t place = below(writer, KEYS);

@@ -16,8 +16,9 @@
  * extra permission. */
 static const char *const bid_names[] = {"l", "e", "s"};
 
-/* Lock calls without a lease use a separate name, because the server gives them a 60 s lease that
- * would block the other sessions. */
+/* The lock name for Lock calls without a lease. The server gives such a call a 60 s lease, so an
+ * abandoned lock stays held that long. With a name from bid_names, it would block other
+ * sessions. */
 #define LEASELESS_NAME "n"
 
 static void drop_lease(struct tn__service_client *client)
@@ -197,7 +198,8 @@ void tn__client_use_lease(struct tn__service_client *client)
         grant(client);
     } else if (kind < 2) {
         drop_lease(client);
-    } else if (kind < 3) { /* the session keeps renewing, like a client with a keep-alive thread */
+    } else if (kind < 3) {
+        /* Revoke the lease but keep sending renewals, like a client with a keep-alive thread. */
         tn__client_call(client, "Lease/LeaseRevoke", &(struct tn__etcd_lease_revoke_request){lease},
                         NULL);
     } else if (kind < 7) {

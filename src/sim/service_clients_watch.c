@@ -3,8 +3,9 @@
  * 1. */
 #include "sim/service_clients_internal.h"
 
-/* The key ranges that clients watch, as pairs of key and range_end. One is rarely written, one is
- * empty, and the last one needs an extra permission. */
+/* The key ranges that clients watch, as pairs of key and range_end. Keys that start with "b" are
+ * rarely written. The range {"c", "b"} contains no key. The range {"s", "t"} needs a permission
+ * that the admin client grants and revokes at random. */
 static const char *const watched[][2] = {{"a", "m"}, {"a0", "a8"}, {"a3", ""}, {"b", "c"},
                                          {"b1", ""}, {"c", "b"},   {"s", "t"}};
 #define WATCHED_COUNT (sizeof(watched) / sizeof(watched[0]))

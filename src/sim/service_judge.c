@@ -174,8 +174,8 @@ static void judge_error(struct tn__service_judge *judge, const struct tn__judged
     tn_time timeout = call->stream->options.timeout_ns;
     tn_time step = judge->world->processes[0].clock.granularity;
     bool must_wait = error == TN_ETCD_ERROR_NO_LEADER && !call->stream->options.needs_leader &&
-                     /* Lease calls are exempt, because several of them share one proposal or
-                      * read. */
+                     /* A lease call may fail with "no leader" without the full wait, because it can
+                      * share a proposal or read with a call that has waited longer. */
                      strncmp(call->method->name, "Lease/", 6) != 0;
     timeout =
         must_wait ? tn__etcd_hold(judge->world->options.lease.tables[0].proposer_ns) : timeout;
@@ -252,8 +252,9 @@ static void see_answered(struct tn__service_judge *judge, const struct tn__sight
 /* ---- Members --------------------------------------------------------------------------------- */
 
 /* Suspend the checks that assume a stable leader, for one election timeout plus the latency of one
- * command. A new leader waits until the former leader's lease expires, and a commit waits for read
- * leases. */
+ * command. The cluster may stall that long: a new leader waits until the former leader's lease
+ * expires, and a commit waits until a silent member's read lease (its right to serve reads locally)
+ * expires. */
 void tn__service_judge_unsettle(struct tn__service_judge *judge)
 {
     tn_time at = judge->world->now + tn__judged_election(judge) + judge->command_ns;

@@ -1,12 +1,12 @@
-/* Checks the simulated etcd server. The judge observes all client requests and responses, and each
- * command that a store executes.
+/* Checks the simulated etcd server. This checker (the *judge*) observes all client requests and
+ * responses, and each command that a store executes.
  *
  * The committed log is the reference. When a slot is first executed, the judge replays it on a
  * model (check/kv_model.h), which gives the next *state*. Each call has a window of states. The
  * window starts at the newest state of any member when the client sent the request. It ends at the
- * serving member's state when it wrote the response. The response must match a state in this
- * window, so checking linearizability needs no search. All times are real time, not a member's
- * clock.
+ * state that the serving member had when that member sent the response. The response must match a
+ * state in this window, so checking linearizability needs no search. All times are read from the
+ * simulator's global clock, not from a member's clock.
  *
  * A cluster is *steady* when it has no faults and has had a stable leader for one election timeout.
  *
@@ -20,12 +20,13 @@
  *   lease.P3  in a steady cluster a lease expires soon after its TTL
  *   lease.P4  time in which no member leads does not count towards a TTL
  *   watch     the rules of check/watch_judge.h; a watcher that has missed nothing is not cancelled
- *   holder    Lock and Campaign succeed only for the oldest key, and no member deletes that key
+ *   holder    Lock and Campaign succeed only for the oldest key under the lock's name; after that,
+ *             no member deletes this key as if its call had been abandoned
  *   rights    a state in the call's window justifies each success and each denial
  *   silent    a member without a leader or without progress fails its calls in time; in a steady
  *             cluster each client gets its response
- *   cluster   a member keeps its id; Status is true of its member; MoveLeader succeeds only once
- *             the target leads
+ *   cluster   a member keeps its id; a Status response matches the member's actual state;
+ *             MoveLeader succeeds only once the target leads
  *   opened    a member serves no state older than it had before its restart, or than the cluster
  *             had when the member was added */
 #ifndef TN_SIM_SERVICE_JUDGE_H

@@ -124,8 +124,8 @@ void tn__judge_hash(struct tn__service_judge *judge, struct tn__judged_call *cal
 {
     const struct tn__etcd_hash_kv_response *response = parcel->message;
     if (response == NULL || response->hash_revision <= judge->imported_at) {
-        /* Skip revisions up to the last data import: its parts change the hash without a new
-         * revision. */
+        /* Skip revisions up to the last import of an etcd database. An import consists of several
+         * log commands, which change the hash without creating a new revision. */
         return;
     }
     uint64_t hash = (uint64_t)response->hash + 1;

@@ -1,7 +1,8 @@
-/* Internals of the judge of the etcd server, shared by these files only:
+/* Internals of the invariant checker (the *judge*) of the simulated etcd server. It compares the
+ * server with a reference model of the key-value store. Only these files use this header:
  *
  *   service_judge.c          lifecycle, calls, and how long they wait
- *   service_judge_log.c      the model's states; writes and reads
+ *   service_judge_log.c      the reference model's states; writes and reads
  *   service_judge_leases.c   leases
  *   service_judge_watch.c    watchers
  *   service_judge_locks.c    locks and elections
@@ -26,12 +27,14 @@ struct tn__judged_state {
     int64_t compacted;
     uint32_t level;
     uint32_t passwords; /* how often the test user's password has been set */
-    /* `passwords` plus how often authentication was enabled. Both events invalidate tokens. */
+    /* The number of events so far that invalidate tokens: setting the test user's password, and
+     * enabling authentication. */
     uint32_t logins;
     uint8_t password;
     bool has_auth;
     bool is_granted; /* the test user may access the guarded keys, which need an extra permission */
-    bool is_claimed; /* the judge has matched a client's response to `result` */
+    /* True once a client's response was attributed to this command, whose outcome is `result`. */
+    bool is_claimed;
     /* Hash of the command, without the prefix that identifies its client; 0: no client sent it. */
     uint64_t digest;
     struct tn__span result;
@@ -41,11 +44,12 @@ struct tn__judged_state {
 struct tn__judged_login {
     struct tn__span token; /* the auth token; empty: the call is anonymous */
     bool is_root;
-    /* How often the user's password had been set at the login. A later change invalidates the
-     * token. */
+    /* The version of the user's password that the login used (tn__judged_state.passwords). A later
+     * password change invalidates the token. */
     uint32_t passwords;
-    /* The number of events that invalidate tokens (password changes, enabling authentication)
-     * before the login began. Only a later such event justifies the error "invalid token". */
+    /* The value of tn__judged_state.logins when the login began. That counter rises with each event
+     * that invalidates tokens, so the error "invalid token" is correct only if it has risen
+     * since. */
     uint32_t logins;
 };
 
@@ -53,10 +57,12 @@ struct tn__judged_login {
 enum tn__judged_need {
     TN_NEED_NOTHING = 0,
     TN_NEED_USER,
-    /* The permission depends on the request's key: TN_NEED_USER or TN_NEED_GUARDED. Only the table
-     * of RPC methods uses this value. */
+    /* Stands for TN_NEED_GUARDED if the request's key starts with TN_GUARDED_LETTER, and for
+     * TN_NEED_USER otherwise. Only the table of RPC methods uses this value. */
     TN_NEED_KEY,
-    TN_NEED_GUARDED, /* the extra permission for keys that start with TN_GUARDED_LETTER */
+    /* A logged-in user who also has the permission for keys that start with TN_GUARDED_LETTER. The
+     * simulation grants and revokes that permission at random. */
+    TN_NEED_GUARDED,
     TN_NEED_ROOT,
 };
 
@@ -96,7 +102,9 @@ struct tn__judged_call {
 
     /* How long the call has waited since its last response, while the member was running. */
     tn_time waited;
-    tn_time owed; /* how long a response has been due, without faults and with a stable leader */
+    /* How long a response has been due. Only time in which the cluster is fault-free and has a
+     * stable leader counts. */
+    tn_time owed;
 };
 
 struct tn__judged_method {
@@ -115,19 +123,23 @@ struct tn__judged_method {
 struct tn__judged_lease {
     int64_t id;
     int64_t ttl;
-    uint32_t granted;    /* index of the model state in which the lease was granted */
-    uint32_t ended;      /* index of the model state in which the lease ended; 0: it is live */
-    bool has_expired;    /* the lease ended by expiry, not by revocation */
-    tn_time promised_at; /* the lease must last for its TTL from this time */
-    tn_time touched_at;  /* when the latest grant or renewal reached a member */
-    /* When the last member learned that the grant is committed, but at least one heartbeat after
-     * the commit. That member counts the lease's age from then, and a new leader may adopt that
-     * age. */
+    uint32_t granted; /* index of the model state in which the lease was granted */
+    uint32_t ended;   /* index of the model state in which the lease ended; 0: it is live */
+    bool has_expired; /* the lease ended by expiry, not by revocation */
+    /* When the grant was committed, or when the latest acknowledged renewal was sent. The lease
+     * must last for its TTL from this time. */
+    tn_time promised_at;
+    tn_time touched_at; /* when the latest grant or renewal reached a member */
+    /* The latest time at which any member learned that this lease's grant is committed. The value
+     * is at least the commit time plus one heartbeat interval. That member counts the TTL from
+     * then, and a new leader may adopt its count. */
     tn_time learned_by;
     /* The number of renewals without a response. They may still take effect until the cluster is
      * steady (no faults, a stable leader). */
     int32_t unanswered;
-    tn_time credit_max; /* the most that outages since `touched_at` may have prolonged the lease */
+    /* Time without a leader does not count towards a TTL. This is an upper bound on the time that
+     * the lease has gained in that way since `touched_at`. */
+    tn_time credit_max;
 };
 
 /* A time in which no member has led, from the first to the last check that found none. */
@@ -269,8 +281,9 @@ void tn__judge_leader_record(struct tn__service_judge *judge, uint32_t process);
 
 /* Record a lease that the most recently executed command has granted. */
 void tn__judge_lease_granted(struct tn__service_judge *judge, int64_t id, int64_t ttl);
-/* Record that a member has just learned that the log slots `first` to `last` are committed, for the
- * leases granted in them. Slots that the member had before it started are excluded. */
+/* A member has just learned that the log slots `first` to `last` are committed. Update `learned_by`
+ * of each lease that was granted in these slots. The caller leaves out slots that the member
+ * recovered from its disk as committed, or that were committed before it joined. */
 void tn__judge_grants_learned(struct tn__service_judge *judge, uint64_t first, uint64_t last);
 void tn__judge_lease_ended(struct tn__service_judge *judge, int64_t id, bool has_expired);
 /* Record a lease renewal that a client sends. */
@@ -279,8 +292,8 @@ void tn__judge_renewal_sent(struct tn__service_judge *judge, struct tn__judged_c
 /* Set `touched_at` to the current time for each lease with an unanswered renewal on this open
  * LeaseKeepAlive stream, because that renewal may still take effect. */
 void tn__judge_touches(struct tn__service_judge *judge, const struct tn__judged_call *call);
-/* Check that no lease is overdue to expire (lease.P3). Call this only while the cluster has no
- * faults and a stable leader. */
+/* Check that each lease has expired soon after the end of its TTL (lease.P3). Call this only while
+ * the cluster is fault-free and has a stable leader. */
 void tn__judge_late_leases(struct tn__service_judge *judge);
 /* A periodic check, `interval` after the last one, has found no leader or a new one. `version` is
  * that leader's term, or 0. */
@@ -299,7 +312,8 @@ void tn__judge_withdrawn(struct tn__service_judge *judge, const struct tn__etcd_
 
 /* ---- service_judge_rights.c ------------------------------------------------------------------ */
 
-/* Apply a successful command's changes of users and permissions to the newest state. */
+/* Apply a successful command's changes of users and permissions to the newest state of the
+ * reference model, judge->states[judge->last]. */
 void tn__judge_rights_changed(struct tn__service_judge *judge, uint32_t command,
                               const void *request);
 struct tn__judged_login tn__judged_login_of(const struct tn__service_judge *judge,

@@ -1,9 +1,10 @@
-/* The judge of the etcd server: leases. A lease ends when any member first knows that the slot
- * which ends it is committed.
+/* The invariant checker of the simulated etcd server: leases. A lease ends when any member first
+ * knows that the slot which ends it is committed.
  *
- * Below the feature level TN_FEATURE_HELD_RENEWALS, renewals go through the log, and the guarantees
- * are weaker. A member that restarts counts the TTL from the start again. A renewal that skips the
- * log relies on the grace period TN_KV_GRACE_NS, which two drifting clocks measure. */
+ * Below the feature level TN_FEATURE_HELD_RENEWALS, renewals are stored in the log, and the
+ * guarantees are weaker. A member that restarts counts the TTL from the start again. A renewal
+ * within TN_KV_GRACE_NS of the previous one is not stored. To make up for that, each lease expires
+ * TN_KV_GRACE_NS late, but two different clocks measure these two spans and may drift. */
 #include "base/feature_level.h"
 #include "sim/service_judge_internal.h"
 
@@ -12,8 +13,8 @@
 /* The interval at which the leader checks for expired leases. */
 #define EXPIRY_POLL_NS (250 * TN_MILLISECOND)
 
-/* A new leader asks the members how long ago each lease was renewed. If no majority knows, it waits
- * this many election timeouts. */
+/* A new leader asks the members how long ago each lease was renewed. It waits at most this many
+ * election timeouts for a majority that knows these times. Without one, it restarts the TTLs. */
 #define SURVEY_ELECTIONS 5U
 
 #define LEASE_BREAKS(rule, format, ...)                                                            \
@@ -88,7 +89,8 @@ static void touch_by_earlier_renewals(struct tn__service_judge *judge, int64_t i
 
 /* ---- No lease expires early ------------------------------------------------------------------ */
 
-/* The minimum real time for which the lease must last, allowing for clock steps and drift. */
+/* The minimum time for which the lease must last, on the simulator's global clock. It allows for
+ * the granularity and drift of the members' clocks. */
 static tn_time lifetime_min(const struct tn__service_judge *judge,
                             const struct tn__judged_lease *lease)
 {
@@ -102,8 +104,9 @@ static tn_time lifetime_min(const struct tn__service_judge *judge,
            tn__judged_real_span(judge, TN_KV_GRACE_NS);
 }
 
-/* The end of the lease's TTL in real time, if time without a leader does not count (P4). A member
- * learns of the last renewal of the leader lease late, by up to an election timeout. */
+/* The earliest time, on the simulator's global clock, at which this client lease may expire. Each
+ * outage (time without a leader) extends the lease (P4). The first election timeout of an outage
+ * does not, because a member may need that long to notice that the leader is gone. */
 static tn_time end_beside_outages(const struct tn__service_judge *judge,
                                   const struct tn__judged_lease *lease)
 {
@@ -208,8 +211,10 @@ void tn__judge_outage(struct tn__service_judge *judge, uint64_t version, tn_time
     if (version == 0) {
         judge->outages[judge->outages_count - 1].to = now;
     }
-    /* Members date an outage from the last renewal of the leader lease that they have polled. It
-     * lasts until they have asked the new leader for the leases' ages. */
+    /* Members may measure an outage (time without a leader) as longer than this checker does, by up
+     * to `edges`. For them it starts at the last sign of the old leader that their periodic poll
+     * saw. It ends when they have asked the new leader how long ago each client lease was
+     * renewed. */
     tn_time edges = tn__judged_election(judge) + tn__judged_real_span(judge, EXPIRY_POLL_NS) +
                     judge->command_ns;
     for (uint32_t i = 0; i < judge->leases_count; i++) {
@@ -233,7 +238,8 @@ void tn__judge_late_leases(struct tn__service_judge *judge)
         tn_time ttl = (tn_time)lease->ttl * (TN_SECOND / MILLION) * (MILLION + drift);
         tn_time whole = tn__judged_real_span(judge, ttl);
         tn_time due = tn__larger(begins, restarted_at) + whole;
-        /* An outage prolongs a lease by its length, but leaves it no more than its TTL. */
+        /* Time without a leader (`credit_max`) postpones the expiry. But once the cluster has a
+         * stable leader again, at most one full TTL remains. */
         due = tn__smaller(due + lease->credit_max, tn__larger(due, judge->steady_at + whole));
         if (lease->ended == 0 && judge->world->now > tn__larger(due, judge->steady_at) + slack) {
             LEASE_BREAKS("lease.P3", "is still there, and was last renewed at %" PRIu64 " ns",

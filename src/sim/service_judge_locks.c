@@ -1,8 +1,10 @@
-/* The judge of the etcd server: locks and elections.
+/* The invariant checker of the simulated etcd server: locks and elections.
  *
- * The oldest key with the prefix NAME/ holds the lock, and no later key can overtake it. So two
- * checks give mutual exclusion. Lock and Campaign succeed only for that key. Afterwards only its
- * client or the end of its lease deletes the key. */
+ * The oldest key with the prefix NAME/ holds the lock, and no later key can overtake it. So these
+ * two checks prove mutual exclusion:
+ *   1. Lock and Campaign succeed only for the oldest key.
+ *   2. After that, the key is deleted only by the client that holds the lock, or when the key's
+ *      lease ends. */
 #include "sim/service_judge_internal.h"
 
 static bool is_below(struct tn__span key, struct tn__span name)

@@ -1,8 +1,9 @@
-/* The judge of the etcd server: the states of the store, and the responses to writes and reads.
+/* The invariant checker of the simulated etcd server. This file tracks the states of the store, and
+ * checks the responses to writes and reads.
  *
- * The judge finds a client's write in the log by the hash of its command. Most commands are unique.
- * If several are equal, each response is matched to the oldest unmatched execution during the call
- * that has the same result. */
+ * The checker finds a client's write in the log by the hash of its command. Most commands are
+ * unique. If several are equal, the candidates are those that were executed during the call and
+ * whose result equals the response. The checker picks the oldest one that is not matched yet. */
 #include <stdlib.h>
 
 #define XXH_INLINE_ALL

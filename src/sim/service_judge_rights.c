@@ -66,8 +66,8 @@ void tn__judge_login(struct tn__service_judge *judge, struct tn__judged_call *ca
     bool is_root = !is_user(request->name);
     bool was_off = false;
     bool was_wrong = judge->states[call->from].passwords != judge->states[call->to].passwords;
-    /* How often the password had been set when the request's password was last valid during the
-     * call; 0: it was never valid with authentication enabled. */
+    /* The version of the user's password (state->passwords) in the last model state of this call
+     * that would accept the login. 0: no state had authentication enabled and this password. */
     uint32_t passwords = 0;
     for (uint32_t i = call->from; i <= call->to; i++) {
         const struct tn__judged_state *state = &judge->states[i];
@@ -129,7 +129,8 @@ void tn__judge_allowed(struct tn__service_judge *judge, const struct tn__judged_
     while (i <= to && !allows(&judge->states[i], &call->login, need)) {
         i++;
     }
-    /* With from > to the member served a stale state. The linearizability check reports that. */
+    /* If `from` > `to`, the member answered from a state older than the oldest one allowed. The
+     * linearizability check reports that case. */
     if (i > to && from <= to) {
         CALL_BREAKS("rights", "no slot from %" PRIu64 " to %" PRIu64 " allows it",
                     judge->states[from].slot, judge->states[to].slot);
@@ -142,9 +143,11 @@ bool tn__judged_is_denial(enum tn__etcd_error error)
            error == TN_ETCD_ERROR_PERMISSION_DENIED;
 }
 
-/* Check that this authentication or permission error is justified. A call that starts while
- * authentication is disabled is anonymous, even if it has a token. Any request may be denied while
- * the user's permission for some keys is revoked, because a lease may have such keys attached. */
+/* Check that this authentication or permission error is justified. Two cases are not obvious:
+ *   - A call with a token may get USER_EMPTY if it started while authentication was disabled,
+ *     because such a call is anonymous.
+ *   - While the user's permission for some keys is revoked, any request may get PERMISSION_DENIED.
+ *     The request may use a lease to which one of those keys is attached. */
 void tn__judge_denied(struct tn__service_judge *judge, const struct tn__judged_call *call,
                       enum tn__etcd_error error)
 {

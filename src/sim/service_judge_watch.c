@@ -1,6 +1,7 @@
-/* The judge of the etcd server: watchers. Each watcher is checked separately, from its start
- * revision. A client resumes at the revision of its last response + 1. The rule "bookmarkable"
- * (check/watch_judge.h) ensures that this loses no event. */
+/* The invariant checker of the simulated etcd server: watchers. Each watcher is checked separately,
+ * from its start revision. A client resumes at the revision of its last response + 1. That loses no
+ * event, because a response with a revision must come after all events up to that revision (rule
+ * "bookmarkable" in check/watch_judge.h). */
 #include <stdlib.h>
 
 #include "check/watch_judge.h"
@@ -219,8 +220,9 @@ static void take_message(struct tn__service_judge *judge, struct tn__judged_call
         (whole.events.count == 0 && !request->progress_notify)) {
         CALL_BREAKS("watch", "watcher %" PRId64 " has not asked for such a message", watcher->id);
     }
-    /* The user needs the read permission in at least one state since the last event's revision. The
-     * member may have begun to write a long response at any of those states. */
+    /* The member may have begun to write a long response at any time after the store reached the
+     * revision of the response's last event. So it is enough if the user had read permission in any
+     * state of the store since then. */
     if (whole.events.count > 0) {
         int64_t revision = whole.events.at[whole.events.count - 1].kv->mod_revision;
         uint32_t from = call->to;

@@ -1,15 +1,18 @@
 /*
- * A separate simulation of node starts (start/start.h): three machines with simulated disks, which
- * are all set up with `--join` or all with `--peers`. The start, the node file, the handshake and
- * the rules of membership are the real code. The cluster log is a model: a member with the newest
- * roster (member list) decides the next one while it is connected to a majority of the voters.
+ * A separate simulation of node startup (start/start.h): three machines with simulated disks, which
+ * are all set up with `--join` or all with `--peers`. It runs the real code for startup, the node
+ * file (a member's identity on disk), the handshake and the rules of membership. The cluster log is
+ * a model: a member with the newest member list decides the next list while it is connected to a
+ * majority of the voters.
  *
  * Machines crash, also within a write. Links are cut, and connections break. The operator runs
- * `init` and `restore` on any machine and at any time, recovers, empties disks, and puts old copies
- * back. Then the faults end, and the operator keeps one cluster and empties the other directories.
+ * `init`, `restore` and `recover` on any machine and at any time. The operator also wipes disks, or
+ * replaces them with old copies. Then the faults end, and the operator keeps one cluster and
+ * empties the other directories.
  *
- *   inv.B1  A new cluster does not begin to serve while its start could reach another one.
- *           With --peers, it does not while any listed directory belongs to a member.
+ *   inv.B1  A node does not bootstrap a new cluster if it could reach an existing cluster during
+ *           startup. With --peers, it does not bootstrap while any listed machine has the data
+ *           directory of an existing member.
  *   inv.B2  A directory with a node file never opens as an empty one, and a restored one only in a
  *           cluster of its own backup.
  *   inv.B4  No message advises to empty a directory that has served or was restored.

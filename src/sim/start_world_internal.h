@@ -39,10 +39,11 @@ struct tn__start_machine {
     uint32_t greeted; /* bit set of the machines to which this member is connected */
 
     /* The remaining fields are for the invariant checks. Times are simulation step numbers. */
-    struct tn__directory found; /* what the data directory held when the start began */
+    struct tn__directory found; /* what the data directory held when the machine last booted */
     uint64_t begun_at;
     uint64_t serves_since;
-    /* The simulation step since which the data directory belongs to a member; 0: to none. */
+    /* The simulation step at which the data directory became that of a cluster member. 0: the
+     * directory does not belong to a member. */
     uint64_t owned_at;
     const struct tn__start_cluster *cluster; /* the cluster in which this machine served last */
     bool has_founded;                        /* the running process has founded a new cluster */

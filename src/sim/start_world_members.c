@@ -91,7 +91,8 @@ static struct tn__start_cluster *find_quorum(struct tn__start_world *world,
         return NULL;
     }
     /* This member or a connected one must have the newest member list. Otherwise a majority of
-     * stale disk copies would continue from their old list, which the manual forbids. */
+     * members that run on old copies of their disks could commit changes to an outdated list. The
+     * manual forbids starting a majority from old copies (docs/recovery.md). */
     bool is_known = false;
     for (uint32_t i = 0; i < TN_START_MACHINES; i++) {
         is_known |= (i == member->index || (member->greeted >> i & 1U) != 0) &&

@@ -1,5 +1,5 @@
-/* Drives struct tn__start on the simulated machines of start_world.h, and checks the invariants of
- * each start. */
+/* Runs the node startup state machine (struct tn__start) on the simulated machines of
+ * start_world.h, and checks the invariants each time a node starts. */
 #include "sim/start_world_internal.h"
 
 #include <string.h>
@@ -11,8 +11,8 @@
 
 #define TARGETS (TN_START_MACHINES - 1)
 
-/* A starting machine may time out only after this many connection attempts to each other
- * machine. */
+/* The simulation lets a machine's startup time out only after the machine has made this many
+ * connection attempts per peer. */
 #define DIALS_MIN 3U
 
 void tn__start_world_draw(struct tn__start_world *world, void *bytes, size_t count)
@@ -149,9 +149,10 @@ static void judge_opening(struct tn__start_world *world, struct tn__start_machin
         cluster->has_served = true;
         judge_founding(world, machine);
     }
-    /* Decide whether this node shows which backup its cluster was restored from. The first node to
-     * finish starting may have an empty directory, because the founder finishes last. After a crash
-     * during startup, even the founder's directory may lack the backup's id. */
+    /* Record the id of the backup that the cluster was restored from, if it is still unknown and
+     * this node's directory has it. The first node to finish startup does not always have it. The
+     * restored node finishes last, after the others have joined with empty directories. After a
+     * crash during startup, even the restored node's directory may lack the id. */
     bool is_own = found->is_readable && memcmp(found->record.members.cluster_id, roster->cluster_id,
                                                sizeof(roster->cluster_id)) == 0;
     bool is_new = cluster->backup == 0 && roster->founded > 1 &&
@@ -221,8 +222,9 @@ static int run_local_states(struct tn__start_world *world, struct tn__start_mach
     return error;
 }
 
-/* Continue the machine's startup after one of its states has ended with the result `error`. After
- * TN_ERROR_NOT_MEMBER the machine starts again at once, so it keeps listening, as tenured does. */
+/* Continue the machine's startup. `error` is the result of the previous startup phase. If startup
+ * fails with TN_ERROR_NOT_MEMBER, the machine retries at once, as tenured does. It is therefore
+ * never down between attempts, and its peers can still connect to it. */
 static void go_on(struct tn__start_world *world, struct tn__start_machine *machine, int error,
                   struct tn__text *why)
 {
