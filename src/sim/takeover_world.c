@@ -46,7 +46,8 @@ struct voter {
     struct tn__hello hello;
     struct link from[VOTERS];
     uint32_t plans_count;
-    /* The id of each plan for the migration from etcd that this voter has ever stored (inv.X2). */
+    /* The id of each migration from etcd that this voter has ever prepared on disk. They are kept
+     * to check that a migration is committed only if all voters have prepared it (inv.X2). */
     uint8_t plans[PLANS_MAX][TN_TAKEOVER_PLAN_BYTES];
 };
 
@@ -328,8 +329,8 @@ static void work(struct world *world, uint32_t self)
     }
 }
 
-/* Let the cluster serve once all voters have finished the migration from etcd and run as nodes, and
- * then check the invariants. This stands in for the real founding of the cluster (census.h). */
+/* Once every voter has finished its migration from etcd, mark the new cluster as serving clients,
+ * and check the invariants. This models the real bootstrap protocol (census.h). */
 static void serve_if_all_are_done(struct world *world)
 {
     const struct disk *founder = NULL;

@@ -1,17 +1,20 @@
-/* A separate simulation of takeovers of etcd's data directories (start/takeover.h). Each of one to
- * five voters has generated etcd files (etcd_history.h), a disk, and a process. A voter is *fenced*
- * once it has the file that keeps etcd from starting.
+/* A separate simulation of the takeover, which migrates a stopped etcd cluster to tenure
+ * (start/takeover.h). Each of one to five voters has generated etcd files (etcd_history.h), a disk,
+ * and a process. A voter first stores the migration's *plan* (its id) on disk. It commits the plan
+ * by creating a file that keeps etcd from starting, and is then *fenced*.
  *
  * Processes crash between any two writes. Connections break and lose messages, and messages arrive
- * twice. The operator switches back to etcd, and follows the advice of each refusal. The bootstrap
- * check is a model: restored members send HELLOs to the others, and the cluster serves when all are
- * done.
+ * twice. The operator switches back to etcd. If a voter refuses to migrate, the operator follows
+ * its advice. The new cluster's bootstrap is simplified: migrated members send handshake messages
+ * to the others, and the cluster serves clients when all have migrated.
  *
  *   inv.X1  The cluster serves each write that etcd has acknowledged, and no other one.
- *   inv.X2  No member serves before all are fenced, or fences a plan that another never stored.
- *   inv.X3  A refusal fences nothing.
- *   inv.X4  All members that keep their own state have the same one, with the same secret.
- *   inv.X5  Without faults the takeover ends. It needs the operator only if etcd's files do. */
+ *   inv.X2  No member serves before all are fenced. No member commits a plan that another member
+ *           has never stored.
+ *   inv.X3  A refused migration fences no voter.
+ *   inv.X4  All members that convert their own database get the same state and auth token secret.
+ *   inv.X5  Without faults the takeover ends. Only the contents of etcd's files can make it need
+ *           the operator; a crash alone can't. */
 #ifndef TN_SIM_TAKEOVER_WORLD_H
 #define TN_SIM_TAKEOVER_WORLD_H
 

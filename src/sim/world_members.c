@@ -34,8 +34,8 @@ void tn__world_drop_list(struct tn__world *world)
     }
 }
 
-/* Report to the invariant checkers that the member with this name may be removed. Returns its id,
- * or 0 if there is no such member. */
+/* Report to the invariant checkers that the cluster is allowed to remove the member with this name.
+ * Returns the member's id, or 0 if there is no such member. */
 static tn_node_id dismiss(const struct tn__world_process *process, const char *name)
 {
     const struct tn__roster *roster = tn__world_roster(process->world, process->index);

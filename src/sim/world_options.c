@@ -1,9 +1,10 @@
 /* The options with which a simulated process opens a group (a replicated log).
  *
  * If options.varies is set, they are picked at random at each opening, so they differ between
- * members and between restarts. window_slots and mode vary only where the group must tolerate that
- * (G7): in a cluster that was founded at feature level 3, or at a member that already has the
- * settings that the group has recorded in its log. */
+ * members and between restarts. But all members must use the same window_slots and mode. So these
+ * two vary only if values recorded in the group's log override them (G7). That is the case if the
+ * cluster began at feature level (cluster version) 3 or higher, or if this member already has that
+ * record. */
 #include <stdlib.h>
 
 #include "base/assert.h"

@@ -23,11 +23,11 @@
  * passwords to hash. */
 #define BUSY_ONE_IN 32U
 
-/* A tiny work budget per step, used by half of the processes. With it, even a request for a few
- * keys takes several steps. Those processes also share linearizable reads between calls. */
+/* The service runs a long request in steps, each with a work budget. Half of the processes use this
+ * tiny budget, so that even a request for a few keys takes several steps. */
 #define SHORT_STEP_LOOKS 4U
-/* A tiny size limit for responses that are built at once. With it, each result that has a key-value
- * pair is read in steps. */
+/* A write's response that exceeds a size limit is read from the store and sent in several steps.
+ * With this tiny limit, that happens to each response that has a key-value pair. */
 #define SHORT_WHOLE_BYTES 16U
 
 struct tn__world_errand {
@@ -36,11 +36,12 @@ struct tn__world_errand {
     void (*end)(struct tn__world_errand *errand);
     /* The waiting struct tn__etcd_ask (proposal or read) or tn__etcd_call (password). */
     void *waiter;
-    /* Points to the `errand` field of the replica's proposal or read; NULL: that has ended. */
+    /* Points to the pointer by which the pending proposal or read refers to this task, so that a
+     * shutdown can clear it. NULL once the proposal or read has ended. */
     struct tn__world_errand **link;
     struct tn__call *proposal; /* valid while `link` is not NULL */
-    /* When the outcome is delivered, in real time; TN_TIME_NEVER: the replica is still working on
-     * it. */
+    /* When the service gets this task's outcome, on the simulator's global clock. TN_TIME_NEVER
+     * while the proposal or read is still pending. */
     tn_time due;
     int error;
     uint64_t slot;
@@ -72,8 +73,8 @@ static struct tn__world_group *group_of(void *context)
     return &((struct tn__world_service *)context)->process->groups[0];
 }
 
-/* Return the replica, to give it an event. The running job then ends with the replica's
- * end-of-iteration work (tn__sim_turn_end), which it otherwise skips. */
+/* Return this process's replica. The caller is about to pass it an event, so also set `needs_turn`.
+ * The simulator then calls tn__sim_turn_end(), which flushes the replica's output. */
 static struct tn__replica *replica_of(struct tn__world_service *host)
 {
     host->needs_turn = true;
@@ -139,8 +140,9 @@ static tn_time run_errands(struct tn__world_service *host, tn_time until)
 
 /* ---- Proposals and reads --------------------------------------------------------------------- */
 
-/* The most client calls that one event of the service may advance: its own call, and those that may
- * wait for the same thing. */
+/* An upper bound on the client calls that the service advances when it handles one event, such as
+ * the end of a read. It counts one for the call that the event is for, and one for each call that
+ * may be waiting for the same event. */
 static uint32_t count_calls(const struct tn__world_service *host)
 {
     uint32_t count = 0;
@@ -159,8 +161,8 @@ static void give_outcome(struct tn__world_errand *errand)
     tn__sim_service_turned(errand->host, count);
 }
 
-/* Create the task that tracks one attempt of a proposal or read. If the process is stopping, the
- * callers do not pass the attempt to the replica. */
+/* Create the record that tracks one attempt of a proposal or read. Its outcome is preset to
+ * TN_ERROR_CLOSED, which is final if the process is stopping: the attempt is then never started. */
 static struct tn__world_errand *begin_attempt(struct tn__world_service *host,
                                               struct tn__etcd_ask *ask)
 {
@@ -343,7 +345,8 @@ void tn__sim_service_on_leader(void *context, const struct tn__leader_record *fo
     }
 }
 
-/* Memory is short at half of the members, once the store has passed its safe size. */
+/* Simulate a memory shortage on every second member, once the store is larger than `safe_bytes`,
+ * the size that always fits in memory. */
 static bool measure(void *context, const struct tn__kv_status *status)
 {
     struct tn__world_service *host = context;
@@ -625,6 +628,7 @@ void tn__sim_service_new(struct tn__world_group *group)
         .request_bytes_max = world->service.request_bytes_max,
         .step_looks_max = is_short ? SHORT_STEP_LOOKS : 0,
         .whole_bytes_max = is_short ? SHORT_WHOLE_BYTES : 0,
+        /* With one linearizable read in flight at a time, waiting calls share the next one. */
         .reads_max = is_short ? 1 : 0,
     };
     tn__service_init(&host->service, &options);
@@ -644,7 +648,8 @@ void tn__sim_service_stop(struct tn__world_service *host, bool is_orderly)
             *errand->link = NULL;
         }
         if (errand->link != NULL && errand->proposal != NULL) {
-            /* The result buffer is freed before the replica's proposal ends. */
+            /* `context` points to the client call's result buffer, which this shutdown frees while
+             * the proposal is still pending. Clear it, so that no result is written there. */
             errand->proposal->context = NULL;
         }
     }

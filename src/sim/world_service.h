@@ -1,16 +1,16 @@
-/* The etcd server in the simulated world (options.store), and the transport between it and its
- * clients.
+/* The etcd server in the simulation (options.store), and the transport between it and its clients.
  *
- * Each process runs the real service (service/service.h) on the real key-value store, which is the
- * state machine of group 0. Both read the process's own clock. One scheduled job, TN_JOB_SERVE,
- * delivers all events of the service. So they wait while the process is paused, and end with it.
+ * Each simulated process runs the production code of the service (service/service.h) and of the
+ * key-value store. The store is the state machine of the first replicated log (group 0). Service
+ * and store read the process's own clock. One scheduled job, TN_JOB_SERVE, delivers all events to
+ * the service. So no event is delivered while the process is paused, or after it has ended.
  *
  *     client --tn__world_stream_send()--> delay --> transport --> service --> replica
  *     client <-- take() <-- delay <-- as fast as the client reads <-- `out` <--'
  *
  * A *stream* is one call of a client to one run of a process. A *parcel* is a message or a control
  * event on a stream; parcels stay in order. Messages are structs. Each side gets a copy, made
- * through protobuf. Streams and parcels stay allocated until the world ends, so clients and
+ * through protobuf. Streams and parcels stay allocated until the simulation ends, so clients and
  * checkers may keep pointers to them.
  *
  * Observers see each parcel when the client sends it (TN_SIGHT_ASKED) and when the client gets it
@@ -27,7 +27,7 @@ enum tn__parcel_kind {
     TN_PARCEL_OPEN = 1, /* the client opens the stream; always the first thing that it sends */
     TN_PARCEL_MESSAGE,
     TN_PARCEL_END, /* no more messages follow; from the member, `code` and `text` give the status */
-    TN_PARCEL_GONE, /* the client has left, or the process has ended */
+    TN_PARCEL_GONE, /* the client has abandoned the call, or the server's process has ended */
 };
 
 struct tn__world_parcel {
@@ -39,7 +39,8 @@ struct tn__world_parcel {
     const struct tn__etcd_type *type;
     void *message;
     struct tn__span bytes; /* the message as protobuf */
-    tn_time sent_at;       /* this and `arrives_at` are real time, not a member's clock */
+    /* This and `arrives_at` are on the simulator's global clock, not on a member's clock. */
+    tn_time sent_at;
     tn_time arrives_at;
     /* In a response: the last log slot that the member had executed when it wrote this. */
     uint64_t slot;
@@ -54,7 +55,7 @@ struct tn__world_parcels {
 struct tn__world_stream_options {
     uint32_t process;
     const char *method; /* the gRPC method without its package, such as "KV/Put" */
-    const char *token;  /* the auth token, or NULL. The string must live until the world ends */
+    const char *token;  /* the auth token, or NULL; must stay valid until the simulation ends */
     tn_time timeout_ns; /* the timeout that the client sends with the call; 0: none */
     tn_time delay_ns;   /* the average network delay of a message */
     tn_time late_ns;    /* an extra delay for the opening of the stream */
@@ -130,12 +131,15 @@ struct tn__world_stored {
 
 struct tn__world_errand; /* An asynchronous task, defined in world_service.c. */
 
-/* Units of work of a process, since its start. */
+/* Counters of the work that a process's key-value store and watches have done since the process
+ * started. One unit is about one visited key, change or watcher. */
 struct tn__world_work {
     uint64_t looks; /* units of work that the store has done while its lock was held */
     uint64_t swept;
-    uint64_t told; /* changes and watchers that the feed, which dispatches changes, has visited */
-    uint64_t followed; /* changes that the watchers themselves have visited */
+    /* Units of work spent on matching new changes to watchers: one per change or watcher
+     * visited. */
+    uint64_t told;
+    uint64_t followed; /* the number of changes that watchers have read to build their responses */
 };
 
 struct tn__world_service {
@@ -150,19 +154,25 @@ struct tn__world_service {
     struct tn__world_stream *streams;
     /* Asynchronous tasks that are running or due, the oldest first. */
     struct tn__world_errand *errands;
-    uint64_t looks;                  /* units of work charged during the service's current event */
+    /* Units of work, such as keys visited, that the store has done for the event that the service
+     * is handling. */
+    uint64_t looks;
     struct tn__world_work held_work; /* the work counters when the store's lock was taken */
     bool is_held;                    /* the store's lock is held */
-    bool is_started;                 /* the replica has opened the store's group */
+    bool is_started;                 /* the replica has opened the replicated log of the store */
     bool is_stopped;                 /* the process is stopping */
     bool is_stalled;                 /* the store executes nothing; the simulation sets this */
     bool takes_steps;                /* the stall simulates a long command that runs in steps */
-    uint32_t steps;      /* steps of such long commands so far; other commands take no time */
-    bool needs_turn;     /* the replica got an event in this job, so tn__sim_turn_end() is due */
+    uint32_t steps; /* steps of such long commands so far; other commands take no time */
+    /* The service has passed an event to the replica, so tn__sim_turn_end() must run to flush the
+     * replica's output. */
+    bool needs_turn;
     bool has_changed;    /* the store has changed, so tn__service_changed() is due */
     bool has_new_leader; /* the group has a new leader, so tn__service_led() is due */
-    bool follows;    /* the service wants tn__service_changed() after each change of the store */
-    bool is_awaited; /* the value of `follows` last passed to tn__replica_await() */
+    bool follows; /* the service wants tn__service_changed() after each change of the store */
+    /* The replica was told to apply each commit at once, because the service waits for changes.
+     * This is the value of `follows` last passed to tn__replica_await(). */
+    bool is_awaited;
     struct tn__service service;
 };
 
@@ -175,10 +185,12 @@ static inline struct tn__world_service *tn__world_service(const struct tn__world
 
 /* ---- Between world_service*.c, world_streams.c and world_work.c ------------------------------ */
 
-/* Schedule TN_JOB_SERVE, which runs the service's events, for the real time `at` or earlier. */
+/* Schedule the job that runs the service's events (TN_JOB_SERVE) for the time `at` on the
+ * simulator's global clock. If the job is already scheduled for an earlier time, that time
+ * stays. */
 void tn__sim_service_wake(struct tn__world_service *host, tn_time at);
-/* Call this after an event of the service that advanced at most `calls_count` client calls. Asserts
- * that the work stayed within one step's budget per call. */
+/* Call this after the service has handled an event (such as a request or a timer) that advanced at
+ * most `calls_count` client calls. Asserts that the work per call stayed within a fixed limit. */
 void tn__sim_service_turned(struct tn__world_service *host, uint32_t calls_count);
 /* Take and release the key-value store's lock. The release asserts that the work under the lock was
  * bounded. */
@@ -193,7 +205,8 @@ int tn__sim_service_hand_over(void *context, tn_node_id successor);
 void tn__sim_service_health(void *context, struct tn__facts *facts);
 struct tn__service_backup *tn__sim_service_backup(void *context, struct tn__arena *arena,
                                                   bool is_for_etcd);
-/* The role that this learner is to get, by its reservation: see tn__service_calling(). */
+/* Whether this member, a learner, is to become a voter or stay a learner. The MemberAdd request
+ * that added it, if any, decides: see tn__service_calling(). */
 enum tn__calling tn__sim_service_calling(struct tn__world_service *host);
 /* Deliver the requests that have arrived to the service, and send responses to the clients that are
  * ready to read. Returns when this function must run again. */

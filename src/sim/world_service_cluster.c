@@ -12,9 +12,9 @@ static struct tn__world_process *process_of(void *context)
     return ((struct tn__world_service *)context)->process;
 }
 
-/* Return the simulated process, for a caller that passes an event to its replica. Sets
- * `needs_turn`, so that the simulator then ends the replica's event loop iteration
- * (tn__sim_turn_end). */
+/* Return the simulated process. The caller is about to pass an event to that process's replica, so
+ * also set `needs_turn`. The simulator then calls tn__sim_turn_end(), which flushes the replica's
+ * output. */
 static struct tn__world_process *enter(void *context)
 {
     ((struct tn__world_service *)context)->needs_turn = true;

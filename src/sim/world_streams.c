@@ -37,7 +37,9 @@ struct stream_call {
     struct tn__etcd_call call; /* must be the first field */
     struct tn__world_stream *stream;
     struct open_message open[OPEN_MESSAGES_MAX]; /* indexed by nesting depth */
-    tn_time turn_at;       /* the earliest real time at which the service continues the call */
+    /* The earliest time, on the simulator's global clock, at which the service continues the
+     * call. */
+    tn_time turn_at;
     bool has_backpressure; /* injected backpressure blocks the call until `turn_at` */
 };
 

@@ -3,8 +3,9 @@
 #include "base/assert.h"
 #include "sim/world_internal.h"
 
-/* The longest tick of a simulated coarse clock. Lease durations are rounded up to a multiple of it.
- * Otherwise an owner whose lease expired between two ticks would keep acting until the next one. */
+/* The longest tick of a simulated coarse clock. Lease durations are rounded up to a multiple of it,
+ * so that leases expire exactly on a tick. If a lease expired between two ticks, its holder would
+ * not notice until the next tick, and would keep using the lease. */
 #define STEP_NS_MAX (4 * TN_MILLISECOND)
 
 static bool may_differ(const struct tn__world_process *process)

@@ -6,16 +6,18 @@
 #include "base/assert.h"
 #include "kv/kv_internal.h"
 
-/* A long request runs in steps, each with a work budget. A step may exceed it by this many units:
- * the tree nodes of its last searches, and one path through a heap. */
+/* A long request runs in steps, each with a work budget. A step may exceed its budget by this many
+ * units. This allows for work that a step can't interrupt: a search in the store's key tree, or one
+ * sift in the heap that sorts a range's results. */
 #define STEP_SLACK_LOOKS 4U
 
 /* The store executes a put in one piece, and counts one unit of work per this many bytes of its
  * value (kv_txn.c). */
 #define PUT_BYTES_PER_LOOK 256U
 
-/* Assert that the service did bounded work for `calls_count` client calls. Each may use twice its
- * work budget (step_looks_max), because a list request collects and returns items at once. */
+/* Assert that the service did bounded work for `calls_count` client calls. Each call may use twice
+ * the work budget (step_looks_max): one step of a list request may spend one budget on collecting
+ * items, and another on returning them. */
 void tn__sim_service_turned(struct tn__world_service *host, uint32_t calls_count)
 {
     uint64_t step = 2 * (uint64_t)host->service.options.step_looks_max + STEP_SLACK_LOOKS;
@@ -47,13 +49,14 @@ void tn__sim_service_release(void *context)
     uint64_t put = host->service.options.request_bytes_max / PUT_BYTES_PER_LOOK;
     tn_assert(host->is_held);
     host->is_held = false;
-    /* The work under the store's lock may be twice the budget (step_looks_max). Listing or copying
-     * the store both collects and returns items, and a command may start a range read when its
-     * budget is almost used up. */
+    /* The work under the store's lock may be twice the budget (step_looks_max). A listing or a copy
+     * of the store may spend one budget on collecting items, and another on returning them. A
+     * command that has almost used up its budget may start a range read, which gets a new
+     * budget. */
     tn_assert(work.looks - host->held_work.looks <= 2 * (step + STEP_SLACK_LOOKS) + put);
     tn_assert(work.swept - host->held_work.swept <= step);
     tn_assert(work.told - host->held_work.told <= step + 1);
-    /* Under the store's lock, a watch stream may use four times the work budget (step_looks_max),
-     * and its last watcher may add twice that budget. */
+    /* Under the store's lock, a watch stream serves its watchers until it has used 4 * `step` units
+     * of work. The watcher that crosses this limit may use up to 2 * `step` more. */
     tn_assert(work.followed - host->held_work.followed <= 6 * step + STEP_SLACK_LOOKS);
 }

@@ -1,16 +1,18 @@
 /*
  * Finds out what a data directory holds. It takes no lock and writes nothing, so the result only
- * chooses the next step of a start (start.h). Opening the node file checks everything again.
+ * chooses the next step of the node's startup (start.h). Everything is checked again when the node
+ * opens its node file, which holds the member's identity.
  *
- * Pure: the module accesses files only through store/file.h.
+ * The module makes no system calls itself: all file access goes through store/file.h.
  */
 #ifndef TN_START_DIRECTORY_H
 #define TN_START_DIRECTORY_H
 
 #include "store/node_file.h"
 
-/* A starting node creates this file in its data directory, made by `tenure init`, when it finds a
- * running cluster of the same name. The node then refuses to start on that directory. */
+/* The name of a marker file. A node creates it in its data directory if `tenure init` made that
+ * directory for a new cluster, but a cluster of the same name is already running. The node refuses
+ * to start on a marked directory. */
 #define TN_DIRECTORY_DUPLICATE_FILE "duplicate"
 
 #define TN_PATH_BYTES 4200U
@@ -25,7 +27,8 @@ struct tn__directory {
     bool has_prepared;
     /* The directory has a node file (a member's identity), in any format, even a damaged one. */
     bool has_node_file;
-    /* The directory has TN_DIRECTORY_DUPLICATE_FILE: a cluster of its name was found running. */
+    /* The directory has TN_DIRECTORY_DUPLICATE_FILE: it was initialized for a new cluster, but an
+     * earlier startup found a running cluster with the same cluster name. */
     bool is_duplicate;
     bool is_readable; /* the node file could be read, so `record` is valid */
     struct tn__node_record record;
@@ -44,9 +47,12 @@ bool tn__directory_exists(const struct tn__files *files, const char *path, const
 
 enum tn__directory_choice {
     TN_CHOICE_CLEAR = 0, /* the directory that etcd would use has no data */
-    TN_CHOICE_IN_USE, /* both directories have data, and a member has run on the chosen one: warn */
+    /* The directory that tenured's options select and the one that etcd would use both have data,
+     * and tenured has already run on the former: warn. */
+    TN_CHOICE_IN_USE,
     TN_CHOICE_EMPTIER, /* only the directory that etcd would use has data: refuse to start */
-    /* Both have data, and the chosen directory has only etcd's files: refuse to start. */
+    /* The directory that tenured's options select has only etcd's files, and the one that etcd
+     * would use has data too: refuse to start. */
     TN_CHOICE_AMBIGUOUS,
 };
 

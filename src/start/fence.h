@@ -1,5 +1,7 @@
-/* The file in which a takeover of etcd's data (start/takeover.h) stores its plan. Renaming
- * ("raising") it makes it the *fence*, which keeps etcd from starting on its old data.
+/* The file in which a voter records the migration from etcd (start/takeover.h) that it has
+ * prepared. The file is written as `proxy.new`, and renamed ("raised") to `proxy` when the
+ * migration is committed. `proxy` is called the *fence*, because it keeps etcd from starting on its
+ * old data.
  *
  *   none --store--> proxy.new --raise--> proxy
  *     ^---drop---------'

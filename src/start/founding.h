@@ -1,8 +1,9 @@
 /*
- * Creates a cluster of one member in a data directory that no node uses, for `tenure init`, `tenure
- * restore` and `tenure recover`. The next start (start.h) decides whether that cluster may serve.
+ * Sets up the data directory of a new one-member cluster, for `tenure init`, `tenure restore`
+ * and `tenure recover`. No node may be running on the directory. When a node later starts on it,
+ * the startup checks (start.h) decide whether the new cluster may serve clients.
  *
- * Pure: the module accesses files only through store/file.h.
+ * The module makes no system calls itself: all file access goes through store/file.h.
  */
 #ifndef TN_START_FOUNDING_H
 #define TN_START_FOUNDING_H
@@ -25,9 +26,10 @@ struct tn__founding_options {
 int tn__founding_init(struct tn__node_file *file, const struct tn__founding_options *options,
                       char *why, size_t why_size);
 
-/* Make this directory's member the only member of a new cluster, whose ballots start above
- * `from->ceiling` (G4). For `tenure recover`, the other fields of `from` are zero. Open `file` with
- * tn__node_file_look() first. Errors: as tn__node_file_recover(). */
+/* Make the member whose identity is in `file` the only member of a new cluster. Its ballots start
+ * above `from->ceiling`, a bound on the old cluster's ballots (G4). The other fields of `from`
+ * identify the restored backup; they are zero for `tenure recover`, which uses no backup. Open
+ * `file` with tn__node_file_look() first. Errors: as tn__node_file_recover(). */
 int tn__founding_go_alone(struct tn__node_file *file, const struct tn__restored *from,
                           const uint8_t cluster_id[16]);
 

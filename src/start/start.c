@@ -1,4 +1,4 @@
-/* The states of a node's start that read and write the data directory. See start.h. */
+/* The steps of a node's startup that read and write the data directory. See start.h. */
 #include "start/start.h"
 
 #include <string.h>
@@ -46,8 +46,9 @@ static int refuse_takeover(const struct tn__start *start, const char *reason, st
     return TN_ERROR_CONFLICT;
 }
 
-/* Read the member list from the file "proxy", which the migration from etcd has left. It replaces
- * --initial-cluster, which may be out of date because etcd ignores it on a used directory. */
+/* Read the member list that the migration from etcd has saved in a file named "proxy" (fence.h).
+ * This list replaces --initial-cluster. That option may be out of date, because etcd ignores it
+ * once the data directory has data. */
 static int follow_fence(struct tn__start *start, bool is_restored, struct tn__text *why)
 {
     tn__file directory;
@@ -123,7 +124,8 @@ static bool has_etcd_log(const struct tn__start_options *options)
 }
 
 /* Refuse a directory that has files of both etcd and tenured, or a nested data directory (inv.B2).
- * Also refuse one that an earlier start has marked as a second cluster (inv.B1). */
+ * Also refuse one from `tenure init` if an earlier startup found that a cluster of the same name
+ * was already running (inv.B1). */
 static int check_contents(const struct tn__start *start, struct tn__text *why)
 {
     const struct tn__directory *found = &start->directory;
@@ -227,9 +229,9 @@ int tn__start_mark_duplicate(const struct tn__start *start)
 
 /* ---- OPEN ------------------------------------------------------------------------------------ */
 
-/* Load the directory's random id from the file "lock", or store `disk_id` there if it has none. So
- * the members recognize this node if it restarts before it has joined and has a node file. Errors:
- * those of the file operations. */
+/* Load the directory's random id from the file "lock" into `disk_id`. If the file has no id, write
+ * `disk_id` to it. The members recognize a joining node by this id, even if the node restarts while
+ * it is joining. Errors: those of the file operations. */
 static int keep_disk_id(const struct tn__files *files, tn__file directory,
                         uint8_t disk_id[TN_DISK_ID_BYTES])
 {
@@ -246,8 +248,8 @@ static int keep_disk_id(const struct tn__files *files, tn__file directory,
     if (error == TN_OK && bytes == TN_DISK_ID_BYTES) {
         error = tn__file_read_all(files, file, 0, kept, TN_DISK_ID_BYTES);
     }
-    /* A crash may leave the file with its size, but filled with zeros. That id is not usable: in a
-     * member list, it stands for a founding member. */
+    /* A crash may leave the file at its full size, but filled with zeros. Treat that as no id,
+     * because member lists reserve the all-zero id for the members that created the cluster. */
     if (error == TN_OK && memcmp(kept, none, sizeof(none)) != 0) {
         memcpy(disk_id, kept, sizeof(kept));
     } else if (error == TN_OK) {
@@ -284,8 +286,9 @@ static bool is_unnamed(const struct tn__node_record *record)
            record->members.count == 1 && strcmp(record->members.names[0], "default") == 0;
 }
 
-/* Give a restored member named "default" its real name. The cluster and the directory get new ids,
- * so that copies of one directory are never mistaken for each other. */
+/* Give a restored member named "default" its real name. The restored directory may have been copied
+ * to several nodes, with the same cluster id and directory id in each copy. So replace both ids
+ * too, to keep the copies from being mistaken for each other. */
 static bool rename_member(const struct tn__start *start, struct tn__node_file *file)
 {
     const struct tn__start_options *options = &start->options;

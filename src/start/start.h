@@ -1,7 +1,11 @@
 /*
- * The start of a node, as a state machine: it decides how to use the data directory, and ends with
- * an open node file (the member's identity). Its host (node/node_start.c, or the simulator) carries
+ * A node's startup, as a state machine. It decides how to use the data directory, and ends with an
+ * open node file (the member's identity). The caller (node/node_start.c, or the simulator) carries
  * out each state.
+ *
+ * A directory is *unused* if `tenure init`, a restore or a migration from etcd has made it, and no
+ * node has served clients from it yet. The *census* (census.h) is the bootstrap check that all
+ * members of --peers have empty or unused directories. One of them then creates the cluster.
  *
  *   INSPECT --> CONFIGURE --> OPEN --> DONE
  *    |   ^          ^         |  ^
@@ -9,27 +13,28 @@
  *   TAKE_OVER       '-------- ASK --> OFFER --> OPEN
  *
  *   INSPECT    read the directory (directory.h), and refuse one that must not be used
- *   TAKE_OVER  turn etcd's files into a restored directory (takeover.h)
- *   CONFIGURE  the host computes its settings, with a takeover's members and the cluster's name
- *   OPEN       open the node file, converting one of release c710730. Or find that ASK is needed
- *   ASK        exchange HELLOs with the addresses of the options (start_ask.c)
- *   OFFER      a restored founder waits until the others have joined its cluster (census.h)
+ *   TAKE_OVER  convert etcd's files, as if they were restored from a backup (takeover.h)
+ *   CONFIGURE  the caller computes its settings, using the member list of a migration from etcd
+ *              and the cluster's name
+ *   OPEN       open the node file, and convert it if the old release c710730 wrote it. Or find
+ *              that ASK is needed first
+ *   ASK        exchange handshake messages (HELLOs) with the configured peers (start_ask.c)
+ *   OFFER      a node that creates a cluster from a backup waits until the others have joined
  *
- * What ASK requests or finds out. The census is the bootstrap check that no listed member has
- * served.
+ * What the node does in ASK depends on its directory and its options:
  *
- *   directory                with --peers                 with addresses to join
- *   empty                    admission, or the census     admission
- *   restored, never served   the census                   whether another cluster exists
- *   founded, never served    (OPEN refuses it)            whether another cluster exists
+ *   directory              with --peers                     with --join
+ *   empty                  asks to join, or runs a census   asks to join
+ *   unused, restored       runs a census                    searches for another cluster
+ *   unused, `tenure init`  nothing: OPEN refuses to start   searches for another cluster
  *
  * Invariants:
- *   inv.B1  A directory that has never served does not open while one of its addresses has a member
- *           of a cluster with its name, or another such directory.
+ *   inv.B1  A node does not open an unused directory while one of the configured peers is a member
+ *           of a cluster with the same name, or would create one from its own unused directory.
  *   inv.B2  No directory opens as an empty one while it has data of etcd or of a member.
- *   inv.B3  Only OPEN counts a restart in the node file. So a start can be aborted at any time.
+ *   inv.B3  Only OPEN counts a restart in the node file. So a startup can be aborted at any time.
  *
- * Pure: the module accesses files only through store/file.h.
+ * The module makes no system calls itself: all file access goes through store/file.h.
  */
 #ifndef TN_START_START_H
 #define TN_START_START_H
@@ -143,9 +148,11 @@ struct tn__start {
     /* What the node has learned from its data directory and its peers. The caller computes its
      * settings from these fields in TN_START_CONFIGURE. */
     struct tn__fence fence;
-    /* The directory was migrated from etcd, so the voters in `fence` replace --peers and --join. */
+    /* The directory was migrated from etcd. `fence` holds the record of that migration, whose list
+     * of etcd's voters replaces --peers and --join. */
     bool follows_fence;
-    /* The voters in `fence` act as --peers. If false, they act as the addresses of --join. */
+    /* True: the voters of the migrated etcd cluster are used as --peers, to create the new cluster.
+     * False: their addresses are used as --join, because this node has no converted data. */
     bool lists_fence;
     char cluster[TN_NAME_BYTES_MAX + 1]; /* if not "", replaces the cluster name of the options */
     /* This startup attempt has learned the name in `cluster` from the members. */
@@ -222,12 +229,12 @@ void tn__start_explain(const struct tn__start *start, struct tn__text *why);
 
 void tn__start_begin_asking(struct tn__start *start, const uint8_t disk_id[TN_DISK_ID_BYTES]);
 
-/* Create TN_DIRECTORY_DUPLICATE_FILE, so that later starts refuse this directory as a second
- * cluster. Errors: those of the file operations. */
+/* Create TN_DIRECTORY_DUPLICATE_FILE, which records that a cluster of the same name is already
+ * running. Later startups then refuse this directory. Errors: those of the file operations. */
 int tn__start_mark_duplicate(const struct tn__start *start);
 
-/* Append to `why` the operator's two choices for a directory of `tenure init` that would be a
- * second cluster: join the running cluster, or replace it. */
+/* Append to `why` the advice for an operator who ran `tenure init` although a cluster of the same
+ * name is running: join that cluster, or run `tenure recover` there if it has lost its quorum. */
 void tn__start_add_duplicate_advice(struct tn__text *why);
 
 #endif

@@ -1,7 +1,8 @@
 /*
- * The states ASK and OFFER of a start: HELLOs with other nodes, before the node file is open.
+ * The startup states ASK and OFFER (start.h), in which a node exchanges handshake messages (HELLOs)
+ * with other nodes before it runs as a member.
  *
- * An empty directory asks for admission:
+ * A node with an empty data directory asks to join the cluster:
  *
  *   this node                                      a member
  *   HELLO: newcomer, name, address, disk id  -->   the cluster decides, by its log
@@ -9,15 +10,15 @@
  *   HELLO once more ...                      -->
  *                                            <--   HELLO: the members, one with this disk id
  *
- * With --peers, a peer that has no cluster either answers with a newcomer's HELLO. That is the
- * bootstrap check (census.h).
+ * With --peers, the peer may not be a member of any cluster yet. It then answers with a newcomer's
+ * HELLO of its own. The bootstrap check (census.h) counts these answers.
  *
- * A directory that has never served asks whether another cluster exists (inv.B1). Its HELLO has a
- * *statement* of its origin: a backup or `tenure init` (base/restored.h). Members never admit a
- * newcomer with a statement, and directories that have never served refuse it too. An empty
- * directory answers with a HELLO. So any refusal keeps this directory from serving, unless it comes
- * from a cluster of another name. Each node listens before it dials, so of two that start together
- * at least one finds the other.
+ * A node that would create a cluster from a backup or from `tenure init` first searches for another
+ * cluster (inv.B1). Its HELLO has a *statement* of that origin (base/restored.h). A peer with an
+ * empty directory answers such a HELLO with its own. A peer refuses it if the peer is a member of a
+ * cluster, or would create one itself. So a refusal indicates another cluster, and this node does
+ * not serve clients, unless that cluster has a different name. Each node listens before it dials,
+ * so if two start together, at least one finds the other.
  *
  * Any program can connect to this node. Without a key or a certificate, the node trusts only the
  * answers on connections that it has dialled.
@@ -114,8 +115,8 @@ static bool comes_from_member(const struct tn__start_reply *reply)
             reply->error == TN_ERROR_WRONG_CLUSTER);
 }
 
-/* The index of the first peer that has refused as a member of a running cluster, or -1. If `error`
- * is not 0, only a refusal with that error counts. */
+/* The index of the first peer that has refused this node's handshake in a way that only a member of
+ * a running cluster does, or -1. If `error` is not 0, only a refusal with that error counts. */
 static int32_t find_member_reply(const struct tn__start *start, int error)
 {
     for (uint32_t i = 0; i < start->settings.targets_count; i++) {
@@ -129,10 +130,10 @@ static int32_t find_member_reply(const struct tn__start *start, int error)
 
 enum finding { FINDING_NO_CLUSTER = 0, FINDING_OPEN, FINDING_IN_THE_WAY };
 
-/* Whether this reply shows another cluster that keeps this node from serving (inv.B1). A process
- * that has another TLS key or times out may be a member of one. A connection that closes at once
- * proves nothing: it comes from a proxy without a server, or from a node between two states of its
- * start. */
+/* Whether this reply indicates another cluster, in which case this node must not serve (inv.B1). A
+ * TLS failure or a timeout counts, because the peer may be a member of such a cluster. A connection
+ * that closes at once proves nothing: the peer may be a proxy without a server, or a node that is
+ * moving to its next startup state. */
 static enum finding judge_reply(const struct tn__start_reply *reply)
 {
     switch (reply->kind) {
@@ -168,15 +169,17 @@ void tn__start_reply(struct tn__start *start, uint32_t target, const struct tn__
     bool is_news = start->question != TN_QUESTION_OTHER_CLUSTER ||
                    judge_reply(reply) != FINDING_OPEN ||
                    judge_reply(&start->replies[target]) != FINDING_IN_THE_WAY;
-    /* Once this round of handshakes is over, keep the replies that decided its outcome. */
+    /* Store the reply only while this round of handshakes is still open. Afterwards the stored
+     * replies must not change, because tn__start_end_round() chooses the next state from them. */
     if (is_news && !tn__start_poll(start)) {
         start->replies[target] = *reply;
     }
 }
 
-/* The cluster name that the peers have sent in their refusals. Returns NULL if none has, or if the
- * names differ. An address may lead to another cluster by mistake, so `*is_final` is true only if
- * no other peer may still admit this node. */
+/* The cluster name that peers have sent when they refused this node's handshake. Returns NULL if
+ * none has sent a name, or if the names differ. The name could come from an unrelated cluster at a
+ * mistyped address. So `*is_final` is true only if the connections to all peers that sent no name
+ * have failed. */
 static const char *find_offered_name(const struct tn__start *start, bool *is_final)
 {
     const char *common = NULL;
@@ -228,7 +231,8 @@ static const char *name_origin(const struct tn__hello *hello)
 }
 
 /* Handle the HELLO of another starting node that has dialled this one. Returns TN_OK if this node
- * answers with its own HELLO, else the error of the refusal. */
+ * accepts the handshake and answers with its own HELLO. Otherwise returns the error with which this
+ * node refuses the handshake. */
 static int answer_newcomer(struct tn__start *start, const struct tn__hello *theirs,
                            struct tn__hello_answer *answer, struct tn__text *why)
 {
@@ -268,9 +272,9 @@ static int answer_newcomer(struct tn__start *start, const struct tn__hello *thei
     return error;
 }
 
-/* Handle the HELLO with which a dialled peer answers that it belongs to no cluster either. Returns
- * TN_ERROR_NOT_MEMBER in the normal case, and another error if the peer's setup conflicts with this
- * node's. */
+/* Handle the HELLO of a peer that this node has dialled and that, like this node, is not a member
+ * of any cluster. Such a peer can't admit this node, so the normal result is TN_ERROR_NOT_MEMBER.
+ * Any other error means that the peer's setup conflicts with this node's. */
 static int hear_newcomer(struct tn__start *start, const struct tn__hello_arrival *arrival,
                          struct tn__text *why)
 {
@@ -278,8 +282,9 @@ static int hear_newcomer(struct tn__start *start, const struct tn__hello_arrival
     const struct tn__hello *theirs = arrival->hello;
     int32_t place = tn__roster_find_name(&census->roster, theirs->name);
     if (has_list(start) && census->round <= 2) {
-        /* A peer without --peers has no member list, and answers only a node that was restored from
-         * a backup. Treat that peer as if it had this node's list. */
+        /* tn__census_hear() compares the peer's member list with this node's. A peer without
+         * --peers has no list that could conflict, so pass this node's own. Such a peer answers
+         * only if this node was restored from a backup. */
         const struct tn__roster *list =
             theirs->listed.count > 0 ? &theirs->members : &start->settings.hello.members;
         bool is_expected = strcmp(theirs->name, start->hello.members.names[arrival->dialled]) == 0;
@@ -307,8 +312,10 @@ static int hear_newcomer(struct tn__start *start, const struct tn__hello_arrival
     bool is_self = memcmp(theirs->disk_id, start->hello.disk_id, sizeof(theirs->disk_id)) == 0;
     if (!is_self && !has_list(start) && tn__is_restored(&theirs->restored)) {
         tn__text_add(why, "%s is from tenure %s, too", theirs->name, name_origin(theirs));
-        /* Both directories would found a cluster. A restored peer of release 0.2.0 does not refuse
-         * in that case but answers with a HELLO, so this node reports the conflict. */
+        /* This node and the peer each have a directory from a restore or `tenure init`, so each
+         * would create its own cluster. A peer normally refuses the handshake then. But a peer of
+         * release 0.2.0 with a restored directory answers with a HELLO, so report the conflict
+         * here. */
         return TN_ERROR_WRONG_CONFIGURATION;
     }
     tn__text_add(why, "%s is no member yet", theirs->name);
@@ -383,8 +390,9 @@ static void log_start(const struct tn__start *start, const char *text, const cha
     start->options.log(start->options.context, line);
 }
 
-/* Found the cluster, after all members of --peers have confirmed twice that they belong to none. A
- * node that was restored from a backup first offers its member list to the others. */
+/* Create the cluster. All nodes of --peers have confirmed that they are not in any cluster. They
+ * did so twice, the second time on new connections, to rule out an earlier attempt to create it. If
+ * this node was restored from a backup, it first offers its member list to the others. */
 static int end_census(struct tn__start *start)
 {
     struct tn__census *census = &start->census;
@@ -414,10 +422,10 @@ static int end_census(struct tn__start *start)
     return error;
 }
 
-/* End the search for another cluster of this name (inv.B1). If one runs, a directory made by
- * `tenure init` gets the file "duplicate", so that it stays refused even if that cluster is
- * unreachable later. A restored directory does not: the operator may still be stopping the former
- * members. */
+/* End the search for a running cluster with the same name as this node's (inv.B1). If there is one
+ * and `tenure init` made this directory, create the file "duplicate". Later startups then refuse
+ * the directory even if that cluster is unreachable. A directory restored from a backup is not
+ * marked, because the operator may still be stopping the cluster that the restore replaces. */
 static int end_search(struct tn__start *start, struct tn__text *why)
 {
     if (judge_replies(start) != FINDING_IN_THE_WAY) {

@@ -10,8 +10,8 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 
-/* During a takeover, the cluster id in a HELLO starts with this many bytes of the hash of the
- * cluster's name. etcd's cluster id follows. */
+/* During a migration from etcd, the cluster id in the peer handshake has two parts: this many bytes
+ * of the hash of the cluster's name, and then etcd's cluster id. */
 #define TAKEOVER_NAME_BYTES 8U
 
 static tn_member_set all_voters(const struct tn__takeover *takeover)
@@ -36,9 +36,10 @@ static uint64_t hash_of_statement(const struct tn__takeover_statement *statement
     return XXH3_64bits(bytes, count - TN_TAKEOVER_SECRET_BYTES);
 }
 
-/* Compute the plan for the migration from etcd, in which voter `source` has the newest database.
- * The plan's id hashes all voters' summaries of their etcd files. It also covers a part of the auth
- * token secret of `source`, which all voters that convert their own database must share. */
+/* Compute the id of the migration from etcd, and whether this voter converts its own database.
+ * Voter `source` has the newest database. The id is a hash of what all voters have reported about
+ * their etcd files. A part of the auth token secret of `source` seeds the hash, because all
+ * converted databases must contain that same secret. */
 static struct tn__takeover_plan plan_with(const struct tn__takeover *takeover, uint32_t source)
 {
     const struct tn__takeover_statement *own = &takeover->statements[takeover->options.self];
@@ -98,8 +99,8 @@ static void advance_takeover(struct tn__takeover *takeover)
     if ((prepared >> self & 1U) == 0) {
         enter_takeover_state(takeover, TN_TAKEOVER_PREPARING, NULL);
     } else if (self == source && prepared == all_voters(takeover)) {
-        /* X6: all voters have prepared the same migration, so the voter with the newest etcd
-         * database commits it. */
+        /* All voters have prepared the same migration, so it can be committed. The first to commit
+         * it is always the voter with the newest etcd database, which is this one (X6). */
         takeover->state = TN_TAKEOVER_FENCING;
     }
 }
@@ -110,8 +111,8 @@ void tn__takeover_read(struct tn__takeover *takeover, const struct tn__takeover_
     tn_assert(takeover->state == TN_TAKEOVER_READING);
     takeover->statements[takeover->options.self] = *own;
     takeover->heard |= 1U << takeover->options.self;
-    /* If etcd has not changed its files since this voter prepared the migration, that preparation
-     * is still valid (X5). */
+    /* Before its restart, this voter may have converted etcd's data and recorded that in `stored`.
+     * That work is still valid if etcd has not changed its files since (X5). */
     if (stored->own == hash_of_statement(own)) {
         enter_takeover_state(takeover, TN_TAKEOVER_PREPARED, stored->plan);
     } else {
@@ -152,9 +153,9 @@ void tn__takeover_hello(const struct tn__takeover *takeover, struct tn__hello *h
     tn__put_u64(hello->disk_id, XXH3_64bits(ids, sizeof(ids)));
 }
 
-/* Handle the HELLO of a node that tries to found or join a cluster (census.h). If that node has
- * finished the same migration from etcd that this voter has prepared, the migration is
- * committed. */
+/* Handle the handshake message of a node that is bootstrapping or joining a cluster (census.h). If
+ * that node has finished a migration from etcd, the message has the migration's id. If the local
+ * node has stored the same id and is waiting for the decision, it commits the migration too. */
 static void greet_census(struct tn__takeover *takeover, const struct tn__hello *theirs)
 {
     if (!tn__is_restored(&theirs->restored) ||
@@ -230,8 +231,9 @@ void tn__takeover_greet(struct tn__takeover *takeover, const struct tn__hello *o
 void tn__takeover_connected(struct tn__takeover *takeover, uint32_t voter)
 {
     takeover->unsent |= 1U << voter;
-    /* Clear the name of the node that has restored different data. If that conflict remains, the
-     * node's next HELLO sets the name again. */
+    /* `other` names a node whose data came from a different backup or migration than this voter's.
+     * A new connection may mean that the operator has fixed that, so clear the name. If the
+     * conflict remains, that node's next HELLO sets the name again. */
     takeover->other[0] = '\0';
 }
 

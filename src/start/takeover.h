@@ -1,30 +1,32 @@
-/* A takeover: the voters of a stopped etcd cluster convert their data directories into those of one
- * restored tenure cluster. This object is one voter's state machine. Its host (the caller) does all
- * disk and network I/O.
+/* A *takeover* is a migration from etcd: the voters of a stopped etcd cluster convert their data
+ * directories into those of one tenure cluster. This object is one voter's state machine. It does
+ * no I/O: the caller does all disk and network I/O.
  *
  *   READING --> STATED --> PREPARING <--> PREPARED --> FENCING --> MOVING --> DONE
  *      |          '--> REFUSED <-----------'  ^                      ^
  *      '--------------------------------------'                      a start that finds the fence
  *
- * In a state that ends with -ING the host works, and then calls tn__takeover_done().
+ * In a state that ends with -ING the caller works, and then calls tn__takeover_done().
  *
- * Each voter sends a *statement* about its etcd files (takeover_rule.h) to all others. The hash of
- * all statements names a *plan*. The *source* is the voter with the newest database. A voter whose
- * state equals the source's *keeps* it: it prepares a restored directory, with the plan as the name
- * of its backup. Each other voter prepares nothing, and later copies the store as an empty member
- * does. The *fence* is a file that keeps etcd from starting.
+ * Each voter sends a *statement*, a summary of its etcd files (takeover_rule.h), to all others. The
+ * *plan* is the id of the takeover: a hash of all statements. The *source* is the voter with the
+ * newest database. A voter whose state equals the source's *keeps* that state: it converts its
+ * database as if it restored a backup, and uses the plan as the backup's id. Each other voter
+ * converts nothing, and later copies the store as an empty member does. To *fence* is to create a
+ * file that keeps etcd from starting.
  *
- *   X5  A voter stores the plan with the hash of its own statement, and then sends it. The stored
- *       plan is void if etcd has changed that statement.
- *   X6  The source fences when all voters have stored the plan. That decides the takeover.
- *   X7  Another voter fences when a restored member greets it with the plan that it has stored.
+ *   X5  A voter stores the plan with the hash of its own statement, and then sends the plan. The
+ *       stored plan is void if etcd runs again and the voter's statement changes.
+ *   X6  The source fences when all voters have stored the plan. That commits the takeover.
+ *   X7  Any other voter fences when it gets a handshake from a member that has finished the
+ *       takeover, if that handshake has the plan that the voter has stored.
  *
- * After DONE the node opens, and the bootstrap check (start/census.h) founds the cluster. That
- * check waits for all voters, and a voter refuses it until DONE. So no member serves before all are
- * fenced, and a member that is done does not need this object.
+ * After DONE the node continues its startup, and the bootstrap check (start/census.h) creates the
+ * cluster. That check waits for all voters, and a voter refuses it until DONE. So no member serves
+ * before all have fenced, and a member that is done does not need this object.
  *
  * Assumptions: etcd can't run on the files from READING on. The messages of one voter arrive in
- * order, and none arrives after a later start of that voter has connected. Pure. */
+ * order, and none arrives after that voter has restarted and connected again. */
 #ifndef TN_START_TAKEOVER_H
 #define TN_START_TAKEOVER_H
 
@@ -90,15 +92,17 @@ struct tn__takeover {
     /* Which voter's etcd database is the newest, and whether this voter converts its own. Valid in
      * TN_TAKEOVER_PREPARING. */
     struct tn__takeover_plan plan;
-    /* The name of a node that has restored data from a backup or migration that this voter has not
-     * prepared, or "". It is reported to the operator. */
+    /* The name of a node whose data conflicts with this voter's, or "". That node was restored from
+     * a backup, or has finished a different migration from etcd. The name is reported to the
+     * operator. */
     char other[TN_MEMBER_NAME_BYTES_MAX + 1];
     char why[400]; /* in TN_TAKEOVER_REFUSED: the reason */
 };
 
 void tn__takeover_init(struct tn__takeover *takeover, const struct tn__takeover_options *options);
 
-/* End TN_TAKEOVER_READING. `own` describes this voter's etcd database and log. */
+/* Report that the caller has read this voter's etcd database and log. `own` summarizes them. This
+ * ends the state TN_TAKEOVER_READING. */
 void tn__takeover_read(struct tn__takeover *takeover, const struct tn__takeover_statement *own);
 
 /* Report that the disk work of the state PREPARING, FENCING or MOVING is done and durable. */

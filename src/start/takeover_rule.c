@@ -38,8 +38,9 @@ static bool states_entry(const struct tn__takeover_statement *statement, uint64_
 }
 
 /* Whether the log of voter `own` may have an acknowledged write above `top`, the highest index in
- * any database (X4). A log that has an entry has all earlier ones. So in each run of entries of one
- * term, only the first entry above `top` needs a check for a majority. */
+ * any database (X4). A write can have been acknowledged only if a majority of the logs have it.
+ * Among the entries of one term, it is enough to check the first above `top`: a log that has a
+ * later one has that one too. */
 static bool may_lose_write(const struct tn__takeover_statement *statements, uint32_t count,
                            const struct tn__takeover_statement *own, uint64_t top)
 {
@@ -95,8 +96,9 @@ bool tn__takeover_judge(const struct tn__takeover_statement *statements, uint32_
                          (unsigned long long)own->revision);
             return false;
         }
-        if (own->snapshot > top->index || /* X3: the log names a snapshot above all databases */
-            may_lose_write(statements, count, own, top->index)) {
+        /* The first test: this voter's log records a snapshot at a higher Raft index than any
+         * voter's database has applied (X3). */
+        if (own->snapshot > top->index || may_lose_write(statements, count, own, top->index)) {
             tn__text_add(why,
                          "etcd's log at %s may have acknowledged writes that no database file "
                          "has. " TN_TAKEOVER_ADVICE,

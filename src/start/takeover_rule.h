@@ -4,14 +4,15 @@
  * voter sends a *statement*, which summarizes its log and its database. The *top* is the highest
  * Raft index that any voter's database has applied.
  *
- *   X1  The *source* is the first voter whose database is at the top.
- *   X2  Databases at the top have equal keys and revisions. Directories that were restored from
- *       different snapshots have the same index, too.
- *   X3  No log names a snapshot above the top. Its state would be in neither file.
- *   X4  No entry above the top that can change data is in the logs of a majority, with the same
- *       term. Each acknowledged entry is. One that only a minority has was never acknowledged.
+ *   X1  The *source*, whose data the new cluster gets, is the first voter at the top.
+ *   X2  Databases at the top must have equal keys and revisions. An equal index does not prove
+ *       that: directories that were restored from different snapshots also have the same index.
+ *   X3  No log may record a snapshot above the top. The writes in such a snapshot could be missing
+ *       from both the log and the database.
+ *   X4  No entry above the top that can change data may be in a majority of the logs, with the same
+ *       term. etcd may have acknowledged such an entry, but never one that only a minority has.
  *
- * The bytes of a statement are in docs/wire_format.md. Pure. */
+ * docs/wire_format.md has the encoding of a statement. This module does no I/O. */
 #ifndef TN_START_TAKEOVER_RULE_H
 #define TN_START_TAKEOVER_RULE_H
 

@@ -10,15 +10,15 @@
 #define COUNTERS_PER_NS 4U
 #define CLOCK_CEILING_MAX (3ULL << 61)
 
-/* A restore derives the new ballot ceiling (a bound above all used ballots) from the date, unless
- * the stored ceiling exceeds the date's by more than LEAD_MAX. Within that limit, the ceiling rises
- * by at least RAISE_MIN. */
+/* A restore needs a new ballot ceiling (a bound above all used ballots). ceiling_of_date() maps the
+ * current time to one. If the stored ceiling is at most LEAD_MAX above that value, the new ceiling
+ * is derived from that value, and is at least RAISE_MIN above the stored ceiling. */
 #define LEAD_MAX (TN_CEILING_STRIDE << 10)
 #define RAISE_MIN (TN_CEILING_STRIDE << 5)
 
-/* If the stored ballot ceiling exceeds the date's by more than LEAD_MAX, the new ceiling still
- * rises with the date, but this many times slower. So a restore uses up few of the remaining
- * ballots. */
+/* Used if the stored ballot ceiling is more than LEAD_MAX above ceiling_of_date(), the ceiling that
+ * is computed from the current time. The new ceiling then includes that value divided by SLOWER. So
+ * a later restore still gets a higher ceiling, but uses up few of the remaining ballots. */
 #define SLOWER 256U
 
 /* Map a date to a ballot ceiling (a bound above all used ballots) that rises with time. Returns 0

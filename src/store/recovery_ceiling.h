@@ -1,21 +1,26 @@
-/* G4: the ballot ceiling (a bound above all ballots used so far) with which a cluster begins that
- * replaces a lost one, by a restore or a recovery.
+/* Computes the first ballot ceiling of a cluster that replaces a lost one, after a restore or a
+ * recovery (G4). A *ballot ceiling* is a bound above all Paxos ballot numbers used so far.
  *
- * The ceiling must be above all fencing tokens of the lost cluster, and of each cluster that was
- * made of its backups or directories before. A backup has no trace of those. So the time of day
- * orders them: each date has a number, the *clock's ceiling*. It rises by 61,000 ballot attempts a
- * second, or by one stride (TN_CEILING_STRIDE) in 69 s. A new cluster begins at that number. Its
- * tokens stay below the number of any later date, unless it uses them faster on average. Each start
- * of a member and each change of voters uses a stride.
+ * Ballot numbers serve as fencing tokens. So the new ceiling must be above all ballots of the lost
+ * cluster, and of any cluster that was restored or recovered from the same data earlier. A backup
+ * has no record of those ballots, so the wall clock orders the clusters. Each point in time maps to
+ * a number, the *clock ceiling*, at which a new cluster normally begins. That number rises by
+ * 61,000 ballots a second. A cluster that uses ballots more slowly on average stays below the clock
+ * ceiling of any later restore. Each start of a member and each change of voters skips
+ * TN_CEILING_STRIDE numbers, which equals 69 s of the clock ceiling's rise.
  *
- *   the known ceiling is             the new one is
- *   19 hours or more behind          the clock's ceiling, whichever backup is used
- *   between that and 19 hours ahead  above both, and it rises half as fast as the clock's
- *   further ahead, or no valid date  TN_RECOVERY_CEILING above the known one, at least
+ * The result depends on how the *stored ceiling*, from the backup or the data directory, compares
+ * with the clock ceiling:
  *
- * The second row is for a cluster that is lost on the day of its own restore. Its first starts may
- * have taken it ahead of the clock. A date is valid from 2021 to 2074, which leaves a quarter of
- * all counters to a cluster that was restored by a clock that is far ahead. */
+ *   the stored ceiling is            the new ceiling is
+ *   21 hours or more behind          the clock ceiling, whichever backup is used
+ *   between that and 19 hours ahead  the average of the two ceilings, plus about 10 hours
+ *   further ahead, or no valid date  at least TN_RECOVERY_CEILING above the stored ceiling
+ *
+ * The second row is for a cluster that is lost on the day of its own restore, when its first starts
+ * may have taken it ahead of the clock. In that row, the new ceiling is above both others. A date
+ * is valid from 2021 to 2074. So even a cluster that was restored with a clock far in the future
+ * has a quarter of all ballot numbers left. */
 #ifndef TN_STORE_RECOVERY_CEILING_H
 #define TN_STORE_RECOVERY_CEILING_H
 
@@ -23,15 +28,17 @@
 #include <stdint.h>
 
 struct tn__recovery_ceiling {
-    /* The new ballot ceiling; 0: too few ballot counters are left for another cluster. */
+    /* The new cluster's ballot numbers start above this value. 0: the old cluster's ballot numbers
+     * are too close to the maximum, so no new cluster can follow it. */
     uint64_t ceiling;
     /* Whether `ceiling` follows the date. False if the date is invalid, or gives a ceiling far
      * below the old one. An earlier restore may then have issued higher fencing tokens. */
     bool is_by_clock;
 };
 
-/* Compute the ballot ceiling of a restored or recovered cluster. `known` is the ceiling in the
- * backup or the directory. `date_ns` is the time in nanoseconds since 1970. */
+/* Compute the number above which the ballots of a restored or recovered cluster start. `known` is
+ * the bound on used ballots that the backup or the directory has stored. `date_ns` is the time in
+ * nanoseconds since 1970. The result rises with it, so that a later restore gets higher ballots. */
 struct tn__recovery_ceiling tn__recovery_ceiling(uint64_t known, uint64_t date_ns);
 
 #endif

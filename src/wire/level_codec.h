@@ -1,13 +1,12 @@
 /*
- * LEVEL frames, which members exchange to raise the feature level (replica/levels.h).
+ * Encodes and decodes LEVEL frames, which members exchange to raise the feature level (the cluster
+ * version, replica/levels.h). This module does no I/O.
  *
  *   offset  bytes  field, after the frame header
- *        0      1  kind (enum tn__level_message_kind)
- *        1      1  the level in the sender's node file
+ *        0      1  kind: QUESTION, ANSWER or NOTICE (enum tn__level_message_kind)
+ *        1      1  the feature level that the sender has stored on disk
  *        2      6  zero
- *        8      8  number of the question; 0 in a NOTICE
- *
- * Pure.
+ *        8      8  sequence number that matches an ANSWER to its QUESTION; 0 in a NOTICE
  */
 #ifndef TN_WIRE_LEVEL_CODEC_H
 #define TN_WIRE_LEVEL_CODEC_H
@@ -15,10 +14,11 @@
 #include "wire/frame.h"
 
 enum tn__level_message_kind {
-    /* Asks the peer to confirm that the process which made this connection still runs (U2). */
+    /* Asks the receiver to reply, before the sender proposes a higher cluster version. The reply
+     * proves that the receiver has not restarted with an older build since its handshake (U2). */
     TN_LEVEL_MESSAGE_QUESTION = 1,
     TN_LEVEL_MESSAGE_ANSWER,
-    TN_LEVEL_MESSAGE_NOTICE, /* the sender has written a feature level to its node file */
+    TN_LEVEL_MESSAGE_NOTICE, /* the sender has stored a new cluster version on disk */
 };
 
 struct tn__level_message {
