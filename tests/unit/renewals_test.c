@@ -354,10 +354,10 @@ static void Y3_a_new_leader_surveys_before_it_ends_a_lease(void **state)
     (void)state;
     pass(TTL - 1);
     renew_without(C, A);
-    isolate(C, SLOW);
+    a->upto = b->upto = world.committed; /* they answer HOLD, but not yet the survey */
     lead(C);
     pass_ms(2900);
-    isolate(C, OPEN);
+    a->upto = b->upto = UINT64_MAX;
     pass(1);
     assert_true(has_lease(C));
     expect_end();
