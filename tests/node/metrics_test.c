@@ -20,6 +20,8 @@
 static struct tn__latencies latencies;
 static char text[TN_METRICS_BYTES_MAX];
 
+static const struct tn__etcd_version version = {.server = "3.7.1", .cluster = "3.7"};
+
 /* Values that are all different, and names that must be escaped. */
 static size_t write_some(void)
 {
@@ -59,7 +61,6 @@ static size_t write_some(void)
     }
     memset(&etcd.watches, 0xff, sizeof(etcd.watches));
     memset(&etcd.store.counters, 0xff, sizeof(etcd.store.counters));
-    static const struct tn__etcd_version version = {.server = "3.7.1", .cluster = "3.7"};
     etcd.version = &version;
     etcd.is_used = true;
     static struct tn__etcd_method_count methods[TN_ETCD_METHODS_MAX];
