@@ -22,15 +22,17 @@ struct tn_group;
  * up to there, except for the last `log_keep_slots` slots. While the group is open, it keeps all
  * slots above the highest reported one. Any thread may call this function, and it does not wait.
  *
- * The group first makes a checkpoint, which omits the state machines that have no save(). If an
- * omitted machine has executed slots above `slot` by then, the log is deleted only after a later
- * call reports those slots too. A member reports an error and executes nothing if an omitted
- * machine's stored state is too old for the checkpoint, or if the member lacks slots that the
- * others have deleted. Give that member a copy of another member's state.
+ * Before it deletes slots, the group writes a checkpoint (snapshot). A machine without save() is
+ * not in the checkpoint, and relies on its own storage. If such a machine has executed slots above
+ * `slot` when the checkpoint is made, the deletion waits until a later call reports those too.
  *
- * The log is kept, and a warning is logged, if a machine has neither covered() nor save(), and
- * while the cluster has feature level 1. Errors: TN_ERROR_INVALID (`slot` is not executed here
- * yet), TN_ERROR_CLOSED.
+ * A member reports an error and executes nothing in two cases: such a machine has not stored all
+ * that it had executed when the checkpoint was made, or the member lacks slots that the others have
+ * deleted. Give that member a copy of another member's state.
+ *
+ * The group keeps its log and warns if a machine has neither covered() nor save(). It does the same
+ * while the cluster has feature level (format version) 1. Errors: TN_ERROR_INVALID (`slot` is not
+ * executed here yet), TN_ERROR_CLOSED.
  */
 TN_EXPORT int tn_group_truncate(struct tn_group *group, uint64_t slot);
 

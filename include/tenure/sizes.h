@@ -29,7 +29,8 @@
  * with an item for each struct that it takes, and for each struct that those contain or point to.
  * An item with id 0 ends the array. */
 struct tn_size {
-    uint32_t id; /* the struct's id, from the table at the end of its header */
+    /* The struct's id. Each header file ends with a table of its structs and their ids. */
+    uint32_t id;
     uint32_t bytes;
 };
 

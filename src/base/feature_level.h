@@ -19,29 +19,31 @@
     "was written by an earlier version of this program. Start its node once, which converts a "    \
     "directory of release c710730"
 
-/* The lowest feature level (cluster-wide format version): the formats of release afc5a8d9, which
- * announces neither a level nor its version to peers. */
+/* The lowest feature level (cluster-wide format version). It stands for the formats of tenure 0.1.0
+ * (commit afc5a8d9). A member of that release sends its peers neither a level nor a version. */
 #define TN_FEATURE_LEVEL_FIRST 1U
 #define TN_RELEASE_FIRST_LEVEL "0.1.0"
 
-/* The feature level assigned to data directories and log entries converted from release c710730. */
+/* An old release of tenure (commit c710730) stores no feature level (format version). Its data
+ * directories and log entries get this level when they are converted to the current format. */
 #define TN_FEATURE_CONVERTED 2U
 
 /* From this feature level on, the writer's feature level is stored in the node's metadata file, in
  * each network frame between members, and in each checkpoint. */
 #define TN_FEATURE_LEVELS 2U
 
-/* From this feature level on, the proposer of a key-value command sets a marker bit in each
- * protobuf enum value that is unknown to it (protobuf.h). Readers can then tell a client's unknown
- * value from one that a later version has defined. */
+/* From this feature level on, a member that proposes a key-value command sets a marker bit in each
+ * unknown protobuf enum value from the client (protobuf.h). So if a member applies a command and
+ * finds an unknown value without that bit, a later version of tenure has defined the value. */
 #define TN_FEATURE_MARKED_VALUES 2U
 
 /* From this feature level on, a full table for deduplicating proposals evicts cached results
  * instead of client sessions. */
 #define TN_FEATURE_DROPPED_RESULTS 2U
 
-/* From this feature level on, a replicated group with no registered client session deduplicates
- * proposals by ids that the application chooses. */
+/* From this feature level (format version) on, an application may choose its own client ids, which
+ * a replicated log uses to detect duplicate proposals. New ids can be chosen only until the first
+ * client registers with that log to get an id assigned. */
 #define TN_FEATURE_CHOSEN_IDS 2U
 
 /* From this feature level on, a checkpoint may omit the state machines that persist their own
@@ -65,8 +67,8 @@
  * (service/etcd_renewals.h). */
 #define TN_FEATURE_HELD_RENEWALS 2U
 
-/* From this feature level on, members query each other for lock holders and for their apply lag, to
- * display them (api/v1/api_hints.h). */
+/* From this feature level on, a member can ask another member which client holds a lock, and how
+ * many log entries it has yet to apply. The replies are only displayed (api/v1/api_hints.h). */
 #define TN_FEATURE_HINTS 2U
 
 /* From this feature level on, the Snapshot RPC sends etcd's file format, and the store can import
@@ -77,8 +79,8 @@
  * they take the data over (start/takeover.h). */
 #define TN_FEATURE_TAKEOVER 2U
 
-/* From this feature level on, the range results in a transaction that can write may have any
- * size. */
+/* From this feature level on, a transaction that can write may read any amount of data. At lower
+ * levels, its range requests may return at most TN_KV_TXN_BYTES_MAX in total. */
 #define TN_FEATURE_LONG_ANSWERS 2U
 
 /* From this feature level on, each replicated log records two settings, and its members compare
@@ -86,19 +88,20 @@
  * lease. */
 #define TN_FEATURE_GROUP_SETTINGS 3U
 
-/* From this level on, a member that lags in applying the log lets another member become the leader
- * (replica/lag.h). */
+/* From this feature level (format version) on, a member that applies the log more slowly than its
+ * peers does not campaign, and steps down if it is the leader (replica/lag.h). */
 #define TN_FEATURE_LAG_QUERIES 3U
 
-/* From this feature level on, a checkpoint records the last log slot that a state machine has
- * executed, for each saved machine that also persists its own state. It also lists the slots that
- * had no effect, such as duplicate requests (replica/skipped_slots.h). */
+/* From this feature level on, a checkpoint has two more parts. One has the last executed log slot
+ * of each state machine that is in the checkpoint and also persists its own state. The other lists
+ * the slots that had no effect, such as duplicate requests (replica/skipped_slots.h). */
 #define TN_FEATURE_CHECKPOINT_SLOTS 3U
 
 /* From this feature level on, a member may have several peer addresses in the member list. */
 #define TN_FEATURE_ADDRESS_LISTS 3U
 
-/* From this level on, members report their health problems to each other (replica/health.h). */
+/* From this feature level (format version) on, members report their health problems to each other
+ * (replica/health.h). */
 #define TN_FEATURE_HEALTH 3U
 
 #endif

@@ -1,11 +1,15 @@
 /*
- * A membership change that an operator or a program waits for. The replica proposes it again
- * until it is decided or its deadline has come (replica/replica_changes.c).
+ * A membership change that an operator or a program waits for. This node repeats its proposal until
+ * the change is committed or the deadline has passed (replica/replica_changes.c).
  *
- *   PENDING --> DECIDED --> DONE      a removed member is gone, a promoted one votes (G6)
+ *   PENDING --> DECIDED --> DONE
  *      '-----------'------> FAILED
  *
- * The caller owns the struct. It must stay in place until it is DONE, FAILED or cancelled.
+ * In state DONE the change has taken effect: a removed member is gone, or a promoted one votes
+ * (G6).
+ *
+ * The caller owns the struct, and must keep it in place until the change is DONE, FAILED or
+ * cancelled.
  */
 #ifndef TN_BASE_MEMBER_CHANGE_H
 #define TN_BASE_MEMBER_CHANGE_H
@@ -22,7 +26,8 @@ enum tn__calling {
     TN_CALLING_OWN = 0,
     TN_CALLING_VOTER,   /* an operator added it as a voter: it is to be promoted */
     TN_CALLING_LEARNER, /* an operator added it as a learner: no automatic promotion */
-    TN_CALLING_UNKNOWN, /* the role is not known yet, so the learner is not promoted */
+    /* This member does not know yet what an operator has requested, so any promotion waits. */
+    TN_CALLING_UNKNOWN,
 };
 
 enum tn__order_kind { TN_ORDER_REMOVE = 1, TN_ORDER_PROMOTE, TN_ORDER_MOVE };
@@ -40,7 +45,8 @@ struct tn__members_order {
 enum tn__change_state {
     TN_CHANGE_NONE = 0, /* not begun, or cancelled */
     TN_CHANGE_PENDING,
-    /* The removal is committed, and the member is leaving. The deadline does not apply here. */
+    /* Only for the removal of a member: the change is committed, but the member has not left yet.
+     * In this state the change cannot time out. */
     TN_CHANGE_DECIDED,
     TN_CHANGE_DONE,
     TN_CHANGE_FAILED,
@@ -48,9 +54,10 @@ enum tn__change_state {
 
 struct tn__member_change {
     struct tn__members_order order;
-    /* True for etcd's membership API (G6). A change of the voters is then refused if another one
-     * must happen first. An accepted change goes from PENDING to DONE without the state DECIDED.
-     * Needs TN_FEATURE_MEMBER_ORDERS. If false, `order` must be a removal. */
+    /* True for a request of etcd's membership API (G6). Voters change one at a time, and such a
+     * request does not queue: it is refused if another change of the voters is due first. Its
+     * `state` skips TN_CHANGE_DECIDED. True needs the feature level TN_FEATURE_MEMBER_ORDERS. If
+     * false, `order` must be a removal. */
     bool is_strict;
     /* The version that the member list must have, or else the change is refused. 0: any version.
      * Ignored if `is_strict`. */
@@ -60,7 +67,7 @@ struct tn__member_change {
      * membership changes. */
     void (*report)(struct tn__member_change *change, tn_time now);
 
-    /* Only the replica writes the fields below. */
+    /* The caller only reads the fields below. replica/replica_changes.c writes them. */
     enum tn__change_state state;
     enum tn__change_state reported;
     /* In state FAILED: TN_ERROR_TIMEOUT (the change may still happen), TN_ERROR_REMOVED (this node

@@ -22,8 +22,9 @@ struct tn__pause {
 };
 
 /* Record that the event loop did not run between these times, so that slow writes are not blamed on
- * the disk. Only one pause is stored. After it ends, it is protected for its own duration, but at
- * most for TN_PAUSE_GRACE_NS. A shorter pause that ends within that time is ignored. */
+ * the disk. Only one pause is stored. A new pause replaces the stored one if it is at least as
+ * long. A shorter pause replaces it only after a delay, counted between the ends of the two pauses.
+ * The delay is the stored pause's duration, but at most TN_PAUSE_GRACE_NS. */
 static inline void tn__pause_note(struct tn__pause *pause, tn_time begun_at, tn_time ended_at)
 {
     tn_time former_ns = pause->ended_at - pause->begun_at;
@@ -34,9 +35,9 @@ static inline void tn__pause_note(struct tn__pause *pause, tn_time begun_at, tn_
     }
 }
 
-/* A disk wait that overlaps `pause`, a time in which the event loop did not run, seems slow even on
- * a fast disk. For a wait that began at `since`, return the time from which the disk counts as the
- * cause. 0: the pause ended before the wait began. */
+/* While the event loop is paused, even a fast disk seems slow. For a disk operation that began at
+ * `since`, return the time until which `pause` explains the delay. If the operation takes longer,
+ * the disk is slow. Returns 0 if the pause ended before `since`, and so explains nothing. */
 static inline tn_time tn__pause_explains_until(const struct tn__pause *pause, tn_time since)
 {
     if (pause->ended_at <= since) {

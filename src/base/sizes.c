@@ -81,9 +81,9 @@ static const struct struct_shape struct_shapes[sizeof(struct_names) / sizeof(str
 };
 /* NOLINTEND(bugprone-sizeof-expression) */
 
-/* Compute a struct's size in version 0.1.0. `first_end` is where that version's last field ends in
- * the current layout. Nested structs that have grown have moved that offset, so subtract their
- * growth. */
+/* Compute the size that a struct had in version 0.1.0. Take the field that was its last one in
+ * 0.1.0: `first_end` is the offset at which that field ends in the current struct. Subtract the
+ * bytes that the nested structs before that offset have gained since 0.1.0. */
 static size_t first_struct_bytes(enum tn__struct id)
 {
     const struct struct_shape *shape = &struct_shapes[id];
@@ -106,8 +106,9 @@ size_t tn__sizes_bytes(const struct tn_size *sizes, enum tn__struct id)
     return sizes->id != 0 ? sizes->bytes : 0;
 }
 
-/* The source or the target of a copy between the program's and the library's struct layout: its
- * bytes, and the struct sizes of its layout. */
+/* The source or the target buffer when structs are converted between two versions of the public
+ * headers: the calling program's and the library's. `sizes` lists the size of each struct in the
+ * version that this buffer uses. */
 struct sized_bytes {
     const struct tn_size *sizes;
     uint8_t *at;
@@ -123,8 +124,9 @@ static struct sized_bytes cut_front(struct sized_bytes *rest, size_t count)
     return front;
 }
 
-/* Copy fields, and pad `to` with zeros. Returns the bitwise OR of the bytes that did not fit. No
- * branch depends on those bytes, because an output struct may be uninitialized. */
+/* Copy fields, and pad `to` with zeros. Returns the bitwise OR of the bytes that did not fit.
+ * `from` is uninitialized if the program passed it only to receive a result. So this function must
+ * not branch on the values of those bytes. */
 static unsigned convert_fields(struct sized_bytes to, struct sized_bytes from)
 {
     size_t common = to.count < from.count ? to.count : from.count;

@@ -1,9 +1,12 @@
 /*
- * Converts public structs between a program's headers and the library's (tenure/sizes.h).
+ * A program may be compiled with older or newer headers than the library, so its public structs may
+ * have other sizes. It passes its sizes in the argument `sizes` (tenure/sizes.h). This file
+ * converts structs between the program's version and the library's.
  *
- * A public function tn_f() has three parts. tn_f_sized() converts its structs with this file.
- * tn__own_f() does the work, and knows only the library's own structs. The symbol tn_f, in
- * api/port/first_symbols.c, calls tn_f_sized() with NULL for `sizes`, which means version 0.1.0.
+ * For each public function tn_f(), the library has three functions. tn_f_sized() converts the
+ * structs with this file. tn__own_f() does the work, and uses only the library's own structs. The
+ * exported symbol tn_f (api/port/first_symbols.c) calls tn_f_sized() with NULL for `sizes`, which
+ * means version 0.1.0.
  *
  * This relies on the rule that tools/interface.py checks: a struct grows only at its end, and
  * without padding. So two versions of a struct that have the same size are identical.
@@ -35,11 +38,14 @@ TN_GROUP_FUNCTIONS(TN__OWN_FUNCTION, TN__OWN_FUNCTION)
 /* A struct or array that the program has passed, together with its copy in the library's layout. */
 struct tn__sized {
     const struct tn_size *sizes;
-    void *given; /* in the program's layout; may be NULL */
+    /* The caller's structs, laid out as in the headers that it was compiled with. May be NULL. */
+    void *given;
     void *own; /* in the library's layout; equals `given` if that is NULL or needs no conversion */
     enum tn__struct id;
     uint32_t count;
-    bool is_whole; /* false: `given` has a nonzero field that the library lacks */
+    /* False if the caller was compiled with newer headers, and has set a field in `given` that this
+     * version of the library does not have. */
+    bool is_whole;
 };
 
 /* The size of struct `id` as the calling program was compiled. 0: its headers lack the struct. */

@@ -21,7 +21,8 @@ struct tn__standing_voters {
     tn_node_id ids[TN_MEMBERS_MAX];
 };
 
-/* While the group is not open on this member, all fields but `run` and `self` are zero. */
+/* A member's status in one replicated log. While the member does not have that log open, all fields
+ * but `run` and `self` are zero. */
 struct tn__standing {
     uint64_t run;      /* identifies this run of the member; new at each start */
     uint64_t executed; /* the last applied log slot */
@@ -34,7 +35,7 @@ struct tn__standing {
     /* Identifies the leader lease that this member knows to be held. It differs after each lapse of
      * that lease. 0: none is known. */
     uint64_t tenure;
-    tn_time led_at; /* when a majority last renewed that lease, on this member's clock */
+    tn_time led_at; /* when a majority last renewed the leader lease, on this member's clock */
     uint32_t level; /* the feature level (format version) of the applied state */
     uint32_t loads; /* incremented when the state machines start loading a checkpoint (K2) */
     bool is_loading;

@@ -1,4 +1,5 @@
-/* Signals to the process group of the command that runs under a lock: see cmd_guard_group.h. */
+/* Sends signals to the process group of the command that `tenure lock` runs while it holds a
+ * distributed lock: see cmd_guard_group.h. */
 #define _GNU_SOURCE
 #include "cmd/cmd_guard_group.h"
 
@@ -45,7 +46,9 @@ static bool descends_from(pid_t pid, pid_t ancestor)
         if (parent != 0) {
             at = parent;
         } else if (at != pid && getpgid(at) < 0) {
-            at = pid; /* an ancestor has just ended, and its children have a new parent */
+            /* Process `at` has just ended, so its children have a new parent. The chain of
+             * ancestors of `pid` has changed, so walk it again from the start. */
+            at = pid;
         } else {
             return false;
         }

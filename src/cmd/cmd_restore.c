@@ -75,7 +75,8 @@ struct tn__recovery_ceiling tn__restore_raise(uint64_t known)
     return tn__recovery_ceiling(known, (uint64_t)date.tv_sec * TN_SECOND + (uint64_t)date.tv_nsec);
 }
 
-/* Make this directory's member the only member of a new cluster, with a random cluster id (G4). */
+/* Make the node whose metadata is in `file` the only member of a new cluster, with a random cluster
+ * id (G4). */
 int tn__restore_alone(struct tn__node_file *file, const struct tn__restored *from)
 {
     uint8_t cluster_id[16];
@@ -88,8 +89,8 @@ int tn__restore_state(const struct tn__node_record *record, uint64_t slot,
 {
     const struct tn__roster *members = &record->members;
     int32_t place = tn__roster_find(members, (tn_node_id)record->node);
-    /* If this node was removed from the cluster, it has no member index, so use the first member's.
-     * The resulting state is the same for each member. */
+    /* The log options need a valid member index in `self`. A node that was removed from the cluster
+     * has none, so use the first member's. The choice of index does not affect `*state`. */
     struct tn_log_options log = {
         .self = (uint16_t)(place >= 0 ? place : __builtin_ctz(tn__roster_members(members))),
         .group = TN_STORE_GROUP,
@@ -129,10 +130,10 @@ static int write_parts(struct tn_checkpoint *to, const struct tn__system_state *
     return error == TN_OK ? tn__checkpoint_finish(to) : error;
 }
 
-/* Write the store as a checkpoint whose log slot is the store's revision, and at least 2. A joining
- * member may get slot 1, the initial voters, from the cluster's membership log, so the checkpoint
- * must be above slot 1. The term that etcd clients see is a log slot, so starting the log at the
- * revision also keeps that term from falling. */
+/* Write the store as a checkpoint at log slot max(revision, 2). Slot 1 names the initial voters,
+ * and a joining member may derive that slot from the cluster's membership history. So the
+ * checkpoint must be above slot 1. The term that etcd clients see is a log slot, so starting the
+ * log at the revision keeps that term from falling. */
 static int write_checkpoint(const struct tn__node_file *file, struct tn__kv *kv)
 {
     struct tn__kv_status status;

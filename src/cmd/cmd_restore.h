@@ -43,8 +43,8 @@ struct tn__kv *tn__restore_store(void);
 
 /* Compute the *ceiling* for a cluster that replaces a lost one: a bound above all Paxos ballots of
  * the lost cluster, and so above its fencing tokens, which are made from ballots. `known` is the
- * last known ceiling. The lost cluster may have passed it, so the result also grows with the
- * date. */
+ * last known ceiling, but the lost cluster may have used higher ballots since. So the result also
+ * rises with the wall clock, faster than a cluster normally uses up ballots. */
 struct tn__recovery_ceiling tn__restore_raise(uint64_t known);
 
 /* Initialize `state`, the metadata that a checkpoint holds besides the store (such as the leader),
@@ -67,14 +67,15 @@ int tn__restore_move(tn__file opened);
 /* Remove the staging directory that tn__restore_prepare() has written. */
 void tn__restore_clean_up(tn__file opened);
 
-/* If this process runs as root, give the files in `directory` to the owner of the directory
- * `of_owner`, because a server seldom runs as root. The two may be the same directory. */
+/* If this process runs as root, change the owner of the files in `directory`, because a server
+ * seldom runs as root. `of_owner` is an open directory, and the files get the same owner as it has.
+ * `of_owner` may be `directory` itself. */
 void tn__restore_give(tn__file directory, tn__file of_owner);
 
 /* Rewrite the node's metadata file `file`, so that the node is the only member of a new cluster.
- * That cluster uses only Paxos ballots above `from->ceiling` (G4). `tenure recover` reuses a data
- * directory and has no backup, so it leaves the other fields of `from` zero. Open `file` with
- * tn__node_file_look() first. Errors: as tn__node_file_recover(). */
+ * That cluster uses only Paxos ballots above `from->ceiling` (G4). The other fields of `from`
+ * identify the restored backup. `tenure recover` uses no backup, so it leaves them zero. Open
+ * `file` with tn__node_file_look() first. Errors: as tn__node_file_recover(). */
 int tn__restore_alone(struct tn__node_file *file, const struct tn__restored *from);
 
 #endif

@@ -27,10 +27,11 @@ static void note(struct tn__facts *facts, enum tn__fact fact, bool holds, const 
     }
 }
 
-/* After a restart, this node waits before it votes on leases. Each lease table (a class of locks)
- * has its own wait. Report each wait, and whether its table is in use: only then does it fail the
- * probes for clients. The last table is always in use, because it holds the lease of the store's
- * leader. Another table is in use if this node knows a lock in it, or has no store. */
+/* After a restart, this node must wait before it votes on who gets a lock. Each lease table (a
+ * class of locks) has its own wait. Report each wait that has not ended. A wait fails /health and
+ * the gRPC health check only if its table is in use. These tables count as in use: the last one,
+ * which holds the lease of the key-value store's leader; each table in which this node knows a
+ * lock; and all tables if the node has no key-value store, and so serves only locks. */
 static void gather_waits(const struct tn__api *api, const struct tn_lease_status *lease,
                          tn_time now, struct tn__facts *facts)
 {
@@ -213,8 +214,8 @@ struct question {
 };
 
 /*
- * Some etcd clients match the text of the body, so it starts exactly as etcd's does. The field
- * `healthy` is for clients of release c710730.
+ * Some etcd clients match the text of the body, so the body starts exactly as etcd's does. The
+ * field `healthy` is for clients written for an old release of tenure (commit c710730).
  */
 static void answer_health(struct tn__connection *connection, const char *fault)
 {

@@ -1,6 +1,7 @@
 /*
  * A node's health endpoints: /livez, /readyz and /health. This file collects the node's status, and
- * etcd/probes.h decides which probes fail. No probe opens the store. All runs on the event loop.
+ * etcd/probes.h decides which probes fail. The key-value store is started on first use, and a probe
+ * does not count as a use. The probes run on the event loop's thread.
  */
 #ifndef TN_API_API_PROBES_H
 #define TN_API_API_PROBES_H
@@ -35,16 +36,17 @@ void tn__api_probe(struct tn__api_call *call);
 void tn__api_probes_look(struct tn__api *api, tn_time now);
 
 /*
- * Log etcd's "ready" lines as soon as the node serves etcd's clients [any thread]. Errors:
- * TN_ERROR_CLOSED.
+ * Make the node log etcd's "ready" lines later, once it can serve etcd's clients. Any thread may
+ * call this. Errors: TN_ERROR_CLOSED.
  */
 int tn__api_announce(struct tn_node *node);
 
-/* The store is opened only on first use, so a member passes the health probes before that. The
- * first request then opens the store, and must wait until the members have elected a leader for it.
- * tn__api_awaits_first_leader() returns true if a request that arrived at `begun_at` should keep
- * waiting for these two steps. */
-#define TN_API_FIRST_ELECTION_NS (3 * TN_SECOND) /* added to the usual wait for a leader */
+/* Before the store's first election, a request waits this much longer for a leader than usual. */
+#define TN_API_FIRST_ELECTION_NS (3 * TN_SECOND)
+
+/* A member reports itself healthy before its key-value store is open, because only the first
+ * request opens the store. That request should not fail, so it waits until the store is open and
+ * has elected a leader. Return true if a request that arrived at `begun_at` should keep waiting. */
 bool tn__api_awaits_first_leader(struct tn__api *api, tn_time begun_at);
 
 #endif

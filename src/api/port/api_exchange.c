@@ -211,7 +211,8 @@ static ssize_t on_room(nghttp2_session *session, int32_t id, uint8_t *bytes, siz
         exchange->state = EXCHANGE_IDLE;
         return NGHTTP2_ERR_DEFERRED;
     } else if (length == left) {
-        tn__api_touch(inner); /* `out` is drained: update its memory accounting */
+        /* All buffered output is passed to nghttp2. Have the unsent bytes of `inner` recounted. */
+        tn__api_touch(inner);
         tn__api_queue(inner);
     }
     return (ssize_t)length;

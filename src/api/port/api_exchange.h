@@ -1,11 +1,12 @@
 /*
- * Exchanges: plain HTTP/2 requests, as opposed to gRPC calls.
+ * Exchanges: HTTP/2 requests that are not gRPC calls.
  *
- * Each such stream gets a struct tn__connection of its own, the *inner* connection. Like any other
- * connection it takes a connection slot, is scheduled and limited, and passes the router and the
- * access checks. It shares the socket and the client identity of its *carrier*, the real connection
- * in state GRPC. It serves one request, and writes its output to the exchange instead of the
- * socket.
+ * The HTTP/2 stream of each such request gets its own struct tn__connection, the *inner*
+ * connection. Like any other connection it takes a connection slot, is scheduled and limited, and
+ * passes the router and the access checks. It shares the socket and the client identity of its
+ * *carrier*, the real HTTP/2 connection. (Each HTTP/2 connection has the state TN_API_GRPC, even
+ * without gRPC calls.) The inner connection serves one request, and writes its output to the
+ * exchange instead of the socket.
  *
  *     headers, data --> nghttp2 --> `request` of the inner connection --> tn__api_serve()
  *     headers, data <-- nghttp2 <-- `out` of the exchange <-- tn__api_append() <--'
@@ -52,8 +53,8 @@ void tn__exchange_feed(struct tn__exchange *exchange, const uint8_t *bytes, size
 /* The client has finished its request. */
 void tn__exchange_end_request(struct tn__exchange *exchange);
 
-/* Free the state of a plain HTTP/2 request. Call this when its stream or its connection has
- * closed. */
+/* Free the state of an HTTP/2 request that is not a gRPC call. Call this when the request's stream
+ * or connection has closed. */
 void tn__exchange_free(struct tn__exchange *exchange);
 
 /* ---- Writing the response to the HTTP/2 stream, with an interface like net/stream.h ---------- */

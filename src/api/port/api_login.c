@@ -89,7 +89,8 @@ void tn__api_check_user(struct tn__api_call *request, enum tn__right right)
         tn__api_fail(connection, TN_API_ERROR_BUSY, NULL, "%s", tn_strerror(TN_ERROR_NO_MEMORY));
         return;
     }
-    /* A member that lags may not know yet that authentication is on, or that a role was revoked. */
+    /* Do a linearizable read (TN_ETCD_LATEST) before checking the right to change the cluster. A
+     * member that lags may not know yet that authentication is on, or that a role was revoked. */
     uint8_t traits = TN_ETCD_NEEDS_STORE | (right == TN_RIGHT_CLUSTER ? TN_ETCD_LATEST : 0);
     login->route = (struct tn__etcd_route){.serve = grant, .right = right, .traits = traits};
     struct tn__etcd_call *call = &login->port.call;

@@ -12,14 +12,16 @@
 /* ---- The options of a node ------------------------------------------------------------------- */
 
 struct node_options {
-    struct tn_node_options own; /* the options and their arrays, in the library's struct layout */
+    /* A copy of the caller's options, converted from the caller's version of the struct to the
+     * library's. Its `members` and `tables` point to arrays in the library's version too. */
+    struct tn_node_options own;
     struct tn__sized whole, members, tables;
     struct tn_node_member members_buffer[TN_MEMBERS_MAX];
     struct tn_node_table tables_buffer[TN_TABLES_MAX];
 };
 
-/* Limit an array's length to the size of the buffer that it is copied to. Option validation rejects
- * an excessive count later. */
+/* Limit the number of array items to copy, so that they fit into the buffer. The count in the
+ * caller's options stays unchanged, so a count that is too high is still rejected later. */
 static uint32_t at_most(uint32_t count, uint32_t max)
 {
     return count < max ? count : max;
@@ -87,9 +89,10 @@ static int give_node_options(struct node_options *taken)
     return error != TN_OK ? error : tn__sized_give(&taken->whole) ? TN_OK : TN_ERROR_INVALID;
 }
 
-/* A program compiled with older headers lacks the newer options. The parser must leave those at
- * zero unless their flags are given, because a nonzero value cannot be copied back to the program
- * and makes this function fail. */
+/* Parse the command line into a copy of `options`, then copy the result back to the caller. A
+ * caller compiled with older headers has a shorter struct, and this function fails if a field that
+ * does not fit is nonzero. So tn__own_node_options_parse() must leave each newer field at zero,
+ * unless a command-line flag sets that field. */
 int tn_node_options_parse_sized(const struct tn_size *sizes, struct tn_node_options *options,
                                 int *argc, char **argv, char *why, size_t why_size)
 {

@@ -9,9 +9,10 @@ const char *tn_version(void)
     return "0.1.0";
 }
 
-/* The public structs whose sizes are frozen in the ABI, because no function is passed their sizes.
- * They are elements of the inputs and outputs of the lease and log protocols, or a callback gets
- * them inside another struct. */
+/* A public struct can grow only if programs tell the library the size that they were compiled with.
+ * Programs do not do that for the structs below, so these must never grow. Examples are the
+ * messages and events of the lease and log protocols, and structs nested in a callback's
+ * argument. */
 #define FROZEN(name, bytes)                                                                        \
     _Static_assert(sizeof(void *) != 8 || sizeof(struct name) == (bytes), #name " can't grow")
 

@@ -1,16 +1,17 @@
 /*
- * Hints: cached information that only another member has: which client holds a lock there, and how
- * far its key-value store lags. A browser may only call the member that served the status page, so
- * that member queries the others for it.
+ * A *hint* is a cached reply from another member. It names the client that holds a lock through
+ * that member, or shows how far that member's key-value store lags. A browser may only call the
+ * member that served the status page, so the serving member queries the others.
  *
- *   request with ask=1 --> query --> other member --> reply --> cached for TN_HINT_KEPT_NS
+ *   HTTP request with ?ask=1 --> query --> other member --> reply --> cached for TN_HINT_KEPT_NS
  *
- * No request waits. It returns the cached hints, and its queries fill the cache for the next
- * request. Queries and replies may be lost. Hints are only displayed, and no decision depends on
- * them.
+ * An HTTP request never waits for replies. It returns the cached hints, and its queries fill the
+ * cache for the next request. Queries and replies may be lost. Hints are only displayed, and no
+ * decision depends on them.
  *
  * Queries and replies are best-effort peer messages (*notes*), sent from feature level
- * TN_FEATURE_HINTS on. Their kind numbers are above those of service/etcd_note.h.
+ * TN_FEATURE_HINTS on. The query QUERY_LAG gets the reply LAG, and QUERY_HOLDER gets HOLDER. These
+ * four kinds have higher numbers than the kinds in service/etcd_note.h. All have this format:
  *
  *   offset  bytes  field
  *        0      8  kind (enum tn__hint_kind)
@@ -19,7 +20,7 @@
  *       16      8  HOLDER: nanoseconds since the grant
  *       24      8  HOLDER: nanoseconds until the lock ends
  *       32      4  HOLDER: clients that wait
- *       36      1  index of the lock's lease table (its class of locks)
+ *       36      1  index of the lease table (a set of locks) that contains the lock
  *       37      3  lengths of the three texts
  *       40    192  the lock's name, the holder's label and the holder's address, 64 bytes each
  *
@@ -81,9 +82,10 @@ bool tn__hints_take(struct tn__api *api, tn_node_id from, struct tn__span note, 
  * earlier query. False: none is cached. */
 bool tn__hints_ask_lag(struct tn__api *api, tn_node_id member, tn_time now, uint64_t *slots);
 
-/* Ask which client holds the lock `view`. The query goes to the member that has acquired the lock
- * on that client's behalf. This function does not wait. It returns the cached reply to an earlier
- * query for the same fencing token, valid until the next peer message. NULL: none is cached. */
+/* Ask which client holds the lock that `view` describes. A client gets a lock through one member,
+ * and the query goes to that member. This function does not wait. It returns the cached reply to an
+ * earlier query for the same fencing token, or NULL if there is none. The returned pointer is valid
+ * until the next peer message arrives. */
 const struct tn__hint *tn__hints_ask_holder(struct tn__api *api, const struct tn_lease_view *view,
                                             tn_time now);
 

@@ -13,8 +13,8 @@
  * the memory for unsent responses. */
 #define SHORT_BYTES 2048U
 
-/* The most calls that tn__etcd_share_room() wakes at once from one list of calls that wait for
- * output capacity. */
+/* Calls wait in several lists until they may buffer more output. Each run of tn__etcd_share_room()
+ * wakes at most this many calls per list. */
 #define WOKEN_MAX 8U
 
 /* ---- Output backpressure --------------------------------------------------------------------- */
@@ -132,7 +132,8 @@ void tn__etcd_share_room(struct tn__api *api)
             has_woken = true;
         }
     }
-    /* Check again next time, because the woken calls may leave output capacity unused. */
+    /* The calls woken above may not fill the free buffer space. So if any call was woken, scan the
+     * wait lists again in the next event loop iteration. */
     api->may_have_room = has_woken;
 }
 

@@ -3,11 +3,12 @@
  *   etcd_http.c     calls as JSON over HTTP/1.1
  *   etcd_grpc.c     calls as protobuf over gRPC (etcd_grpc.h), on connections of etcd_http2.c
  *
- * Room (backpressure). Unsent output (`out`) is counted in blocks of TN_API_BLOCK_BYTES, and all
- * clients share a budget of TN_API_ANSWER_BLOCKS_MAX blocks. A client has *room* while it uses
- * fewer blocks than remain free in that budget. A call whose client has room is *admitted*: it may
- * buffer output of any length, until the next time that some of its output is sent. So a client
- * exceeds its limit by one response at most. Short messages need no room.
+ * Backpressure. Unsent output (a call's buffer `out`) is counted in blocks of TN_API_BLOCK_BYTES.
+ * All clients share a budget of TN_API_ANSWER_BLOCKS_MAX blocks. Each client's limit is the number
+ * of blocks that are still free. A client below its limit has *room*, and its call is then
+ * *admitted*: the call may buffer output of any length. The admission ends as soon as some of that
+ * output is sent. So a client exceeds its limit by one response at most. Short messages need no
+ * room.
  *
  * Without room, a handler that can write later waits in api->roomless (tn__etcd_await_room()). A
  * long message of any other handler is refused.
@@ -49,8 +50,8 @@ static inline struct tn__connection *tn__etcd_connection(const struct tn__etcd_c
     return ((const struct tn__etcd_port_call *)(const void *)call)->connection;
 }
 
-/* Initialize a zeroed call, and link it to the connection. The transport's `free` callback ends
- * it. */
+/* Initialize a zeroed call, and link it to the connection. When the call is over, the etcd service
+ * frees it with `form->free`. */
 void tn__etcd_call_init(struct tn__etcd_port_call *port, const struct tn__etcd_form *form,
                         struct tn__connection *connection);
 
@@ -80,11 +81,12 @@ void tn__etcd_yield(struct tn__etcd_call *call);
  * waits until output capacity is free. */
 bool tn__etcd_form_await_room(struct tn__etcd_call *call, size_t bytes);
 
-/* May the call's output buffer `out` grow to `bytes`, given its client's share of unsent output? */
+/* Each client has a limit on its unsent output. Does that limit allow the buffer `call->out` to
+ * grow to `bytes`? */
 bool tn__etcd_has_room(const struct tn__etcd_call *call, size_t bytes);
 
-/* Count what the transport has appended to `out` against the client's share of unsent output.
- * False: the share is used up, and the transport must remove those bytes again. */
+/* Call this after appending bytes to `call->out`. It counts them against the client's limit on
+ * unsent output. False: the limit is reached, and the caller must remove those bytes again. */
 bool tn__etcd_admit(struct tn__etcd_call *call);
 
 /* Fail a call whose response was dropped because its client leaves too much output unread. */
@@ -97,7 +99,8 @@ void tn__etcd_empty(struct tn__buffer *buffer);
 void tn__etcd_taken(struct tn__etcd_call *call, size_t bytes);
 
 /* Detach the call from its connection, and return the connection, on which the caller writes the
- * response. The call is freed at once, unless the service is in the middle of handling an event. */
+ * response. Do not use the call afterwards. It is freed at once, or, inside a callback of the etcd
+ * service, when the service returns. A proposal, read or password hash in flight delays that. */
 struct tn__connection *tn__etcd_leave(struct tn__etcd_call *call);
 
 /* ---- etcd_http.c ----------------------------------------------------------------------------- */

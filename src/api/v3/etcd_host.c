@@ -27,7 +27,8 @@ static tn_time now(void *context)
 }
 
 /* A mutex is not fair: a thread that unlocks it and relocks it at once starves the others. So a
- * waiting thread holds a second mutex, `gate`, until it has `mutex`, and thereby goes first. */
+ * thread holds a second mutex, `gate`, while it waits for `mutex`. A thread that relocks through
+ * this function blocks at `gate`, and so the waiting thread gets `mutex` first. */
 static void lock_in_turn(void *context)
 {
     struct tn__etcd_store *store = context;
@@ -49,8 +50,9 @@ static void unlock(void *context)
 }
 
 /* Notify the event loop that the store has changed. The loop sets `is_watched`, then reads the
- * store. The applier thread changes the store, then reads `is_watched`. So one of them sees the
- * other's change. The loop likewise clears `is_told` before it reads the store. */
+ * store. The applier thread writes to the store, then reads `is_watched`. So the loop either sees
+ * the write or is notified. `is_told` prevents duplicate notifications. The loop clears it before
+ * reading the store, so that a later write causes a new notification. */
 static void on_changed(void *context)
 {
     struct tn__etcd_store *store = context;
@@ -148,7 +150,8 @@ static int directory_of(const struct tn__etcd_store *store)
     return (int)tn__node_file_of(store->node)->directory;
 }
 
-/* Open the store's replicated group. False: that failed, and the opener thread retries later. */
+/* Open the store's replicated log, on a background thread. False: that failed, and the thread calls
+ * this function again later. */
 static bool try_to_open(void *context)
 {
     struct tn__etcd_store *store = context;
@@ -167,8 +170,9 @@ static bool try_to_open(void *context)
     return true;
 }
 
-/* Last step of opening the store: remove the recovery marker file, and start scheduled backups.
- * After a recovery, the service has already raised the revision. */
+/* Last step of opening the store: start scheduled backups, and remove the marker file that
+ * `tenure recover` may have left. That file requests a single jump of the store's revision, which
+ * is done by this point. */
 static bool end_opening(void *context)
 {
     struct tn__etcd_store *store = context;

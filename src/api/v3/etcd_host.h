@@ -1,15 +1,15 @@
-/* The key-value store of a node that serves etcd's API: the host of the service (service.h). The
- * store has its own *group*: a replicated log, like a Raft group. The group's only state machine is
- * in kv/kv.h. Nothing here knows HTTP.
+/* The key-value store of a node that serves etcd's API. This module connects the node to the
+ * *service* (service.h), which handles etcd's requests. The store has its own *group*: a replicated
+ * log, like a Raft group. The group's only state machine is in kv/kv.h. Nothing here uses HTTP.
  *
  *   etcd_host.c      creation, opening and teardown, and notifications from other threads
  *   etcd_host_table.c  the callbacks through which the service uses the node
  *
  * The group is opened when it is needed for the first time: a client asks for the store, another
- * member has it open, or this node has a log from an earlier run. So a node that only grants locks
- * has no log on its disk.
+ * member has it open, or this node has a log from an earlier run. Tenure's own lock API does not
+ * need the store, so a node that serves only that API has no log on its disk.
  *
- *   CLOSED --tn__etcd_store_want()--> OPENING --the service decides (etcd_member.c)--> open
+ *   CLOSED --tn__etcd_store_want()--> OPENING --the store has caught up (etcd_member.c)--> open
  *
  * Threads. The event loop runs the service. The applier thread executes commands. Both hold `mutex`
  * while they use `kv`. The node's opener thread opens the group (node/group/node_opener.h). Other
@@ -39,16 +39,18 @@ struct tn__etcd_store {
     struct tn__kv_host host;
     struct tn__kv *kv;
     pthread_mutex_t mutex; /* held while `kv` is used */
-    pthread_mutex_t gate;  /* held by a thread that waits for `mutex` */
+    /* Makes `mutex` fair. A thread holds `gate` while it waits for `mutex`, so that later threads
+     * queue behind it. */
+    pthread_mutex_t gate;
     struct tn__opener_job opening;
     struct tn__opener_job finishing; /* runs after the service has opened the store */
     _Atomic bool is_wanted;
     /* The store's replicated log. A background thread opens it, sets this field, and queues the
      * task `opened`. The event loop uses the field only after it has run that task. */
     struct tn_group *group;
-    /* True if `tenure recover` has left its marker file in the data directory. The thread that
-     * opens the store sets this. The event loop reads it only after it has run the task
-     * `opened`. */
+    /* True if `tenure recover` has left a marker file, which means that the store's revision must
+     * be raised. The thread that opens the store sets this field, then notifies the event loop. The
+     * loop reads the field only after that notification. */
     bool was_recovered;
     struct tn__backup_schedule backups; /* started by the opener thread */
     struct tn__etcd_quota quota;
@@ -69,8 +71,10 @@ struct tn__etcd_store {
     _Atomic uint32_t steps;
 
     /* The fields below are used on the event loop. */
-    bool had_log;         /* the data directory had a WAL or a checkpoint at startup */
-    bool is_awaited_told; /* the task `awaited` is queued for the event loop */
+    bool had_log; /* the data directory had a WAL or a checkpoint at startup */
+    /* True while the event loop's queue holds `awaited`, the task that handles a change of
+     * `is_watched`. */
+    bool is_awaited_told;
     struct tn__passwords passwords;
     struct tn__etcd_encoded as_protobuf;
     struct tn__etcd_encoded as_json;

@@ -272,9 +272,10 @@ static const struct tn__roster *roster_of(void *context)
     return &tn__node_config_of(node_of(context))->roster;
 }
 
-/* Fill in the addresses and connection state of the member with index `place`. Prefer the client
- * URL from that member's peer handshake to the one in the member list. The member picks that URL by
- * the addresses of the peer connection, so that this node can reach it. */
+/* Fill in the addresses and connection state of the member with index `place`. The client URL that
+ * the member sent in its peer handshake is preferred to the URL in the member list. The member
+ * chooses the handshake's URL for this node: for example, if it listens on all addresses, it can
+ * send the one at which this node has reached it. */
 static void contact_of(void *context, uint32_t place, struct tn__service_contact *contact)
 {
     const struct tn_node *node = node_of(context);
@@ -419,8 +420,9 @@ static bool draw_secret(void *context, uint8_t secret[TN_KV_SECRET_BYTES])
 
 /* ---- Calls ----------------------------------------------------------------------------------- */
 
-/* Charge the store's work against the event loop's budget. Each unit (`looks_count`) counts as a
- * microsecond, because in a large store it misses the CPU cache two or three times. */
+/* Charge the store's work against the event loop's time budget. `looks_count` is the number of tree
+ * nodes, key versions and operations processed. Each counts as a microsecond, because in a large
+ * store each causes two or three CPU cache misses. */
 static void charge(void *context, uint32_t looks_count)
 {
     const struct tn__etcd_store *store = context;

@@ -4,7 +4,9 @@
 
 #include "node/node_front.h"
 
-/* Memory that a member with an empty store needs, including its buffers for reading the log. */
+/* Memory that a member needs when its store is empty, including its buffers for reading the log. It
+ * is given in three measures: resident memory, writable private mappings (RLIMIT_DATA), and all
+ * mappings (RLIMIT_AS). */
 static const uint64_t idle_bytes[TN_MEMORY_MEASURES] = {
     [TN_MEMORY_RESIDENT] = 128ULL << 20,
     [TN_MEMORY_DATA] = 320ULL << 20,
@@ -57,8 +59,8 @@ void tn__etcd_quota_report(const struct tn__etcd_quota *quota)
 }
 
 /* Measure the process's memory use, and update `bound_bytes`, the store's size limit while memory
- * is short. Skipped while no such limit is set and the store is small enough to fit for certain
- * (`safe_bytes`). If /proc cannot be read, the limit is unchanged. */
+ * is short. A store of at most `safe_bytes` always fits into memory, so it needs no measurement,
+ * unless a limit is still set. If /proc cannot be read, the limit is unchanged. */
 static void measure(struct tn__etcd_quota *quota, const struct tn__kv_status *status)
 {
     struct tn__kv_quota *rule = &quota->rule;

@@ -30,10 +30,10 @@ void tn__etcd_quota_init(struct tn__etcd_quota *quota, struct tn_node *node);
 /* Log if the memory limit has lowered the default quota, or if the configured one may not fit. */
 void tn__etcd_quota_report(const struct tn__etcd_quota *quota);
 
-/* Check the store's size; call this regularly. Warns at 80 % of the quota, and when memory runs
- * short. Returns true if the store is too large for this member's memory, and clients have put
- * keys or created leases since the last call. Such writes can arrive through other members, because
- * each member checks requests only against its own limit. */
+/* Check the store's size; call this regularly. It warns at 80 % of the quota, and when memory runs
+ * short. Returns true if the store is too large for this member's memory, and clients have put keys
+ * or created leases since the last call. The caller then raises the NOSPACE alarm for the whole
+ * cluster, because members with more memory would keep accepting such writes. */
 bool tn__etcd_quota_look(struct tn__etcd_quota *quota, const struct tn__kv_status *status);
 
 #endif

@@ -5,9 +5,9 @@
 #include "cmd/tenure/tool.h"
 
 /*
- * With --user, make each connection that is opened with tool->tls log in when a member demands it.
- * This sends no request, so a command that needs no login still works without a quorum. False: an
- * error was reported.
+ * If --user is given, add that user to tool->tls, which holds all credentials for new connections.
+ * A connection then logs in when a member demands it. This function sends no request, so a command
+ * that needs no login still works without a quorum. False: an error was reported.
  */
 bool tn__tool_prepare_login(struct tn__tool *tool);
 

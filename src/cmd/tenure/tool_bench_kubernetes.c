@@ -455,8 +455,9 @@ static void take_compaction(struct play *play, struct request *compaction)
         take_response(play, compaction, &tn__etcd_compaction_response_type, &response);
 }
 
-/* Start listing all pods, and compact the history that is older than one period. Revisions that a
- * slow watcher or list still needs are kept, so that its results can be verified to the end. */
+/* Start listing all pods, and compact the history up to the revision that was current at the
+ * previous call. Keep the revisions that a slow watcher or an unfinished listing still needs, so
+ * that the benchmark can verify all their results. */
 static void begin_period(struct play *play, tn_time now)
 {
     int64_t revision =

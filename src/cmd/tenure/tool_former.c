@@ -14,12 +14,14 @@
 #include "cmd/tenure/tool_lock.h"
 #include "os/clock.h"
 
-/* The legacy command `tenure hold` puts its lock's name into TENURE_NAME and into this environment
- * variable. So a nested `tenure` can detect that TENURE_NAME is not a member's name. */
+/* The environment variable TENURE_NAME normally sets --name, the name of a member. But the legacy
+ * command `tenure hold` exports its lock's name in TENURE_NAME, and also in this variable. So if
+ * the two variables are equal, a `tenure` started under `tenure hold` ignores TENURE_NAME. */
 #define HELD_NAME "TENURE_LOCK_HOLD"
 
-/* Values of an option's `commands` mask in the table of one legacy command: the command accepts the
- * option (KNOWN) or rejects it (UNKNOWN). */
+/* The field `commands` of struct tn__flag has one bit for each command that accepts the option. A
+ * legacy command is parsed as the only command, with bit 0. So KNOWN makes it accept the option,
+ * and UNKNOWN makes it reject the option. */
 #define KNOWN 1U
 #define UNKNOWN 2U
 
@@ -34,12 +36,12 @@
 struct tn__former_command {
     struct tn__flags_command usage;
     enum tn__tool_command successor;
-    /* The current options that this command accepts. NULL: all options of `successor`, the current
-     * command that replaces it. */
+    /* The options of the non-legacy syntax that this legacy command also accepts. NULL: all options
+     * of `successor`, the command that replaces it. */
     const char *options;
     struct tn__flag own[2]; /* options that only the legacy syntax has, or that differ in it */
-    /* The options that select this legacy command when a current command has the same name. One of
-     * them on the command line is enough. NULL: no current command has this name. */
+    /* Set only if a non-legacy command has the same name as this one. If any option in this list is
+     * on the command line, the legacy command is meant. */
     const char *marks;
     int (*run)(struct tn__tool *tool);
 };
@@ -58,9 +60,10 @@ static int hold(struct tn__tool *tool)
     return tn__tool_lock(tool);
 }
 
-/* Parse the command line with the current syntax. The variable TENURE_NAME sets --name, a member's
- * name, but the legacy `tenure hold` exports a lock's name in both TENURE_NAME and HELD_NAME. So if
- * the two are equal, TENURE_NAME is unset while the parser runs. */
+/* Parse the command line with the non-legacy syntax. The parser takes the default of --name from
+ * the environment variable TENURE_NAME. But under the legacy command `tenure hold`, that variable
+ * names a lock instead of a member, and equals the variable HELD_NAME. In that case, unset
+ * TENURE_NAME while the parser runs. */
 static enum tn__flags_outcome read_today(struct tn__flags *options, int argc, char **argv)
 {
     const char *held = getenv(HELD_NAME);

@@ -17,10 +17,10 @@ struct tn__former {
     char **words; /* a copy of argv, because parsing reorders it */
 };
 
-/* Parse the first `known` words of the command line with the current syntax, as tn__flags_read()
- * does. If that fails and the command is a legacy one, parse all words with its legacy options.
- * `known` is `argc`, or 2 if argv[1] is an unknown command, so that a later --help cannot hide that
- * error. */
+/* Parse the first `known` words of the command line with the non-legacy syntax, as tn__flags_read()
+ * does. If that fails and the words name a legacy command, parse all `argc` words with that
+ * command's options. `known` is normally `argc`. Pass 2 if argv[1] is an unknown command. Otherwise
+ * a later --help would print the help instead of the error about that command. */
 enum tn__flags_outcome tn__former_read(struct tn__former *former, struct tn__flags *options,
                                        int argc, int known, char **argv);
 

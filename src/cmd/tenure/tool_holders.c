@@ -1,5 +1,5 @@
-/* Collects the holders and waiters of tenure's native locks from all members: see
- * tool_holders.h. */
+/* Collects from all members the holders and waiters of the locks of tenure's own API (/v1), as
+ * opposed to etcd's locks: see tool_holders.h. */
 #define _GNU_SOURCE
 #include "cmd/tenure/tool_holders.h"
 
@@ -13,9 +13,9 @@
 #define URL_BYTES 1200
 #define TIMEOUT_PARTS 5
 
-/* The pause between polls for a lock's holder doubles from MIN to MAX, and then polling stops. Each
- * poll makes the endpoint query the member that has acquired the lock for its clients. That member
- * never replies if none of its clients holds the lock, so polling needs this limit. */
+/* The tool polls one member for a lock's holder, and that member queries the member through which
+ * the lock was acquired. No reply comes if no client holds the lock there, so polling must not go
+ * on forever. The pause between polls doubles from MIN to MAX, and then polling stops. */
 #define PAUSE_NS_MIN (10 * TN_MILLISECOND)
 #define PAUSE_NS_MAX (160 * TN_MILLISECOND)
 
@@ -88,8 +88,8 @@ static void collect_answer(struct collection *collection, json_t *answer)
     json_decref(locks);
 }
 
-/* Collect the locks that one member reports. A loopback URL may lead to another member or another
- * cluster, so the member's name and cluster are checked first. */
+/* Collect the locks that one member reports, but first check its name and cluster. A remote member
+ * may advertise a loopback URL, which on this machine can lead to a different server. */
 static void collect_member(struct collection *collection, struct tn__http *node)
 {
     tn_time timeout = collection->tool->timeout;

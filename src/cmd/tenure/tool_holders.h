@@ -17,10 +17,9 @@
 /* The current endpoint's answer to /v1/status. An empty object if there is none. */
 json_t *tn__holders_status(struct tn__tool *tool);
 
-/* Send `url`, a request for /v1/who or /v1/leases, to all members but the one named `except`.
- * `status` comes from tn__holders_status(). Returns an object that maps each lock name to an array.
- * The array has the lock's JSON description from each member whose clients hold the lock or wait
- * for it. */
+/* Send GET `url` (/v1/who or /v1/leases) to all members but the one named `except`. `status` comes
+ * from tn__holders_status(). Returns a JSON object that maps each lock name to an array of the
+ * members' reports on that lock. A report is included only if it shows a holder or a waiter. */
 json_t *tn__holders_collect(struct tn__tool *tool, const json_t *status, const char *except,
                             const char *url);
 
@@ -28,15 +27,15 @@ json_t *tn__holders_collect(struct tn__tool *tool, const json_t *status, const c
  * tn__holders_collect()), and remove the lock's name from `collected`. */
 void tn__holders_merge(json_t *lock, json_t *collected);
 
-/* `answer` is the current endpoint's page of /v1/leases at `url`. While the page shows a lock as
- * held but does not name the client that holds it, repeat the request with ask=1. The endpoint then
- * queries the member that has acquired the lock for that client. The retries stop after a fifth of
- * --timeout. */
+/* Fill in the missing lock holders in `*answer`, a page of /v1/leases that one member has returned
+ * for `url`. While a held lock has no named holder, repeat the request with the query parameter
+ * ask=1. That parameter makes the member fetch the holder from the member that the holder is
+ * connected to. The retries stop after a fifth of --timeout. */
 void tn__holders_ask_owners(struct tn__tool *tool, const char *url, const json_t *collected,
                             json_t **answer);
 
-/* Add the client that holds the lock to `lock`, a response of /v1/who, if it is missing. Only
- * /v1/leases can fetch that from the client's member, so this uses tn__holders_ask_owners(). `url`
+/* `lock` is a response of /v1/who. If it does not name the lock's holder, add the holder. Only
+ * /v1/leases can fetch a holder from another member, so this uses tn__holders_ask_owners(). `url`
  * is a request for /v1/leases with the lock's name as its prefix. */
 void tn__holders_ask_owner(struct tn__tool *tool, const char *url, const json_t *collected,
                            json_t *lock);

@@ -55,7 +55,9 @@ static int try(struct tn__tool *tool, const char *path, json_t **json)
                                     tn__clock_now() + tool->timeout, &answer);
     *json = NULL;
     if (result == TN_ERROR_MALFORMED) {
-        return TN_CMD_DONE; /* etcd responds to an unknown path with plain text */
+        /* A response that is not JSON counts as a refusal, not as an error, because etcd responds
+         * with plain text to a path that it does not support. */
+        return TN_CMD_DONE;
     }
     if (result != TN_OK) {
         return tn__tool_fail(tool, TN_CMD_FAILED, "unreachable", "%s", node->why);
@@ -217,7 +219,8 @@ static int load(struct plan *plan)
     return status;
 }
 
-/* Query each lease's remaining time, as a snapshot has only its TTL. An expired one gets 1 s. */
+/* Ask the source cluster how much time each lease has left, because a snapshot stores only the
+ * granted TTL. A lease that has expired gets 1 s. */
 static int query_lease_times(struct plan *plan)
 {
     int status = TN_CMD_DONE;

@@ -3,15 +3,16 @@
  * cluster (kv/kv_import.h). Until the migration is finished, the target has a *marker key*, whose
  * value names the source. The steps:
  *
- *   check     inspect the data and permissions of both sides; warn of what will be missing, or
- *             refuse
- *   load      load a snapshot of the source into a store in this process, which validates it
+ *   check     inspect the data and permissions of both clusters. Refuse an impossible migration,
+ *             and warn about anything that cannot be copied
+ *   load      load a snapshot of the source into a temporary store in this process, to validate it
  *   users     send the users, roles and the marker key first, so that the target requires a login
  *             during the upload if the source does
- *   parts     upload the store as a file; its last part replaces the target's state atomically
+ *   parts     upload the temporary store as a file, in parts. When the last part arrives, the
+ *             target atomically replaces its state with the file's content
  *
- * If the source has changed since the snapshot, the marker key stays, and the next run replaces
- * everything again.
+ * If the source has changed since the snapshot, the marker key stays, and the next run of
+ * `tenure migrate` replaces the target's whole state again.
  */
 #ifndef TN_CMD_TOOL_IMPORT_H
 #define TN_CMD_TOOL_IMPORT_H
@@ -23,8 +24,9 @@ struct tn__import {
     struct tn__tool *to;
     const char *cluster; /* the cluster id of the source */
 
-    /* True if the snapshot was imported. False: the target is unchanged, and the caller copies or
-     * compares the keys one by one. */
+    /* True if the snapshot was imported. If tn__import_run() skips the import, the target is
+     * unchanged. The caller then compares the keys one by one, and first copies them if it may
+     * overwrite the target. */
     bool is_done;
     int64_t revision; /* the revision of the source's snapshot */
     int64_t changes;  /* revisions that the source has made between snapshot and last upload */

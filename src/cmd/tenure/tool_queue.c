@@ -1,4 +1,5 @@
-/* Builds the queue of a durable lock's keys from the JSON of a range response: see tool_queue.h. */
+/* A durable lock works like etcd's locks: each holder or waiter has a key, and the keys form a
+ * queue, oldest first. This file builds that queue from a JSON range response: see tool_queue.h. */
 #include "cmd/tenure/tool_queue.h"
 
 #include <stdio.h>

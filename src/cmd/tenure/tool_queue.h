@@ -26,8 +26,9 @@ void tn__queue_close(struct tn__tool_queue *queue);
 /* The fencing token of the key at this position in the queue: the revision that created the key. */
 int64_t tn__queue_token(const struct tn__tool_queue *queue, size_t position);
 
-/* Classify a pair's key as writer, reader, limited (a semaphore), or foreign (not a key of this
- * lock). `name_bytes` is the length of the lock's name. */
+/* Each client of a lock has a key below NAME/, whose suffix shows its lock mode: writer, reader or
+ * limited (semaphore). Return that mode for the etcd key-value pair `pair`. A key with any other
+ * suffix has the mode "foreign". `name_bytes` is the length of NAME. */
 struct tn__durable_mode tn__queue_mode(const json_t *pair, size_t name_bytes);
 
 /* Write a lock mode to `text`: "exclusive", "shared", "limit N" or "no lock". Returns `text`. */
@@ -36,12 +37,12 @@ const char *tn__queue_mode_text(char text[TN_QUEUE_MODE_BYTES], struct tn__durab
 /* ---- tool_queue_show.c ----------------------------------------------------------------------- */
 
 /*
- * Append to `locks` the durable lock `name`, or with `is_prefix` all whose names begin with `name`.
- * Each is {"name", "holders", "waiters"}.
+ * Append to `locks` the durable lock (a lock stored as keys, as in etcd) called `name`. With
+ * `is_prefix`, append all whose names begin with `name`. Each is {"name", "holders", "waiters"}.
  *
- * With `member` NULL the reads are linearizable, and a failure is returned as the exit status.
- * Otherwise `member` is the current endpoint's response to /v1/status, and the locks only
- * supplement a list of native locks: the reads are serializable, and a failure is only a warning.
+ * If `member` is NULL, the reads are linearizable, and a failure is returned as the exit status. To
+ * supplement a list of the locks of tenure's own API (/v1), pass the server's response to
+ * /v1/status as `member`. The reads are then serializable, and a failure is only a warning.
  */
 int tn__queue_find(struct tn__tool *tool, const char *name, bool is_prefix, const json_t *member,
                    json_t *locks);
@@ -53,8 +54,8 @@ void tn__queue_print_rows(const json_t *lock);
 
 /* ---- tool_queue_unlock.c --------------------------------------------------------------------- */
 
-/* `tenure unlock --force NAME` and `tenure unlock ID` for a durable lock. Both return the exit
- * status. */
+/* These two functions run `tenure unlock --force NAME` and `tenure unlock ID`. Both work on durable
+ * locks (locks stored as keys, as in etcd), and return the exit status. */
 int tn__queue_unlock_name(struct tn__tool *tool);
 int tn__queue_unlock_id(struct tn__tool *tool, const char *id);
 
