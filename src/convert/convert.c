@@ -11,7 +11,8 @@
 
 /*
  * Temporary name under which each converted file is written. The old and the current release both
- * treat a file with this name as an unfinished log segment.
+ * treat a file with this name as an unfinished log segment. So if a crash leaves the file behind,
+ * neither release mistakes it for data.
  */
 static const char copy_name[] = "00000001.new";
 static const char *const node_file_names[2] = {"words.0", "words.1"};
@@ -97,7 +98,10 @@ static int read_former_record(struct conversion *conversion)
         has_new = has_new || reading == TN_NODE_FILE_WHOLE;
     }
     if (count == 0) {
-        /* An I/O error, not damage: tn__node_file_open() has just read one of these two files. */
+        /*
+         * Neither copy of the node file is usable, although tn__node_file_open() has just read one
+         * of them intact. So report an I/O error, not damage.
+         */
         return TN_ERROR_IO;
     }
     uint32_t late = count == 2 && found[1].sequence > found[0].sequence;
@@ -267,8 +271,9 @@ static int replace_node_files(const struct conversion *conversion, bool is_done)
 }
 
 /*
- * Replace a log segment by a converted copy. An already converted segment is rewritten too, because
- * its earlier rename may not be durable (fault.D8).
+ * Replace a log segment by a copy in the current format. A segment that an interrupted conversion
+ * has already replaced is rewritten too: if a sync failed in that attempt, the replacement may not
+ * be durable (fault.D8).
  */
 static int replace_segment(struct conversion *conversion, uint64_t number)
 {
@@ -357,8 +362,9 @@ static int convert_directory(const struct tn__node_file_options *options,
 }
 
 /*
- * May the member list of a converted directory still be replaced? Only if this member has never
- * connected to a peer and is not the only member, because then it has committed nothing.
+ * May the stored member list still be replaced, in a data directory that was converted from the old
+ * format? Only if this member cannot have committed anything. That is the case if the list has
+ * several members and this member has never connected to any of the others.
  */
 static bool may_correct_members(const struct tn__node_record *record,
                                 const struct tn__node_file_options *options)

@@ -1,5 +1,6 @@
 /*
- * Converts a data directory of release c710730 to the current format, at the first start on it.
+ * Converts a data directory from the format of tenure's old release (git commit c710730) to the
+ * current format. The conversion runs when a node first starts on such a directory.
  *
  * These files know the formats of that release:
  *   former_node_file.h   the node file (the member's metadata) of format 2
@@ -12,11 +13,12 @@
  * consensus groups. The formats of later releases are not converted: the normal readers accept each
  * feature level (base/feature_level.h).
  *
- *   OLD --read and check all, reserve space--> OLD --mark the node file--> MARKED
+ *   OLD --check all files and the free space--> OLD --mark the node file--> MARKED
  *   MARKED --replace each segment by a converted copy--> MARKED --write the node file--> NEW
  *
- * Each file is replaced by renaming a synced copy. So the conversion needs disk space for one
- * segment, and memory for one batch.
+ * Marking gives the node file a format version that means "conversion in progress". Each file is
+ * replaced by renaming a synced copy. So the conversion needs disk space for one log segment. It
+ * needs memory for one write batch of the log.
  *
  * Invariants:
  *   inv. convert 1  An OLD directory is exactly as c710730 left it. A conversion is refused only in
@@ -25,8 +27,9 @@
  *                   repeats all steps, which are idempotent.
  *   inv. convert 3  The new node file is written only after all segments are durable.
  *
- * The old node file does not list the members, so they are taken from this start's options. A wrong
- * list can be corrected until another member has accepted it.
+ * The old node file does not list the members, so the conversion takes them from the node's
+ * options. If that list is wrong, the operator can restart the node with the right one, but only
+ * until the node has first connected to another member.
  *
  * This module makes no system calls: it accesses files only through store/file.h.
  */
@@ -37,9 +40,10 @@
 #include "store/node_file.h"
 
 /*
- * As tn__node_file_open(), but first converts a data directory of the old release c710730. Sets
- * *is_converted if this call has converted the directory, or corrected its member list. Errors: as
- * tn__node_file_open(); TN_ERROR_RESERVED (the log has a group whose id is reserved for tenure).
+ * As tn__node_file_open(), but first converts the data directory if it has the old format. Sets
+ * *is_converted if this call has converted the directory, or has overwritten a converted
+ * directory's member list with the one in `options`. Errors: as tn__node_file_open();
+ * TN_ERROR_RESERVED (the old log has a consensus group whose id is reserved for tenure's own use).
  */
 int tn__convert_open(struct tn__node_file *node_file, const struct tn__node_file_options *options,
                      const struct tn__memory *memory, bool *is_converted, char *why,

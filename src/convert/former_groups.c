@@ -77,8 +77,8 @@ int tn__former_group_find_chain(tn__former_read *get_entry, void *context, uint3
     uint64_t slot = found->retained;
     tn_assert(slot > 1);
     /*
-     * Check that the old release wrote this log, by the first entry with an application payload.
-     * Other kinds of entries have no payload header, which is what shows the release.
+     * Check that this log was converted from the old disk format. Converted payloads have version 0
+     * in their header. Only application entries have a payload, so test the first of these entries.
      */
     do {
         error = slot <= found->committed ? get_entry(context, key, slot++, &entry, &bytes)

@@ -1,19 +1,19 @@
 /*
- * Consensus groups (replicated logs) of a cluster that the old release c710730 has bootstrapped.
+ * Consensus groups (replicated logs) in a cluster whose data was converted from the format of
+ * tenure's old release (convert.h).
  *
- * Voters. In the current release, slot 1 of a group's log lists its voters (G5). An old group has
- * no such entry: all initial members of the cluster (*founders*) vote from slot 1 on. A member
- * without data of a group cannot know whether the old release has started that group on other
- * members. So a converted cluster treats every group of the application as an old one, as long as a
- * majority of the founders are still members.
+ * Voters. In the current release, slot 1 of a group's log lists its voters (G5). A group of the old
+ * release has no such entry: all initial members of the cluster (*founders*) vote from slot 1 on. A
+ * member that has no data of a group cannot know whether the old release has started that group on
+ * other members. So the cluster treats every group that the application opens as an old group. This
+ * rule applies as long as a majority of the founders are still members, and so can form a quorum.
  *
- * The cluster log (the internal log that records which groups exist) lists these groups without
- * voters, so that a member that joins later does not create them again. The joining member learns
- * the voters from the configuration changes in the group's log.
+ * The cluster log is an internal log that records which groups exist. It records each old group
+ * with an empty list of voters, so that a member that joins later does not create the group again.
+ * The joining member learns the voters from the configuration changes in the group's log.
  *
- * First slot. In the old release, a state machine with the callback covered() could truncate the
- * log without a checkpoint. The group then starts just before the first slot that its log still
- * has.
+ * First slot. In the old release, a state machine that stores its own state durably could truncate
+ * the log without a checkpoint. Such a group starts just before the first slot left in its log.
  */
 #ifndef TN_CONVERT_FORMER_GROUPS_H
 #define TN_CONVERT_FORMER_GROUPS_H
@@ -22,19 +22,25 @@
 
 #include "base/roster.h"
 
-/* The highest id that an application's group may have in the current release. */
+/*
+ * The highest id that a program using libtenure may give to a consensus group (a replicated log).
+ * Higher ids are reserved for tenure's own groups.
+ */
 #define TN_FORMER_GROUP_MAX (TN_GROUP_ID_MAX - 2)
 
 /*
  * Set or test a marker in the last bytes of the cluster id. The marker tells joining members that
- * the cluster was converted from the old disk format. A new directory started with --bootstrap gets
- * an id without the marker. That id differs from the converted cluster's, so the directory belongs
- * to another cluster.
+ * the cluster was converted from the old disk format. A member that is started with --bootstrap on
+ * an empty directory gets a cluster id without the marker. So it forms a different cluster, and is
+ * never mistaken for a member of the converted one.
  */
 void tn__former_roster_mark(struct tn__roster *roster);
 bool tn__former_roster_is_marked(const struct tn__roster *roster);
 
-/* Does the consensus group `key` start with the cluster's initial members as its voters? */
+/*
+ * Are the first voters of a consensus group the cluster's initial members, as in the old disk
+ * format? `key` is the group's id.
+ */
 bool tn__former_group_has_founders(const struct tn__roster *roster, uint32_t key);
 
 /* Callback that reads the log entry at `slot`, like `read` in struct tn__recovery_source. */

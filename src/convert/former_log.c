@@ -48,10 +48,11 @@ struct segment_pass {
 /* ---- Records --------------------------------------------------------------------------------- */
 
 /*
- * Set the version in a payload's header (envelope) to 0. The payload's CRC must not change, because
- * the log checksums that members compare depend on it. A CRC is linear, so changing four bytes
- * after the version can compensate. Those bytes are part of a request counter, which only the
- * proposing node needed, to answer its caller.
+ * Set the version in a payload's header (envelope) to 0, which tells readers that the header has
+ * the old layout. The payload's CRC must not change, because the log checksums that members compare
+ * depend on it. A CRC is linear, so changing four other bytes can compensate. The four bytes are
+ * taken from the header's request number. That number is safe to change: the proposing node needed
+ * it only to answer its caller.
  */
 static void convert_envelope(uint8_t *payload)
 {
@@ -127,8 +128,9 @@ static uint32_t sum_record(uint8_t *record, uint32_t length, uint32_t seed,
 }
 
 /*
- * Convert the intact records of one WAL write batch, as far as recovery (tn__wal_scan_salvage())
- * would find them. The batch checksum is valid afterwards if it was valid before.
+ * Convert the intact records of one WAL write batch to the current format. Stop at the first record
+ * with an invalid length, as recovery does (tn__wal_scan_salvage()). The batch's checksum is
+ * adjusted so that a valid one stays valid, and an invalid one stays invalid.
  */
 static bool convert_records(const struct segment_pass *pass, struct tn__wal_batch_head *head,
                             uint8_t *batch)

@@ -1,24 +1,26 @@
 /*
- * Converts the write-ahead log of release c710730. Segments, batches and the fixed part of a record
- * have the current layout (store/wal_codec.h). These fields differ:
+ * Converts the write-ahead log of tenure's old release (git commit c710730) to the current format.
+ * Segments, batches and the fixed part of a record have the current layout (store/wal_codec.h).
+ * These fields differ:
  *
- *                                                   c710730              converted
- *   record flag: a Paxos promise may be lost        2                    1
- *   entry flag: a ballot follows the entry          2                    1
- *   first slot of a record without entries          log's lowest slot    0
- *   version byte in a payload's header (envelope)   1                    0
- *   disk id in segment header and checksums         the old id           the new id
+ *                                                         old                  converted
+ *   record flag: the node may have lost a Paxos promise   2                    1
+ *   entry flag: a ballot follows the entry                2                    1
+ *   first slot of a record without entries                log's lowest slot    0
+ *   version byte in a payload's header (envelope)         1                    0
+ *   disk id in segment header and checksums               the old id           the new id
  *
  * A payload header with version 0 keeps the old fixed length of 40 bytes.
  *
  * Every byte keeps its offset. Intact data gets new checksums, and the rest is copied. So recovery
  * finds the same end, the same torn tail and the same damage as the old release would.
  *
- * A payload keeps its length and its digest. Members compare their logs by a running checksum over
- * these values (C3). So that checksum stays equal on all members, however long each log is, and a
- * value that was only accepted can still be chosen.
+ * Each entry's payload keeps its length and its CRC, because Paxos identifies a value by these two.
+ * So a value that was accepted before the conversion can still be committed after it. Members also
+ * compare their logs by a running checksum over the lengths and CRCs (C3). That checksum does not
+ * change either, however many entries each member has converted.
  *
- * Nodes of c710730 never wrote an entry of the kind CONFIGURATION.
+ * The old release never wrote an entry of the kind CONFIGURATION.
  */
 #ifndef TN_CONVERT_FORMER_LOG_H
 #define TN_CONVERT_FORMER_LOG_H
@@ -39,7 +41,10 @@ struct tn__former_log {
     /* Output, collected while the WAL segments are read. */
     uint64_t segment_bytes; /* size of the largest segment */
     uint32_t group;         /* the highest consensus group id in the WAL */
-    /* Id of the last member other than `node` whose ballot was found in the WAL; 0: none. */
+    /*
+     * The id of a member other than `node`, taken from a Paxos ballot in the WAL; 0: none was
+     * found. A nonzero id shows that the cluster has several members.
+     */
     uint32_t other_node;
 };
 
@@ -51,8 +56,9 @@ int tn__former_log_next(const struct tn__former_log *log, uint64_t *number);
 
 /*
  * Read a log segment, and write its converted bytes to `to`. If `to` is TN_FILE_NONE, only check
- * the segment. Errors: file errors, TN_ERROR_NO_MEMORY, TN_ERROR_NOT_EMPTY (it belongs to another
- * directory), TN_ERROR_VERSION (it was not written by the old release c710730).
+ * the segment. Errors: file errors, TN_ERROR_NO_MEMORY, TN_ERROR_NOT_EMPTY (the segment's header
+ * has the ids of another cluster or data directory), TN_ERROR_VERSION (the segment is not in the
+ * format that this module converts).
  */
 int tn__former_log_convert(struct tn__former_log *log, uint64_t number, tn__file to);
 

@@ -60,10 +60,11 @@ void tn__former_record_write_marked(uint8_t bytes[TN_FORMER_RECORD_BYTES],
 }
 
 /*
- * Convert the restart waits. Each lease table (a set of locks with one lease time) has one: how
- * long this node must not vote on the table's leases after a restart (A4). New table i inherits the
- * wait of old table i. Consensus groups use the last table by default, so the last new table also
- * waits at least as long as the last old table did.
+ * Convert the restart waits from the old node file to `record`. A lease table is a set of leases
+ * with the same duration. Its restart wait is how long this node must not vote on those leases
+ * after a restart (A4). The old file has no table names, so the configured table i inherits the old
+ * file's wait i. By default, the last table holds the leader leases of the consensus groups. So the
+ * last configured table also waits at least as long as the old file's last table.
  */
 static void name_restart_waits(const uint8_t *waits, const struct tn__node_file_options *options,
                                struct tn__node_record *record)

@@ -1,10 +1,11 @@
-/* The node file (the member's metadata) of the old release c710730. It has format 2: one record of
- * 512 bytes, with a copy in each of the files words.0 and words.1.
+/* The node file (the member's metadata) of tenure's old release (git commit c710730). It has format
+ * 2: one record of 512 bytes, with a copy in each of the files words.0 and words.1.
  *
  *   offset  bytes  field
  *        0     60  as today (store/node_record.h), with the format version 2
- *       60      4  1: the node has left its configuration
- *       64     64  restart waits of 8 lease tables, by their positions
+ *       60      4  1 if the node has left the cluster
+ *       64     64  8 durations, one per lease table (a set of leases with the same duration):
+ *                  how long the node must not vote on that table's leases after a restart
  *      128     24  disk id and log segment, as today
  *      152    356  zero
  *      508      4  CRC-32C of all before it
@@ -38,9 +39,10 @@ void tn__former_record_write_marked(uint8_t bytes[TN_FORMER_RECORD_BYTES],
                                     const struct tn__former_record *record, uint32_t slot);
 
 /*
- * Convert the member's metadata to the current format, with the members and lease table names from
- * `options`. `record` gets a new disk id (the id of the data directory). Each log segment carries
- * the disk id, so an unconverted segment is never mistaken for a converted one.
+ * Convert the member's metadata to the current format. The old format lacks the member list and the
+ * names of the lease tables (sets of leases with the same duration), so both come from `options`.
+ * `record` gets a new disk id (the id of the data directory). Each log segment carries the disk id,
+ * so an unconverted segment is never mistaken for a converted one.
  */
 void tn__former_record_convert(const struct tn__former_record *former,
                                const struct tn__node_file_options *options,

@@ -2,21 +2,22 @@
  * Reads and writes etcd's database file, which has the format of bbolt. A snapshot is such a file
  * followed by its SHA-256. buckets.h describes the contents.
  *
- *     meta, meta ---> root tree: the names of buckets ---> a B+tree of records for each bucket
+ *     two meta pages ---> root B+tree, which lists the buckets ---> one B+tree for each bucket
  *
  * Numbers are little-endian. A tree node starts with a page header, and may span further pages.
  *
- *     head     u64 page, u16 kind, u16 elements, u32 further pages
+ *     header   u64 page, u16 kind, u16 elements, u32 further pages
  *     branch   elements: u32 offset, u32 key bytes, u64 child; then the keys
  *     leaf     elements: u32 flags, u32 offset, u32 key bytes, u32 value bytes; then the records
  *     meta     u32 magic, u32 version, u32 page bytes, u32 0, u64 root, u64 0, u64 free list,
  *              u64 pages, u64 transaction, u64 FNV-1a of all these
- *     bucket   u64 root, u64 0; with root 0 its only leaf follows
+ *     bucket   (a value in the root B+tree) u64 root page, u64 0. If the root page is 0, the
+ *              bucket has a single leaf, which follows inline.
  *
  * An offset is relative to its element. Free pages keep stale data, so only the trees are read.
  *
- * Memory. Reader and writer hold one node per tree level, and the longest record. `memory` never
- * returns NULL.
+ * Memory. The reader and the writer each hold one node per tree level, and the longest record. The
+ * allocator that the caller passes in must never return NULL.
  */
 #ifndef TN_ETCD_BOLT_H
 #define TN_ETCD_BOLT_H

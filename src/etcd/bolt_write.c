@@ -2,8 +2,8 @@
  * Writing etcd's database file: see bolt.h.
  *
  * Each level of a tree has one open node. A full node is written, and becomes an entry of the level
- * above. So children lie before their branch, and the root tree is the end of the file. There is no
- * free list, as in etcd's own files.
+ * above. So children come before their parent in the file, and the tree that lists the buckets is
+ * written last. No list of free pages is written; etcd does not write one either.
  *
  * etcd panics at a compaction if a branch has only one child. So a full branch moves its last entry
  * to the next branch, together with the entry that did not fit.

@@ -5,11 +5,13 @@
  *   auth       "authEnabled", "authRevision"   a byte, a number
  *   authRoles  name                            struct tn__bucket_role
  *   authUsers  name                            struct tn__bucket_user
- *   key        a revision key                  struct tn__etcd_pair; of a deletion only its key
+ *   key        a revision key                  struct tn__etcd_pair (a deletion sets only `key`)
  *   lease      id                              struct tn__bucket_lease
- *   meta       the two names below, and more   a revision key
+ *   meta       "finishedCompactRev",           a revision key each (etcd also has other keys here)
+ *              "scheduledCompactRev"
  *
- * A revision key is the revision, '_', the position in the revision, and for a deletion 't'. */
+ * A revision key consists of the revision, '_', and the change's position within the revision. For
+ * a deletion, 't' is appended. */
 #ifndef TN_ETCD_BUCKETS_H
 #define TN_ETCD_BUCKETS_H
 

@@ -5,13 +5,14 @@
 
 struct fact_row {
     /*
-     * The /readyz checks and alarms that test this health condition. A probe request that excludes
-     * one of them ignores the condition.
+     * The /readyz checks and etcd alarms that stand for this health condition. An HTTP health
+     * request can list checks and alarms to exclude. If it lists one of these, the condition is
+     * ignored.
      */
     uint32_t own;
     /*
-     * The probes (endpoints) and /readyz checks, in addition to those in `own`, that this health
-     * condition makes fail.
+     * The other /readyz checks and health endpoints that fail while this health condition holds.
+     * Excluding one of these checks does not hide the condition from the rest.
      */
     uint32_t also;
 };

@@ -1,9 +1,10 @@
 /*
- * Decides the results of a member's health probes: one table maps each health condition (a *fact*)
- * to the probes that it fails. docs/api.md has the same table. api/monitor/api_probes.c collects
- * the conditions. Pure.
+ * Decides the results of a member's health probes. A probe is an endpoint such as /livez, or one of
+ * the named checks that make up /readyz. One table maps each health condition (a *fact*) to the
+ * probes that fail while the condition holds. docs/api.md has the same table. This module does no
+ * I/O: api/monitor/api_probes.c finds out which conditions hold.
  *
- *   1. A probe passes unless a current condition lists it in its row.
+ *   1. A probe passes unless the table lists it for a condition that holds.
  *   2. /livez fails only for a condition that a restart resolves.
  *   3. A probe fails only if this member can't serve. The troubles of other members, failing
  *      backups and expiring certificates are warnings.
@@ -26,28 +27,34 @@ enum tn__fact {
     TN_FACT_OUT_OF_DATE, /* stale data directory, or removed member (V4, J10) */
     TN_FACT_NO_MAJORITY,
     /*
-     * The node has restarted and must still wait before it votes on leases, in a lease table (a set
-     * of locks with one lease time) that is in use.
+     * Members grant locks by majority vote, and a restarted node must wait before it votes again.
+     * Each lease table (a set of locks with one lease time) has its own wait. This node is still
+     * waiting for a table that is in use.
      */
     TN_FACT_RESTART_WAIT,
     /*
-     * As TN_FACT_RESTART_WAIT, but this node knows no lock in that lease table (set of locks). The
-     * wait still matters to the other members, which may need this node's vote on their locks.
+     * After a restart, this node must still wait before it votes on granting the locks of some
+     * lease table (a set of locks with one lease time). This node knows of no lock in that table,
+     * but other members may have locks there and need its vote to reach a majority.
      */
     TN_FACT_IDLE_WAIT,
     /*
-     * As TN_FACT_IDLE_WAIT, but in a single-node cluster: the node has restarted and cannot grant
-     * leases yet, but only in a lease table (a set of locks) that is not in use.
+     * The only node of a single-node cluster has restarted, and must still wait before it grants
+     * the locks of some lease table (a set of locks with one lease time). That table is not in use.
      */
     TN_FACT_LONE_IDLE_WAIT,
-    TN_FACT_NODE_FILE,       /* the member's metadata file cannot be written */
-    TN_FACT_CORRUPT,         /* etcd's CORRUPT alarm is raised */
-    TN_FACT_NOSPACE,         /* etcd's NOSPACE alarm is raised */
-    TN_FACT_DISK_FAULT,      /* the disk hangs, or has damage (node_store_fault.h) */
-    TN_FACT_DISK_FULL,       /* the data directory's disk is full (W4) */
-    TN_FACT_CATCHING_UP,     /* this member has not applied all of the store's log yet */
-    TN_FACT_NO_LEADER,       /* the store has lost its leader */
-    TN_FACT_NO_LEADER_YET,   /* the store is unused, or in its first election */
+    TN_FACT_NODE_FILE,   /* the member's metadata file cannot be written */
+    TN_FACT_CORRUPT,     /* etcd's CORRUPT alarm is raised */
+    TN_FACT_NOSPACE,     /* etcd's NOSPACE alarm is raised */
+    TN_FACT_DISK_FAULT,  /* the disk hangs, or has damage (node_store_fault.h) */
+    TN_FACT_DISK_FULL,   /* the data directory's disk is full (W4) */
+    TN_FACT_CATCHING_UP, /* this member has not applied all of the store's log yet */
+    TN_FACT_NO_LEADER,   /* the store has lost its leader */
+    /*
+     * The key-value store has never had a leader: it is opened on first use and has not been used
+     * yet, or its first election is still running.
+     */
+    TN_FACT_NO_LEADER_YET,
     TN_FACT_NOTHING_COMMITS, /* commits have stalled (struct tn__commit_watch) */
     TN_FACT_UNSURE,          /* this member does not know its etcd leases' remaining TTLs (Y9) */
     TN_FACT_NO_READ,         /* a linearizable read has just failed */
@@ -102,8 +109,8 @@ enum tn__probe {
     TN_CHECK_LINEARIZABLE_READ = 1 << 9,
     TN_CHECK_NON_LEARNER = 1 << 10, /* not part of /readyz: a learner may be permanent */
     /*
-     * TN_ALARM_CORRUPT and TN_ALARM_NOSPACE are not checks. A probe request can exclude one of
-     * them, to ignore the etcd alarm of that name.
+     * These two bits stand for etcd's alarms, and are not /readyz checks. An HTTP health request
+     * can exclude either or both by name, so that the alarm does not make the request fail.
      */
     TN_ALARM_CORRUPT = 1 << 11,
     TN_ALARM_NOSPACE = 1 << 12,
@@ -121,8 +128,9 @@ enum tn__probe {
 const char *tn__probe_name(uint32_t probe);
 
 /*
- * Does this health condition fail one of `probes`? It never does if `excluded` has a check that
- * tests this very condition.
+ * Does the health condition `fact` make any of the endpoints or /readyz checks in `probes` fail?
+ * `excluded` is the set of checks and alarms that the client has asked to ignore. If one of them
+ * stands for `fact`, the result is false.
  */
 bool tn__fact_fails(enum tn__fact fact, uint32_t probes, uint32_t excluded);
 

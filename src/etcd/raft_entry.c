@@ -297,9 +297,10 @@ static void remove_raft_member(struct tn__raft_members *members, struct tn__raft
 }
 
 /*
- * Does another member have one of `wanted`'s peer URLs? etcd logs a membership change first, and
- * rejects it later if so. Two learners may share a URL here until one is promoted: etcd may have
- * rejected the other because of its learner limit, which its files do not record.
+ * Does another member have one of `wanted`'s peer URLs? etcd rejects a membership change with such
+ * a conflict, but the change is still in its log. A URL that two learners share does not count as a
+ * conflict. etcd may have rejected the earlier learner because of its limit on learners, and its
+ * files do not record that rejection.
  */
 static bool is_peer_url_taken(const struct tn__raft_members *members,
                               const struct tn__raft_member *wanted)

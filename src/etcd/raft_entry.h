@@ -20,14 +20,22 @@ struct tn__raft_fields {
     struct tn__protobuf_field at[5];
 };
 
-/* Decode a protobuf message. If it is malformed, return false; the earlier fields are set. */
+/*
+ * Decode a protobuf message into `fields`. Returns false if the message is malformed. `fields` then
+ * holds the fields that were decoded before the error.
+ */
 bool tn__raft_fields_read(struct tn__span message, struct tn__raft_fields *fields);
 
 enum tn__raft_effect {
     TN_RAFT_HARMLESS,
-    TN_RAFT_NAMES_MEMBER,   /* sets a member's name; safe to lose, as it changes no data */
-    TN_RAFT_RAISES_NOSPACE, /* safe to lose: tenure raises NOSPACE by its own quota */
-    TN_RAFT_WRITES_V2_KEY,  /* this effect and those below may change data or members */
+    /* The entry sets a member's name. It changes no data, so a migration from etcd may drop it. */
+    TN_RAFT_NAMES_MEMBER,
+    /*
+     * The entry raises the NOSPACE alarm. A migration from etcd may drop it, because the new
+     * cluster raises that alarm itself when its own quota is exceeded.
+     */
+    TN_RAFT_RAISES_NOSPACE,
+    TN_RAFT_WRITES_V2_KEY, /* this effect and those below may change data or members */
     TN_RAFT_CHANGES_MEMBERS,
     TN_RAFT_NEEDS_SPACE, /* etcd refuses it while the alarm NOSPACE is raised */
     TN_RAFT_CLEARS_NOSPACE,

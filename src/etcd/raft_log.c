@@ -50,8 +50,9 @@ struct raft_reader {
     uint64_t unbroken_from; /* the Raft log has no gap from this index to its end */
     uint64_t full_from;     /* index of the entry that raised NOSPACE; 0: no such alarm */
     /*
-     * True once an entry may have raised or cleared the CORRUPT alarm. After that, etcd may accept
-     * writes although NOSPACE is raised, so no write can be assumed to have been refused.
+     * True once an entry may have raised or cleared the CORRUPT alarm. When CORRUPT is cleared,
+     * etcd accepts writes again, even if NOSPACE is still raised. So from then on, the reader
+     * cannot assume that etcd has refused a write because of NOSPACE.
      */
     bool was_corrupt;
     uint64_t v2_index;                /* the last entry that writes a v2 key */
@@ -134,7 +135,10 @@ static int expect_only_zeros(struct raft_reader *reader, uint64_t at)
     return TN_OK;
 }
 
-/* Is the part of `bytes` in some disk sector all zeros? `at` is their offset in the file. */
+/*
+ * Split `bytes` at the boundaries of disk sectors, and return true if any piece is all zeros. `at`
+ * is the file offset of `bytes`.
+ */
 static bool has_empty_sector(struct tn__span bytes, uint64_t at)
 {
     for (size_t i = 0, count; i < bytes.count; i += count) {
@@ -177,10 +181,10 @@ static void add_to_runs(struct raft_reader *reader, struct tn__raft_run one)
 }
 
 /*
- * Can this Raft entry be dropped without losing data? An entry that raises NOSPACE changes no data,
- * and neither does a write that etcd refused under that alarm. Such entries need this rule: they
- * look unapplied even if etcd has processed them, because etcd 3.4 stores its applied index only
- * with a successful write.
+ * Can this Raft entry be dropped without losing data? Two such cases are an entry that raises
+ * NOSPACE, and a write that etcd refused under that alarm. etcd 3.4 stores its applied index only
+ * with a successful write. So these entries look unapplied even if etcd has processed them, and
+ * they must not be mistaken for data that the database lacks.
  */
 static bool is_harmless_entry(struct raft_reader *reader, enum tn__raft_effect effect,
                               uint64_t index)
@@ -211,7 +215,8 @@ static int take_raft_entry(struct raft_reader *reader, const struct tn__raft_fie
         reader->unbroken_from = index;
         /*
          * Entries before `index` are missing from the WAL, and one of them may have cleared the
-         * NOSPACE alarm. So stop assuming that the alarm is raised.
+         * NOSPACE alarm. So reset `full_from`: is_harmless_entry() must not conclude that etcd has
+         * refused the following writes because of that alarm.
          */
         reader->full_from = 0;
     }

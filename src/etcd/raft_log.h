@@ -18,8 +18,9 @@
  * only zeros follow it. etcd has never synced that record, so it is ignored. Any other error counts
  * as damage.
  *
- * Memory. The reader holds the longest record, one .snap file, the entries about members, and the
- * result. `memory` never returns NULL.
+ * Memory. The reader holds the longest record, one .snap file, the entries that change or rename
+ * members, and the struct tn__raft_log that it fills. The allocator that the caller passes in must
+ * never return NULL.
  */
 #ifndef TN_ETCD_RAFT_LOG_H
 #define TN_ETCD_RAFT_LOG_H
@@ -60,8 +61,9 @@ struct tn__raft_files {
     const struct tn__raft_file *snaps; /* all *.snap files; at most one of them is read */
     size_t snaps_count;
     /*
-     * The members that etcd's database lists, or NULL. They are used if no .snap file reaches the
-     * log's first entry: releases after etcd 3.7 write no .snap files.
+     * The members that etcd's database lists, or NULL. Normally a .snap file gives the membership
+     * that results from the entries that etcd has deleted from its WAL. This list is used if no
+     * .snap file covers all those entries. Releases after etcd 3.7 write no .snap files at all.
      */
     const struct tn__raft_members *stored;
 };
@@ -88,9 +90,9 @@ struct tn__raft_log {
     /* Membership after the last entry; empty if this member has just joined. */
     struct tn__raft_members members;
     /*
-     * The Raft entries above the database's applied index, as ranges in ascending order. Entries
-     * may be missing between two ranges, but only if a Raft snapshot covers them: their indexes are
-     * at most the field `snapshot` above.
+     * The Raft entries above the database's applied index, as ranges in ascending order. There may
+     * be a gap between two ranges, but only if a Raft snapshot covers it. So no missing entry has
+     * an index above `snapshot`.
      */
     struct tn__raft_run *runs;
     size_t runs_count;
@@ -98,8 +100,9 @@ struct tn__raft_log {
 
 /*
  * Read etcd's WAL and .snap files. `above` is the index of the last entry that the database has;
- * `log->runs` describes the later entries. After an error `log` needs no freeing. Errors:
- * TN_ERROR_DAMAGED with the reason in `why`, those of reading a file.
+ * `log->runs` describes the later entries. Returns TN_ERROR_DAMAGED, with the reason in `why`, if a
+ * file is damaged. If reading a file fails, returns that error. After an error `log` needs no
+ * freeing.
  */
 int tn__raft_log_read(const struct tn__raft_files *files, uint64_t above,
                       const struct tn__memory *memory, struct tn__raft_log *log,

@@ -1,4 +1,5 @@
-/* Bulk insertion into the key tree: see kv_batch.h. Keys are sorted first only for speed. */
+/* Bulk insertion into the key tree: see kv_batch.h. The keys are sorted to make their insertion
+ * faster. Correctness does not depend on the sort. */
 #include "kv/kv_batch.h"
 
 #include "base/assert.h"

@@ -13,9 +13,9 @@ struct indexed_bid {
 };
 
 /*
- * The sort key of a bid (the key NAME/LEASE of a lock's holder or waiter). Sort keys are compared
- * by length first. So the bids of one lock are adjacent, even if its name is a prefix of another
- * lock's name.
+ * The sort key of a bid (the key NAME/LEASE of a lock's holder or waiter): NAME/, followed by the
+ * bid's create_revision in 8 bytes. Sort keys are compared by length first, and then by their
+ * bytes. So the bids of one lock are adjacent, even if NAME/ is a prefix of another lock's name.
  */
 struct tn__kv_place tn__kv_bid_place(const void *item)
 {
@@ -50,8 +50,8 @@ static void free_bid(const struct tn__kv_store *store, struct indexed_bid *bid)
 /*
  * Build the item that represents this key version in the index of lock keys. Returns NULL unless
  * the key has the form NAME/LEASE, where LEASE is the hexadecimal id of the lease that the key is
- * attached to. The key is matched against that id from its last byte, where most other keys already
- * differ.
+ * attached to. The comparison starts at the key's last byte, so an ordinary key is usually rejected
+ * at once.
  */
 static struct indexed_bid *make_bid(const struct tn__kv_store *store,
                                     const struct tn__kv_version *version)
@@ -84,7 +84,8 @@ void tn__kv_bids_add(struct tn__kv_store *store, const struct tn__kv_version *ve
     if (tn__kv_tree_find(&store->bids, tn__kv_bid_place(bid)) != NULL) {
         /*
          * One transaction has created two keys of this lock, so they have the same create_revision.
-         * Only the first is indexed (inv.K10).
+         * store->bids holds only one item per lock name and create_revision (inv.K10), so leave
+         * this second key out.
          */
         free_bid(store, bid);
         return;
@@ -140,10 +141,10 @@ static uint64_t count_before(const struct tn__kv_tree *tree, const struct tn__kv
 }
 
 /*
- * Answer the range request from the tree `bids`, which indexes the keys of lock holders and
- * waiters. On entry, found->count is the number of keys in the requested range. Returns false if
- * some of those keys are not in the index. `probe` is a search key that consists of the lock's name
- * and revision 0.
+ * Answer a range request for the keys of one lock from the index `bids`. On entry, found->count is
+ * the number of keys in the requested range. Returns false if some of those keys are not in the
+ * index. `probe` is a search key with the lock's name and revision 0, so it sorts just before the
+ * lock's first item in the index.
  */
 static bool select_bid(const struct tn__kv_tree *bids, const struct tn__etcd_range_request *request,
                        struct indexed_bid *probe, struct tn__kv_found_bid *found)

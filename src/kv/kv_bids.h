@@ -2,17 +2,19 @@
  * An index of the keys of locks and elections, in the order in which they wait.
  *
  * A *bid* is a key NAME/LEASE that is attached to that lease, whose id is written in hexadecimal.
- * The service creates such keys, and so do etcd's client libraries. Both then query one key under
- * NAME/: the oldest, or the last one before their own. store->bids orders the bids by name and
- * create_revision, so that query takes logarithmic time. Other keys are not indexed.
+ * The server's lock and election APIs create such keys, and so do etcd's client libraries. To find
+ * the holder, they query the oldest key under NAME/. To find a waiter's predecessor, they query the
+ * newest key that is older than the waiter's. store->bids orders the bids by name and
+ * create_revision, so both queries take logarithmic time. Other keys are not indexed.
  *
  * The index is only an optimization. A query for the prefix NAME/ uses it only if the index and the
  * store have the same number of keys with that prefix, because then all those keys are indexed.
  * Otherwise the caller scans the keys.
  *
  * Invariant:
- *  inv.K10  Each item of `bids` is live, and belongs to a key whose latest version is a bid. There
- *           is at most one item per name and create_revision.
+ *  inv.K10  Each item of `bids` belongs to a key whose latest version is a bid. The item is marked
+ *           as live (tn__kv_tree_mark()), so the tree counts it. There is at most one item per name
+ *           and create_revision.
  */
 #ifndef TN_KV_KV_BIDS_H
 #define TN_KV_KV_BIDS_H

@@ -181,7 +181,11 @@ static bool finish_import(struct tn__kv *kv, const struct tn__kv_import *request
     bool is_read = read_imported(kv, &imported, store);
     kv->host.lock(kv->host.context);
     tn__kv_unpin(former, &imported.pin);
-    if (is_read) { /* the import command itself finishes in the new store */
+    if (is_read) {
+        /*
+         * `store` is about to replace `former`. Move the state of the running import command to it,
+         * because tn__kv_end_command() will be called on `store`.
+         */
         store->command = former->command;
         former->command.state = TN_KV_IDLE;
     }

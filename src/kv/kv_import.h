@@ -5,11 +5,14 @@
  *
  *     part 0, part 1, ... --> the last part: all members read the file, and replace their state
  *
- * Uploaded parts are kept in the store, so checkpoints and new members have them. Each is the value
- * of a tombstone at the current revision. So no range sees them, and they use up no revision.
+ * Uploaded parts are kept in the store, so checkpoints and new members have them. Each part is
+ * stored as a special tombstone (deletion marker) that carries the part's bytes as a value. It is
+ * added at the current revision. So range requests do not see the parts, and the revision does not
+ * increase.
  *
- * The revision never decreases. If the file has a lower one, its history is dropped, as by
- * tn__kv_raise(). This cluster keeps its own alarms and member reservations.
+ * The store's revision never decreases. If the file's revision is lower, the store keeps its own
+ * revision and compacts all history before it. The store also keeps its own alarms, and the places
+ * that the cluster has reserved for added members (struct tn__kv_reservation).
  *
  * All members must interpret a file identically. So any change to what the reader accepts or
  * produces needs a feature level.

@@ -3,7 +3,8 @@
  * tn__kv_listing_free() need the store's lock, which the caller releases between steps.
  *
  * A listing shows the state at its start. Keys are in key order. Leases are in order of expiry, as
- * in etcd, or in id order for a copy of the store.
+ * in etcd. The exception is tn__kv_listing_begin_copy(), which lists leases in id order for writing
+ * a checkpoint or a snapshot.
  */
 #ifndef TN_KV_KV_LISTING_H
 #define TN_KV_KV_LISTING_H

@@ -104,9 +104,9 @@ void tn__kv_step(struct tn__kv_store *store, uint64_t looks)
 /* ---- The keys of a lease --------------------------------------------------------------------- */
 
 /*
- * Set walk->kept to the next key attached to the lease. Skip keys that a paused command has changed
- * in its unfinished revision. If such a key was attached to the lease before that change,
- * walk->detached returns it.
+ * Set walk->kept to the next key attached to the lease. A long command may have released the
+ * store's lock with a new revision only partly applied. Skip the keys that it has changed in that
+ * revision. If such a key had this lease before the change, find_lost() finds it instead.
  */
 static void find_kept(struct tn__kv_lease_walk *walk)
 {

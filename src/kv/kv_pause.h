@@ -17,8 +17,9 @@
  *                       pause, because the executing thread starts it.
  *   status, quota       read the key count and the sizes, which are rolled back in the same way.
  *                       The statistics in store->counters are not rolled back.
- *   keys of a lease     are found by tn__kv_lease_walk. Pausing records in `detached` the replaced
- *                       versions that had a lease. A lease is removed in the last step.
+ *   keys of a lease     are found by tn__kv_lease_walk. If the unfinished revision has replaced a
+ *                       key version that had a lease, pausing adds that version to store->detached,
+ *                       where the walk finds it. A revocation deletes the keys before the lease.
  *   garbage collection  (the sweep) does nothing.
  *
  * Linearizable reads wait for the command's end, because only then does its log slot count as
@@ -45,7 +46,10 @@
  */
 #define TN_KV_STEP_LOOKS 256U
 
-/* The work limit for one step under the store's lock: host->step_looks_max, or `usual` if 0. */
+/*
+ * How many units of work (such as keys visited) a long operation may do before it releases the
+ * store's lock. `usual` is the default, which applies if host->step_looks_max is 0.
+ */
 static inline uint32_t tn__kv_step_looks(const struct tn__kv_host *host, uint32_t usual)
 {
     return host->step_looks_max != 0 ? host->step_looks_max : usual;
@@ -78,7 +82,10 @@ void tn__kv_resume(struct tn__kv_store *store);
  */
 void tn__kv_step(struct tn__kv_store *store, uint64_t looks);
 
-/* Iterates in key order over the keys that a lease has at the last complete revision. */
+/*
+ * Iterates in key order over the keys attached to a lease. If a paused command has applied only
+ * part of a new revision, the iterator shows the keys as they were before that revision.
+ */
 struct tn__kv_lease_walk {
     int64_t lease;
     int64_t revision;

@@ -6,8 +6,8 @@
 #define MEMORY_PER_BYTE 3U
 
 /*
- * The store may always use 1/LEAST_PART of the memory limit, even if the member is estimated to
- * need the whole limit without storing any keys.
+ * The store may always use 1/LEAST_PART of the memory limit. This minimum applies even if the
+ * estimated memory use of an empty member already reaches the limit.
  */
 #define LEAST_PART 16U
 

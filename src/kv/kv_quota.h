@@ -1,17 +1,18 @@
 /*
  * Limits the store's size by the memory that the member may use.
  *
- * Any store up to the *safe size* fits. That is a third of the memory that is free when the member
- * stores no keys. The margin has three reasons: small keys take almost twice their size, deleting
- * them adds a version to each, and a checkpoint from another member is loaded while the current
- * state is still in memory. The default quota is the safe size, and at most 2 GiB.
+ * A store that is no larger than the *safe size* always fits in memory. The safe size is a third of
+ * the memory that is free when the member stores no keys. The margin has three reasons. A small key
+ * needs almost twice as much memory as it adds to the store's size. Deleting a key allocates a
+ * tombstone. A checkpoint from another member is loaded while the current state is still in memory.
+ * The default quota is the safe size, and at most 2 GiB.
  *
  * A store can exceed the safe size: the operator may set a higher quota, members with more memory
  * may accept the writes, or the store may have grown before a restart with less memory. So the
  * member measures its memory use, and sets a second size limit, the *bound*:
  *
  *   - When memory becomes short, the bound is set to the store's current size.
- *   - If memory use rises further, the bound is lowered to the store's size, if that is smaller.
+ *   - If memory use keeps rising although the store has shrunk, the bound drops to the new size.
  *   - When memory is sufficient again, the bound is removed.
  *
  * The bound limits the store's size and not memory use, because an allocator may keep memory that
@@ -36,8 +37,8 @@ struct tn__kv_quota {
     uint64_t quota_bytes; /* the configured quota, or the default */
     uint64_t bound_bytes; /* the store's size limit while memory is short, or TN_KV_NO_BOUND */
     /*
-     * The process's memory use when `bound_bytes` was last set, plus the memory that deleting all
-     * keys would add.
+     * The process's memory use when `bound_bytes` was last set, plus room for one tombstone per
+     * key. The tombstones are included because deleting a key allocates memory.
      */
     uint64_t need_bytes;
 };

@@ -92,8 +92,9 @@ static void take_branch(struct tn__kv_reading *reading, bool succeeded)
 }
 
 /*
- * Evaluate a transaction's compare on the next keys of its range. It must hold for each key.
- * Returns false if it does not hold.
+ * Run one step of evaluating a transaction's compare, which must hold for every key in its range.
+ * Each call continues where the previous one stopped, and visits at most `looks_max` keys. Returns
+ * false as soon as the compare fails.
  */
 static bool go_on_comparing(struct tn__kv_reading *reading, const struct tn__etcd_compare *compare,
                             uint32_t looks_max, struct tn__arena *arena)
@@ -375,10 +376,10 @@ static struct tn__etcd_request_op copy_request(struct tn__arena *arena,
 }
 
 /*
- * Prepare to build the response to an executed put, delete or transaction in bounded steps. This
- * runs before the next command, and only a command can compact the key versions that the response
- * needs. So the preparation needs no lock. The store's lock is taken only to pin those versions
- * against later compaction.
+ * Prepare to build the response to an executed put, delete or transaction in bounded steps. The
+ * response needs key versions that a later compaction could free, so this function pins them. Only
+ * the pinning takes the store's lock. The work before it is safe without the lock: compaction is a
+ * command, and the next command starts only after this function returns.
  */
 struct tn__kv_reading *tn__kv_reading_of(struct tn__kv *kv, const struct tn__kv_executed *executed)
 {

@@ -1,12 +1,12 @@
 /*
- * A response that is read from the store in bounded steps: that of a read-only transaction, or the
- * long response of an executed command. All functions need the store's lock, which the caller
- * releases between steps.
+ * Builds a response from the store in bounded steps. This is used for read-only transactions, and
+ * for executed write commands whose response is long. All functions need the store's lock, which
+ * the caller releases between steps.
  *
  * A read-only transaction first evaluates its compares, including those of nested transactions. For
- * an executed command, their results are already known. The steps then return the response from
- * start to end. A further step starts it again, so that the caller can measure the response in one
- * pass and send it in a second.
+ * an executed command, the results of the compares are already known. The steps then return the
+ * response from start to end. If the caller continues after the end, the steps return the same
+ * response again. So the caller can measure the response in one pass and send it in a second.
  *
  * The response consists of *pieces*, in wire order: the transaction, then each operation of the
  * chosen branch. A nested transaction is followed directly by its operations. A step returns a
@@ -38,7 +38,7 @@ struct tn__kv_piece {
     size_t bytes; /* free for the caller's use; initially 0 */
 
     /* Private to kv_reading.c. */
-    int64_t revision;                     /* the store's revision after `op` was executed */
+    int64_t revision;                     /* the store's revision after this operation */
     const struct tn__kv_changed *changed; /* key ranges that earlier operations have changed */
     /* Position of the first change that `op` made, in the store's list of all changes. */
     uint64_t place;
@@ -46,11 +46,14 @@ struct tn__kv_piece {
 };
 
 /*
- * The result of one tn__kv_reading_next(): the responses to the consecutive operations from `first`
- * to `last`. They are the whole response if `first` is the top-level operation and `is_end` is set.
+ * The part of a response that one call of tn__kv_reading_next() returns. A response is a list of
+ * results: one for the request itself, then one for each operation nested in it. This part covers
+ * the results from `first` to `last`. It is the entire response if `first` is the start of the list
+ * and `is_end` is set.
  */
 struct tn__kv_stretch {
-    struct tn__kv_piece *first; /* NULL: the step has only evaluated compares */
+    /* NULL if the call has produced no result, because it spent its work on evaluating compares. */
+    struct tn__kv_piece *first;
     struct tn__kv_piece *last;
     size_t bytes; /* approximate size of this step's responses */
     bool is_open; /* `last` is a range or delete that continues in the next step */

@@ -27,8 +27,12 @@ struct tn__kv_snapshot; /* Opaque. */
 
 struct tn__kv_snapshot_options {
     uint64_t ceiling; /* all fencing tokens issued so far are below this number (F1) */
-    uint8_t salt[16]; /* random, so that a restore's auth token secret cannot be guessed */
-    bool only_users;  /* write only the users and roles; no keys, leases or alarms */
+    /*
+     * Random bytes to store in the file. A restore derives the secret that signs auth tokens from a
+     * hash of the file, and the salt makes that secret impossible to guess.
+     */
+    uint8_t salt[16];
+    bool only_users; /* write only the users and roles; no keys, leases or alarms */
     /*
      * Returns a lease's remaining seconds. It is called twice per lease, under the store's lock,
      * and must return the same value both times. If it is NULL, each lease restarts with its full
@@ -85,15 +89,18 @@ int tn__kv_snapshot_load(struct tn__kv *kv, const struct tn__bolt_source *source
 struct tn__kv_snapshot_hashes {
     uint64_t keys; /* hash of the live keys; compactions do not change it */
     /*
-     * Hash of the whole state. If it is equal for two stores, two members of one cluster may start
-     * from them without copying any data.
+     * Hash of the whole state. Each member of a cluster loads its own etcd database file. If two
+     * members get the same hash, their stores are equal, so neither needs a copy of the other's.
      */
     uint64_t state;
 };
 
 struct tn__kv_snapshot_hashes tn__kv_snapshot_hashes(const struct tn__kv *kv);
 
-/* Replace the secret that signs auth tokens, as if the file had been loaded with this secret. */
+/*
+ * Replace the secret that signs auth tokens. The result is the same as if `secret` had been passed
+ * to tn__kv_snapshot_load().
+ */
 void tn__kv_snapshot_set_secret(struct tn__kv *kv, const uint8_t secret[TN_KV_SECRET_BYTES]);
 
 #endif

@@ -33,9 +33,10 @@ static uint64_t hash_live_keys(const struct tn__kv_store *store)
 }
 
 /*
- * The `state` hash includes the hash of the store's journal (its list of changes). Loading a file
- * appends each key record to the journal. So `state` covers all key records of the file, including
- * those that an unfinished compaction has left.
+ * The result's field `state` includes the hash of the store's list of changes (the journal).
+ * Loading an etcd database file appends every key version in the file to that list. This includes
+ * old versions that etcd had compacted but not deleted yet. So two files with the same live keys
+ * can have different `state` hashes.
  */
 struct tn__kv_snapshot_hashes tn__kv_snapshot_hashes(const struct tn__kv *kv)
 {

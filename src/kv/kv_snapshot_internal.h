@@ -10,7 +10,8 @@
 
 /* ---- kv_snapshot_read.c ---------------------------------------------------------------------- */
 
-/* Write the error message for an invalid record in the bucket. Returns TN_ERROR_DAMAGED. */
+/* Report that `bucket` has an invalid record: append a message to file->why, with `what` as the
+ * description of the defect. Returns TN_ERROR_DAMAGED. */
 int tn__kv_snapshot_refuse(const struct tn__bolt_reader *file, const char *bucket,
                            const char *what);
 

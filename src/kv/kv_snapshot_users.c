@@ -1,9 +1,10 @@
 /*
  * Loads users and roles from etcd's database file: see kv_snapshot.h.
  *
- * The buckets are in name order, as inv.K5 requires. The lists within a record are sorted here. Two
- * things that etcd allows and the store does not are normalized, without changing any permission: a
- * user's role that does not exist is dropped, and permissions for the same keys are merged.
+ * The store keeps users and roles sorted by name (inv.K5), and the file already has them in that
+ * order. Each user's roles and each role's permissions are sorted here. Two things that etcd allows
+ * and the store does not are normalized, without changing any permission: a user's role that does
+ * not exist is dropped, and permissions for the same keys are merged.
  */
 #include "kv/kv_snapshot_internal.h"
 
@@ -155,7 +156,10 @@ static int gather_user(void *context, struct tn__span key, struct tn__span value
         return TN_ERROR_TOO_LARGE;
     }
     bool has_password = read.options == NULL || !read.options->no_password;
-    /* The count of auth changes becomes user.since below, which must not be 0. */
+    /*
+     * user.since gets the count of auth changes. Auth tokens carry that number, to identify the
+     * password that they were issued for. 0 means "no token", so the count must be at least 1.
+     */
     state->changes = state->changes > 0 ? state->changes : 1;
     struct tn__kv_user user = {
         .name = read.name,

@@ -1,16 +1,17 @@
 /*
- * Writes the state at one revision as etcd's database file: see kv_snapshot.h. The states, in
- * order:
+ * Writes the store's contents at one revision as an etcd database file: see kv_snapshot.h. The
+ * writer goes through these phases (enum snapshot_state), in order:
  *
- *     SORTS   sort the key versions from before the compacted revision
+ *     SORTS   sort the old key versions that the last compaction kept because they were current
  *     COUNTS  pass over all buckets once, to compute the file's layout
  *     WRITES  pass over all buckets again, to write them
  *     ENDS    return the last bytes of the file
  *
  * Like a checkpoint (kv_checkpoint.c), a snapshot copies users and alarms at its start, lists the
  * leases, and protects the key versions from compaction. The file has all records in revision
- * order. The store's journal (its list of changes since the last compaction) has that order, but
- * older key versions must be sorted first. The sort needs memory for one pointer per version.
+ * order. The store's journal (its list of changes since the last compaction) has that order, but it
+ * lacks the old key versions, so these must be sorted first. The sort needs memory for one pointer
+ * per version.
  */
 #include "kv/kv_snapshot.h"
 
@@ -40,10 +41,14 @@ struct snapshot_alarm {
     uint8_t bytes[SNAPSHOT_ALARM_BYTES_MAX]; /* the alarm as protobuf: the key of its record */
 };
 
-/* The position within one of the two passes (counting, writing) over the file's buckets. */
+/*
+ * The position of a pass over the buckets of the bbolt file that is being written. The first pass
+ * counts pages, and the second one writes them.
+ */
 struct snapshot_pass {
     uint32_t bucket;
-    uint64_t done;                   /* changes from the journal written to the bucket "key" */
+    /* How many entries of the store's list of changes this pass has added to the bucket "key". */
+    uint64_t done;
     struct tn__kv_walk old;          /* iterator over key versions below the compacted revision */
     struct tn__bucket_revision last; /* revision key of the last record written */
 };
@@ -140,8 +145,9 @@ struct tn__kv_snapshot *tn__kv_snapshot_begin(struct tn__kv *kv,
 }
 
 /*
- * Run one step of sorting the key versions from before the compacted revision into snapshot->old,
- * by revision. Returns false when all are sorted.
+ * A compaction keeps each key's current version, even if it is older than the compacted revision.
+ * Run one step of collecting these old versions in snapshot->old, a tree sorted by revision.
+ * Returns false when all are collected.
  */
 static bool sort_old_keys(struct tn__kv_snapshot *snapshot)
 {

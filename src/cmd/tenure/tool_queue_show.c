@@ -25,9 +25,9 @@
 
 struct search {
     struct tn__tool *tool;
-    /* True if the command mainly lists native locks, and only adds the durable ones (those stored
-     * as keys). Then reads are serializable and go to one member, and a failure is only a
-     * warning. */
+    /* True if this search for durable locks (locks stored as keys) only supplements a list of the
+     * locks that are not stored as keys. The search is then best effort: it sends serializable
+     * reads to one member, and a failure is only a warning. */
     bool is_optional;
 };
 

@@ -1,5 +1,5 @@
-/* `tenure unlock` for durable locks, by name or by id: see tool_queue.h. Both first check that
- * their target is a lock, and change nothing otherwise. */
+/* `tenure unlock` for durable locks (locks stored as keys): see tool_queue.h. The user gives a lock
+ * name or a lease id. If that name or lease does not belong to a lock, nothing is changed. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -16,9 +16,10 @@ static int report(const struct tn__tool *tool, const char *message)
     return TN_CMD_DONE;
 }
 
-/* Make a lock holder give up the lock: rewrite its key, if that still exists, to raise the key's
- * version. The holder (`tenure lock`) sees the new version at its next renewal. Before its lease
- * expires, it stops the command that it runs under the lock, and then deletes the key. */
+/* Ask a lock's holder to release the lock. The signal is a key version above 1, so this function
+ * rewrites the holder's key if the key still exists. The holder (`tenure lock`) sees the version at
+ * its next renewal. Before its lease expires, the holder stops the command that runs under the
+ * lock, and then deletes the key. */
 static int dismiss(struct tn__tool *tool, const struct tn__tool_queue *queue, size_t position)
 {
     struct tn__tool_answer answer;

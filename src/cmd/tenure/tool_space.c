@@ -113,8 +113,7 @@ int tn__tool_compact(struct tn__tool *tool)
 
 /* ---- alarm ----------------------------------------------------------------------------------- */
 
-/* The text that `tenure alarm disarm` prints after the name of a cleared alarm. etcd clears one
- * alarm of one member at a time. */
+/* The text that `tenure alarm disarm` prints after the name of a cleared alarm. */
 static const char *end_of(const char *alarm)
 {
     return strcmp(alarm, "NOSPACE") == 0

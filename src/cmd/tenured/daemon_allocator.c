@@ -20,7 +20,8 @@ static const char *execute_with_c_allocator(char **argv)
 {
     const char *others = getenv("LD_PRELOAD");
     if (others != NULL && strncmp(others, C_LIBRARY, strlen(C_LIBRARY)) == 0) {
-        /* This happens, for example, if the executable has file capabilities. */
+        /* The C library is already first in LD_PRELOAD, but the faulty allocator is still in use.
+         * The loader may ignore LD_PRELOAD, for example if the executable has file capabilities. */
         return "LD_PRELOAD has no effect";
     }
     char path[PATH_MAX] = ""; /* the executable's real path, so that the process keeps its name */

@@ -73,7 +73,7 @@ bool tn__daemon_check_directory(const struct tn__flags *flags, const char *chose
         tn__directory_inspect(&own, &files, chosen) != TN_OK) {
         return true; /* startup itself reports a problem with `chosen` */
     }
-    /* A directory that can't be read may have data. */
+    /* If etcd's directory cannot be read, assume that it contains etcd's data. */
     other.has_etcd = tn__directory_inspect(&other, &files, path) != TN_OK || other.has_etcd;
     enum tn__directory_choice choice = tn__directory_compare(&own, &other);
     const char *own_option = name_own_option(flags);

@@ -1,8 +1,9 @@
 /*
  * Keeps tenured from serving an empty store while etcd's data is in another directory.
  *
- * With a configuration file, etcd ignores its flags and its environment. tenured lets those
- * override the file. So the same service definition can name two data directories.
+ * When etcd has a configuration file, it ignores flags and environment variables. In tenured, flags
+ * and environment variables override the file. So with the same options, etcd and tenured can
+ * choose different data directories.
  */
 #ifndef TN_CMD_DAEMON_DIRECTORY_H
 #define TN_CMD_DAEMON_DIRECTORY_H

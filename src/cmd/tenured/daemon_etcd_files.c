@@ -154,8 +154,9 @@ static int take_member(void *context, struct tn__span key, struct tn__span value
 {
     struct tn__etcd_files *files = context;
     if (!tn__raft_members_add_stored(&files->members, key, value)) {
-        /* The member list is full. That is not an error: etcd 3.4 may keep removed members in its
-         * database, and its .snap files list the members too. */
+        /* The database lists more members than `files->members` can hold: etcd 3.4 may keep removed
+         * members there. This is not an error. The members are then read only from etcd's .snap
+         * files and WAL. */
         files->has_too_many = true;
     }
     return TN_OK;

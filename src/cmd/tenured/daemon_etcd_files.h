@@ -43,9 +43,11 @@ int tn__etcd_files_load(struct tn__etcd_files *files, struct tn__kv *kv,
                         struct tn__text *why);
 
 /* Free the Raft log that was read, and close etcd's files. With `keeps_locks` the files stay locked
- * until this process ends. tenured blocks etcd with a file named `proxy`, but etcd checks for that
- * file before it waits for the locks. So an etcd that is already waiting would start if the locks
- * were released. */
+ * until this process ends.
+ *
+ * etcd refuses to start if its data directory has a file named `proxy`, so tenured creates one. But
+ * an etcd that is already waiting for the locks has passed that check. Only the locks keep it from
+ * starting. */
 void tn__etcd_files_close(struct tn__etcd_files *files, bool keeps_locks);
 
 #endif

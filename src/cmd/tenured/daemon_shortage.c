@@ -70,9 +70,9 @@ void tn__daemon_end_on_shortage(void)
     json_set_alloc_funcs(take, free);
     /* This fails if a preloaded library has used OpenSSL, which then keeps its own allocator. */
     (void)CRYPTO_set_mem_functions(take_for_openssl, resize_for_openssl, free_for_openssl);
-    /* libuv reports most failed allocations as errors, but may abort if realloc fails. So only
-     * realloc is replaced. resize() itself exits on failure, so on_abort() does not have to infer
-     * the cause from errno. */
+    /* libuv reports most failed allocations as errors, but may call abort() if realloc fails. So
+     * replace its realloc by resize(), which exits with an out-of-memory message instead. That is
+     * more reliable than letting the SIGABRT handler infer the cause from errno. */
     (void)uv_replace_allocator(malloc, resize, calloc, free); /* fails only for a NULL */
     struct sigaction action = {.sa_sigaction = on_abort,
                                .sa_flags = (int)(SA_SIGINFO | SA_RESETHAND)};

@@ -315,7 +315,10 @@ static bool on_turn(void *owner, struct tn__text *waits_for)
 
 /* ---- The beginning --------------------------------------------------------------------------- */
 
-/* Add a voting etcd member to the takeover. Errors: TN_ERROR_CONFLICT (too many voters). */
+/*
+ * Add one of etcd's voters to the member list of the tenure cluster that replaces etcd. Errors:
+ * TN_ERROR_CONFLICT (too many voters).
+ */
 static int add_voter(struct run *run, const struct tn__raft_member *member,
                      struct tn__takeover_options *options)
 {
@@ -396,7 +399,10 @@ static int wait_in_lobby(struct run *run)
         return TN_ERROR_IO;
     }
     run->finished.data = run;
-    /* The worker's wake-up handle stays open after the wait, so it must not keep the loop alive. */
+    /*
+     * tn__lobby_wait() below runs the event loop until no referenced handle is left. The worker's
+     * wake-up handle stays open during that call, so unreference it.
+     */
     uv_unref((uv_handle_t *)&run->finished);
     int error = tn__worker_start(&run->worker, work, run);
     error = error == TN_OK ? tn__lobby_wait(&run->lobby, &wait, run->why) : error;
