@@ -25,8 +25,9 @@ void tn__kv_keep_unclaimed(struct tn__kv *kv, uint64_t client, uint64_t sequence
 struct tn__kv_reading *tn__kv_claim(struct tn__kv *kv, uint64_t client, uint64_t sequence);
 
 /*
- * Free the kept results that no retry will claim: those for whose command `is_awaited` returns
- * false. If `is_awaited` is NULL, free all kept results. The caller holds the store's lock.
+ * The store keeps the results of timed-out commands for their retries. Call `is_awaited` for each
+ * such command, and free its result if the call returns false. If `is_awaited` is NULL, free all
+ * these results. The caller holds the store's lock.
  */
 void tn__kv_drop_unclaimed(struct tn__kv *kv,
                            bool (*is_awaited)(void *context, uint64_t client, uint64_t sequence),

@@ -32,9 +32,9 @@ bool tn__lease_refusals_count(const struct tn__lease_turn *turn, const struct tn
 }
 
 /*
- * Would the proposer of `ballot` notify this node if that ballot won the lease? The proposer
- * notifies only connected nodes. So the connection must be older than the ballot, or this node may
- * have missed the notification.
+ * A node that wins a lease in a Paxos round may announce this to the nodes connected to it. Would
+ * this node get that announcement if `ballot` won? That is certain only if announcements are
+ * enabled, and the proposer was connected to this node before it created `ballot`.
  */
 static bool gets_announcement(const struct tn_lease *lease, uint32_t table, struct tn_ballot ballot)
 {
@@ -68,9 +68,10 @@ bool tn__lease_refusals_confirm(const struct tn__lease_turn *turn, uint32_t tabl
 }
 
 /*
- * Does another node seem to own this lease? If owners broadcast their leases in this table, only
- * such an announcement counts. This node's own accepted ballot is then ignored: it may belong to a
- * Paxos round in flight, which a new Prepare would preempt.
+ * Does another node seem to own this lease? If so, the caller starts a Paxos round to confirm it.
+ * If winners are configured to announce their leases, only an announcement counts as evidence. A
+ * ballot that this node has accepted does not count then: that ballot's round may still be in
+ * flight, and the caller's new round would preempt it.
  */
 static bool expects_other_owner(const struct tn__lease_turn *turn, uint32_t table, uint32_t slot)
 {
@@ -112,8 +113,8 @@ bool tn__lease_refusals_probe(struct tn__lease_turn *turn, uint32_t table,
         return false;
     }
     /*
-     * A node that has handed a lease over delays its own attempts, so that its successor can win
-     * (H1). Another node seems to hold the lease already, so cancel any such delay.
+     * After this node gives a lease up for a successor, it delays its own Paxos rounds so that the
+     * successor can win (H1). Another node seems to have won already, so the delay is not needed.
      */
     contender->stand_back_until = 0;
     contender->refusals.is_due = contender->proposer.phase != TN__LEASE_IDLE;

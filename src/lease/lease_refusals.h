@@ -3,14 +3,14 @@
  * attempt to acquire the lease (L2 in docs/lease.md).
  *
  * A rejection reports the lease that the acceptor has granted. That is only one vote, so the
- * proposer of that lease may still have lost. The proposer is confirmed as the owner in two cases:
- *   - It has announced to this node that it has won (L1), and an acceptor on a member other than
- *     this node has reported a lease of the same proposer.
- *   - A majority has reported the same lease, and the proposer's announcement may not reach this
- *     node (announcements are off, or the two were not connected in time). This is weaker: the
+ * proposer of that lease may still have lost. Either of these confirms the proposer as the owner:
+ *   - The proposer has announced its win to this node (L1), and a rejection reports a lease of that
+ *     proposer.
+ *   - A majority reports the same lease, and this node cannot count on an announcement, because
+ *     announcements are off or the proposer connected too late. This evidence is weaker: the
  *     proposer may have given up before the last vote.
- * Both cases need a reply from a member other than this node, sent after this node's attempt began.
- * The running process never confirms itself as the owner.
+ * In both cases, at least one report must come from another member, in reply to this attempt. A
+ * lease that this node has proposed since its last restart is never confirmed in this way.
  */
 #ifndef TN_LEASE_LEASE_REFUSALS_H
 #define TN_LEASE_LEASE_REFUSALS_H
@@ -42,11 +42,12 @@ bool tn__lease_refusals_confirm(const struct tn__lease_turn *turn, uint32_t tabl
                                 const struct tn__lease_contender *contender);
 
 /*
- * A non-blocking request to acquire a lease fails only when acceptors confirm that another node
- * holds the lease. If another node seems to hold it, schedule a Paxos round to get that
- * confirmation, and return true. The round starts at once, or after the round in flight has failed
- * without a confirmation. A non-voter cannot run a round. It fails the request instead, names the
- * node that has announced winning the lease, and returns false.
+ * Handle a non-blocking request for a lease that another node seems to hold. The request fails only
+ * when a Paxos round confirms that holder, so schedule a round and return true. The round starts at
+ * once, or after the round in flight has failed without a confirmation.
+ *
+ * A non-voter cannot run a round, so it fails the request at once and returns false. Its failure
+ * notice tells the application which node last claimed to hold the lease.
  */
 bool tn__lease_refusals_probe(struct tn__lease_turn *turn, uint32_t table,
                               struct tn__lease_contender *contender);

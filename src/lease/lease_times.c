@@ -7,10 +7,12 @@
 #include "lease/lease_machine.h"
 
 /*
- * Compute how long an acceptor must keep a granted lease, or must not vote after a restart, to
- * outlast a proposer's lease of the duration `proposer_ns` (Q1). `own` is the configured value of
- * the period to compute. If `own` exceeds the safe minimum for the configured lease duration, the
- * result exceeds the safe minimum for `proposer_ns` by the same amount.
+ * Adapt one of the acceptor's waiting periods, so that it outlasts a lease of the duration
+ * `proposer_ns` (Q1). The period is either how long the acceptor keeps a granted lease, or how long
+ * it must not vote after a restart. `own` is that period in this node's configuration.
+ *
+ * The result is the safe minimum for `proposer_ns`, plus a margin. The margin is the amount by
+ * which `own` exceeds the safe minimum for the configured lease duration.
  */
 static tn_time outlasting(const struct tn_lease *lease, const struct tn__lease_table *table,
                           tn_time own, tn_time proposer_ns)
@@ -44,11 +46,12 @@ void tn__lease_use_time(struct tn_lease *lease, uint32_t index, tn_time proposer
     struct tn__lease_table *table = tn__lease_table_at(lease, index);
     const struct tn_lease_table_options *asked = &table->asked;
     struct tn_lease_table_options *used = &table->options;
-    /* Before its first write of the node file (its durable state), this node has made no attempt to
-     * acquire a lease (F1), so there is no deadline to preserve. */
+    /* A node writes its state to disk before it first tries to acquire a lease (F1). So without a
+     * write, it holds no lease that the new duration could shorten. */
     if (lease->writes != 0) {
-        /* No later attempt gets a deadline before `horizon`. So a renewal with a shorter lease
-         * duration cannot shorten a lease that this node already holds (Q4). */
+        /* Leases that this node acquires or renews from here on expire no earlier than `horizon`.
+         * So a renewal with a shorter duration cannot shorten a lease that it already holds
+         * (Q4). */
         table->horizon = now + tn__lease_table_attempt_ns(table, now);
     }
     used->proposer_ns = proposer_ns;

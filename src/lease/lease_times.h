@@ -12,10 +12,10 @@
  *     it accepts a longer lease, and lowered only after that lease has expired (restart_wait.h).
  * Q3  A member that has stored a membership change reports this, with its restart wait (J5). The
  *     next membership change is delayed by the longest restart wait that was reported (J6).
- * Q4  Each attempt of a node to acquire or renew a lease has a deadline no earlier than the last
- *     one. So a lease holder never loses time that it was granted. A node also refuses to take over
- *     a client's lock from another node (H4) if the lock has more time left than the receiving
- *     node's lease time.
+ * Q4  When a node tries to acquire or renew a lease, the expiry time is never earlier than in its
+ *     previous try. So a holder never loses time that it was granted. Also, a lease that is held
+ *     for a client can move between nodes (H4). The receiving node refuses such a lease if the
+ *     remaining time exceeds its own lease time.
  *
  * Messages carry lease times only after tn__lease_name_times(). Without that call, or with a peer
  * that sends no lease times, all members must configure equal durations. The connection handshake
@@ -38,7 +38,9 @@ void tn__lease_name_times(struct tn_lease *lease);
  */
 void tn__lease_use_time(struct tn_lease *lease, uint32_t index, tn_time proposer_ns, tn_time now);
 
-/* A lease table's options as configured (tn__lease_asked), and as in use (tn__lease_used). */
+/* Get the options of `table`, a set of leases that share one duration. tn__lease_asked() returns
+ * the configured options, and tn__lease_used() returns those in effect. They differ if
+ * tn__lease_use_time() has set another duration than the configured one. */
 const struct tn_lease_table_options *tn__lease_asked(const struct tn_lease *lease, uint32_t table);
 const struct tn_lease_table_options *tn__lease_used(const struct tn_lease *lease, uint32_t table);
 

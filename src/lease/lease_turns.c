@@ -54,9 +54,10 @@ bool tn__lease_turns_is_second(const struct tn__lease_turn *turn, uint32_t table
     const struct tn__lease_table *names = tn__lease_table_at(turn->lease, table);
     const struct tn__lease_name *name = tn__lease_table_name(names, contender->name);
     struct tn_ballot promised = name->acceptor.promised;
-    /* UINT64_MAX marks a promise that no Prepare has caused, as after a Release message (A3). */
+    /* Does the promised ballot come from a Prepare? A Release message also raises that ballot, to
+     * block a late Accept (A3), but sets its restart_word to UINT64_MAX. */
     bool is_attempt = promised.restart_word != UINT64_MAX &&
-                      /* `floor` replaces promises lost in a restart (F2), and is no attempt. */
+                      /* Promises start at `floor` (F2), so only a higher one proves a Prepare. */
                       tn_ballot_compare(promised, turn->lease->floor) > 0;
     bool is_recent =
         turn->now + names->options.acceptor_ns < name->kept_until + names->options.back_off_ns;

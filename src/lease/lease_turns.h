@@ -1,8 +1,10 @@
 /*
  * Fairness: members that wait for the same lease get it in round-robin order (H5 in docs/lease.md).
  *
- * A Prepare shows that its sender wants the lease, and with which priority. Each contender (a node
- * that wants or holds the lease) records these senders, so the next holder knows them too:
+ * A node acquires a lease by a Paxos round (Prepare, then Accept), and gives it up by a Release
+ * message. So a Prepare shows that its sender wants the lease, and with which priority. Every node
+ * that wants or holds the lease tracks the waiting members, because it may have to choose the next
+ * holder. It tracks each member m by these messages:
  *
  *                          Prepare of m
  *     m does not wait  ------------------>  m waits
@@ -12,17 +14,16 @@
  * When the application releases the lease, the holding node hands it over (H1) to the next waiting
  * member, in the cyclic order of member indexes.
  *
- * A waiting member may send no real Prepare for a whole lease duration. So it sends *hints*,
+ * A waiting member might start no Paxos round for a whole lease duration. So it also sends *hints*,
  * messages that only report whether it waits. It sends a Prepare hint to all other members when it
- * starts to wait, and again to any member that becomes a contender later. It sends a Release hint
- * when it gives up. A hint's ballot has the attempt number 0, which is below that of every real
- * attempt.
+ * starts to wait, and again to any member that starts to want the lease later. It sends a Release
+ * hint when it gives up. A hint's ballot has the round number 0, below that of every Paxos round.
  *
  * Invariants
- *   1. A hint changes no acceptor and no attempt. An older version without hints handles it like
- *      any Prepare or Release with a low ballot, which preempts no attempt and clears no lease.
- *   2. Safety does not depend on the set of waiting members: a wrong entry costs one needless
- *      delay.
+ *   1. A hint affects no acceptor and no Paxos round. An older version without hints handles it
+ *      like any Prepare or Release with a low ballot, which preempts no round and clears no lease.
+ *   2. Safety does not depend on the set of waiting members. A member that is wrongly in the set
+ *      costs one needless delay.
  */
 #ifndef TN_LEASE_LEASE_TURNS_H
 #define TN_LEASE_LEASE_TURNS_H
@@ -39,8 +40,8 @@ bool tn__lease_turns_is_hint(const struct tn_message *message);
 void tn__lease_turns_note(struct tn__lease_turn *turn, const struct tn_message *message,
                           uint32_t slot);
 
-/* If this node waits for a lease that members get in round-robin order, report that it waits to the
- * other members. */
+/* Notify the other members that this node is waiting for the lease. Does nothing unless this node
+ * has requested the lease in round-robin mode (TN_TURN_WAIT) and does not hold it yet. */
 void tn__lease_turns_announce(struct tn__lease_turn *turn, uint32_t table,
                               const struct tn__lease_contender *contender);
 

@@ -46,8 +46,8 @@ bool tn__restart_wait_fall(struct tn__restart_wait *wait, tn_time now)
         return false;
     }
     wait->named = wait->least;
-    /* The caller writes the lowered value to disk next. From this point on a restart may read the
-     * lowered value, so `durable` must not be higher. */
+    /* `durable` is the shortest wait that a restart could read from disk. The caller is about to
+     * write the shorter wait `least` to disk, so lower `durable` before that write starts. */
     wait->durable = tn__smaller(wait->durable, wait->least);
     return true;
 }
@@ -75,8 +75,8 @@ void tn__restart_wait_failed(struct tn__restart_wait *wait, uint64_t write)
 
 void tn__restart_wait_check(const struct tn__restart_wait *wait)
 {
-    /* Invariant 1 of restart_wait.h. Each field is a time without votes after a restart. The value
-     * to write to disk (`named`) is at least the minimum for this node's own lease duration
-     * (`least`), and at least the value that is guaranteed on disk (`durable`). */
+    /* Each field is a time for which this node must not vote after a restart. `named` is the value
+     * for the next disk write. It is never below the minimum (`least`), nor below the value that is
+     * already safely on disk (`durable`). This is invariant 1 of restart_wait.h. */
     tn_assert(wait->least <= wait->named && wait->durable <= wait->named);
 }

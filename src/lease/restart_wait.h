@@ -15,9 +15,10 @@
  *     that need it have expired.
  *
  * Invariants (tn__restart_wait_check; tests/explore/lease_times_test.c model-checks inv.Q2):
- *   1. In struct tn__restart_wait, `least` <= `named` and `durable` <= `named`.
- *   inv.Q2  While a lease holder relies on an acceptor's vote, that acceptor's restart wait does
- *           not end.
+ *   1. The wait for the next disk write (`named`) is never below the wait for this node's own lease
+ *      duration (`least`), nor below the wait that is safely on disk (`durable`).
+ *   inv.Q2  An acceptor that has restarted does not vote again while a lease holder still relies on
+ *           a vote from before the restart.
  *
  * Relies on: writes of the node file happen in the order of their sequence numbers.
  */
@@ -29,53 +30,54 @@
 #include <tenure/types.h>
 
 struct tn__restart_wait {
-    /* How long the acceptor must not vote after a restart (the restart wait), if it has granted
-     * only leases of this node's own duration. */
+    /* The minimum time for which this node must not vote after a restart. It is long enough for a
+     * lease to expire, if that lease has the duration that this node itself uses. */
     tn_time least;
-    /* The restart wait (time without votes after a restart) that the next write stores on disk. No
-     * accepted lease lasts longer. */
+    /* How long this node must not vote after a restart, so that all leases it has granted expire
+     * first. The node stores this value whenever it writes its state to disk. */
     tn_time named;
-    /* The time without votes after a restart that is guaranteed on disk. While a write is in
-     * flight, a restart may read the old or the new value, so this is the smaller one. */
+    /* After a restart, this node reads from disk how long it must not vote. This is the lowest
+     * value that it could read: during a write, the smaller of the old and the new value. */
     tn_time durable;
-    /* The field `named` must not be lowered before this time, because leases that need its value
-     * may still be valid. */
+    /* By this time, all granted leases that need more than the minimum wait after a restart have
+     * expired. Until then, that wait (`named`) must not be shortened. */
     tn_time until;
-    /* The sequence number of the first disk write that stores the current value of the field
-     * `named`. Failed writes do not count. 0: there is no such write. */
+    /* The sequence number of the first disk write that includes the current wait after a restart
+     * (`named`). 0: no such write has started, or it has failed. */
     uint64_t write;
 };
 
 /*
- * Initialize at startup. `former` and `least` are times for which the acceptor must not vote after
- * a restart. `former` is the value read from disk, and `least` is the minimum for this node's own
- * lease duration. The acceptor must not vote before wait->until.
+ * Initialize at startup. A restarted node must not vote on lease requests until the leases that it
+ * granted earlier have expired. `former` is the waiting time that was stored on disk, and `least`
+ * is the waiting time for this node's own lease duration. wait->until, the end of the wait, is set
+ * to `now` plus the larger of the two.
  */
 void tn__restart_wait_init(struct tn__restart_wait *wait, tn_time former, tn_time least,
                            tn_time now);
 
-/* Set the minimum restart wait (time without votes after a restart) to `least`. Call it when this
- * node changes the duration of its leases. */
+/* Set the minimum time for which this node must not vote after a restart. That time must outlast a
+ * lease, so call this whenever this node changes its lease duration. */
 void tn__restart_wait_need(struct tn__restart_wait *wait, tn_time least, tn_time now);
 
 /*
- * May the acceptor accept a lease? `needed` is how long the acceptor would have to stay silent
- * after a restart, for that lease to expire. Returns true only if at least that duration is stored
- * on disk (Q2). If the result is false and wait->write is 0, the caller must start a write of the
- * node file, which stores the duration.
+ * May this node vote to grant a lease? A restart erases that vote, so the restarted node must not
+ * vote again until the lease has expired, which takes the time `needed`. Returns true only if a
+ * wait at least that long is stored on disk (Q2). If the result is false and wait->write is 0, the
+ * caller must start a disk write to store the longer wait.
  */
 bool tn__restart_wait_covers(struct tn__restart_wait *wait, tn_time needed, tn_time now);
 
-/* When the stored restart wait (time without votes after a restart) can be lowered, or
- * TN_TIME_NEVER if it is at its minimum. */
+/* This node must not vote for a while after a restart. Return the earliest time at which that wait
+ * may be shortened to its minimum. Returns TN_TIME_NEVER if it is already at the minimum. */
 tn_time tn__restart_wait_falls_at(const struct tn__restart_wait *wait);
 
 /* Lower the restart wait (time without votes after a restart) to its minimum, once all leases that
  * need a longer wait have expired. If true is returned, the caller writes the new value to disk. */
 bool tn__restart_wait_fall(struct tn__restart_wait *wait, tn_time now);
 
-/* Call before each write of the node file, with that write's sequence number. Returns the restart
- * wait (time without votes after a restart) to store in the file. */
+/* Call before each write of this node's state to disk, with that write's sequence number. Returns
+ * the value to include in the write: how long this node must not vote after a restart. */
 tn_time tn__restart_wait_record(struct tn__restart_wait *wait, uint64_t write);
 
 void tn__restart_wait_written(struct tn__restart_wait *wait, uint64_t write);

@@ -96,7 +96,9 @@ struct tn__durable_decision tn__durable_decide(const struct tn__durable_mode *qu
     for (size_t i = 0; i < position; i++) {
         if (durable_is_exclusive(queue[i])) { /* rules 2 and 3: wait for an earlier writer */
             decision = (struct tn__durable_decision){TN_DURABLE_WAITS, i};
-        } else if (queue[i].limit != own.limit) { /* rule 4: the holder limits must match */
+        } else if (queue[i].limit != own.limit) {
+            /* Refuse the client if an earlier key allows a different number of lock holders (rule 4
+             * in durable_queue.h). */
             return (struct tn__durable_decision){TN_DURABLE_REFUSED, i};
         }
     }

@@ -55,9 +55,10 @@ enum tn__durable_verdict { TN_DURABLE_HOLDS, TN_DURABLE_WAITS, TN_DURABLE_REFUSE
 
 struct tn__durable_decision {
     enum tn__durable_verdict verdict;
-    /* The queue position of the key that blocks the client. For WAITS: a key that must be deleted
-     * first, or TN_DURABLE_ANY_KEY. For REFUSED: the first key that conflicts with the client. Two
-     * semaphore keys with different limits conflict, and so do a reader and a semaphore key. */
+    /* The queue position of the key that blocks the client. For WAITS, that key must be deleted
+     * first; TN_DURABLE_ANY_KEY means that deleting any earlier key is enough. For REFUSED, it is
+     * the first key with an incompatible lock mode. A semaphore is incompatible with a read lock,
+     * and with a semaphore that allows a different number of holders. */
     size_t blocker;
 };
 

@@ -23,15 +23,15 @@ static inline void tn__log_options_fit_window(struct tn_log_options *options, ui
 }
 
 /*
- * The memory, in bytes, that `log` needs for the window (limit on slots in flight) that the group
- * has agreed on. Returns 0 if `log` is already large enough.
+ * The members agree on a limit on slots in flight. Return the memory, in bytes, that `log` needs
+ * for that limit, or 0 if `log` is already large enough.
  */
 size_t tn__log_enlarged_size(const struct tn_log *log);
 
 /*
  * Move the Multi-Paxos state `former` to the larger `memory`, between two protocol steps. The
  * memory has tn__log_enlarged_size() bytes, is all zero, and is aligned to 64 bytes. The copy takes
- * over all references, and the caller frees `former`.
+ * over the references that `former` holds to log entries. The caller frees `former`.
  */
 struct tn_log *tn__log_enlarge(void *memory, const struct tn_log *former);
 

@@ -1,6 +1,7 @@
 /*
- * See log_outrun.h. A member acknowledges a slot only once it is durable (V2), so an
- * acknowledgement proves that the member's disk works.
+ * Chooses a successor for a leader whose disk stalls. The successor needs a working disk. A member
+ * acknowledges a slot only once it is durable (V2), so the candidates are the members that have
+ * acknowledged more slots than the leader.
  */
 #include "log/log_outrun.h"
 

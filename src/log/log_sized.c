@@ -18,8 +18,9 @@ int tn_log_options_complete_sized(const struct tn_size *sizes, struct tn_log_opt
 }
 
 /*
- * Return the options in the library's layout. A program built with an older header has a smaller
- * struct that cannot hold the defaults of newer options, so fill those in again.
+ * Return the caller's options in the library's version of the struct. A caller built with an older
+ * header has a smaller struct, which lacks the newer options. In that case the result is a
+ * full-size copy, and this function sets the newer options in the copy to their defaults.
  */
 static const struct tn_log_options *log_options_of(struct tn__sized sized)
 {

@@ -1,18 +1,19 @@
 /*
- * Verifies a joining node's address by connecting back to it. See "Calls back" in peers.h.
+ * Verifies that a joining node really listens at the address that it claims, by connecting to that
+ * address. See "Calls back" in peers.h.
  *
- *   this member                                  the process at the address
- *   HELLO, with TN_HELLO_NEWCOMER as receiver -->
- *                                             <-- HELLO of a joining node: its name and disk id
- *                                             <-- or a REFUSAL, if it is a member
+ *   this member                           the process at the address
+ *   HELLO, addressed to a joining node -->
+ *                                      <-- HELLO of a joining node: its name and data directory id
+ *                                      <-- or a REFUSAL, if it is a member
  *
  * This connection ends after the reply. The check is not authentication, and it is skipped for a
  * joining node that has authenticated with the cluster key or a verified certificate. This member
  * connects with TLS if the joining node has connected to this member with TLS.
  *
  * Invariants:
- *   1. An address has one entry in peers->calls and at most one connection, and is dialled at most
- *      once a tick.
+ *   1. An address has one entry in peers->calls and at most one connection. It is dialled at most
+ *      once per timer tick (TN_PEERS_TICK_MS).
  *   2. A reply is cached for at most KEPT_TICKS.
  */
 #define _GNU_SOURCE

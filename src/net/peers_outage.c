@@ -44,8 +44,9 @@ void tn__peer_bulk_trouble(struct peer *peer, enum tn_member_state state, int er
                            const char *why)
 {
     /*
-     * A member that stops may close this replication connection before its main connection. The
-     * loss of the main connection is logged separately.
+     * Each peer has a main connection and a second one for replication. A peer that stops may close
+     * the second one first, so a brief loss of it is expected and gets no warning. The loss of the
+     * main connection is logged separately.
      */
     bool is_expected = is_transient(state, error) && peer->bulk_outage_ticks < LASTING_TICKS;
     if (!peer->bulk_told) {

@@ -21,8 +21,8 @@
 #include <stdint.h>
 #include <sys/socket.h>
 
-/* Identifies a listening socket. The address alone is not enough, because two sockets that request
- * port 0 (any free port) may have the same one. */
+/* Identifies a listening socket. `address` alone is not enough: it is the requested address, and
+ * two sockets may both request port 0 (any free port) on the same host. */
 struct tn__port {
     struct sockaddr_storage address; /* unused bytes are zero */
     bool is_ipv6_only;
@@ -50,8 +50,8 @@ int tn__port_open(struct tn__ports *ports, const struct tn__port *port);
 void tn__port_leave(struct tn__ports *ports, const struct tn__port *port, int file);
 
 /*
- * Close the sockets in `ports` that have the tag `service`. Returns false if there were none.
- * `ports` may be NULL.
+ * Close each socket in `ports` that was opened with this value in tn__port.service. Returns false
+ * if there were none. `ports` may be NULL.
  */
 bool tn__ports_close_service(struct tn__ports *ports, uintptr_t service);
 

@@ -188,7 +188,8 @@ static int context_load(struct tn__tls_context *context, const struct tn__tls_fi
     if (SSL_CTX_check_private_key(ssl) != 1) {
         return refuse_file("key", files->key_file, NULL, why, why_size);
     }
-    /* Warn only if all users can access the key file. Services share a key by group access. */
+    /* Warn only if all users can access the key file. Group permissions are tolerated, because
+     * several services may share the key through a Unix group. */
     struct stat key;
     context->key_is_open = stat(files->key_file, &key) == 0 && (key.st_mode & S_IRWXO) != 0;
     /* Send the CA names, so that a client with several certificates can choose an accepted one. */
@@ -238,8 +239,8 @@ int tn__tls_context_open(struct tn__tls_context **context, const struct tn__tls_
         SSL_CTX_set_cert_verify_callback(ssl, tn__tls_verify, NULL);
     }
     SSL_CTX_set_alpn_select_cb(ssl, on_protocols, NULL);
-    /* A resumed session would skip the checks of the certificate. So each client that offers one
-     * gets a full handshake. */
+    /* Disable session resumption, because a resumed session would skip the certificate checks.
+     * Every client gets a full handshake. */
     SSL_CTX_set_options(ssl, SSL_OP_NO_TICKET);
     SSL_CTX_set_session_cache_mode(ssl, SSL_SESS_CACHE_OFF);
     SSL_CTX_set_num_tickets(ssl, 0);

@@ -126,8 +126,9 @@ bool tn__tls_add_dates(struct tn__text *text, const SSL *session, int reason,
         return add_chain(text, SSL_get0_verified_chain(session), owners->other);
     }
     /*
-     * Go sends the alert "bad certificate" for a certificate that has expired or is not valid yet.
-     * OpenSSL sends it for one that is not valid yet.
+     * The alert "bad certificate" can also mean a date problem, so check our own dates for it too.
+     * A peer written in Go sends it if our certificate has expired or is not valid yet. A peer that
+     * uses OpenSSL sends it if our certificate is not valid yet.
      */
     bool is_expired = reason == SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED;
     if (!is_expired && reason != SSL_R_SSLV3_ALERT_BAD_CERTIFICATE &&

@@ -42,8 +42,8 @@ struct tn__node_config {
     char peer_address[TN_ADDRESS_BYTES_MAX + 1];
     uint32_t drift_ppm;
     char table_names[TN_TABLES_MAX][TN_NAME_BYTES_MAX + 1];
-    /* Options of the lease protocol, with defaults filled in for each lease table. Values that come
-     * from the node file are set when the node opens. */
+    /* Options of the lease protocol, with defaults filled in for each table (a set of leases that
+     * share one duration). Values that are stored on disk are set when the node opens. */
     struct tn_lease_options lease;
     uint32_t appliers_count;
     uint64_t log_segment_bytes;
@@ -56,7 +56,8 @@ struct tn__node_config {
     char listen_client[TN_ADDRESS_LIST_BYTES];  /* comma-separated; "": no client API */
     char listen_metrics[TN_ADDRESS_LIST_BYTES]; /* comma-separated; "": no metrics port */
     uint64_t client_connections_max;
-    /* If not configured, "" until the port is bound. */
+    /* The URL that this node advertises to clients. If the options give none, it is "" until the
+     * client port is bound, and is then derived from that port. */
     char client_url[TN_CLIENT_URL_BYTES_MAX + 1];
     char cluster_key_file[1024]; /* "": none */
     char reporter[1024];         /* program that reports crashes; "": none */
@@ -95,8 +96,9 @@ int tn__node_config_take_tls(struct tn__node_config *config, const struct tn_nod
 /* The first bytes of the SHA-256 of a cluster's name. False: it can't be computed. */
 bool tn__node_config_digest(const char *cluster, uint8_t cluster_id[16]);
 
-/* The index of the lease table or the member with this name; -1: there is none. */
+/* The index of the table (a set of leases that share one duration) with this name; -1: none. */
 int32_t tn__node_config_table(const struct tn__node_config *config, const char *name);
+/* The index of the member with this name; -1: none. */
 int32_t tn__node_config_member(const struct tn__node_config *config, const char *name);
 /* Validate the names of a lease table and a lock. Sets the table's index and the length of the
  * lock's name. Errors: TN_ERROR_INVALID, TN_ERROR_NOT_FOUND (there is no such table). */

@@ -6,7 +6,8 @@
  *
  * Every client may read the events, so their texts contain no keys, users or paths.
  *
- * Any thread may add events. No other mutex is taken while this one is held.
+ * Any thread may add events. A mutex guards the ring buffers, and a thread that holds it takes no
+ * other mutex.
  */
 #ifndef TN_NODE_NODE_EVENTS_H
 #define TN_NODE_NODE_EVENTS_H
@@ -69,9 +70,9 @@ __attribute__((format(printf, 4, 5))) void tn__node_log_event(struct tn_node *no
 void tn__node_event_if_slow(struct tn_node *node, enum tn__node_event_kind kind, tn_time begun_at,
                             tn_time now);
 
-/* Add an event if `notice`, a report of a lease's owner, shows that a replicated log has a new
- * leader. For the key-value store's log, also print a message. Call it on the event loop's
- * thread. */
+/* The leader of a replicated log is the node that holds the log's leader lease. Add an event if
+ * `notice` shows that such a lease has a new holder. For the key-value store's log, also print a
+ * message. Call it on the event loop's thread. */
 void tn__node_events_notice(struct tn_node *node, const struct tn_notice *notice);
 
 void tn__node_events_copy(struct tn_node *node, enum tn__node_event_kind kind,

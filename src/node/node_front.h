@@ -29,27 +29,28 @@
 
 /* ---- Callbacks of the client API ------------------------------------------------------------- */
 
-/* The callbacks by which the event loop drives the client API (the *front*). All are set, unless
- * `context` is NULL: then there is no client API. While the node waits to be admitted to the
- * cluster (node_start.h), only on_timer(), on_turn_end(), on_stop() and free() are called. */
+/* The callbacks by which the event loop drives the client API. If `context` is NULL, there is no
+ * client API. Otherwise no callback may be NULL. While a starting node is not a cluster member yet
+ * (node_start.h), only on_timer(), on_turn_end(), on_stop() and free() are called. */
 struct tn__node_front {
     void *context;
-    /* Handle a notification of the lease protocol, during the protocol step that produced it. May
-     * call tn__node_request(). That request runs right after this step, before any other event. */
+    /* Handle an event about any lease, such as this node acquiring or losing it. The lease state
+     * machine is still running during this call. So a request that the callback submits by
+     * tn__node_request() runs right after that machine returns, before any other event. */
     void (*on_notice)(void *context, const struct tn_notice *notice, tn_time now);
     /* Returns when to call on_timer() next, or TN_TIME_NEVER. Called after each loop iteration. */
     tn_time (*deadline)(void *context);
     void (*on_timer)(void *context, tn_time now);
     /* The event loop iteration ends: write the buffered output to the sockets. */
     void (*on_turn_end)(void *context);
-    /* Do clients hold or wait for the lock with this name? If so, the program that links this
-     * library may not open a lease with the same name. */
+    /* Do clients hold or wait for the lock with this name? Each lock is implemented as a lease of
+     * the same name. So if they do, the program that links this library may not use that lease. */
     bool (*uses)(void *context, uint32_t table, const char *name, uint32_t name_bytes);
     /* This node is not a voting member any more, and only voting members can renew locks. Move its
      * clients' locks to another member (C9). */
     void (*on_vote_lost)(void *context);
-    /* The lease duration of `table`, a set of locks that share one duration, has changed to
-     * `proposer_ns` (Q5). */
+    /* The duration of the leases in `table` has changed to `proposer_ns` (Q5). A table is a set of
+     * leases that share one duration, and each client lock is such a lease. */
     void (*on_lease_time)(void *context, uint32_t table, tn_time proposer_ns);
     /* Should this node, a learner, become a voter once it has caught up? The answer depends on
      * whether `etcdctl member add` has added it as a voter or as a learner. */
@@ -72,8 +73,8 @@ struct tn__node_front {
     /* Reload the client API's permissions file. Runs on a thread of the embedding program, not on
      * the event loop. `why` gets an error message. */
     int (*reload)(struct tn_node *node, char *why, size_t why_size);
-    /* May the node stop? False: clients still wait for the results of their requests. Then the
-     * client API wakes the loop (calls.wake) when this function is to be called again. */
+    /* May the node stop? Returns false while clients still wait for the results of their requests.
+     * After false, the client API calls tn__node_wake() to make the event loop ask again. */
     bool (*may_stop)(void *context);
     /* The node stops: notify clients and close connections. The node then releases its leases. */
     void (*on_stop)(void *context);
@@ -133,7 +134,7 @@ uint64_t tn__node_stored_ceiling(struct tn_node *node);
 /* The replica's allocator. It uses malloc(), so any thread may free the memory. */
 extern const struct tn__memory tn__node_memory;
 
-/* Log a line [any thread that may log, see node.h]. */
+/* Pass a line to the program's on_log() callback. Any thread may call this. */
 __attribute__((format(printf, 3, 4))) void
 tn__node_log(const struct tn_node *node, enum tn_level level, const char *format, ...);
 
@@ -176,28 +177,31 @@ uint64_t tn__node_random(struct tn_node *node);
 
 /* ---- Leases ---------------------------------------------------------------------------------- */
 
-/* Submit a request to the lease protocol. It runs at once, or right after the protocol step that is
- * in progress. Errors: TN_ERROR_BUSY (TN_NODE_REQUESTS_MAX are queued), TN_ERROR_CLOSED (the node
+/* Submit a request, such as acquiring or releasing a lease, to the lease state machine. The request
+ * runs at once if that machine is idle, and otherwise right after the machine has handled its
+ * current event. Errors: TN_ERROR_BUSY (TN_NODE_REQUESTS_MAX are queued), TN_ERROR_CLOSED (the node
  * stops). */
 int tn__node_request(struct tn_node *node, const struct tn_request *request);
 /* Does this name start with TN_GROUP_LEASE_PREFIX? Such names are reserved for the leases that
  * elect the leaders of replicated logs. Only the library itself requests those leases, by
  * tn__node_lease_open(). */
 bool tn__node_lease_is_reserved(const char *name, size_t name_bytes);
-/* The embedding program's lease on this name, or NULL. The client API checks this before it uses
- * the name for a lock. */
+/* Return the lease called `name` if the program that links this library has opened it, or NULL.
+ * Client locks are leases in the same namespace, so the client API refuses a lock with the name of
+ * such a lease. */
 struct tn_node_lease *tn__node_lease_find(struct tn_node *node, uint32_t table, const char *name,
                                           uint32_t name_bytes);
-/* Record that a client was told that this node holds the lease `name` until `deadline`. If the
- * program that links this library holds that lease through this node, a release by the program is
- * delayed until `deadline`. */
+/* Record that a client was told that this node holds the lease `name` until `deadline`. The client
+ * may rely on that answer. So if the program that links this library releases the lease earlier,
+ * the release is delayed until `deadline`. */
 void tn__node_lease_tell(struct tn_node *node, uint32_t table, const char *name,
                          uint32_t name_bytes, tn_time deadline);
 /* The member to which this node's clients can move when it stops (C9); 0: there is none. `url` gets
  * the URL of that member's client API, or "" if none was announced. */
 tn_node_id tn__node_successor(const struct tn_node *node, char url[TN_CLIENT_URL_BYTES_MAX + 1]);
-/* Send a client's lock to the member `to`, so that the client can keep the lock through that member
- * instead of this node (C9). The message is lost if that member is not connected. */
+/* This node holds and renews locks on behalf of its clients. Hand one such lock over to the member
+ * `to`, so that the client can switch to that member without losing the lock (C9). The message is
+ * lost if that member is not connected. */
 void tn__node_send_lock(struct tn_node *node, tn_node_id to, const struct tn__moved_lock *lock);
 
 /* ---- Members --------------------------------------------------------------------------------- */
@@ -257,9 +261,10 @@ tn_node_id tn__node_group_leader(const struct tn_node *node, uint32_t id);
  * term. tn_group_leader() gives the same number, but also looks up the leader's name. Any thread
  * may call this. */
 uint64_t tn__node_group_version(const struct tn_group *group);
-/* Set `is_awaited` while a watcher or other consumer on this node needs every commit of the
- * replicated log `id`. Commits are then applied without delay: see tn__replica_await(). Call it on
- * the event loop's thread, inside a task queued by tn__node_errand(). */
+/* `id` identifies a replicated log. Pass true for `is_awaited` when a watcher or other consumer on
+ * this node needs that log's commits at once, and false when none does any more. By default, this
+ * node may apply a commit late if no local request waits for it: see tn__replica_await(). Call this
+ * on the event loop's thread, inside a task queued by tn__node_errand(). */
 void tn__node_group_await(struct tn_node *node, uint32_t id, bool is_awaited);
 /* Report progress while one log entry takes long to apply, so that this member does not count as
  * stuck. Call it on the thread that is applying the entry. */

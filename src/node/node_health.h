@@ -39,10 +39,10 @@ int tn__node_watch_failure(struct tn_node *node, tn__node_on_failure *on_failure
 
 void tn__node_report_alone(const struct tn_node *node, enum tn_level level);
 
-/* Warn if the node was started with --join, but is alone in a cluster of its own TN_LASTING_S
- * seconds after its start. This function is called repeatedly, and warns only if that moment lies
- * in (`before`, `now`]. An idle event loop does not call it, so the warning may be delayed until
- * the next event, such as a client's request. */
+/* Warn if the node was started with --join, but is the only member of its cluster. The check is due
+ * TN_LASTING_S seconds after the start. This function is called repeatedly, and checks only if the
+ * due time lies in (`before`, `now`]. An idle event loop does not call it, so the warning may be
+ * delayed until the next event, such as a client's request. */
 void tn__node_check_alone(struct tn_node *node, tn_time before, tn_time now);
 
 struct tn__node_health {

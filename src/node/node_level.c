@@ -1,12 +1,13 @@
 /*
- * Applies a new feature level (cluster version) or lease duration to the running node. The
- * consensus code decides each when all members agree: see replica/levels.h for levels, and
- * replica_times.c for durations (Q5).
+ * Applies two kinds of cluster-wide change to the running node: a new feature level (cluster
+ * version, replica/levels.h), and a new duration for a set of leases (replica_times.c, Q5). The
+ * consensus code makes such a change only when all members agree.
  *
- * When a level is decided, the handshake refuses peers of older versions at once. Their existing
- * connections are closed at the end of the loop iteration. The level is also written to disk, and
- * tn__node_level_written() gets the result. Once this node uses the level, other threads can read
- * it by tn_node_feature_level().
+ * A new feature level takes effect in three stages:
+ *   1. The level is committed. The handshake at once refuses peers that do not support it. Their
+ *      existing connections are closed at the end of the event loop iteration.
+ *   2. The level is written to disk, and tn__node_level_written() gets the result.
+ *   3. This node enables the level's features, and tn_node_feature_level() returns the new level.
  */
 #define _GNU_SOURCE
 #include "node/node_level.h"

@@ -7,8 +7,8 @@
 
 #include "replica/levels.h"
 
-/* Apply a change of the cluster's feature level: refuse older peers, and store the level. This is
- * the replica's callback world.levels; `context` is the node. */
+/* Apply a change of the feature level (cluster version): refuse peers that do not support the new
+ * level, and write the level to disk. The consensus code calls this, with the node as `context`. */
 void tn__node_level_change(void *context, const struct tn__levels *levels);
 
 /* Call when the write of this feature level to the node file has completed or failed. */
@@ -23,8 +23,8 @@ void tn__node_times_at_start(const struct tn_node *node, tn_time lease_ns[TN_TAB
  * newly configured duration takes effect only when all members run with it. */
 void tn__node_times_say_kept(const struct tn_node *node);
 
-/* Log and store the new lease duration of `table`, a set of leases that share one duration. The
- * consensus code calls this, as its callback `world.lease_time`, when the duration changes. */
+/* The consensus code calls this when the duration of the leases in `table` changes. A table is a
+ * set of leases that share one duration. Print a message, and write the new duration to disk. */
 void tn__node_times_change(void *context, uint32_t table, tn_time proposer_ns);
 
 #endif

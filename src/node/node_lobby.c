@@ -64,7 +64,8 @@ static uint64_t counter(void *owner)
     return 0;
 }
 
-/* Discard log messages of the peer connections. The caller reports what the node waits for. */
+/* Discard log messages of the peer connections. During startup, the status text `waits_for` already
+ * explains what the node is waiting for. */
 static void on_log(void *owner, enum tn_level level, const char *text)
 {
     (void)owner;
@@ -117,8 +118,9 @@ static void on_timeout_check(uv_timer_t *timer)
     }
 }
 
-/* Finish an event loop iteration of the startup wait. Rebuild the text that tells clients what the
- * node waits for, and flush their output. Returns true if the wait is over. */
+/* Finish an iteration of the event loop that runs while the starting node waits for its peers.
+ * Rebuild the text that tells clients what the node waits for, and send any buffered replies to the
+ * clients. Returns true if the node can stop waiting. */
 static bool end_turn(struct tn__lobby *lobby)
 {
     const struct tn__node_front *front = &lobby->node->front;

@@ -54,8 +54,9 @@ struct tn__lobby_wait {
 /* Create the startup listener's event loop. `lobby` must be zeroed. Errors: TN_ERROR_IO. */
 int tn__lobby_open(struct tn__lobby *lobby, struct tn_node *node);
 
-/* Open new peer connections, and run the event loop until `wait` is over or times out. Errors, with
- * `why`: those of reading the cluster key, opening the peers and listening. */
+/* Open new peer connections, and run the event loop until wait->on_turn() returns true or
+ * wait->ms_max has passed. Fails if reading the cluster key, setting up the peer connections or
+ * listening fails. `why` gets the error message. */
 int tn__lobby_wait(struct tn__lobby *lobby, const struct tn__lobby_wait *wait,
                    struct tn__text *why);
 

@@ -179,7 +179,7 @@ static int ask(struct host *host, struct tn__text *why)
     for (uint32_t i = 0; i < self; i++) {
         int error =
             tn__peers_member_set(&host->members[i], start->settings.targets[i].addresses, NULL, 0);
-        tn_assert(error == TN_OK); /* the address was validated with the options */
+        tn_assert(error == TN_OK); /* option validation has already checked the address */
         memcpy(host->members[i].name, start->hello.members.names[i], sizeof(host->members[i].name));
     }
     host->members[self] = config->members[config->self];
@@ -190,8 +190,8 @@ static int ask(struct host *host, struct tn__text *why)
         .hello = &start->hello,
         .members = host->members,
         .self = self,
-        /* `self` equals the number of configured peers. If there are none, the node expects no peer
-         * connection during startup, so it does not listen. */
+        /* This node comes after its peers in `members`, so its index `self` is also the number of
+         * peers. A node without peers expects no connection during startup, and does not listen. */
         .listens = self > 0 ? listens : NULL,
         .on_turn = on_turn,
         .ms_max = self > 0 ? TN_START_ASK_MS : TN_START_ALONE_MS,

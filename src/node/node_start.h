@@ -26,16 +26,19 @@ struct tn__node_opening {
      * and `learns_name` lets an empty directory adopt the other members' cluster name. */
     bool recalls_name;
     bool learns_name;
-    /* Convert a data directory of etcd (state TN_START_TAKE_OVER). `node` is configured without a
-     * member list. The call may block indefinitely. NULL: a directory of etcd is refused. */
+    /* Convert a data directory of etcd to tenure's format (state TN_START_TAKE_OVER). Before this
+     * call, `node` has been configured without a member list. The call may block indefinitely. If
+     * this pointer is NULL, a directory of etcd is refused. */
     int (*take_over)(struct tn__node_opening *opening, struct tn_node *node,
                      const struct tn_node_options *options, struct tn__text *why);
     void (*on_wait)(const char *waits_for); /* called while a migration from etcd waits for peers */
-    char cluster[TN_NAME_BYTES_MAX + 1];    /* cluster name found by the last attempt; "": none */
+    /* The cluster name that the last attempt to open the node got from the data directory or from
+     * other members; "": none. */
+    char cluster[TN_NAME_BYTES_MAX + 1];
 };
 
-/* Configure the node, and open its node file if it has a data directory. Errors, with `why`: those
- * of tn_node_open(). */
+/* Configure the node. If it has a data directory, open the file that stores the member's identity.
+ * Returns the same errors as tn_node_open(), and writes the error message to `why`. */
 int tn__node_start(struct tn_node *node, const struct tn_node_options *options,
                    struct tn__node_opening *opening, char *why, size_t why_size);
 

@@ -82,8 +82,9 @@ static void search_directory(struct search *search)
     const struct tn__files *files = &search->place.files;
     enum tn__node_file_reading reading = tn__node_file_glance(files, search->place.directory);
     search->is_later = reading == TN_NODE_FILE_LATER;
-    /* Do not scan further if the node file is of a newer version, or of an older format whose WAL
-     * has another layout. */
+    /* Do not search the WAL and checkpoints for data of a newer version if the node's metadata file
+     * already shows such a version. Also stop if that file has an older format, because the WAL
+     * then has another layout. */
     if (search->is_later || reading == TN_NODE_FILE_OTHER) {
         return;
     }

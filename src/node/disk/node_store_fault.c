@@ -156,10 +156,12 @@ static void report_hang(struct tn__store *store, uint32_t key, enum tn__stall_ve
     }
 }
 
-/* Log a disk stall, unless a pause of the whole process may explain it. In that case save the stall
- * for a later check, because the replica reports each stall only once. With the verdict
- * TN_STALL_HANDS_OVER, the stall makes this member transfer its leadership, and is always logged at
- * once. That verdict compares this disk with those of other members, not only with the clock. */
+/* Log that a disk write is stalled. A pause of the whole process also makes a write seem slow. If a
+ * pause may be the cause, only remember the stall, because this callback is not repeated.
+ * tn__store_look_at_doubt() logs it later if the write is still pending.
+ *
+ * If `verdict` is TN_STALL_HANDS_OVER, this member transfers its leadership because other members'
+ * disks are ahead of its own. That does not rest on the clock alone, so it is logged at once. */
 void tn__store_stalled(void *context, uint32_t key, enum tn__stall_verdict verdict,
                        tn_time waits_ns, tn_node_id successor)
 {

@@ -9,7 +9,8 @@ struct tn__group_name {
     char text[32];
 };
 
-/* The group's name for messages: "the store", "the log of members", or "group 7". */
+/* Name a consensus group in text for operators: "the store" for the key-value store, "the log of
+ * members" for the group that replicates the membership, and otherwise its id, as in "group 7". */
 struct tn__group_name tn__group_name(uint32_t group);
 
 #endif

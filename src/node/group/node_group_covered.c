@@ -73,10 +73,11 @@ void tn__group_report_covered(struct tn_group *group)
                      (unsigned long long)executor->covered_most);
     }
     /* Warn that the members' states may diverge. At feature level (cluster version) 1, the
-     * deduplication table evicts client ids when the total size of its cached results exceeds a
-     * limit. After a restart, entries that a state machine has persisted itself are not applied
-     * again, so their results count as 0 bytes. The restarted member therefore evicts fewer ids,
-     * and may apply a request that the other members refuse. */
+     * deduplication table evicts client ids when its cached results exceed a size limit. A
+     * restarted member skips the entries that a state machine has persisted itself, so it does not
+     * recompute their results, and its cache is smaller. It may therefore keep an id that the other
+     * members evict. It then applies that client's next request, while the others refuse the
+     * request because they do not know the id. */
     if (!group->too_large_told && executor->state.once.was_too_large && has_covered(executor)) {
         group->too_large_told = true;
         tn__node_log(group->node, TN_LEVEL_ERROR,

@@ -1,6 +1,6 @@
 /*
- * For groups whose state machines persist their own state (covered() in state_machine.h): checks
- * that state against the log, and reports inconsistencies.
+ * A state machine may persist its own state (covered() in state_machine.h). This module checks that
+ * the persisted state is consistent with the replicated log, and reports it if not.
  */
 #ifndef TN_NODE_NODE_GROUP_COVERED_H
 #define TN_NODE_NODE_GROUP_COVERED_H
@@ -8,14 +8,15 @@
 #include "node/group/node_groups.h"
 
 /* Check that no state machine has persisted its state for a slot beyond the end of the consensus
- * group's log. Only a single node can fail this check: in a cluster, other members may have the
- * missing slots. Call after recovery, before the group is handed to the event loop. Errors:
- * TN_ERROR_DAMAGED; `why` gets the reason. */
+ * group's log. The check can fail only in a one-node cluster: in a larger cluster, other members
+ * may have the missing slots. Call after recovery, before the group is handed to the event loop.
+ * Errors: TN_ERROR_DAMAGED; `why` gets the reason. */
 int tn__group_check_covered(const struct tn_group *group, char *why, size_t why_size);
 
-/* A state machine's own persisted state may include log slots beyond this member's commit index. If
- * so, start a linearizable read to check that the cluster has really committed those slots. Call it
- * on the event loop's thread. */
+/* A state machine that persists its own state may be ahead of the commit index that this member has
+ * recovered. If so, start a linearizable read, whose read index shows how far the cluster has
+ * committed. If the state machine is ahead of that index too, this member stops applying the
+ * group's entries. Call this on the event loop's thread. */
 int tn__group_ask_for_end(struct tn_group *group);
 
 /* Log each inconsistency between a state machine's persisted state and the replicated log, at most

@@ -1,9 +1,10 @@
-/* tn_group_value(): a program reads a log entry as its state machines saw it (K4).
+/* Implements tn_group_value(), which returns the command that a log entry passed to a state machine
+ * (K4).
  *
- * The calling thread queries the event loop whether this member has the slot, and then takes the
- * entry from memory or from disk. Some entries, such as repeated requests, are never passed to a
- * state machine. If that is possible for this entry, the caller polls the event loop until the slot
- * is applied and the outcome is known. */
+ * The calling thread asks the event loop whether this member has the slot, and then reads the entry
+ * from memory or from disk. Some entries, such as repeated requests, are skipped and reach no state
+ * machine. If the entry could be one of those, the calling thread polls the event loop until the
+ * slot is applied, to learn whether the entry was skipped. */
 #define _GNU_SOURCE
 #include <string.h>
 #include <time.h>

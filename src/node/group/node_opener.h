@@ -20,8 +20,8 @@
 
 struct tn_node;
 
-/* A job for the thread that opens groups. The caller sets `run` and `context`, and zeroes the rest.
- * The struct must stay valid until that thread has stopped. */
+/* A job for the background thread that loads and starts consensus groups. The caller sets `run` and
+ * `context`, and zeroes the rest. The struct must stay valid until that thread has stopped. */
 struct tn__opener_job {
     bool (*run)(void *context); /* false: the job failed, logged why, and will be retried */
     void *context;

@@ -26,10 +26,10 @@ void tn__relief_sleep(sem_t *semaphore, tn_time wait_ns)
 
 /* ---- The executing thread -------------------------------------------------------------------- */
 
-/* Wake the watchdog thread if it sleeps. `dozes` is true while the watchdog sleeps, and `asleep` is
- * true while the applier thread sleeps. No wake-up is lost: the applier thread clears `asleep`,
- * then reads `dozes`. The watchdog sets `dozes`, then reads `asleep`. So one of them sees the
- * other's value. */
+/* Wake the watchdog, which monitors the thread that applies log entries (the applier thread). The
+ * watchdog may sleep only while the applier thread is idle. No wake-up is lost: the applier thread
+ * clears its idle flag `asleep`, then reads `dozes`. The watchdog sets `dozes`, then reads
+ * `asleep`, and sleeps only if it is set. So one of them sees the other's value. */
 void tn__relief_wake(struct tn__relief *relief)
 {
     if (atomic_load(&relief->dozes) && atomic_exchange(&relief->dozes, false)) {
@@ -91,9 +91,9 @@ static bool watch(struct tn__relief *relief)
 
 static void *run_spare(void *argument);
 
-/* Have an idle thread become the watchdog, which replaces the applier thread when a slow state
- * machine blocks it. Start a thread if none is idle. If that fails, a replaced applier thread
- * becomes the watchdog, once it has applied the pending entries of its slow state machine. */
+/* Request a watchdog: a thread that takes over the applying of log entries when a state machine is
+ * slow. Wake an idle thread for this role, or start a new thread if none is idle. If no thread can
+ * be started, the request stays pending until a busy thread becomes idle. */
 static int request_watchdog(struct tn__relief *relief)
 {
     int error = TN_OK;

@@ -1,11 +1,14 @@
 /*
- * Replacement threads. An applier thread applies the committed entries of several groups
- * (replicated logs, each with its state machine). When one group's state machine is slow, another
- * thread takes over the remaining groups.
+ * Keeps a slow state machine from delaying other groups (replicated logs, each with its state
+ * machine).
  *
- * One thread serves all these groups, because a thread switch costs more than applying most
- * entries. A second thread is its watchdog. A *run* is one pass in which the applier thread applies
- * one group's entries. Each thread has one role at a time:
+ * Several groups share one *applier thread*, which applies their committed entries. They share it
+ * because a thread switch costs more than applying most entries. A *watchdog* thread monitors the
+ * applier thread. If one group is slow, the watchdog becomes the applier thread for the other
+ * groups.
+ *
+ * A *run* is one pass in which the applier thread applies one group's entries. Each thread has one
+ * role at a time:
  *
  *   SPARE --no watchdog--> WATCHES --takes over--> LEADS --is replaced--> KEEPS --> SPARE
  *
@@ -41,10 +44,10 @@ struct tn__relief_options {
     const struct tn_node *node;
     void *context;
     bool is_off; /* no watchdog thread: a slow applier thread is never replaced */
-    /* The main loop of the applier thread, which applies the entries of several replicated logs. It
-     * returns at shutdown. A thread that the watchdog has replaced also returns, once it has
-     * finished its slow log. `relieves` is true if the calling thread replaces an applier thread
-     * that is still busy with a slow log. */
+    /* The main loop of the applier thread, which applies the entries of several replicated logs. If
+     * one log blocks that thread, a second thread calls this function with `relieves` set, and
+     * takes over the other logs. The first thread's call then returns once it has applied the
+     * pending entries of the blocking log. Otherwise the function returns at shutdown. */
     void (*lead)(void *context, bool relieves);
     /* Are other replicated logs waiting for the applier thread to apply their entries? */
     bool (*others_wait)(void *context);
@@ -66,8 +69,8 @@ struct tn__relief {
     /* True while the watchdog thread sleeps on the semaphore `look`, and just before it does. */
     _Atomic bool dozes;
     _Atomic bool stop;
-    /* The number of idle threads, minus the number of pending requests for a new watchdog
-     * thread. */
+    /* The number of idle threads in `crew` that are still available. Each request for a watchdog
+     * thread reserves one. Negative: a request waits for a thread to become idle. */
     _Atomic int spares;
     sem_t look;
     sem_t watchdog_wanted;
@@ -77,8 +80,8 @@ struct tn__relief {
  * TN_ERROR_NO_MEMORY. Call tn__relief_stop() also after an error. */
 int tn__relief_start(struct tn__relief *relief, const struct tn__relief_options *options);
 
-/* Stop the applier's threads and wait until all have ended. Precondition: the caller has signalled
- * their main loop, options.lead(), to return. */
+/* Stop the threads that apply log entries, and their watchdog thread, and wait until all have
+ * ended. Precondition: the caller has signalled the main loop, options.lead(), to return. */
 void tn__relief_stop(struct tn__relief *relief);
 
 /* Wake the watchdog thread, so that it resumes checking whether the applier thread is slow. The

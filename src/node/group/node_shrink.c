@@ -11,8 +11,8 @@
 #define LOST_PART 8U
 #define LOST_BYTES_MIN (4U << 20)
 
-/* How many times free memory is returned to the OS after a group's state has shrunk. The interval
- * starts at a second and doubles, so the last time is after 15 s. */
+/* After a state machine's data has shrunk, the node returns free memory to the OS this many times.
+ * The interval starts at a second and doubles, so the last time is after 15 s. */
 #define TIMES 5U
 
 #define EAGER_NS (TN_SECOND / 2)

@@ -2,11 +2,11 @@
  * Frees memory and disk space when the state of a replicated state machine shrinks. The caller must
  * know the size of that state. The functions run on the event loop.
  *
- * Disk space is freed by a checkpoint, and replica/checkpoints.h decides when to write one. Memory
- * is returned to the OS when the state has shrunk by an eighth of its peak. Memory is returned a
- * few more times afterwards, because the log frees its values only after the checkpoint. The
- * allocator releases pages eagerly (os/memory.h) only around each return, because eager release
- * slows a busy member down.
+ * Disk space is freed by a checkpoint, and replica/checkpoints.h decides when to write one. When
+ * the state has shrunk by an eighth of its peak, this module returns free memory to the OS. It
+ * repeats that step a few times, because old log entries stay in memory until the checkpoint is
+ * written. For a short time at each step, the allocator also releases pages eagerly (os/memory.h).
+ * That mode is otherwise off, because it slows a busy member down.
  */
 #ifndef TN_NODE_NODE_SHRINK_H
 #define TN_NODE_NODE_SHRINK_H
@@ -16,7 +16,9 @@
 /* Schedules the return of memory to the OS after a state machine's data has shrunk. Starts
  * zeroed. */
 struct tn__shrink {
-    uint64_t bytes_most; /* peak size since the state last shrank */
+    /* The peak size of the state machine's data, since a drop in that size last caused memory to be
+     * returned to the OS. */
+    uint64_t bytes_most;
     uint32_t times_left; /* how many more times memory will be returned to the OS */
     tn_time next_at;     /* when memory is next returned to the OS */
     tn_time eager_until;
