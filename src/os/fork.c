@@ -26,7 +26,8 @@ static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static struct entry *entries;
 static bool has_handlers;
 static bool has_pipe; /* `done` is open; if pipe2() fails, the parent does not wait for the child */
-static int done[2];   /* a pipe that reaches EOF when the child has closed the descriptors */
+/* A pipe on which the parent reads EOF once the child has closed the descriptors in `entries`. */
+static int done[2];
 
 static bool is_open(const struct entry *entry)
 {

@@ -9,7 +9,8 @@
 #ifndef TN_OS_FORK_H
 #define TN_OS_FORK_H
 
-/* Close `file` in each later child of fork() [any thread]. Errors: TN_ERROR_NO_MEMORY. */
+/* Close `file` in each later child of fork(). Any thread may call this function. Errors:
+ * TN_ERROR_NO_MEMORY. */
 int tn__fork_close_in_child(int file);
 
 #endif

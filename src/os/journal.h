@@ -3,7 +3,7 @@
  * systemd sets JOURNAL_STREAM to the device and inode of the stream that leads to the journal
  * (systemd.exec(5)). The journal reads a prefix such as "<4>" as the priority of that line, and
  * removes it (sd-daemon(3)). A child process inherits the variable even if its output is
- * redirected, so the numbers must be compared. */
+ * redirected. So this module compares JOURNAL_STREAM with the output's own device and inode. */
 #ifndef TN_OS_JOURNAL_H
 #define TN_OS_JOURNAL_H
 

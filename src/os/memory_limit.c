@@ -1,9 +1,9 @@
 /*
- * See memory_limit.h, and proc(5) and cgroups(7) for the files.
+ * Finds this process's memory limits and memory use. See memory_limit.h, proc(5) and cgroups(7).
  *
  * /proc/self/cgroup names the process's cgroup in each hierarchy. /proc/self/mountinfo shows where
- * a hierarchy is mounted, and which of its cgroups is at the top there: a container sees only its
- * own. Version 1 also reports the lowest limit of the parents that are not visible.
+ * a hierarchy is mounted, and which cgroup is the root of that mount. A container cannot see the
+ * cgroups above its own, but cgroup v1 still reports their lowest limit.
  */
 #define _GNU_SOURCE
 #include "os/memory_limit.h"

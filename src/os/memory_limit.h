@@ -1,4 +1,5 @@
-/* How much memory this process may use, and how much it uses. Linux counts it in three ways. */
+/* How much memory this process may use, and how much it uses. Linux has three measures for both:
+ * resident memory, data size and address space. */
 #ifndef TN_OS_MEMORY_LIMIT_H
 #define TN_OS_MEMORY_LIMIT_H
 

@@ -18,7 +18,7 @@
 
 #include "base/assert.h"
 
-/* Size limit of the event loop's free list of read records. */
+/* The event loop keeps at most this many free `struct tn__executor_read` objects for reuse. */
 #define SPARE_READS_MAX 64U
 
 struct tn__executor_read {

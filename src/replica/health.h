@@ -25,13 +25,16 @@
 
 /* The health problems of a member, as bits of a set. The most serious one comes first. */
 enum tn__trouble {
-    TN_TROUBLE_DAMAGED = 1 << 0,    /* its log is damaged or has failed */
-    TN_TROUBLE_HALTED = 1 << 1,     /* it applies no entries until it is upgraded */
+    TN_TROUBLE_DAMAGED = 1 << 0, /* its log is damaged or has failed */
+    /* The member has stopped applying log entries, for example because its software is too old. */
+    TN_TROUBLE_HALTED = 1 << 1,
     TN_TROUBLE_DISK_FULL = 1 << 2,  /* its disk is full, so it cannot write */
     TN_TROUBLE_DISK_FAULT = 1 << 3, /* its disk hangs, or a file can't be read or written */
     /* The member has not yet opened one of its replicated logs, or needs a snapshot to catch up. */
     TN_TROUBLE_BEHIND = 1 << 4,
-    TN_TROUBLE_RESTART_WAIT = 1 << 5, /* just restarted: it grants no leases yet */
+    /* The member has just restarted. It does not vote on PaxosLease requests until the leases that
+     * it voted for before the restart have expired. */
+    TN_TROUBLE_RESTART_WAIT = 1 << 5,
     /* The member is connected, but has sent no health report yet. The observing node sets this bit
      * itself, and no report contains it. */
     TN_TROUBLE_UNKNOWN = 1 << 6,
@@ -39,13 +42,14 @@ enum tn__trouble {
     TN_TROUBLE_CERTIFICATE = 1 << 8, /* one of its certificates expires soon */
     TN_TROUBLES_END = 1 << 9,
 
-    /* Mask of the problems with which a member does not count as available for a quorum. */
+    /* Mask of the serious problems. A member that has one does not count toward a healthy
+     * quorum. */
     TN_TROUBLES_UNFIT = TN_TROUBLE_BACKUP - 1,
 };
 
 struct tn__health {
-    /* This member's problems that the replica cannot detect itself, such as a failed backup. The
-     * runtime passes them in. */
+    /* This member's problems that are detected outside the replication code, such as a failed
+     * backup. The I/O layer passes them to tn__replica_report_health(). */
     uint32_t of_world;
     tn_member_set have_reported;       /* members that sent a health report since they connected */
     uint32_t reported[TN_MEMBERS_MAX]; /* each member's reported problems, by member index */

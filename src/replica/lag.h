@@ -1,5 +1,6 @@
 /*
- * Detects a member that applies a replicated log too slowly, so that another member leads (S4).
+ * Detects a member that applies a replicated log too slowly. Such a member must leave the
+ * leadership to another one (S4).
  *
  * A leader that applies no entries completes no proposal, and the application on it never learns
  * that it leads. But a long command delays all members alike, and then no other member would be a
@@ -30,11 +31,14 @@
 
 #include <tenure/types.h>
 
-/* Detects that this member applies a group's log more slowly than the others. Starts zeroed. */
+/* State for detecting that this member applies a replicated log more slowly than the other members
+ * do. Starts zeroed. */
 struct tn__lag {
-    tn_time check_at;  /* time of the next check; 0: everything is applied, so none is due */
-    uint64_t due_slot; /* the last committed slot at the last check */
-    uint64_t mark;     /* catch-up target: a peer had applied this slot at `marked_at`; 0: none */
+    tn_time check_at; /* time of the next check; 0: everything is applied, so none is due */
+    /* The commit index at the previous progress check. The member should have applied this slot by
+     * the next check. */
+    uint64_t due_slot;
+    uint64_t mark; /* catch-up target: a peer had applied this slot at `marked_at`; 0: none */
     tn_time marked_at;
     /* When a peer that is eligible to lead last reported that it has applied more of the log than
      * this member. */

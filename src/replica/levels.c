@@ -75,7 +75,8 @@ void tn__levels_written(struct tn__levels *levels, uint32_t level)
     levels->stored = level > levels->stored ? level : levels->stored;
 }
 
-/* The highest feature level that this member has stored and each connected peer supports (U4). */
+/* The highest feature level (cluster version) that this member may use (U4). It is limited by the
+ * level saved on this member's disk, and by the level that each connected peer supports. */
 static uint32_t usable_level(const struct tn__levels *levels)
 {
     uint32_t level = levels->stored;
@@ -100,9 +101,9 @@ bool tn__levels_take(struct tn__levels *levels, uint32_t level)
 {
     if (level > levels->used) {
         tn__levels_learn(levels, level);
-        /* The sender of a received message already uses this feature level (cluster version). This
-         * member may have to forward the message, which requires the same level. So use the level
-         * without waiting for all peers to store it. */
+        /* A member normally waits for its peers to save a new feature level (cluster version)
+         * before it uses that level. Skip the wait here: a received message already uses the level,
+         * and this member may need the same level to forward that message. */
         tn__levels_use(levels, true);
     }
     return level <= levels->used;

@@ -48,8 +48,8 @@ struct tn__levels {
     uint32_t decided;
     uint32_t stored;
     uint32_t used;
-    /* Sequence number of the last query by which the members confirm that they support a new
-     * feature level (U2). */
+    /* Sequence number of this member's latest query, which asks the other members to confirm that
+     * they support a new feature level (cluster version) (U2). */
     uint64_t question;
     uint32_t asked_version; /* member list version at the last feature level query; 0: ask again */
     tn_member_set answered;
@@ -69,8 +69,8 @@ void tn__levels_connected(struct tn__levels *levels, uint32_t member,
                           const struct tn__program *program);
 void tn__levels_disconnected(struct tn__levels *levels, uint32_t member);
 
-/* The highest feature level that this program and all `others` support; 0: that level is not above
- * the decided one. */
+/* The next feature level (cluster version) to propose: the highest that this program and all
+ * `others` support. Returns 0 if the cluster has already committed that level or a higher one. */
 uint32_t tn__levels_next(const struct tn__levels *levels, tn_member_set others);
 
 /* Before a new feature level (cluster version) is proposed, all `others` must confirm that they
@@ -89,12 +89,12 @@ void tn__levels_hear(struct tn__levels *levels, uint32_t member,
  * it. */
 void tn__levels_learn(struct tn__levels *levels, uint32_t level);
 
-/* Record that the feature level is durable in the node file (U4). */
+/* Record that this member has durably saved this feature level (cluster version) on disk (U4). */
 void tn__levels_written(struct tn__levels *levels, uint32_t level);
 
 /* Start using the highest feature level (cluster version) that this member has saved on disk and
- * that all connected peers support (U5). Unless `has_waited` is true, all those peers must have
- * saved that level, too. */
+ * that all connected peers support (U5). A peer drops messages of a level that it has not saved, so
+ * also wait for those peers to save it. `has_waited`: that wait is over, so skip this condition. */
 void tn__levels_use(struct tn__levels *levels, bool has_waited);
 
 /* May this member accept a network message whose sender uses this feature level (U5)? Precondition:

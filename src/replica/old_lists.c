@@ -6,7 +6,8 @@
 #include "base/crc32c.h"
 #include "lease/quorum.h"
 
-/* The current members that this configured member list names, as a set of member indexes. */
+/* Which current members appear in `list`, the member list from a node's startup options? Returns a
+ * set of member indexes. */
 static tn_member_set places_named(const struct tn__roster *roster, const struct tn__listed *list)
 {
     tn_member_set named = 0;

@@ -1,12 +1,15 @@
 /*
- * Prevents a split brain caused by outdated member lists, which stay in the nodes' configurations
- * (such as systemd unit files) while the cluster grows (G1). This module has no state and no I/O.
+ * Prevents a split brain caused by outdated member lists (G1). Each node may have a member list in
+ * its startup options (such as a systemd unit file), and that list stays there while the cluster
+ * grows. This module has no state and no I/O.
  *
- * If all nodes on such a list start with that list and with empty data directories, they bootstrap
- * a second cluster (census.h). Call a list *dangerous* while that can happen. A list is not
- * dangerous if one of its nodes has left the cluster, or runs with another list or none.
+ * Suppose that all nodes on an outdated list restart with that list and with empty data
+ * directories. They then bootstrap a second cluster (census.h). Call a list *dangerous* while that
+ * can happen. A list is not dangerous if one of its nodes has left the cluster, or runs with
+ * another list or none.
  *
- * The existing cluster must lose its quorum if those nodes form a second cluster. So the rule is:
+ * Two clusters must never both have a quorum. So the original cluster follows this rule, which
+ * leaves it without a quorum if those nodes form a second cluster:
  *
  *   Every majority of the voters includes a node from each dangerous list.
  *
@@ -24,7 +27,8 @@
 
 #include "wire/handshake.h"
 
-/* One node's view of the cluster's members, and of the member lists in their configurations. */
+/* One node's view of the cluster: its members, and the member list that each of them has in its
+ * startup options. */
 struct tn__lists_view {
     const struct tn__roster *roster;
     /* The configured (bootstrap) member list that each member last announced, by member index. For
@@ -34,11 +38,11 @@ struct tn__lists_view {
     tn_member_set voters;
 };
 
-/* May the cluster make this membership change? The nodes on an old configured member list may be
- * able to bootstrap a second cluster. Returns false if the change lets the remaining voters form a
- * majority without those nodes, which risks a split brain. A list that had this risk before the
- * change is ignored, because refusing would not remove the risk. All other lists are still checked,
- * because the ignored list may have been out of use for a long time. */
+/* May the cluster make this membership change? A node's startup options may hold an outdated member
+ * list, and the nodes on that list could bootstrap a second cluster. Returns false if, after the
+ * change, the voters that are not on such a list form a majority. That risks a split brain. A list
+ * that had this risk before the change is ignored, because refusing would not remove the risk. That
+ * list may be long out of use, so the other lists are still worth checking. */
 bool tn__lists_allow(const struct tn__lists_view *before, const struct tn__lists_view *after);
 
 #endif

@@ -26,10 +26,10 @@ static bool has_all_foundings(const struct tn__replica *replica)
            atomic_load(&members->cluster_log.foundings) == NULL;
 }
 
-/* Make sure that the damaged WAL keeps a record of this consensus group, even if all the group's
- * records are lost. A group id can be reused, so `key` has the id and also identifies which use of
- * the id is meant. If the WAL lacks the id, the first key passed for it is kept. That is the latest
- * one, because the caller passes the newest groups first. */
+/* Register with the damaged WAL that this consensus group has existed, because the WAL may have
+ * lost all of the group's data. Group ids can be reused, so `key` holds the id and its generation.
+ * For an id that is missing from the WAL, only the first call's key is kept. The caller passes the
+ * newest groups first, so that key has the latest generation. */
 static int keep_named_group(struct tn__recovery *recovery, struct tn__wal *wal, uint32_t key)
 {
     uint32_t id = key & TN_GROUP_ID_MAX;

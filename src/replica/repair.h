@@ -1,6 +1,7 @@
 /*
- * Decides when a damaged WAL is marked as repaired on disk (W3). Until then each start finds the
- * damage again, and the member does not vote before it has queried the other members once more.
+ * Decides when a member may write a mark to disk that declares its damaged WAL repaired (W3).
+ * Without the mark, each start finds the damage again. The member then does not vote until it has
+ * asked the other members for the entries that it may have lost.
  *
  * All consensus groups of a node share the WAL, and one mark covers them all. So the mark is
  * written only when each group in the WAL is open and has fetched from its peers what it may have
@@ -9,11 +10,12 @@
  * A group whose records were all lost does not appear in the WAL. But no member votes in a group
  * before the cluster log (the replicated log of the membership) lists that group (G5). So the
  * cluster log, once repaired and applied, lists all groups in which this member may have voted.
- * Before the mark is written, each listed group that is missing from the WAL is recorded as one
- * that may have lost a Paxos promise (V4).
+ * A listed group that is missing from the WAL may have lost a Paxos promise, so the member must
+ * never vote in it again (V4). These groups are registered with the WAL before the mark is written.
  *
- * A single node has no peer from which to repair the cluster log, so that log may omit a group.
- * There the caller delays tn__repair_look(), to give the application time to open its groups.
+ * In a single-node cluster, no peer can repair the cluster log, so that log may omit a group. Such
+ * a node gives the application time to open its groups before it calls tn__repair_look(), which
+ * requests the mark.
  */
 #ifndef TN_REPLICA_REPAIR_H
 #define TN_REPLICA_REPAIR_H

@@ -28,8 +28,8 @@
 /* The interval between the queries that confirm that all members support a new feature level. */
 #define LEVEL_QUERY_NS (100 * TN_MILLISECOND)
 
-/* The longest wait for other members to store a new feature level. Also the retry interval for
- * writing the level to the node file. */
+/* How long this member waits for its peers to save a new feature level (cluster version), before it
+ * uses the level anyway. Also the retry interval for saving the level on its own disk. */
 #define STORE_NS TN_SECOND
 
 static void send_level_message(struct tn__replica *replica, tn_member_set to,

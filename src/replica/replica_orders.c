@@ -16,12 +16,13 @@
 #include "lease/quorum.h"
 #include "replica/replica.h"
 
-/* A membership change that will be allowed within this time gets TN_ERROR_BUSY (retry) instead of a
- * refusal. */
+/* After a change of the voters, the next one must wait for some time. If at most this much of the
+ * wait is left, a request gets TN_ERROR_BUSY (retry) instead of a refusal. */
 #define SOON_NS (2 * TN_SECOND)
 
-/* `error` and `next` are the result of a membership rule. Return `error` if the rule has refused or
- * nothing changes. Otherwise propose `next` as the new member list. */
+/* Propose `next` as the new member list. `error` and `next` come from a function of membership.h
+ * that validates a requested change. If that function has failed or the list is unchanged, only
+ * return `error`. */
 static int have(struct tn__replica *replica, int error, const struct tn__roster *next)
 {
     bool done = error == TN_OK && next->version == replica->members.roster.version;
@@ -65,7 +66,8 @@ int tn__replica_remove_member(struct tn__replica *replica, tn_node_id id, uint32
     return have(replica, tn__members_leave(roster, (uint32_t)place, &view, &next), &next);
 }
 
-/* May this member be promoted or demoted at time `when` (J6)? */
+/* May this member be promoted or demoted at time `when`? A change of the voters must wait until the
+ * leases from before the previous change have expired (J6). */
 static bool is_turn_of(const struct tn__replica *replica, tn_node_id member, tn_time when)
 {
     const struct tn__roster *roster = &replica->members.roster;
@@ -95,9 +97,8 @@ int tn__replica_obey(struct tn__replica *replica, struct tn__members_order *orde
         tn__members_obey(&members->roster, order, &view, may_soon, &next) == TN_OK) {
         return TN_ERROR_BUSY;
     }
-    /* Report a promotion as done only when all consensus groups have applied the new voters. This
-     * also holds if the member list already shows the member as a voter, so that this request has
-     * nothing to propose. */
+    /* Report a promotion as done only when every consensus group uses the new set of voters. Wait
+     * for that even if the member list already shows the member as a voter. */
     if (order->kind == TN_ORDER_PROMOTE && error == TN_OK && !members->is_followed) {
         return TN_ERROR_BUSY;
     }
@@ -105,8 +106,9 @@ int tn__replica_obey(struct tn__replica *replica, struct tn__members_order *orde
     if (error == TN_OK && answer == TN_ERROR_BUSY) {
         order->proposed_in = members->roster.version;
     }
-    /* A refused membership change must have no effect. So return TN_ERROR_BUSY (retry) while an
-     * earlier proposal of it can still commit, that is, until the member list changes. */
+    /* A refused membership change must have no effect. But an earlier attempt may have proposed
+     * this change, and that proposal can commit as long as the member list keeps the version on
+     * which the proposal is based. Until the version changes, return TN_ERROR_BUSY (retry). */
     return answer != TN_OK && order->proposed_in == members->roster.version ? TN_ERROR_BUSY
                                                                             : answer;
 }

@@ -79,10 +79,10 @@ void tn__replica_stamp_prepare(const struct tn__replica_group *group,
     }
 }
 
-/* The leader of a consensus group holds a lease in a configured lease table (a namespace of
- * leases), and takes its ballots from that lease. Drop PREPARE and ABORT (ballot rejected) messages
- * from a peer that is configured with a different table. That peer's ballots come from an unrelated
- * lease, so they must not end this member's leadership. */
+/* The leader of a consensus group is the member that holds a certain lease, and its Paxos ballots
+ * derive from that lease. Each member is configured with the namespace (table) of the lease. A peer
+ * with another namespace competes for an unrelated lease, so its ballots must not end this member's
+ * leadership. Drop that peer's PREPARE and ABORT (ballot rejected) messages. */
 bool tn__replica_admits(struct tn__replica_group *group, struct tn_log_message *message)
 {
     if (message->kind == TN_LOG_PREPARE && message->count != 0 &&

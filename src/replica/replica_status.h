@@ -17,22 +17,23 @@
 /* Handle a STATUS_QUERY or STATUS message. */
 void tn__replica_take_status(struct tn__replica_group *group, const struct tn_log_message *message);
 
-/* Add this member's settings for the consensus group to an outgoing PREPARE (G7): the limit on
- * slots in flight, whether the leader needs a lease, and the namespace (table) of that lease. */
+/* Add this member's settings for the consensus group (settings.h) to an outgoing Paxos PREPARE
+ * message, so that the receiver can compare them with its own (G7). */
 void tn__replica_stamp_prepare(const struct tn__replica_group *group,
                                struct tn_log_message *message);
 
-/* May this message be passed to Multi-Paxos? False for a PREPARE or ABORT if the sender and this
- * member are configured with different lease tables (namespaces) for the leader's lease (G7). A
- * PREPARE also carries the sender's settings (settings.h), which this function records and removes
- * from the message. */
+/* May this message be passed to Multi-Paxos? Members compete for a lease to become leader. If the
+ * sender is configured with another namespace (table) for that lease, its ballots are unrelated to
+ * this member's. Then the result is false for a PREPARE or an ABORT (ballot rejected) (G7). This
+ * function also records the sender's settings (settings.h) from a PREPARE, and removes them from
+ * the message. */
 bool tn__replica_admits(struct tn__replica_group *group, struct tn_log_message *message);
 
-/* Adopt the settings (settings.h) that the consensus group's log has recorded. If the log has none,
- * compare settings with the other members. When all members agree, the leader proposes the settings
- * (G7). A group that uses no leader lease (mode FREE) may be without a leader. Then this member
- * proposes them if `coordinates` is true. Returns false while the group's membership must not
- * change. */
+/* Adopt the settings that the consensus group's log has recorded, such as the limit on slots in
+ * flight (settings.h). If the log has none, compare settings with the other members. When all
+ * agree, the leader proposes a log entry that records them (G7). If a group in mode FREE (no leader
+ * lease) has no leader, the member whose `coordinates` is true proposes that entry. Returns false
+ * while the comparison blocks membership changes: the settings differ, or are still awaited. */
 bool tn__replica_follow_settings(struct tn__replica_group *group, bool coordinates);
 
 /* Start the periodic lag checks if committed entries are not applied yet (S4). */
@@ -45,7 +46,8 @@ void tn__replica_check_lag(struct tn__replica_group *group);
  * replica_members.c. */
 void tn__replica_propose_value(struct tn__replica_group *group, const struct tn_log_value *value);
 
-/* replica_leaders.c: could this member lead the group now? */
+/* Is this member eligible to lead the consensus group? Among other things, it must be a voter whose
+ * log is healthy and up to date. Defined in replica_leaders.c. */
 bool tn__replica_is_fit(const struct tn__replica_group *group);
 
 #endif

@@ -12,8 +12,9 @@
 #define WORD_MODE_SHIFT 4U
 #define WORD_TABLE_SHIFT 6U
 
-/* Members exchange their settings for a consensus group in rounds of TN_SETTINGS_ROUND_NS. If a
- * connected member sends none for this many full rounds, it is assumed not to run that group. */
+/* Members send each other their options for a consensus group once per round (one second). After
+ * this many full rounds, a connected member that has sent nothing is assumed not to have the group
+ * open. */
 #define SILENT_ROUNDS 2U
 
 /* ---- Encoding -------------------------------------------------------------------------------- */
@@ -126,10 +127,10 @@ static const struct tn_log_entry *find_record(const struct tn__recovery_group *f
 }
 
 /* Find the consensus group's window size (slots in flight) and mode (whether the leader needs a
- * lease). If no log entry records them, use those of a checkpoint, or those from when this process
- * last opened the group. Failing that, use the options `log`, but choose mode LEASED if the
- * promised Paxos ballot has a fencing token: only a leader with a lease puts one into its
- * ballot. */
+ * lease). They come from a log entry, a checkpoint, or the state that this process kept when it
+ * closed the group. If none of these has them, use the configured values in `log`. In that case, a
+ * fencing token in the promised Paxos ballot forces mode LEASED, because only a leader with a lease
+ * adds such a token to its ballot. */
 static struct tn__settings find_settings(const struct tn__recovery_group *found,
                                          const struct tn_log_configurations *saved,
                                          const struct tn_log_options *log)
@@ -162,8 +163,9 @@ void tn__settings_recover(const struct tn__recovery_group *found, bool has_check
     if (!has_checkpoint) {
         tn__log_configurations_begin(&state->configurations, log);
     }
-    /* The ring buffers that keep log slots in memory may have been larger in an earlier run.
-     * Enlarge them so that all accepted but uncommitted slots from that run fit. */
+    /* Before the restart, this member may have had larger ring buffers for log slots. So it may
+     * have recovered more accepted but uncommitted slots than the configured buffers hold. Enlarge
+     * the buffers so that all these slots fit. */
     uint64_t committed = tn__larger(found->recovered.committed, state->slot);
     uint64_t accepted = found->highest > committed ? found->highest - committed : 0;
     tn__log_options_fit_window(log,

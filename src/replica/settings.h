@@ -4,11 +4,14 @@
  *
  *   window       The limit on slots in flight. It is also the number of slots after which a
  *                membership change takes effect.
- *   mode         Whether the leader must hold a lease. Read leases rely on that.
- *   lease table  The namespace of leases in which the leader holds its lease.
+ *   mode         Whether the leader must hold a lease, which members compete for in order to lead.
+ *                Read leases rely on that.
+ *   lease table  Leases are grouped in namespaces, called tables. This option selects the table of
+ *                the leader's lease.
  *
- * The log records the window and the mode (log/log_configuration.h). A group that is created at
- * feature level (cluster version) 3 has the record in slot 1. An older group gets it like this:
+ * One log entry, the *record*, stores the window and the mode (log/log_configuration.h). A group
+ * that is created at feature level (cluster version) 3 has the record in slot 1. An older group
+ * gets it like this:
  *
  *   no record --> each member sends its settings to all others, once per round (one second)
  *        all members have the same --> the leader proposes the record --> recorded
@@ -17,10 +20,11 @@
  * Received settings expire at the end of the next round. So a member that is down delays the
  * record, but does not block membership changes.
  *
- * Lease tables can be added and removed, so the log does not record the table. Each PREPARE carries
- * the sender's table, and an acceptor with a different table does not promise. So a member can
- * become leader only if a majority uses its table. Members whose tables differ keep sending their
- * settings, and those in a minority do not campaign.
+ * Lease tables can be added and removed, so the log does not store the table. Instead, a candidate
+ * sends its table in PREPARE, the Paxos counterpart of Raft's RequestVote. A member with a
+ * different table does not vote for it. So a member can become leader only if a majority uses its
+ * table. Members whose tables differ keep sending their settings, and those in a minority do not
+ * campaign.
  *
  * Invariant: `stated` has a valid value for each member in `heard` or `heard_before`.
  */
@@ -49,9 +53,10 @@ struct tn__comparison {
     tn_member_set heard;             /* members whose settings arrived in this exchange round */
     tn_member_set heard_before;      /* members whose settings arrived in the previous round */
     uint32_t rounds;                 /* how many times this member has sent `own` to its peers */
-    uint32_t proposed_in;            /* round in which this member last proposed the settings */
-    tn_member_set reported;          /* members whose differing settings were already reported */
-    tn_time round_at;                /* when settings are next exchanged, if that is needed */
+    /* The value of `rounds` when this member last proposed a log entry that records `own`. */
+    uint32_t proposed_in;
+    tn_member_set reported; /* peers already reported as differing from `own` */
+    tn_time round_at;       /* when settings are next exchanged, if that is needed */
     /* Earliest time to report again that a peer's settings differ from `own`. */
     tn_time report_at;
 };
@@ -61,7 +66,7 @@ uint32_t tn__settings_word(const struct tn__settings *settings);
 /* Decode the settings. False: the number is invalid. */
 bool tn__settings_read(uint32_t word, struct tn__settings *settings);
 
-/* Do both have the same window size and mode? The lease table is not compared. */
+/* Do `a` and `b` agree on `window_slots` and `mode`? The field `table` is not compared. */
 static inline bool tn__settings_are_equal(const struct tn__settings *a,
                                           const struct tn__settings *b)
 {
@@ -85,22 +90,25 @@ static inline tn_member_set tn__comparison_stated(const struct tn__comparison *c
     return comparison->heard | comparison->heard_before;
 }
 
-/* The peers whose last received settings differ from this member's. other_settings compares the
- * limit on slots in flight, and whether the leader needs a lease. other_tables compares the
- * namespace (table) of that lease. */
+/* The peers whose last received settings differ from this member's in `window_slots` or `mode`. */
 tn_member_set tn__comparison_other_settings(const struct tn__comparison *comparison);
+/* The peers whose last received settings name a different `table` than this member's. Tables are
+ * compared only if both members require the leader to hold a lease (mode LEASED). */
 tn_member_set tn__comparison_other_tables(const struct tn__comparison *comparison);
 
-/* Both apply while a consensus group's log has not recorded its settings (struct tn__settings), and
- * return false if a peer has sent a different window size or mode. may_record: may the settings be
- * proposed? All `others` (all peers) must have sent theirs. may_change: may the membership change?
- * All `connected` peers must have sent their settings, or the wait for them must have timed out. */
+/* May this member propose the log entry that records the consensus group's settings? True if all
+ * `others` (all peers) have sent their settings, and none differs in `window_slots` or `mode`. Call
+ * it only while the log has no such entry. */
 bool tn__comparison_may_record(const struct tn__comparison *comparison, tn_member_set others);
+/* May the group's membership change, although its log has not recorded the settings yet? False if a
+ * peer has sent a different `window_slots` or `mode`. Also false until all `connected` peers have
+ * sent their settings, or the wait for them has timed out. */
 bool tn__comparison_may_change(const struct tn__comparison *comparison, tn_member_set connected);
 
-/* When a group is opened, replace the window size and the mode in the options `log` by the group's
- * stored ones, if known. `log` must have its defaults filled in. `state` comes from the checkpoint.
- * Without a checkpoint, `state` is that of an empty log, and gets the stored settings, too. */
+/* Call this when a consensus group is opened. If the group has stored settings, they replace
+ * `window_slots` and `mode` in `log`, which must have its defaults filled in. `state` comes from
+ * the checkpoint. Without a checkpoint, pass the state of an empty log: this function then writes
+ * the settings into `state`, too. */
 void tn__settings_recover(const struct tn__recovery_group *found, bool has_checkpoint,
                           struct tn__system_state *state, struct tn_log_options *log);
 

@@ -6,19 +6,21 @@
  * lease for long. Let L be the lease duration, and W the time for which writes have been in flight
  * without any completing. Each completed write resets W.
  *
- *   leader       If W >= 2 L, and a majority of other voters has been ahead of its disk for L, it
- *                transfers leadership to one of them. Without such a majority it stays leader: no
- *                other member could commit, and it can still serve reads.
+ *   leader       It transfers leadership if W >= 2 L and, for a time L, a majority of other voters
+ *                has had entries on disk that the leader's disk lacks. One of them takes over.
+ *                Without such a majority it stays leader: no other member could commit, and it can
+ *                still serve reads.
  *   non-leader   If W >= 2 L, and W is at least twice the duration of its last write, it does not
  *                campaign. A member that holds the lease but is still in Paxos Phase 1 counts as a
  *                non-leader, because it has no votes yet that show whether other disks are ahead.
  *
- * If all disks are slow, the leader does not change, because no voter is ahead for L. A slow member
- * may give up its first try at Phase 1. But after that its last write is a slow one, so an equally
- * slow write does not stop its second try.
+ * If all disks are slow, the leader does not change, because no voter stays ahead of it for a time
+ * L. A member with a slow disk can still be elected. A slow write may make it give up its first try
+ * at Phase 1. On the second try, W must reach twice the duration of that write, so an equally slow
+ * write does not stop the member.
  *
- * A write sets no timer. W is checked at each event of the group's leader lease, and also
- * periodically once W has reached L / 4.
+ * W is checked at each event of the group's leader lease, so starting a write needs no timer. Once
+ * W has reached L / 4, it is also checked periodically.
  */
 #ifndef TN_REPLICA_STALL_H
 #define TN_REPLICA_STALL_H
@@ -34,7 +36,7 @@ enum tn__stall_verdict {
     TN_STALL_STANDS_ASIDE, /* the disk hangs, so this member does not campaign */
 };
 
-/* Stall detection for one group. Starts zeroed. */
+/* State for detecting a stalled disk, kept for each consensus group. Starts zeroed. */
 struct tn__stall {
     tn_time since;   /* start of the wait for the disk; valid while a write is in flight */
     tn_time last_ns; /* how long the previous wait for the disk took */

@@ -1,14 +1,17 @@
 /*
- * Access control of the client port. Each route names a right in its table (etcd_routes.c,
- * api/port/api_routes.c), and tn__access_decide() decides whether a client has that right.
+ * Access control of the client port. Each route (API endpoint) requires one permission, called a
+ * *right*. The route tables specify it (etcd_routes.c, api/port/api_routes.c). tn__access_decide()
+ * decides whether a client has that right.
  *
  * The port first calls tn__access_decide() with TN_USER_UNCHECKED. If the verdict is
  * TN_ACCESS_CHECK_USER, the service waits until the store is open, finds the user, and calls the
  * function a second time (etcd_auth.c). So a store that is still closed never counts as one without
  * authentication.
  *
- * If there is a permission file, the client's entry in it must allow the following. If etcd's
- * authentication is on, some rights also need a user with the role root.
+ * The server may have a permission file, which lists the lock names and actions that each client
+ * may use. Allowing all lock names also allows writes to the store. The table shows what each right
+ * requires of the client's entry in that file. If etcd's authentication is on, some rights also
+ * need a user with the role root.
  *
  *   right         the permission file must allow     needs the role root
  *   ROOT_WRITE    all lock names ("locks": [""])     yes
@@ -21,8 +24,8 @@
  *   READ, PUBLIC  (no requirement)                   no
  *
  * With `requires_login`, each right but PUBLIC also needs a user of the store, or a certificate
- * that the permission file lists. While authentication is off there is no user. USERS is granted
- * then, so that an operator can turn authentication on.
+ * that the permission file lists. While authentication is off, no user can log in. So in that state
+ * the right USERS needs no login, which lets an operator turn authentication on.
  *
  * The store checks the permissions for keys after this (kv/kv_permit.c).
  */
@@ -31,8 +34,8 @@
 
 #include <stdbool.h>
 
-/* The right that a route of the client API requires. The strictest one is 0, so that a route that
- * omits its right is not left open. */
+/* The permission that an endpoint of the client API requires. The strictest one is 0, so an
+ * endpoint that specifies no permission is not left open. */
 enum tn__right {
     TN_RIGHT_ROOT_WRITE = 0, /* compact or import the store; change members by etcd's API */
     TN_RIGHT_USERS,          /* change users and roles, turn authentication on and off */
@@ -70,9 +73,12 @@ enum tn__access_verdict {
     TN_ACCESS_NOT_IN_FILE = 0, /* the permission file does not give the right */
     TN_ACCESS_NO_LOGIN,
     TN_ACCESS_STALE_LOGIN,
-    TN_ACCESS_AUTH_OFF, /* a login is required, but authentication is off */
+    /* The server requires a login, but no user can log in because etcd's authentication is off. */
+    TN_ACCESS_AUTH_OFF,
     TN_ACCESS_NOT_ROOT,
-    TN_ACCESS_CHECK_USER, /* only for TN_USER_UNCHECKED: the verdict depends on the user */
+    /* Not decided yet: the caller must look up the user, and call tn__access_decide() again.
+     * Returned only if `user` is TN_USER_UNCHECKED. */
+    TN_ACCESS_CHECK_USER,
     TN_ACCESS_GRANTED,
 };
 

@@ -46,8 +46,9 @@ static uint32_t level_of(const struct tn__etcd_call *call)
     return facts.level;
 }
 
-/* Is the cluster's feature level high enough for etcd's semantics of membership RPCs, which reply
- * only when the change is complete? If not, they behave as at feature level 1. */
+/* Is the feature level (cluster version) high enough for membership RPCs to work as in etcd, and
+ * reply only when the change is complete? If not, MemberUpdate and MemberPromote change nothing,
+ * and MemberRemove may reply earlier. */
 static bool takes_orders(const struct tn__etcd_call *call)
 {
     return level_of(call) >= TN_FEATURE_MEMBER_ORDERS;
@@ -119,8 +120,8 @@ static void list_member(struct tn__etcd_call *call, uint32_t place, bool lists_l
     }
 }
 
-/* Append a reservation of MemberAdd to the list, as a member that has not started yet. The caller
- * holds the store's lock. */
+/* List a member that MemberAdd has added, but that has not started yet. `seat` is the record that
+ * MemberAdd has stored for it. The caller holds the store's lock. */
 static void list_seat(struct tn__etcd_call *call, const struct tn__kv_reservation *seat,
                       struct members *members)
 {
@@ -444,8 +445,9 @@ void tn__etcd_member_remove(struct tn__etcd_call *call)
     }
 }
 
-/* MemberUpdate. At feature level 1 it only validates the request, because a member announces its
- * own address when it starts. */
+/* MemberUpdate: change a member's peer addresses. At feature level (cluster version) 1, the call
+ * only validates the request. At that level an address changes only when the member starts and
+ * announces a new one. */
 void tn__etcd_member_update(struct tn__etcd_call *call)
 {
     const struct tn__etcd_member_update_request *request = call->request;
@@ -467,8 +469,8 @@ void tn__etcd_member_update(struct tn__etcd_call *call)
     }
 }
 
-/* MemberPromote. At feature level 1 a learner becomes a voter by itself, so the call only reports
- * whether the learner has caught up. */
+/* MemberPromote: make a learner a voter. At feature level (cluster version) 1, learners are
+ * promoted automatically, so the call only reports whether the learner has caught up. */
 void tn__etcd_member_promote(struct tn__etcd_call *call)
 {
     const struct tn__etcd_member_id_request *request = call->request;

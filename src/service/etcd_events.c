@@ -134,8 +134,9 @@ static bool send_part(struct tn__etcd_call *call, struct tn__etcd_long_answer *a
     return true;
 }
 
-/* Add a batch of events to the event count and size of a large watch response, which is measured
- * before it is sent. The response header is counted with the first event. */
+/* A large watch response is measured before it is sent. Add the number and the encoded size of the
+ * events in `response` to the totals in `answer`. The size of the first nonempty batch includes the
+ * response header. */
 static void measure_events(struct tn__etcd_call *call, struct tn__etcd_long_answer *answer,
                            struct tn__etcd_watch_response *response, bool is_end)
 {

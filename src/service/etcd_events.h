@@ -34,8 +34,9 @@ struct tn__etcd_long_answer {
     tn_time stepped_at;
 };
 
-/* The limit on the bytes of events in one part of a watch response. A response with several events
- * is sent in parts if their bytes exceed twice this limit. */
+/* The size limit, in bytes of events, for each part of a watch response that is sent in parts. The
+ * threshold for splitting is higher: a response is split if it has several events, and their size
+ * exceeds twice this value. */
 uint32_t tn__etcd_events_bytes(const struct tn__service *service);
 
 /* Write a short watch response at once, in fragments if needed. False: the client's send buffer is
@@ -50,11 +51,11 @@ bool tn__etcd_send_events(struct tn__etcd_call *call, struct tn__etcd_watch_resp
  * buffer. */
 bool tn__etcd_go_on_long(struct tn__etcd_call *call, struct tn__etcd_long_answer *answer);
 
-/* Called once a second. Fails the watch call if its client has stopped reading a long response,
- * which keeps compacted history in memory. */
+/* Called once a second. An unfinished long response keeps its revisions in memory, even after a
+ * compaction. So fail the watch call if they are compacted and its client has stopped reading. */
 void tn__etcd_tick_long(struct tn__etcd_call *call, struct tn__etcd_long_answer *answer);
 
-/* Free the long watch response, if one is in progress [with the store's lock]. */
+/* Free the long watch response, if one is in progress. The caller holds the store's lock. */
 void tn__etcd_end_long(struct tn__etcd_long_answer *answer);
 
 #endif

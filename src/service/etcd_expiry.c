@@ -6,13 +6,14 @@
  * horizon:
  *
  *   Queued renewals  Each member sends the leader one batch of renewals at a time, and queues later
- *                    ones. While a batch waits for a long command, the leader cannot see the queued
- *                    renewals, so the horizon stands still. The member's next batch delivers them
- *                    and moves the horizon forward. So the horizon advances under any load.
- *   Quorum           A lease expires only if a majority has acknowledged the leader after the end
- *                    of its TTL. Each batch that the leader replicates (in a HOLD message) gets
- *                    such acknowledgements. Before a lease expires, the leader also sends an empty
- *                    HOLD message to get them.
+ *                    ones. The leader may delay its reply while it applies a slow log entry. It
+ *                    cannot see the queued renewals meanwhile, so the horizon stands still. The
+ *                    member's next batch delivers them and moves the horizon forward. The horizon
+ *                    thus advances even if the member always has more renewals to send.
+ *   Quorum           A lease expires only if a majority has replied to a message that the leader
+ *                    sent after the lease's TTL ended. The HOLD messages that replicate each batch
+ *                    to the voters get such replies. Before a lease expires, the leader also sends
+ *                    an empty HOLD message to get them.
  */
 #include "service/etcd_renewals.h"
 
@@ -107,8 +108,9 @@ void tn__etcd_expiry_take_held(struct tn__service *service, tn_node_id from,
 
 /*
  * The time against which the leader checks the leases for expiry. A lease expires a grace period
- * after its TTL ends, and only if a majority has acknowledged the leader since the TTL ended. So
- * this time may be up to a grace period later than the last such acknowledgement (`quorum_at`).
+ * after its TTL ends, and only if the TTL ended by `quorum_at`, when the leader sent the last
+ * message that a majority has answered. Limiting the result to `quorum_at` plus the grace period
+ * enforces that condition.
  */
 static tn_time expiry_horizon(const struct tn__service *service)
 {

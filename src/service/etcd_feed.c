@@ -153,9 +153,9 @@ void tn__etcd_take_news(struct tn__service *service, struct tn__etcd_follower *f
 /* ---- Steps ----------------------------------------------------------------------------------- */
 
 /*
- * The store has skipped revisions, as when it loads a snapshot, so a watcher's positions in the
- * history are invalid. Mark the watcher BEHIND (unsynced) if it may have missed an event. A watcher
- * without pending events was up to date until the skip.
+ * The store's revision has jumped ahead, as when it loads a snapshot. Mark the watcher BEHIND
+ * (unsynced) if it has unread events, because its pointers into the history are invalid. Otherwise
+ * it has seen everything before the jump, and becomes BEHIND only if it needs a skipped revision.
  */
 static void notify_of_jump(struct tn__etcd_feed *feed, struct tn__etcd_follower *follower)
 {

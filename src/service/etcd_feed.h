@@ -14,20 +14,21 @@
  * SYNCED  It has seen all that the cursor has passed, and has no position of its own. So it costs
  *         nothing, and no compaction can cancel it.
  * WOKEN   It has the journal positions of its first and last pending event, and reads between them.
- *         Without positions, it was woken because permissions have changed.
+ *         A change of permissions also wakes a follower, but gives it no positions.
  * BEHIND  It scans the journal by itself, and is not in the index. So a client that does not read
  *         does not slow the cursor down.
  *
- * Compaction. The cursor pins the history that it has not passed. While followers have pending
- * events, the pin lags by one or two seconds. So a compaction cancels only a follower that has left
- * an event unread for longer.
+ * Compaction. The cursor keeps the history ahead of it readable. While followers have pending
+ * events, it also keeps what it has passed in the last one or two seconds. So a compaction cancels
+ * only a follower that has left an event unread for longer.
  *
  * The cursor skips revisions (a *jump*) when the store loads a checkpoint, or raises its revision
  * after a disaster recovery (TN_KV_RAISE). Each follower that may have missed an event becomes
  * BEHIND, and finds out by itself whether that event is compacted.
  *
- * Steps. A step does a bounded amount of work. It may end within a revision, or among the followers
- * of one change. The timer runs the next step, and so does a follower's call each time it runs.
+ * Steps. The feed dispatches changes in steps of bounded work. A step may end within a revision, or
+ * among the followers of one change. A timer runs the next step. A follower's RPC also runs a step
+ * before it reads events.
  *
  * Invariants
  *   F1  The cursor is open, and the service's host (its I/O layer) reports changes of the store,
@@ -56,8 +57,9 @@ struct tn__etcd_follower {
     enum tn__etcd_following state;
     uint32_t events_count; /* events queued for this subscriber since it was last up to date */
     /*
-     * Called when this subscriber gets something to read. It must not change any subscriber. If it
-     * is NULL, `owner` is a client's call, and the feed schedules that call to run instead.
+     * Callback for when this subscriber gets something to read. The callback must not change any
+     * subscriber. If `wake` is NULL, `owner` must point to an RPC, which is scheduled to run
+     * instead.
      */
     void (*wake)(struct tn__etcd_follower *follower);
     void *owner;
@@ -95,8 +97,9 @@ enum tn__kv_watch_outcome tn__etcd_find_news(struct tn__service *service,
                                              struct tn__kv_watcher *moved,
                                              struct tn__etcd_watch_response *response);
 
-/* Return the subscriber's position in the store's history after skipping a bounded number of
- * changes that it does not watch. Call it only after tn__etcd_feed_step() has returned true. */
+/* Compute where the subscriber (`follower`) would be in the store's history if it skipped a bounded
+ * number of changes that it does not watch. The subscriber itself does not move. Call this only
+ * after tn__etcd_feed_step() has returned true. */
 struct tn__kv_watcher tn__etcd_skip_others(struct tn__service *service,
                                            const struct tn__etcd_follower *follower);
 

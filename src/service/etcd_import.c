@@ -8,8 +8,8 @@
 
 /*
  * Does this part of an imported database fit in the store's quota? The usual check,
- * tn__kv_has_room(), may count only live keys and uncompacted history. The uploaded parts are
- * neither, so this function checks the store's total size.
+ * tn__kv_has_room(), passes if the live keys and the uncompacted history fit. The uploaded parts
+ * are neither, so this function checks the store's total size.
  */
 static bool import_fits_quota(struct tn__service *service, const struct tn__kv_import *request)
 {

@@ -174,8 +174,9 @@ static struct tn__etcd_entry *first_reaching(struct tn__etcd_index *index,
 }
 
 /*
- * Find the next entry whose range does not end before the key. If that range starts after the key,
- * so do all later ones, and there is no match. Otherwise it contains the key.
+ * The entries are sorted by start key. Find the first one after `after` whose range does not end
+ * before `key`. If that range starts after `key`, so do all later ones, and there is no match.
+ * Otherwise the range contains `key`.
  */
 struct tn__etcd_entry *tn__etcd_index_next(struct tn__etcd_index *index,
                                            const struct tn__etcd_entry *after,

@@ -10,7 +10,7 @@
 /* A long response is produced in steps. This is the default limit for the output of one step. */
 #define TN_ETCD_STEP_BYTES (48U << 10)
 
-/* Invoke a callback of the service's host, which does its I/O (struct tn__service_host). */
+/* Invoke one of the callbacks through which the service does its I/O (struct tn__service_host). */
 #define TN__HOST(service, function) (service)->options.host->function((service)->options.context)
 #define TN__HOST_WITH(service, function, ...)                                                      \
     (service)->options.host->function((service)->options.context, __VA_ARGS__)
@@ -43,7 +43,8 @@ void tn__etcd_arena_init(const struct tn__service *service, struct tn__arena *ar
  */
 uint64_t tn__etcd_seat_number(const struct tn__service *service,
                               const struct tn__kv_reservation *seat);
-/* The member that has joined with this reservation, or is about to; 0: none. */
+/* MemberAdd stores a reservation (`seat`) for a future member's address. Returns the member that
+ * has joined, or is about to join, with that reservation; 0: none. */
 tn_node_id tn__etcd_seat_holder(const struct tn__kv_reservation *seat,
                                 const struct tn__roster *roster);
 
@@ -83,8 +84,8 @@ void tn__etcd_cancel_attempts(struct tn__service *service);
 /* Free the buffers of a proposal or read. Precondition: it is not in flight (state IDLE). */
 void tn__etcd_ask_clear(struct tn__etcd_ask *ask);
 
-/* The store keeps a large command result until its proposal fetches it. Free the results whose
- * proposals have ended. The caller holds the store's lock. */
+/* The store keeps the large result of a command until the proposer fetches that result. Free the
+ * unfetched results of proposals that have ended. The caller holds the store's lock. */
 void tn__etcd_drop_results(struct tn__service *service);
 
 /* ---- etcd_member.c --------------------------------------------------------------------------- */
@@ -146,7 +147,8 @@ void tn__etcd_call_check(const struct tn__etcd_call *call);
 
 /* ---- etcd_auth.c ----------------------------------------------------------------------------- */
 
-/* Does the call's method need a permission check of its user? Then the store must be open. */
+/* Does access to the call's method depend on who the user is? If this returns true, the call must
+ * wait until the store is open, because the store holds the users. */
 bool tn__etcd_needs_user(const struct tn__etcd_call *call);
 
 /* Authorize an authenticated call against this member's local state. */
@@ -229,15 +231,16 @@ void tn__etcd_feed_check(const struct tn__service *service);
 /* Free some of the watchers of closed watch streams (service->left_watches). The caller holds the
  * store's lock. */
 void tn__etcd_drop_watchers(struct tn__service *service);
-/* Move the watchers of one stream that can't send past more changes of other keys. Call it with the
- * store's lock. */
+/* Take one watch stream that cannot send at the moment, and let its watchers skip more changes of
+ * keys that they do not watch. The caller holds the store's lock. */
 void tn__etcd_skip_further(struct tn__service *service);
 
 /* ---- etcd_lists.c ---------------------------------------------------------------------------- */
 
 /*
- * Respond with this lease and its keys, or with all leases if `lease` is NULL. This replaces the
- * call's handler. The caller holds the store's lock.
+ * Respond with this lease and its keys, or with all leases if `lease` is NULL. This function
+ * overwrites call->family and call->detail, the call's callbacks and their state. The caller holds
+ * the store's lock.
  */
 void tn__etcd_answer_list(struct tn__etcd_call *call,
                           const struct tn__etcd_lease_time_to_live_response *lease);
@@ -245,8 +248,9 @@ void tn__etcd_answer_list(struct tn__etcd_call *call,
 /* ---- etcd_txn.c ------------------------------------------------------------------------------ */
 
 /*
- * Respond with a long result of a put, delete or transaction, which is read from the store in steps
- * (call->ask.result.reading). This replaces the call's handler.
+ * Send the large result of a put, delete or transaction. The result is read from the store in
+ * portions, through call->ask.result.reading. This function overwrites call->family and
+ * call->detail, the call's callbacks and their state.
  */
 void tn__etcd_answer_reading(struct tn__etcd_call *call);
 

@@ -25,8 +25,8 @@
 #define KEEPER_PASS_NS (250 * TN_MILLISECOND)
 
 /*
- * The shorter delay between maintenance passes while the store exceeds its safe size
- * (kv/kv_quota.h) and still accepts writes.
+ * Replaces KEEPER_PASS_NS while the store still accepts writes, but exceeds the size that is
+ * certain to fit in memory (`safe_bytes` in kv/kv_quota.h).
  */
 #define KEEPER_FAST_PASS_NS (25 * TN_MILLISECOND)
 
@@ -67,8 +67,8 @@ static void guard_memory(struct tn__service *service)
     }
 }
 
-/* Build a command that revokes expired leases, if there are any. Returns true if it has built one,
- * and this maintenance pass is allowed to build another such command. */
+/* Build a command that revokes expired leases, if there are any. Returns true if the caller should
+ * repeat this task: a command was built, and this maintenance pass has not reached EXPIRIES_MAX. */
 static bool expire_leases(struct tn__service *service)
 {
     struct tn__etcd_keeper *keeper = &service->keeper;
@@ -81,8 +81,8 @@ static bool expire_leases(struct tn__service *service)
 }
 
 /*
- * Record which members have joined with a reservation of MemberAdd, and drop the reservations of
- * members that have left. One change per pass.
+ * MemberAdd stores a reservation for each future member. When that member has joined, record its id
+ * in the reservation. When it has left, delete the reservation. Each call makes at most one change.
  */
 static void update_reservations(struct tn__service *service)
 {

@@ -146,7 +146,7 @@ void tn__etcd_leader(struct tn__etcd_call *call)
  */
 struct observation {
     struct tn__etcd_place place;
-    struct tn__buffer key; /* the leader's key; empty: no leader */
+    struct tn__buffer key; /* key of the election's current winner; empty: there is none */
     struct tn__etcd_follower follower;
     struct tn__kv_events *events; /* unsent events of a large revision; or NULL */
 };
@@ -179,8 +179,9 @@ static void begin_leader(struct tn__etcd_call *call, struct tn__arena *arena)
     key->length = leader->key.count;
     tn__etcd_follow_key(call, &observation->follower, (struct tn__span){key->bytes, key->length},
                         (struct tn__span){0}, revision + 1, false);
-    /* Set no byte limit on the events of one revision. Unlike 0, UINT32_MAX still lets a revision
-     * with very many changes be read in several steps, which limits the work per step. */
+    /* A revision whose events exceed `whole_bytes_max` is read in several steps. With UINT32_MAX, a
+     * revision is split only if it has very many changes, which bounds the work per step. The value
+     * 0 would turn off all splitting. */
     observation->follower.watcher.whole_bytes_max = UINT32_MAX;
     tell_leader(call, leader, revision, false);
 }

@@ -30,10 +30,11 @@ bool tn__etcd_make_place(struct tn__etcd_call *call, struct tn__span name,
 bool tn__etcd_may_read_place(struct tn__etcd_call *call, const struct tn__etcd_place *place);
 
 /*
- * Start or continue a search among the keys of one lock or election. `place->wanted` is the range
- * request that selects the key. The caller holds the store's lock. True: the search is complete,
- * and `found` has the key, if any, and the store revision that was searched. False: the RPC is
- * scheduled to run again, or has failed.
+ * Start or continue the range request `place->wanted`, which looks for one key of a lock or
+ * election, such as the oldest. The caller holds the store's lock. Returns true when the search is
+ * complete: `found` then has that key, if any, and the store revision that was searched. After
+ * false, the caller has nothing to do: this function has either scheduled the RPC to continue the
+ * search, or answered the RPC with an error.
  */
 bool tn__etcd_search_place(struct tn__etcd_call *call, struct tn__etcd_place *place,
                            struct tn__arena *arena, struct tn__etcd_range_response *found);

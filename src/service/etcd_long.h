@@ -1,7 +1,8 @@
 /*
  * Sends a large response that is read from the store in portions: a range, a transaction, or a list
- * of leases or keys. In each *step*, a callback (the *producer*) reads one bounded portion. The
- * state of the response decides what this module does with that portion:
+ * of leases or keys. A response is one protobuf message, or several for a streaming RPC. In each
+ * *step*, a callback (the *producer*) reads one bounded portion. The state of the response decides
+ * what this module does with that portion:
  *
  *   STARTS    The first portion. If the transport must send a message's length before its bytes,
  *             and the portion is not a whole message, go to MEASURES. Otherwise go to WRITES.
@@ -14,7 +15,7 @@
  * So a measured response is read twice, but no response is ever held in memory as a whole.
  *
  * An RPC takes one step per iteration of the event loop, so other clients are served in between.
- * The boundaries of the portions have no effect on the boundaries of the messages.
+ * The client receives the same messages, however the response is divided into portions.
  */
 #ifndef TN_SERVICE_ETCD_LONG_H
 #define TN_SERVICE_ETCD_LONG_H
@@ -22,8 +23,8 @@
 #include "kv/kv_reading.h"
 #include "service/etcd_internal.h"
 
-/* A part of a large response message. `piece` describes the operation or transaction that the part
- * answers. The encoded sizes of all parts of that answer are summed in piece->bytes. */
+/* One part of a large response. `piece` identifies the operation or transaction whose result the
+ * part belongs to. piece->bytes accumulates the encoded size of that whole result. */
 struct tn__etcd_step_part {
     struct tn__etcd_part part;
     struct tn__kv_piece *piece;
@@ -44,9 +45,10 @@ struct tn__etcd_step {
  * store's lock. `end` frees their state, and runs without the lock. */
 struct tn__etcd_producer {
     /*
-     * Read up to about `bytes_max` bytes of the response into `step` of the call's tn__etcd_long.
-     * If the transport sends a message's length first (`needs_length`), a message in parts is read
-     * twice: after its last part, this function starts again at the first.
+     * Read the next portion of the response, up to about `bytes_max` bytes. Store it in the field
+     * `step` of the struct tn__etcd_long at call->detail. If the transport needs a message's length
+     * first (`needs_length`), a message of several portions is read twice: to measure it, then to
+     * send it. So after the last portion, this callback must start again at the first.
      */
     enum tn__etcd_error (*next)(struct tn__etcd_call *call, size_t bytes_max);
     void (*end)(struct tn__etcd_call *call);
@@ -67,25 +69,26 @@ struct tn__etcd_long {
     struct tn__etcd_header header;
     struct tn__arena arena; /* memory for `step`; cleared after each step */
     struct tn__etcd_step step;
-    /* The encoded sizes of the response parts passed to tn__etcd_long_give() are summed in
-     * only_piece.bytes. */
+    /* Holds the total encoded size of a response that is built with tn__etcd_long_give(). Only its
+     * field `bytes` is set. A transaction's response has one such struct per operation instead. */
     struct tn__kv_piece only_piece;
 };
 
 /*
- * Set the call up to send its response in steps, which `producer` reads from the store. Returns the
- * producer's zeroed state of `bytes` bytes. `is_executed`: the response belongs to a write that is
- * already applied. NULL: out of memory, and the call was answered with an error.
+ * Prepare the call to send a large response, which `producer` reads from the store in portions.
+ * `is_executed`: the response belongs to a write that is already applied. Returns `bytes` zeroed
+ * bytes for the producer's state. If memory runs out, it fails the call and returns NULL.
  */
 void *tn__etcd_long_begin(struct tn__etcd_call *call, const struct tn__etcd_producer *producer,
                           size_t bytes, bool is_executed);
 
-/* Read the next portion of the response and send it. During a first pass that computes the
- * message's length, only count the portion's bytes. The caller holds the store's lock. The call's
- * make_more() callback also runs this. */
+/* Read the next portion of the call's large response from the store, and send it. If the transport
+ * needs the length first, the response is read twice, and the first pass only counts bytes. The
+ * caller holds the store's lock. This function schedules itself for the remaining portions. */
 void tn__etcd_long_step(struct tn__etcd_call *call);
 
-/* Allocate zeroed memory that is valid until the current portion of the response is processed. */
+/* Allocate zeroed memory for the portion of a large response that is being read from the store. The
+ * memory is freed when that portion has been sent or measured. */
 void *tn__etcd_long_take(struct tn__etcd_long *answer, size_t bytes);
 
 /*

@@ -15,8 +15,9 @@
  * In a rolling restart, operators often stop the next member as soon as this one responds. So calls
  * wait a moment longer, until the member has learned when each lease was last renewed (Y8).
  *
- * Operators assume that a member votes once it answers a linearizable read, and stop the next. So
- * a member that was added in order to vote refuses such reads, and writes, until its vote counts.
+ * Once a member answers a linearizable read, operators assume that it votes and that they can stop
+ * another member. So a member that was added as a voter refuses such reads, and writes, until its
+ * vote counts.
  *
  * Health. Once a second the service checks whether the member is
  *
@@ -26,13 +27,14 @@
  *               checkpoint;
  *   HALTED      its store executes nothing until the next restart.
  *
- * Clients are then sent to other members, and calls that would otherwise hang are ended. A call has
- * `needs_leader` if its client asks for an error from a member without a leader.
+ * In these three states, the member sends clients to other members, and ends calls that would
+ * otherwise hang. A call has `needs_leader` if its client wants an error when there is no leader.
  *
- *               a stream with `needs_leader`   a call that watches the store   other calls
- *   LEADERLESS  "no leader"                    ends if it has `needs_leader`   continue
- *   BEHIND      "no leader", if it watches     ends                            continue
- *   HALTED      "server stopped"               "server stopped"                "server stopped"
+ *   LEADERLESS  A stream with `needs_leader` ends with "no leader". Any other call that watches the
+ *               store also ends if it has `needs_leader`. The remaining calls continue.
+ *   BEHIND      Each call that watches the store ends. If it is a stream with `needs_leader`, its
+ *               error is "no leader". The remaining calls continue.
+ *   HALTED      Calls that need the store end with "server stopped".
  *
  * Proposals and linearizable reads have their own timeouts (etcd_ask.c). These are suspended while
  * the member is *busy* with a long command: it knows a leader, a command has made progress since
@@ -242,9 +244,9 @@ void tn__etcd_find_fitness(struct tn__service *service)
 }
 
 /*
- * Must a call that requires a leader fail? Only if no leader is known, and either the last health
- * check failed or the call is new. A new call is still accepted between startup and the first
- * election, because the member already serves reads in that period.
+ * Must a call that requires a leader fail? Never while a leader is known. Otherwise it fails if the
+ * last health check has failed. A call that has just arrived (`is_new`) fails even on a healthy
+ * member, except between startup and the first election.
  */
 static bool lacks_leader(const struct tn__service *service, bool is_new)
 {
@@ -255,10 +257,11 @@ static bool lacks_leader(const struct tn__service *service, bool is_new)
 }
 
 /*
- * Return the error, if any, with which this member must end the call. If the store has halted, a
- * call with a proposal in flight gets no error: it waits for its outcome. The error "no leader"
+ * Return the error, if any, with which this member must end the call. If the store has stopped
+ * executing commands (halted), a call with a proposal in flight gets no error: it waits for its
+ * outcome. A call that requires a leader normally gets "no leader" when there is none. That error
  * promises that the call had no effect. A call that waits for a lock has already put its key, so it
- * gets a timeout error in place of "no leader".
+ * gets a timeout error instead.
  */
 enum tn__etcd_error tn__etcd_obstacle(const struct tn__etcd_call *call, bool is_new)
 {

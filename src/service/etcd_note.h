@@ -23,8 +23,10 @@
 #define TN_NOTE_ITEMS_MAX 2048U
 
 enum tn__note_kind {
-    TN_NOTE_RENEW = 1,  /* member to leader: renew leases (Y1); values: enum tn__note_wish */
-    TN_NOTE_RENEWED,    /* reply to RENEW; values: seconds, TN_NOTE_MISSING or TN_NOTE_LATER */
+    TN_NOTE_RENEW = 1, /* member to leader: renew leases (Y1); values: enum tn__note_wish */
+    /* Reply to RENEW. Each lease's value is its remaining TTL in seconds, TN_NOTE_MISSING (no such
+     * lease) or TN_NOTE_LATER (retry). */
+    TN_NOTE_RENEWED,
     TN_NOTE_HOLD,       /* leader to voters: record these lease renewals in memory (Y2) */
     TN_NOTE_HELD,       /* reply to HOLD, without items */
     TN_NOTE_ASK_VOTERS, /* new leader to voters: how long ago was each lease renewed? (Y7) */
