@@ -1,4 +1,7 @@
-/* In-memory lease renewals: group status, message routing and the timer. See etcd_renewals.h. */
+/*
+ * In-memory renewal of client leases (etcd_renewals.h). This file caches the consensus status (term
+ * and voters), routes the renewal messages, and handles the timer.
+ */
 #include "service/etcd_renewals.h"
 
 #include <string.h>
@@ -113,9 +116,9 @@ void tn__etcd_send_to_voters(struct tn__service *service, tn_member_set but,
 }
 
 /*
- * Send a reply without lease items to a lease renewal message. tn__etcd_send_note() asserts that
- * the cluster's feature level allows these messages. This function does not, because this member
- * may not know the new level yet. The sender does, or it would not have sent the request.
+ * Send a reply that has only a header. Unlike tn__etcd_send_note(), this function does not assert
+ * that the cluster's feature level allows lease renewal messages. This member may not know the new
+ * level yet, but the request from member `to` proves that the cluster has reached it.
  */
 void tn__etcd_answer_note(struct tn__service *service, tn_node_id to, enum tn__note_kind kind,
                           struct tn__note_id id)
@@ -166,8 +169,8 @@ bool tn__service_note(struct tn__service *service, tn_node_id from, struct tn__s
 
 /*
  * Deliver the messages that this member has sent to itself. Handling one may send another, but the
- * loop ends: the reply to a batch of renewals either answers the waiting clients, or leaves their
- * renewals queued until the resend timer fires.
+ * loop ends: a reply to a batch of renewals triggers the next batch only if a client was answered
+ * or a new call has arrived. Otherwise the queued renewals wait for the resend timer.
  */
 void tn__etcd_take_own_notes(struct tn__service *service)
 {
@@ -187,8 +190,9 @@ void tn__etcd_renewals_hasten(struct tn__service *service)
 {
     if (!tn__etcd_holds_renewals(service)) {
         /*
-         * Renewals go through the log, so there is no message to resend. A periodic check detects
-         * when the cluster switches to in-memory renewals.
+         * The cluster still writes lease renewals to the log, so no renewal message needs to be
+         * resent. If the cluster has just switched to in-memory renewals, the periodic check for
+         * expired leases detects that.
          */
         return;
     }
@@ -199,9 +203,10 @@ void tn__etcd_renewals_hasten(struct tn__service *service)
 }
 
 /*
- * Called once a second while a long command executes. Renewals that go through the log are stuck
- * behind that command, so suspend lease expiry for two seconds. The command may end up to a second
- * from here, which leaves a client one more second to retry its renewal.
+ * Called once a second while the store executes a long command. Lease renewals that go through the
+ * log cannot execute until that command ends, so suspend lease expiry. Two seconds cover the second
+ * until the next call, in which the command may end, and one more second for clients to retry their
+ * renewals.
  */
 void tn__etcd_renewals_wait(struct tn__service *service)
 {

@@ -15,17 +15,19 @@
  *
  * Messages may be lost, delayed or duplicated. A member resends RENEW and ASK_* on a timer. The
  * leader resends HOLD when the same RENEW arrives again. A message from a member to itself is
- * delivered at the end of the same event.
+ * delivered before the service's current event handler returns.
  *
  * The code for rounds, age queries and expiry runs with the store locked, after a call of
  * tn__etcd_look_at_standing(). So it sees a consistent view of the leases, the term and the voters.
- * The store keeps each lease's age, renewals and expiry mark (kv/kv.h).
+ * For each lease, the store keeps its age, its renewals, and whether the leader has selected it for
+ * expiry (kv/kv.h).
  *
  * Invariants (tn__etcd_renewals_check)
  *   H1  Rounds, and an age query to the voters, exist only while this member is the leader.
  *   H2  An age query has a request (`page`) in flight only in the states ASKS_*.
- *   H3  A call is in the queue if and only if its state is RENEWS. The queue then has a timer or a
- *       proposal in flight.
+ *   H3  A client's RPC is in the queue if and only if its state is RENEWS. While the queue is not
+ *       empty, either its resend timer is set, or its renewals are being proposed to the log. The
+ *       log is used only below TN_FEATURE_HELD_RENEWALS.
  */
 #ifndef TN_SERVICE_ETCD_RENEWALS_H
 #define TN_SERVICE_ETCD_RENEWALS_H
@@ -115,9 +117,15 @@ void tn__etcd_expiry_reset(struct tn__service *service);
  */
 void tn__etcd_expiry_take_renew(struct tn__service *service, uint32_t place,
                                 const struct tn__note *note);
-/* The batch of renewals from the member with index `place` has been waiting since `came_at`. */
+/*
+ * On the leader: report that a batch of renewals from the member with index `place` has waited
+ * since `came_at` for log entries to be executed. If the wait is long, postpone lease expiry.
+ */
 void tn__etcd_expiry_round_waits(struct tn__service *service, uint32_t place, tn_time came_at);
-/* A majority has acknowledged a HOLD message that was first sent at `sent_at`. */
+/*
+ * On the leader: record that a majority has acknowledged a lease renewal message (HOLD), which the
+ * leader first sent at `sent_at`.
+ */
 void tn__etcd_expiry_take_quorum(struct tn__service *service, tn_time sent_at);
 void tn__etcd_expiry_take_held(struct tn__service *service, tn_node_id from,
                                const struct tn__note *note);
@@ -131,9 +139,9 @@ bool tn__etcd_expire(struct tn__service *service, struct tn__etcd_ask *ask);
 
 void tn__etcd_age_query_init(struct tn__service *service);
 /*
- * Start, restart or end the query in which this member asks the voters or the leader when each
- * lease was last renewed. Called after the member has refreshed its cached term and voters.
- * `former` has their previous values.
+ * Start, restart or end this member's lease age query, as its term and the voters require. The
+ * query asks the voters or the leader for the time since each lease's last renewal. Call this after
+ * refreshing the cached consensus status. `former` is the status before that refresh.
  */
 void tn__etcd_age_query_update(struct tn__service *service, const struct tn__standing *former);
 /* Handle another member's query for the time since each lease was renewed (ASK_* message). */

@@ -13,10 +13,11 @@
  *
  * All rounds are dropped when the term or the voters change.
  *
- * While a long command executes, renewals wait in their rounds and in the members' queues. No lease
- * expires because of that delay (etcd_expiry.c). A member that has already finished the command
- * would let its renewals time out. So the leader answers each RENEW with BUSY, which restarts the
- * sender's timeout.
+ * A log command may take seconds to execute. Meanwhile, renewals wait in their rounds and in the
+ * members' queues, but no lease expires because of that delay (etcd_expiry.c). A member suspends
+ * the timeout of its renewals only while it executes such a command itself, and it may finish
+ * before the leader. So while the leader executes such a command, it answers each RENEW with BUSY,
+ * which restarts the sender's timeout.
  */
 #include "service/etcd_renewals.h"
 

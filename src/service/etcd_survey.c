@@ -1,17 +1,18 @@
 /*
- * The lease age query (*survey*): a member learns the *age* of each lease, which is the time since
+ * The lease age query (*survey*): a member learns the *age* of each client lease: the time since
  * its last renewal (Y5 to Y9). See etcd_renewals.h. A query starts and ends in the state IDLE.
  *
  *   A new leader     asks the voters (ASKS_VOTERS).
- *   Another member   does a linearizable read (CATCHES_UP), then asks the leader (ASKS_LEADER). It
+ *   A non-leader     does a linearizable read (CATCHES_UP), then asks the leader (ASKS_LEADER). It
  *                    does so if it has not finished a query under the current set of voters.
  *
  * A query goes through the leases in id order, one page per request. Loading a checkpoint, or a new
  * term of this member as leader, invalidates the query. A change of the voters restarts it.
  *
- * Time without a working leader does not count toward a lease's age (Y13). After the leader lease
- * has lapsed, a member reports the ages as they were when the leader lease was last renewed. It
- * does so until it has queried the next leader.
+ * Time without a working leader does not count toward a client lease's age (Y13). The leader holds
+ * its role by a separate lease, the *leader lease*. When that lease lapses, a member freezes the
+ * ages that it reports, as of the leader lease's last renewal. They stay frozen until the member
+ * has queried the next leader.
  */
 #include "service/etcd_renewals.h"
 
@@ -21,7 +22,10 @@
 #include "base/feature_level.h"
 #include "base/numbers.h"
 
-/* The delay between two requests of a lease age query. Each covers one page of leases. */
+/*
+ * A member asks its peers for the leases' renewal times in several requests, each for one batch of
+ * leases. This is the delay between two such requests.
+ */
 #define PAGE_PAUSE_NS (TN_MILLISECOND / 4)
 
 /* The delay before an unanswered request for lease ages is first resent. */
@@ -34,17 +38,19 @@
 #define PAGE_TIMEOUT_ELECTIONS 3U
 
 /*
- * A member checks the leader lease four times a second. If two checks are further apart than this,
- * the lease may have lapsed unnoticed in between. Messages received after such a pause may be old,
- * so they do not prove that there was a leader.
+ * Each member checks four times a second whether the leader's lease on its role is still valid. If
+ * two checks are further apart than this, the member was paused, and assumes that there was no
+ * leader meanwhile. Messages that it receives after the pause do not prove otherwise, because they
+ * may have been sent long before.
  */
 #define POLL_GAP_NS (500 * TN_MILLISECOND)
 
 /* ---- What the member knows ------------------------------------------------------------------- */
 
 /*
- * The number of voters added or removed between `from` and `to`. A voter that is replaced at the
- * same member index within one configuration counts as two changes.
+ * The number of voters added or removed between the voter sets `from` and `to`. The `changes`
+ * counter misses a voter that is replaced by another at the same position of `ids`. Count that as
+ * two changes: one removal and one addition.
  */
 static uint32_t count_changes(const struct tn__standing_voters *from,
                               const struct tn__standing_voters *to)
@@ -90,8 +96,9 @@ static bool are_same_voters(const struct tn__standing_voters *one,
 }
 
 /*
- * The time since the lease was last renewed, minus the duration of the current leader outage, if
- * there is one (Y13). This member reports that value to other members.
+ * The time since a client lease was last renewed, as this member reports it to other members. Time
+ * without a leader must not use up the lease's TTL. So if this member has lost its leader
+ * (`outage_at`), subtract the time since that loss (Y13).
  */
 static tn_time reported_age(const struct tn__service *service, int64_t lease)
 {
@@ -172,10 +179,11 @@ static void finish_age_query(struct tn__service *service)
 }
 
 /*
- * A new leader starts to ask the voters when each lease was last renewed, because it may have
- * missed renewals under former leaders (Y7). It skips the query if its term began before in-memory
- * renewals were enabled: until then, all renewals were in the log. The replies apply only to leases
- * granted before the first slot of the term, because no former leader knew the newer ones.
+ * A new leader starts to ask the voters when each lease was last renewed. Renewals are kept only in
+ * memory, so it may have missed some under former leaders (Y7). The replies apply only to leases
+ * granted before this term, because former leaders renewed no others. Below
+ * TN_FEATURE_HELD_RENEWALS, all renewals are in the log. So a leader whose term began below that
+ * feature level has missed none, and skips the query.
  */
 static void begin_to_lead(struct tn__service *service)
 {
@@ -189,9 +197,10 @@ static void begin_to_lead(struct tn__service *service)
 }
 
 /*
- * If the leader lease may have lapsed since the status `former` was read, record when the time
- * without a leader began (Y13). Returns true if a leader is known again after such a lapse. This
- * member must then ask that leader when each lease was last renewed.
+ * Record when this member lost its leader, if the leader's lease on its role may have lapsed since
+ * the status `former` was read (Y13). Returns true if a leader is known again after such a lapse.
+ * Time without a leader must not count against client leases, so this member must then ask the
+ * leader for their corrected renewal times.
  */
 static bool note_outage(struct tn__service *service, const struct tn__standing *former)
 {
@@ -220,7 +229,11 @@ void tn__etcd_age_query_update(struct tn__service *service, const struct tn__sta
         if (standing->version != former->version || has_loaded) {
             begin_to_lead(service);
         } else if (has_other_voters && survey->state == TN_ETCD_SURVEY_ASKS_VOTERS) {
-            /* Restart the query, but keep the renewals made since it first began. */
+            /*
+             * The voters have changed, so ask them again for all leases' renewal times. Do not call
+             * tn__kv_begin_survey() again: the replies could then overwrite the renewals that this
+             * leader has served since it first asked.
+             */
             enter_age_query_state(service, TN_ETCD_SURVEY_ASKS_VOTERS);
         } else if (has_other_voters) {
             finish_age_query(service); /* Y9 */
@@ -240,9 +253,10 @@ void tn__etcd_age_query_update(struct tn__service *service, const struct tn__sta
 }
 
 /*
- * Completion callback of a linearizable read. This member catches up by that read before it asks
- * when each lease was last renewed, or answers such a query from a peer. If the read has failed,
- * the timer retries this member's query, and a peer resends its own.
+ * Completion callback of the linearizable read that brings this member's store up to date. After
+ * that read, this member can ask the leader for the leases' renewal times. It can also answer a
+ * peer's saved request for those times. If the read has failed, this member retries later on a
+ * timer, and the peer resends its request.
  */
 static void on_caught_up(struct tn__etcd_ask *ask, enum tn__etcd_error error)
 {
@@ -282,8 +296,9 @@ void tn__etcd_age_query_init(struct tn__service *service)
 /* ---- Pages ----------------------------------------------------------------------------------- */
 
 /*
- * Merge a member's reply into the pending request (`page`), which keeps the lowest reported age of
- * each lease (time since its last renewal), as of the time `told_at`.
+ * Merge a member's reply into survey->page. For each lease in the pending request, that buffer
+ * holds the lowest age (time since the last renewal) reported so far. The stored ages date from
+ * `told_at`, so add the time elapsed since then before comparing.
  */
 static void note_ages(struct tn__service *service, const struct tn__note *ages)
 {
@@ -299,8 +314,9 @@ static void note_ages(struct tn__service *service, const struct tn__note *ages)
 }
 
 /*
- * For each lease in the current request (`page`), write the lowest reported time since its last
- * renewal to the store (Y6). A leader that reliably knows those times includes its own values.
+ * Finish one batch of leases (survey->page). For each lease, store the lowest age (time since its
+ * last renewal) that the queried members have reported (Y6). A leader also includes its own ages,
+ * if they are up to date (is_sure()).
  */
 static void end_page(struct tn__service *service)
 {
@@ -323,10 +339,11 @@ static void end_page(struct tn__service *service)
 }
 
 /*
- * On a new leader: finish the current request (`page`) if a majority has reported when its leases
- * were last renewed. Give up after a timeout, or if so many voters have replied UNSURE that the
- * rest are no majority (Y7). Those voters do not know the times, and can learn them only from this
- * leader, after its query. Returns true if the request is finished.
+ * A new leader asks the voters for the renewal times of one batch of leases (survey->page). Finish
+ * that batch and return true if a majority has reported the times, or if the leader gives up (Y7).
+ * It gives up after a timeout, or if too few voters know the times to form a majority. A voter that
+ * does not know them replies UNSURE. Waiting for that voter is useless, because it can learn the
+ * times only from this leader, once the leader has finished all batches.
  */
 static bool end_page_if_answered(struct tn__service *service)
 {
@@ -374,9 +391,9 @@ static bool begin_page(struct tn__service *service)
 }
 
 /*
- * Send or resend the request that asks when each lease of one batch was last renewed. The first
- * retries are quick: a new leader ignores the request only for the short time in which it collects
- * the same information from the voters.
+ * Send or resend the request for the renewal times of one batch of leases. A new leader ignores
+ * such requests while it collects those times from the voters. That takes only a short time, so the
+ * first retries are quick.
  */
 static void send_age_query(struct tn__service *service)
 {

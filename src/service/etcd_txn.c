@@ -10,8 +10,9 @@ struct txn_answer {
     struct tn__kv_reading *reading; /* cursor over the response; NULL: reading has not begun */
 };
 
-/* Describe, for sending, the part of one operation's response (`piece`) that was just read from the
- * store. The outermost response gets the full response header. */
+/* `piece` is one operation of a transaction. Its response is read from the store in parts. Return a
+ * description of the latest part, for the code that sends it. The outermost response gets the full
+ * response header. */
 static struct tn__etcd_part part_of_piece(struct tn__etcd_long *answer,
                                           const struct tn__kv_piece *piece)
 {

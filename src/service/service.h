@@ -4,21 +4,24 @@
  * clock and no socket. Its *host* delivers events to it and performs its I/O. A node's host is
  * etcd_host.h.
  *
- *   RPC, message, send buffer empty, client gone, outcome, store or leader changed, timer
- *           |                                                              each with `now`
- *           v
- *   the call's family --> reads the store (kv/kv.h), between host.hold and host.release
- *                     --> an ask --> host: propose, read --> an outcome, in a later event
- *                     --> messages, as structs --> the call's form --> the client
- *
  * Terms in the names:
  *   call     one RPC of a client, unary or streaming (etcd_call.h)
  *   family   the handler for a set of related methods
  *   form     the transport and codec of a call: gRPC or JSON
  *   ask      one operation on the store's replicated log: a proposal or a linearizable read. It
- *            takes one or more *attempts*.
+ *            takes one or more *attempts*. The result of an attempt is its *outcome*.
  *   group    the consensus group that replicates the store's log
  *   note     a best-effort message between the services of two members
+ *
+ * Each event carries the current time, `now`:
+ *
+ *   an RPC or a message arrives, a send buffer is empty, a client disconnects, an attempt ends,
+ *   the store changes, the leader changes, or the timer fires
+ *           |
+ *           v
+ *   the call's family --> reads the store (kv/kv.h), between host.hold and host.release
+ *                     --> an ask --> host: propose, read --> an outcome, in a later event
+ *                     --> messages, as structs --> the call's form --> the client
  *
  * A call's state names what it waits for:
  *
@@ -34,8 +37,9 @@
  * One put:
  *   1. The transport receives the request and calls tn__service_call(). The service authenticates
  *      the user, checks request, permissions and quota, and builds a command (state PROPOSES).
- *   2. The operation needs a client session, whose id deduplicates retries. It reuses an idle
- *      session, or first registers a new one in the log. Then it calls host.propose.
+ *   2. The service starts an operation (an ask) to propose the command. The operation needs a
+ *      client session, whose id deduplicates retries. The service reuses an idle session, or first
+ *      registers a new one in the log. Then it calls host.propose.
  *   3. The group commits the command, and the store executes it. The host stores the result in the
  *      operation and calls tn__service_outcome().
  *   4. The service writes the response to the transport, which sends it and calls
@@ -93,7 +97,11 @@ enum tn__etcd_ask_state {
     TN_ETCD_ASK_REGISTERS,
     TN_ETCD_ASK_PROPOSES,
     TN_ETCD_ASK_WAITS, /* queued in service->backlog, before its first attempt */
-    TN_ETCD_ASK_KEEPS, /* for maintenance or startup: one attempt, not deduplicated */
+    /*
+     * A proposal or read for the service's own maintenance or startup is in flight. It is tried
+     * only once, so it needs no deduplication.
+     */
+    TN_ETCD_ASK_KEEPS,
 };
 
 /*
@@ -134,7 +142,8 @@ struct tn__service_contact {
     char client_url[TN_CLIENT_URL_BYTES_MAX + 1]; /* empty if it is not known */
     bool has_tls;                                 /* its `addresses` use TLS */
     bool is_connected;
-    bool has_left; /* it is the local member, and has learned that it was removed */
+    /* True if this contact describes the local member, which has learned of its own removal. */
+    bool has_left;
 };
 
 /* A backup of the store in progress, which is read piece by piece. */
@@ -187,7 +196,7 @@ struct tn__service_host {
     void (*open)(void *context);
     /* Notification: the store now serves clients. */
     void (*report_open)(void *context);
-    /* Fill in the status of the log. `facts` is zeroed. */
+    /* Write the status of the store's log to `facts`, which the caller has zeroed. */
     void (*look)(void *context, struct tn__service_facts *facts);
     /*
      * Should a call that arrived at time `begun_at` keep waiting, because the store is new and has
@@ -212,10 +221,11 @@ struct tn__service_host {
     void (*report_alarm)(void *context, bool is_raised);
 
     /*
-     * Propose ask->command under its session id, and wait at most `timeout` for the result. If
-     * ask->state is REGISTERS, register a new session instead. Report the result with exactly one
-     * call of tn__service_outcome(), after this callback has returned. Only if the node has stopped
-     * may this callback make that call itself.
+     * Propose ask->command to the log, and wait at most `timeout` for the result. ask->client is
+     * the id of the client session, which deduplicates retries. If ask->state is REGISTERS,
+     * register a new session instead. Report the result by calling tn__service_outcome() exactly
+     * once, after this callback has returned. If the node has stopped, the callback may report it
+     * before returning.
      */
     void (*propose)(void *context, struct tn__etcd_ask *ask, tn_time timeout);
     /* Cancel a running attempt of `ask`. tn__service_outcome() is still called for it. */
@@ -234,7 +244,7 @@ struct tn__service_host {
     bool (*leads)(void *context);
     /* The term of the last leader that the store has seen. Only while the store is open. */
     uint64_t (*term)(void *context);
-    /* Get the cluster's member list. It is valid until the service's current event ends. */
+    /* Get the cluster's member list. It is valid until the current tn__service_*() call returns. */
     const struct tn__roster *(*roster)(void *context);
     void (*contact)(void *context, uint32_t place, struct tn__service_contact *contact);
     /* Begin or cancel a membership change: see tn__replica_begin_change(). */
@@ -304,10 +314,14 @@ struct tn__service_options {
     const struct tn__kv_quota *quota; /* only host.measure changes it */
     tn_time history_ns;               /* retention for auto-compaction: see kv_history.h */
     uint64_t history_revisions;
-    tn_time election_ns;        /* election timeout: the duration of the leader lease */
-    tn_time notify_ns;          /* interval of watch progress notifications */
-    uint32_t request_bytes_max; /* limit for a command, and for a fragment of watch events */
-    uint32_t step_looks_max;    /* work limit per step of a read or of watch dispatch; 0: 1000 */
+    tn_time election_ns; /* election timeout: the duration of the leader lease */
+    tn_time notify_ns;   /* interval of watch progress notifications */
+    /*
+     * The maximum size of a client's request, once it is encoded as a log command. Also the size at
+     * which a watch response is split into fragments, if the watcher allows that.
+     */
+    uint32_t request_bytes_max;
+    uint32_t step_looks_max; /* work limit per step of a read or of watch dispatch; 0: 1000 */
     /* A write's response above this size is read from the store and sent in parts; 0: 48 KiB. */
     uint32_t whole_bytes_max;
     uint32_t reads_max; /* read attempts in flight at a time; 0: 1024 */
@@ -324,7 +338,8 @@ struct tn__etcd_line {
     struct tn__buffer abandoned; /* unsent renewals whose clients have gone, as a RENEW message */
     tn_time gathered_at;         /* when the batch in flight was first sent */
     tn_time asked_at;
-    tn_time again_at;  /* when to resend the batch, or to send the next one */
+    /* When to resend the batch of lease renewals in flight, or to send the next batch. */
+    tn_time again_at;
     bool has_newcomer; /* a call has arrived while the batch was in flight */
 };
 
@@ -361,8 +376,9 @@ struct tn__etcd_remote_queue {
     struct tn__note_id last;
     tn_time sent_up_to; /* the leader has all renewals that reached the member before this */
     /*
-     * Before this time, the leader assumes that the member has queued renewals that it has not sent
-     * yet.
+     * Until this time, the leader assumes that unsent renewals wait in the member's queue, and
+     * delays lease expiry for them. Set when the member's batch has waited long at the leader, and
+     * when the term or the voters change.
      */
     tn_time until;
 };
@@ -397,8 +413,11 @@ struct tn__etcd_survey {
      * checkpoint load resets this flag.
      */
     bool has_finished;
-    struct tn__standing_voters voters; /* the voters when the last query finished */
-    struct tn__etcd_ask ask;           /* the linearizable read by which the member catches up */
+    /*
+     * The voters at the time when this member last finished asking for the leases' renewal times.
+     */
+    struct tn__standing_voters voters;
+    struct tn__etcd_ask ask; /* the linearizable read by which the member catches up */
     tn_time again_at;
     /*
      * When this member lost its leader; TN_TIME_NEVER: there is no outage. The member subtracts the
@@ -407,7 +426,10 @@ struct tn__etcd_survey {
     tn_time outage_at;
     tn_time polled_at; /* when this member last checked whether the leader lease has lapsed */
     uint64_t slot;
-    /* The last lease, in id order, whose renewal time this member has learned so far; 0: none. */
+    /*
+     * This member asks its peers for the leases' renewal times in lease id order. This is the id of
+     * the last lease that is done; 0: none is done yet.
+     */
     int64_t last_lease;
     bool gives_up; /* no majority has replied, so the remaining leases count as just renewed */
 
@@ -440,7 +462,10 @@ struct tn__etcd_renewals {
      * The batches of renewals that the leader is processing, indexed by the member that sent them.
      */
     struct tn__etcd_round rounds[TN_MEMBERS_MAX];
-    /* When to check whether a batch in `rounds` can be replicated, or must go to more voters. */
+    /*
+     * When the leader next checks the batches of lease renewals in `rounds`. It starts to replicate
+     * those that are ready, and sends those that still lack a majority to the remaining voters.
+     */
     tn_time rounds_at;
     tn_member_set spared; /* voters not needed for the majority of the last batch of renewals */
     struct tn__etcd_expiry expiry;
@@ -494,14 +519,17 @@ enum tn__etcd_member_health {
 struct tn__etcd_own_state {
     enum tn__etcd_opening opening;
     /*
-     * The startup operation that must end before clients are served: a linearizable read, or the
-     * proposal that raises the revision after a recovery.
+     * The startup operation that must end before clients are served. It is a linearizable read.
+     * After `tenure recover`, a proposal follows that raises the store's revision, because clients
+     * may have seen revisions that only the lost members had.
      */
     struct tn__etcd_ask ask;
-    tn_time try_at; /* when to retry opening; TN_TIME_NEVER: not scheduled */
+    /* When to try again to open the store for clients; TN_TIME_NEVER: not scheduled. */
+    tn_time try_at;
     /*
-     * At startup, calls wait at most until this time for the member to learn when each lease was
-     * last renewed.
+     * At startup, client calls wait until this member has learned the leases' renewal times,
+     * because in a rolling restart its first response may cause the next member to be stopped. This
+     * is the deadline for that wait.
      */
     tn_time surveys_until;
 
@@ -512,7 +540,8 @@ struct tn__etcd_own_state {
      * voter. Once set, the flag stays set.
      */
     bool serves_latest;
-    bool has_had_leader;  /* a new leader was reported since the store opened */
+    /* True if tn__service_led() has reported any leader since the store opened for clients. */
+    bool has_had_leader;
     tn_time led_at;       /* time of the last health check that found a leader */
     tn_time kept_up_at;   /* time of the last health check that found progress or no backlog */
     uint64_t lacked_slot; /* first committed slot not executed at the last health check; 0: none */
@@ -548,7 +577,8 @@ struct tn__etcd_feed {
      * first revision of which subscribers were not notified.
      */
     int64_t jumped_from;
-    uint32_t rights; /* version of the permissions at the last notification */
+    /* The version of the store's permissions. When it changes, all subscribers are notified. */
+    uint32_t rights;
 };
 
 /* Counts of the watch streams and watchers on this member. */
@@ -607,7 +637,10 @@ struct tn__etcd_method_count {
     tn_time spent;                             /* total duration of the finished calls */
 };
 
-/* Size limits for counting calls by the API version that the client reports, such as "3.5". */
+/*
+ * A metric counts calls per client API version, such as "3.5". These are the number of counters,
+ * and the maximum length of a version string.
+ */
 #define TN_ETCD_VERSIONS_MAX 8U
 #define TN_ETCD_VERSION_BYTES_MAX 15U
 
@@ -683,14 +716,18 @@ struct tn__service {
     struct tn__etcd_own_state member;
     struct tn__etcd_feed feed;
     struct tn__etcd_watch *left_watches; /* closed streams whose watchers are not freed yet */
-    /* Streams that can't send, and whose watchers have more changes of other keys to pass. */
+    /*
+     * Watch streams that cannot send at the moment. Their watchers still have to skip changes of
+     * keys that they do not watch, so that a compaction does not cancel them needlessly.
+     */
     struct tn__etcd_watch *skipping_watches;
     struct tn__etcd_watch_count watch_count;
 
     struct tn__etcd_call *calls; /* all calls, the newest first */
     /* Calls that wait for a new leader; a list chained through call->link. */
     struct tn__etcd_call *leader_waiters;
-    struct tn__etcd_call *over; /* calls to free at the end of the event */
+    /* Finished calls, which are freed before the current tn__service_*() call returns. */
+    struct tn__etcd_call *over;
     /*
      * When all calls are next checked for timeouts; TN_TIME_NEVER: there is no call, and the store
      * is not open.
@@ -741,13 +778,14 @@ void tn__service_hashed(struct tn__etcd_call *call, bool succeeded, const char *
 
 /*
  * Report that an attempt to propose or read has ended. `error` comes from tn_group_propose() or
- * tn_group_read(). With TN_OK, ask->result has the command's result, or `slot` is the id of the
- * newly registered client session.
+ * tn_group_read(). If a command has succeeded, ask->result has its result. If ask->state is
+ * REGISTERS, the attempt was to register a client session, which deduplicates retries. On success,
+ * `slot` is then the id of that session.
  */
 void tn__service_outcome(struct tn__etcd_ask *ask, int error, uint64_t slot, tn_time now);
 /* The store's replicated log is open, so it accepts proposals and reads. */
 void tn__service_opened(struct tn__service *service, tn_time now);
-/* The store has changed. Changes in quick succession may be one event. */
+/* Report that the store has changed. One call may cover several changes in quick succession. */
 void tn__service_changed(struct tn__service *service, tn_time now);
 /* The store's replicated log has a new leader. */
 void tn__service_led(struct tn__service *service, tn_time now);

@@ -68,7 +68,8 @@ static void set_stuck(const struct trial *trial, tn_member_set processes)
 }
 
 /* Propose one command at `process`. A state machine that set_stuck() has marked blocks when it
- * reaches this command. Returns false if the command was not committed, so that nothing blocks. */
+ * reaches this command. Returns false if the command was not committed. In that case, no state
+ * machine has blocked. */
 static bool commit_at(const struct trial *trial, uint32_t process)
 {
     const struct tn__log_operation operation = {

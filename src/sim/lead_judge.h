@@ -1,18 +1,19 @@
-/* Checks that a group gets a leader whose state machine makes progress (S4).
+/* Checks that a replicated log gets a leader whose state machine makes progress (S4).
  *
- * Without other faults, the state machine of one voter gets stuck. That voter is the leader, or the
- * leader hands over to it. Within three lease durations another member must lead, and the stuck one
- * must not get the leader lease again. In a second test, all state machines get stuck at one slot,
- * and the leader must not change. */
+ * The first test blocks the state machine of one voter, and injects no other fault. That voter is
+ * the leader, or the leader hands over to it. A leader holds its role by a lease. Within three
+ * durations of that lease, another member must lead, and the blocked one must not lead again. The
+ * second test blocks all state machines at one slot, and the leader must not change. */
 #ifndef TN_SIM_LEAD_JUDGE_H
 #define TN_SIM_LEAD_JUDGE_H
 
 #include "sim/log_judge.h"
 
-/* Durations on the simulator's global clock. Each is long enough for the node with the slowest
- * local clock. */
+/* Durations on the simulator's global clock. Each is scaled up for clock drift, so that it has also
+ * elapsed on the slowest node's local clock. */
 struct tn__lead_times {
-    tn_time lease_ns; /* how long the leader lease lasts at its owner */
+    /* How long the leader considers its lease on the leadership valid. */
+    tn_time lease_ns;
     /* How long a voter that has accepted the leader lease refuses other candidates. It exceeds
      * `lease_ns`, to allow for clock drift. */
     tn_time acceptor_ns;

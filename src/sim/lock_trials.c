@@ -12,8 +12,9 @@
 #define TURNS_EACH 3U
 
 /* Time limits, in lease durations: for the answer to a try-lock, and for a waiter to get the lock.
- * A member needs a majority's votes for a lease on the lock. The limits are long because competing
- * members can split the votes, which blocks the lock until those votes expire. */
+ * Before a member grants a lock to its client, a majority must vote to lease the lock to that
+ * member. Each vote is binding for one lease duration. The limits are long because competing
+ * members can split the votes, and then none wins until those votes expire. */
 #define TRY_LEASES 8U
 #define TURN_LEASES 10U
 
@@ -28,12 +29,15 @@ struct entrant {
     uint32_t turns; /* locks that it was granted in this trial */
     bool is_waiting;
     bool is_holding;
-    bool has_lost;                   /* its member could not renew the lease */
+    /* The client has lost the lock, because the member that serves it could not renew the lease by
+     * which the lock is held. */
+    bool has_lost;
     enum tn__client_verdict verdict; /* result of its last request */
     tn_time asked;
     tn_time answered;
-    /* For each member: how often it has granted the lock while this client waited. A grant at this
-     * client's own member resets the counts. */
+    /* Indexed by member: how often a client of that member has got the lock while this client
+     * waited. The check is for fairness between members, so the counts are reset when any client of
+     * this client's member gets the lock. */
     uint32_t overtaken[TN_MEMBERS_MAX];
 };
 
@@ -111,10 +115,11 @@ static void end_turn(void *context, uint64_t number)
     }
 }
 
-/* Whether a member may abort its attempts to get a lock's lease too early. It aborts an attempt
- * after resend_ns if one voter has refused and the others have not replied (P5). So if resend_ns is
- * below a round trip, a voter that still holds a stale vote for another member can abort every
- * attempt. Until that vote expires, the aborting member can neither get nor renew the lock. */
+/* Whether a member may give up too early when it collects a majority's votes for a lock. It aborts
+ * an attempt after resend_ns if one voter has refused and the others have not replied (P5). A voter
+ * refuses until its earlier vote for another member expires. So if resend_ns is below three message
+ * delays (a round trip plus a margin), that one voter can make every attempt fail. Meanwhile the
+ * member can neither get nor renew the lock. */
 static bool do_attempts_end_early(const struct tn__lock_trials *trials)
 {
     return trials->world->options.lease.tables[0].resend_ns < 3 * trials->options.delay_ns;

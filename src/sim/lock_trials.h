@@ -1,18 +1,20 @@
 /* Tests of the lock guarantees while nothing fails: one winner, fairness, and no needless wait.
  *
  * A test runs the clients of lock_clients.h on a lock that no other client uses, until they have
- * their answers. A member must win a lease on the lock before it grants the lock to a client. The
- * checks use only the answers, the notices of won leases, and the simulator's global clock.
+ * their answers. Each client asks one cluster member. That member must win the lock by a majority
+ * vote before it grants the lock to the client. The checks use only the answers, the times at which
+ * members win the lock, and the simulator's global clock.
  *
  *   lock.winner  several clients try a free lock once: exactly one gets it
  *   lock.held    a client gets the answer "held" only if a member has won the lock during the test
- *   lock.turns   while clients take a lock again and again, each one gets its turn, and a member
- *                that waits is overtaken only a few times by any one other member
+ *   lock.turns   while clients take a lock again and again, each one gets its turn. While a client
+ *                waits, the clients of any one other member get the lock only a few times
  *   lock.fast    a lock that no other client wants is granted after two round trips, also when a
  *                client of another member has tried it or waited for it before
  *   lock.wait    a wait for a lock that stays held ends at its limit, with a timeout
  *
- * Relies on: all voters run, no frame is lost, and the random clients have been stopped. */
+ * The tests require that all voters run, that no message is lost, and that the simulator's random
+ * lock workload has been stopped. */
 #ifndef TN_SIM_LOCK_TRIALS_H
 #define TN_SIM_LOCK_TRIALS_H
 
@@ -26,8 +28,8 @@ struct tn__lock_trials_options {
      * message overtakes the release. */
     tn_time jitter_ns;
     tn_time step_ns; /* granularity of the clocks */
-    /* The longest time, on the simulator's global clock, for which a node that has voted to give a
-     * lock to one member refuses that lock to other members. */
+    /* Members get a lock by a majority vote. After a member has voted for one candidate, it refuses
+     * all others for at most this long, on the simulator's global clock. */
     tn_time lease_ns;
 };
 

@@ -34,9 +34,9 @@ struct tn__members_judge {
     struct judged_requests removals;
     struct judged_requests promotions;
     uint32_t learners; /* the members that were added as learners */
-    /* The id of the only member when the cluster last had just one. It detects a move to another
-     * machine, in which the cluster grows to two members and shrinks to one. A third member resets
-     * it to 0. */
+    /* The id of the cluster's only member. The id is kept while the cluster has two members, and
+     * reset to 0 when it has more. If the cluster shrinks to one member with a different id, the
+     * checker counts that as a move to another machine. */
     tn_node_id sole;
 };
 
@@ -99,9 +99,10 @@ static void see_ordered(struct tn__members_judge *judge, const struct tn__sight 
     uint64_t restart_word = judge->world->processes[sight->process].restart_word;
     tn_node_id id = sight->order->member;
     int error = -(int)sight->word;
-    /* The pending removal or promotion may have taken effect if it was never answered or has timed
-     * out. The same holds if its target is not found: the request itself may have removed that
-     * member. */
+    /* The operator's pending request (requests->open) may have taken effect without a success
+     * response in three cases. First, it was never answered: this response is about another member,
+     * or comes from another process. Second, it has timed out. Third, it has failed with "not
+     * found", possibly because it had already removed its target. */
     if (requests->open != id || requests->restart_word != restart_word ||
         error == TN_ERROR_NOT_FOUND || error == TN_ERROR_TIMEOUT) {
         requests->allowed |= bit_of(requests->open);

@@ -6,8 +6,9 @@
  *   G6.promoted   once a promotion is acknowledged, the member has become a voter in each group
  *   G6.refused    a member is removed, or a learner is promoted, only if the operator requested it
  *                 and the request was not refused
- *   G1            the nodes of the initial member list might bootstrap a second cluster. While they
- *                 can, the other voters must not form a majority: that would allow a split brain
+ *   G1            if all nodes of the initial member list lose their disks, they bootstrap a second
+ *                 cluster. So while they all run with that list, voters outside the list must not
+ *                 be a majority. Otherwise the first cluster could go on too (split brain)
  *
  * It also counts the kinds of change that occurred, in tn__world_counts.changes. */
 #ifndef TN_SIM_MEMBERS_JUDGE_H

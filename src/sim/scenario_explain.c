@@ -1,10 +1,12 @@
 /* Explains a simulator scenario as a list of steps, each with one sentence and the protocol rule
  * that applies.
  *
- * A step is one command, one round of the command `settle`, or one instant of `advance` and `run`.
- * During a step, commands and events propose sentences, and the one with the highest weight is
- * kept. A sentence reports what a node has done. If the scenario weakens a rule, the reason in the
- * sentence may be wrong. The invariant checker then reports a violation. */
+ * A step is usually one command of the scenario's script. The command `settle` has one step per
+ * round of message deliveries. The commands `advance` and `run` let time pass, and have one step
+ * per instant. Each event in a step offers a sentence with a priority (its *weight*), and the
+ * highest priority wins. A sentence reports what a node has done, and often why. The reason assumes
+ * the correct protocol, so it may be wrong if the scenario deliberately breaks a protocol rule. The
+ * invariant checker then reports a violation. */
 #include <stdio.h>
 #include <string.h>
 
@@ -115,8 +117,9 @@ struct tn__lease_acceptor tn__story_acceptor(const struct tn__story *story)
                                  : tn__lease_table_name(table, slot)->acceptor;
 }
 
-/* Return when the lease that story->node has granted as an acceptor expires, on the simulator's
- * global clock. Returns TN_TIME_NEVER if that node has granted no lease that is still valid. */
+/* A node that has voted for a lease (as a Paxos acceptor) is bound by that vote until it expires.
+ * Return the expiry time of story->node's vote, on the simulator's global clock. Returns
+ * TN_TIME_NEVER if that node has no unexpired vote. */
 static tn_time end_of_grant(const struct tn__story *story)
 {
     if (!story->has_leases || !tn__world_runs(story->world, story->node)) {
@@ -331,9 +334,9 @@ static void explain_commit(struct tn__story *story, const struct tn__sight *sigh
 
 /* ---- What happens ---------------------------------------------------------------------------- */
 
-/* Describe a message that has arrived or was lost. The sentence becomes the explanation of the
- * scenario's current step, unless that step has an earlier sentence of the same weight or any
- * sentence of a higher weight. */
+/* Offer a sentence about the arrival or loss of a message as the explanation of the scenario's
+ * current step. Such a sentence has the lowest priority, so it is used only if it is the step's
+ * first and no more important event follows. */
 static void explain_end(struct tn__story *story, const struct tn__world_frame *frame, bool arrived)
 {
     const char *label = tn__sequence_label(story->sequence, frame->arrow - 1);

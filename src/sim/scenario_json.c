@@ -75,7 +75,8 @@ static void add_lease(struct tn__story *story, struct tn__growing_text *json)
     bool is_live = tn__lease_acceptor_is_live(&acceptor, now);
     struct tn_lease_view view;
     struct tn_lease_status status;
-    /* The result is ignored: the view is filled in even if the node knows no owner. */
+    /* Get this node's state of the lease. The return value is ignored, because `view` is filled in
+     * even if the node knows no holder of the lease. */
     (void)tn__world_view(story->world, story->node, 0, story->name, (uint32_t)strlen(story->name),
                          &view);
     tn_lease_status(lease, now, &status);

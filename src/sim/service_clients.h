@@ -36,7 +36,7 @@ struct tn__service_clients_options {
 
 struct tn__service_clients; /* Opaque. */
 
-/* Create the clients before the world runs. Release the result with free(). */
+/* Create the clients before the simulation starts. Release the result with free(). */
 struct tn__service_clients *
 tn__service_clients_new(struct tn__world *world, const struct tn__service_clients_options *options);
 

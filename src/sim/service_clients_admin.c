@@ -71,8 +71,8 @@ static const struct admin_call later_calls[] = {
      REQUEST(user_add, TEXT("guest"), .options = (struct tn__etcd_user_options *)&no_password)},
 };
 
-/* Requests that need root while authentication is enabled. Other clients send them too, to test
- * that they are denied. */
+/* Requests that need root while authentication is enabled. Clients that are not root send them too,
+ * to test that the server denies them. */
 static const struct admin_call root_only_calls[] = {
     {"Auth/AuthStatus", NULL},
     {"Auth/UserList", NULL},

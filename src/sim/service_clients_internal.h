@@ -1,11 +1,11 @@
 /* Internals of the simulated etcd clients, shared by these files only:
  *
  *   service_clients.c          lifecycle, calls and logins
- *   service_clients_keys.c     writers
- *   service_clients_leases.c   sessions
+ *   service_clients_keys.c     clients that write and read keys
+ *   service_clients_leases.c   clients that use leases, locks and elections
  *   service_clients_watch.c    watchers and election observers
- *   service_clients_admin.c    the admin
- *   service_clients_cluster.c  the monitor
+ *   service_clients_admin.c    the client that compacts, disarms alarms and manages users
+ *   service_clients_cluster.c  the client that queries the cluster's status and moves the leader
  *
  * Take at most one random number per statement. C leaves the order of evaluation unspecified, and a
  * seed must give the same run with any compiler. */

@@ -1,6 +1,6 @@
-/* Simulated etcd clients: writers. They share eight ordinary keys, and eight guarded keys that need
- * an extra permission. All keys of one request are of the same kind, so the judge needs to check
- * only the first. */
+/* Simulated etcd clients that write and read keys. They share eight ordinary keys, and eight
+ * guarded keys that need an extra permission. One request never mixes the two kinds. So the
+ * invariant checker can tell from a request's first key which permission the request needs. */
 #include "sim/service_clients_internal.h"
 
 #define KEYS 8U
@@ -72,10 +72,10 @@ static void read_keys(const struct writer *writer)
                     NULL);
 }
 
-/* Send a random Txn request, which tests whether a random key was modified recently. If so, a
- * writing transaction puts that key and a second one. If not, it deletes that key and reads a
- * range. Half of the writing transactions have an extra read between or before their writes. With
- * `only_reads`, both branches read and run a nested Txn, whose condition covers a key range. */
+/* Send a random Txn request. Its condition is that a random key was modified recently. The success
+ * branch puts that key and a second one. The failure branch deletes that key and reads a range. In
+ * half of the requests, each branch has one more range read. With `only_reads`, each branch instead
+ * reads a range and runs a nested Txn, whose condition covers a key range. */
 static void run_txn(const struct writer *writer, bool only_reads)
 {
     uint32_t place = below(writer, KEYS);

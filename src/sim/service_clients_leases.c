@@ -17,8 +17,8 @@
 static const char *const bid_names[] = {"l", "e", "s"};
 
 /* The lock name for Lock calls without a lease. The server gives such a call a 60 s lease, so an
- * abandoned lock stays held that long. With a name from bid_names, it would block other
- * sessions. */
+ * abandoned lock stays held that long. These calls have their own name, so that they do not block
+ * the clients that compete for the names in bid_names. */
 #define LEASELESS_NAME "n"
 
 static void drop_lease(struct tn__service_client *client)
@@ -89,7 +89,8 @@ static void renew(void *context, uint64_t renewals)
 
 /* ---- Leases ---------------------------------------------------------------------------------- */
 
-/* A fixed lease id for each session, so that the same id is granted many times. */
+/* A fixed lease id for each simulated client. It tests that an id can be granted again after its
+ * earlier lease has ended. */
 static int64_t own_id(const struct tn__service_client *client)
 {
     return 1 + (client - client->all->clients);

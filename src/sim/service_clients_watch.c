@@ -89,8 +89,8 @@ static void change_watches(struct tn__service_client *client)
     }
 }
 
-/* Abandon the stream if the token has changed, and sometimes at random. Returns whether the stream
- * is still open. */
+/* Abandon the client's stream if its auth token has changed since the stream was opened. Sometimes
+ * also abandon it at random. Returns whether the stream is still open. */
 static bool keeps_stream(struct tn__service_client *client)
 {
     if (tn__client_has_stream(client) && !client->all->rests &&

@@ -3,8 +3,8 @@
  *
  * The committed log is the reference. When a slot is first executed, the judge replays it on a
  * model (check/kv_model.h), which gives the next *state*. Each call has a window of states. The
- * window starts at the newest state of any member when the client sent the request. It ends at the
- * state that the serving member had when that member sent the response. The response must match a
+ * window opens when the client sends the request, with the state of the most advanced member. It
+ * closes when the response is sent, with the state of the serving member. The response must match a
  * state in this window, so checking linearizability needs no search. All times are read from the
  * simulator's global clock, not from a member's clock.
  *
@@ -19,9 +19,11 @@
  *   lease.P2  no renewal is acknowledged that was sent after the lease's end was committed
  *   lease.P3  in a steady cluster a lease expires soon after its TTL
  *   lease.P4  time in which no member leads does not count towards a TTL
- *   watch     the rules of check/watch_judge.h; a watcher that has missed nothing is not cancelled
- *   holder    Lock and Campaign succeed only for the oldest key under the lock's name; after that,
- *             no member deletes this key as if its call had been abandoned
+ *   watch     the rules of check/watch_judge.h; a compaction cancels a watcher only if it may have
+ *             removed events that the watcher has not received
+ *   holder    Lock and Campaign succeed only for the oldest key under the lock's name. A member
+ *             deletes the key of a call that its client has abandoned, but never the key of a call
+ *             that has succeeded
  *   rights    a state in the call's window justifies each success and each denial
  *   silent    a member without a leader or without progress fails its calls in time; in a steady
  *             cluster each client gets its response
@@ -34,10 +36,10 @@
 
 #include "sim/world_service.h"
 
-/* What the judge assumes about the clients. Keys and lock names start with a letter from 'a' to
- * TN_GUARDED_LETTER. In addition to "root", one user logs in, and it has one role. That role may
- * always use the keys before TN_GUARDED_LETTER. Its permission for the *guarded* keys, which start
- * with that letter, is granted and revoked at random. A password is one character. */
+/* What the invariant checker assumes about the clients. Keys and lock names start with a letter
+ * from 'a' to TN_GUARDED_LETTER. In addition to "root", one user logs in, and it has one role. That
+ * role's permission for the *guarded* keys, which start with TN_GUARDED_LETTER, is granted and
+ * revoked at random. The role may always use all other keys. A password is one character. */
 #define TN_SIM_ROOT_PASSWORD "r"
 #define TN_GUARDED_LETTER 's'
 #define TN_SIM_USER "user"
@@ -85,14 +87,15 @@ extern const char *const tn__served_words[TN_SERVED_COUNT];
 
 struct tn__service_judge; /* Opaque. */
 
-/* Create the judge before the world runs. It observes the world only if the world has a key-value
- * store. `command_ns` is a generous upper bound on the latency of a command without faults. */
+/* Create the invariant checker before the simulation starts. The checker does nothing in a
+ * simulation without a key-value store. `command_ns` is a generous upper bound on the latency of a
+ * command without faults. */
 struct tn__service_judge *tn__service_judge_new(struct tn__world *world, tn_time command_ns);
 void tn__service_judge_free(struct tn__service_judge *judge);
 
-/* With `is_calm`, the judge assumes from here on that the only faults are restarts and leader
- * transfers, one at a time. It expects timely responses soon after the last of them. Without
- * `is_calm`, any fault may occur again. */
+/* Tell the invariant checker which faults to expect. If `is_calm` is true, the only further faults
+ * are restarts and leader transfers, one at a time. Soon after each of them, the checker requires
+ * timely responses again. If `is_calm` is false, any fault may occur. */
 void tn__service_judge_calm(struct tn__service_judge *judge, bool is_calm);
 
 /* Call this before a leadership transfer. For one election timeout plus the latency of one command,

@@ -124,8 +124,9 @@ void tn__judge_hash(struct tn__service_judge *judge, struct tn__judged_call *cal
 {
     const struct tn__etcd_hash_kv_response *response = parcel->message;
     if (response == NULL || response->hash_revision <= judge->imported_at) {
-        /* Skip revisions up to the last import of an etcd database. An import consists of several
-         * log commands, which change the hash without creating a new revision. */
+        /* Skip revisions up to the last import of an etcd database. An import takes several log
+         * commands, which change the hash without creating a new revision. So two correct responses
+         * for the same revision may have different hashes. */
         return;
     }
     uint64_t hash = (uint64_t)response->hash + 1;

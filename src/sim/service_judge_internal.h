@@ -33,7 +33,8 @@ struct tn__judged_state {
     uint8_t password;
     bool has_auth;
     bool is_granted; /* the test user may access the guarded keys, which need an extra permission */
-    /* True once a client's response was attributed to this command, whose outcome is `result`. */
+    /* True once the checker has matched a client's response with `result`, the result of the
+     * command that produced this state. Each command may justify only one response. */
     bool is_claimed;
     /* Hash of the command, without the prefix that identifies its client; 0: no client sent it. */
     uint64_t digest;
@@ -126,13 +127,14 @@ struct tn__judged_lease {
     uint32_t granted; /* index of the model state in which the lease was granted */
     uint32_t ended;   /* index of the model state in which the lease ended; 0: it is live */
     bool has_expired; /* the lease ended by expiry, not by revocation */
-    /* When the grant was committed, or when the latest acknowledged renewal was sent. The lease
-     * must last for its TTL from this time. */
+    /* The later of two times: when the grant was committed, and when the latest acknowledged
+     * renewal was sent. The lease must last for its TTL from this time. */
     tn_time promised_at;
     tn_time touched_at; /* when the latest grant or renewal reached a member */
-    /* The latest time at which any member learned that this lease's grant is committed. The value
-     * is at least the commit time plus one heartbeat interval. That member counts the TTL from
-     * then, and a new leader may adopt its count. */
+    /* An upper bound on when the members learned that this lease's grant is committed. It starts as
+     * the commit time plus one heartbeat interval, and rises if a member learns of the commit
+     * later. Each member counts the TTL from when it learns, and a new leader may adopt that
+     * count. */
     tn_time learned_by;
     /* The number of renewals without a response. They may still take effect until the cluster is
      * steady (no faults, a stable leader). */
@@ -142,7 +144,8 @@ struct tn__judged_lease {
     tn_time credit_max;
 };
 
-/* A time in which no member has led, from the first to the last check that found none. */
+/* A period without a leader. The checker polls for a leader periodically. `from` and `to` are the
+ * times of the first and the last poll that found no leader. */
 struct tn__judged_outage {
     tn_time from;
     tn_time to;
@@ -151,7 +154,9 @@ struct tn__judged_outage {
 /* The key that a Lock or Campaign call has created. `revision` is the key's create_revision. */
 struct tn__judged_bid {
     int64_t revision;
-    /* True: a client acquired the lock with this key. False: a member deleted the key. */
+    /* Which event this record describes. True: the call succeeded, so its client holds the lock.
+     * False: a member deleted the key because the client had abandoned the call. One key must not
+     * have both events. */
     bool is_held;
 };
 
@@ -162,7 +167,9 @@ struct tn__judged_member {
     tn_time led_at;    /* when the member last knew a leader, started, or resumed from a pause */
     /* When the member's store was last reset by a restart or loaded from a checkpoint. */
     tn_time replaced_at;
-    /* When the member last replayed a command that was committed before `replaced_at`. */
+    /* After a restart or a checkpoint load, the member catches up on the commands that were already
+     * committed at `replaced_at`. This is when it last executed such a command. Replaying a lease's
+     * grant can restart its TTL. */
     tn_time replayed_at;
 };
 
@@ -227,8 +234,8 @@ static inline const struct tn__etcd_header *tn__judged_header(const struct tn__w
 
 /* ---- service_judge.c ------------------------------------------------------------------------- */
 
-/* The real time that passes while a member's clock, at the slowest allowed drift, advances by
- * `span`. */
+/* How much time passes on the simulator's global clock while the slowest allowed member clock
+ * advances by `span`. */
 tn_time tn__judged_real_span(const struct tn__service_judge *judge, tn_time span);
 tn_time tn__judged_election(const struct tn__service_judge *judge);
 
@@ -271,7 +278,8 @@ tn__judge_response_due tn__judge_owes_observation, tn__judge_owes_change, tn__ju
 
 /* ---- service_judge_cluster.c ----------------------------------------------------------------- */
 
-/* Check the member's id in the header of a response, which may be NULL. */
+/* Check that `header` has the same member id as the serving member's earlier responses. Does
+ * nothing if `header` is NULL. */
 void tn__judge_member_id(struct tn__service_judge *judge, const struct tn__judged_call *call,
                          const struct tn__etcd_header *header);
 /* Record the latest term in this process's applied log, and the leader of that term. */

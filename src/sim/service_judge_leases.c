@@ -2,9 +2,10 @@
  * knows that the slot which ends it is committed.
  *
  * Below the feature level TN_FEATURE_HELD_RENEWALS, renewals are stored in the log, and the
- * guarantees are weaker. A member that restarts counts the TTL from the start again. A renewal
- * within TN_KV_GRACE_NS of the previous one is not stored. To make up for that, each lease expires
- * TN_KV_GRACE_NS late, but two different clocks measure these two spans and may drift. */
+ * guarantees are weaker than with in-memory renewals. A member that restarts counts the TTL from
+ * the start again. A member does not store a renewal within TN_KV_GRACE_NS of the previous one. To
+ * make up for that, the leader expires each lease TN_KV_GRACE_NS late. The member's and the
+ * leader's clocks may drift apart, so that delay may fall slightly short. */
 #include "base/feature_level.h"
 #include "sim/service_judge_internal.h"
 
@@ -71,7 +72,8 @@ static void touch(struct tn__service_judge *judge, int64_t id, tn_time at, int32
     }
 }
 
-/* A delayed renewal that was sent for an earlier grant of this id also renews the new grant. */
+/* A lease id can be granted again after its lease has ended. A delayed renewal for the old lease
+ * then legitimately renews the new one. Record all renewals of `id` that may still take effect. */
 static void touch_by_earlier_renewals(struct tn__service_judge *judge, int64_t id)
 {
     for (uint64_t c = 0; c < judge->calls_count; c++) {
@@ -105,8 +107,8 @@ static tn_time lifetime_min(const struct tn__service_judge *judge,
 }
 
 /* The earliest time, on the simulator's global clock, at which this client lease may expire. Each
- * outage (time without a leader) extends the lease (P4). The first election timeout of an outage
- * does not, because a member may need that long to notice that the leader is gone. */
+ * outage (time without a leader) extends the lease by the outage's duration minus one election
+ * timeout (P4). A member may need that timeout to notice that the leader is gone. */
 static tn_time end_beside_outages(const struct tn__service_judge *judge,
                                   const struct tn__judged_lease *lease)
 {
@@ -211,10 +213,10 @@ void tn__judge_outage(struct tn__service_judge *judge, uint64_t version, tn_time
     if (version == 0) {
         judge->outages[judge->outages_count - 1].to = now;
     }
-    /* Members may measure an outage (time without a leader) as longer than this checker does, by up
-     * to `edges`. For them it starts at the last sign of the old leader that their periodic poll
-     * saw. It ends when they have asked the new leader how long ago each client lease was
-     * renewed. */
+    /* A member may measure a longer outage (time without a leader) than this checker does. `edges`
+     * bounds the difference. A member dates the outage from the last sign of the old leader that it
+     * has noticed, and it checks only periodically. The member ends the outage only after it has
+     * fetched the client leases' renewal times from the new leader. */
     tn_time edges = tn__judged_election(judge) + tn__judged_real_span(judge, EXPIRY_POLL_NS) +
                     judge->command_ns;
     for (uint32_t i = 0; i < judge->leases_count; i++) {

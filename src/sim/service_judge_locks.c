@@ -106,8 +106,9 @@ void tn__judge_bid(struct tn__service_judge *judge, struct tn__judged_call *call
 
 /* ---- Holders --------------------------------------------------------------------------------- */
 
-/* The key-value pair of the client's leader key at this revision. Returns NULL if the key was
- * deleted, even if it was created again. */
+/* The key-value pair, at this revision, of the key with which a client has won an election
+ * (`leader`). Returns NULL if that key was deleted. A key that was created again under the same
+ * name does not count, because it belongs to a later campaign. */
 static const struct tn__etcd_pair *own_pair(const struct tn__service_judge *judge,
                                             const struct tn__etcd_leader_key *leader,
                                             int64_t revision)

@@ -66,8 +66,9 @@ void tn__judge_login(struct tn__service_judge *judge, struct tn__judged_call *ca
     bool is_root = !is_user(request->name);
     bool was_off = false;
     bool was_wrong = judge->states[call->from].passwords != judge->states[call->to].passwords;
-    /* The version of the user's password (state->passwords) in the last model state of this call
-     * that would accept the login. 0: no state had authentication enabled and this password. */
+    /* The loop visits the model states that existed during the call. A state accepts the login if
+     * authentication is enabled and the password is right. This is the password version
+     * (state->passwords) of the last accepting state; 0: no state accepts the login. */
     uint32_t passwords = 0;
     for (uint32_t i = call->from; i <= call->to; i++) {
         const struct tn__judged_state *state = &judge->states[i];
@@ -129,8 +130,9 @@ void tn__judge_allowed(struct tn__service_judge *judge, const struct tn__judged_
     while (i <= to && !allows(&judge->states[i], &call->login, need)) {
         i++;
     }
-    /* If `from` > `to`, the member answered from a state older than the oldest one allowed. The
-     * linearizability check reports that case. */
+    /* `from` is the oldest model state that a linearizable response may reflect. `to` is the state
+     * from which the member answered. If `from` > `to`, the response is stale. The linearizability
+     * check reports that case. */
     if (i > to && from <= to) {
         CALL_BREAKS("rights", "no slot from %" PRIu64 " to %" PRIu64 " allows it",
                     judge->states[from].slot, judge->states[to].slot);
