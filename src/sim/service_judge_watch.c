@@ -1,7 +1,7 @@
-/* The invariant checker of the simulated etcd server: watchers. Each watcher is checked separately,
- * from its start revision. A client resumes at the revision of its last response + 1. That loses no
- * event, because a response with a revision must come after all events up to that revision (rule
- * "bookmarkable" in check/watch_judge.h). */
+/* Checks the watchers of the simulated etcd server. Each watcher is checked separately, from its
+ * start revision. A client that has received a response with revision R resumes its watch at R + 1.
+ * That loses no event, because each event up to R must be in that response or in an earlier one
+ * (rule "bookmarkable" in check/watch_judge.h). */
 #include <stdlib.h>
 
 #include "check/watch_judge.h"

@@ -141,8 +141,8 @@ static void disturb(struct tn__start_world *world)
     }
 }
 
-/* Repair the cluster as the manual advises: keep one member's directory, recover it, and empty the
- * others. If no member is active, found the cluster again. */
+/* Repair the cluster as the manual advises: run `tenure recover` on one running, up-to-date member,
+ * and wipe all other machines. If there is no such member, the machines create a new cluster. */
 static void repair(struct tn__start_world *world)
 {
     const struct tn__start_machine *kept = NULL;

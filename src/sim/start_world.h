@@ -1,22 +1,23 @@
 /*
  * A separate simulation of node startup (start/start.h): three machines with simulated disks, which
  * are all set up with `--join` or all with `--peers`. It runs the real code for startup, the node
- * file (a member's identity on disk), the handshake and the rules of membership. The cluster log is
- * a model: a member with the newest member list decides the next list while it is connected to a
- * majority of the voters.
+ * file (a member's identity on disk), the handshake and the rules of membership. A simple model
+ * replaces the replicated log: a member with the newest member list can commit the next list while
+ * it is connected to a majority of the voters.
  *
- * Machines crash, also within a write. Links are cut, and connections break. The operator runs
- * `init`, `restore` and `recover` on any machine and at any time. The operator also wipes disks, or
- * replaces them with old copies. Then the faults end, and the operator keeps one cluster and
- * empties the other directories.
+ * Machines crash, also within a write. Links are cut, and connections break. On any machine and at
+ * any time, the simulated operator runs `init`, `restore` (from a backup) or `recover` (which makes
+ * one surviving member a cluster of its own). The operator also wipes disks, or replaces them with
+ * old copies. Then the faults end, and the operator keeps one cluster and empties the other
+ * directories.
  *
  *   inv.B1  A node does not bootstrap a new cluster if it could reach an existing cluster during
  *           startup. With --peers, it does not bootstrap while any listed machine has the data
  *           directory of an existing member.
- *   inv.B2  A directory with a node file never opens as an empty one, and a restored one only in a
- *           cluster of its own backup.
- *   inv.B4  No message advises to empty a directory that has served or was restored.
- *   inv.B5  A recovered directory opens at once, and so does one that has served.
+ *   inv.B2  A node never treats a directory with a node file as empty. A node that was restored
+ *           from a backup runs only in a cluster that was created from the same backup.
+ *   inv.B4  No error message advises wiping a node that has served clients or was restored.
+ *   inv.B5  A node starts without waiting for peers after `recover`, or if it has served clients.
  *   inv.B6  Without faults, all machines become voters of the cluster that the operator has kept.
  */
 #ifndef TN_SIM_START_WORLD_H

@@ -1,6 +1,6 @@
-/* Internals of the simulation of node starts (start_world.h): the operator (start_world.c),
- * starting machines and their checks (start_world_starts.c), and running members
- * (start_world_members.c). */
+/* Internals of the simulation of node startup (start_world.h). start_world.c injects faults and
+ * runs administrative commands. start_world_starts.c runs and checks each machine's startup.
+ * start_world_members.c simulates the machines that have finished startup. */
 #ifndef TN_SIM_START_WORLD_INTERNAL_H
 #define TN_SIM_START_WORLD_INTERNAL_H
 

@@ -1,5 +1,5 @@
-/* Running members in the simulation of node starts (start_world.h): their handshakes, and a model
- * of the replicated log that commits their membership changes. */
+/* The part of the startup simulation (start_world.h) for machines that have become cluster members.
+ * It runs their handshakes, and models the replicated log that commits membership changes. */
 #include "sim/start_world_internal.h"
 
 #include <string.h>
@@ -90,9 +90,9 @@ static struct tn__start_cluster *find_quorum(struct tn__start_world *world,
     if (!tn__quorum_reached(view_of(world, member).connected & own->voters, own->voters)) {
         return NULL;
     }
-    /* This member or a connected one must have the newest member list. Otherwise a majority of
-     * members that run on old copies of their disks could commit changes to an outdated list. The
-     * manual forbids starting a majority from old copies (docs/recovery.md). */
+    /* Report no quorum unless this member or a connected one has the newest member list. A majority
+     * can lack that list if its disks were replaced with old copies, and would then commit changes
+     * to an outdated list. The model excludes this case, as the manual does (docs/recovery.md). */
     bool is_known = false;
     for (uint32_t i = 0; i < TN_START_MACHINES; i++) {
         is_known |= (i == member->index || (member->greeted >> i & 1U) != 0) &&

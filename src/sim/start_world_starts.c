@@ -149,9 +149,9 @@ static void judge_opening(struct tn__start_world *world, struct tn__start_machin
         cluster->has_served = true;
         judge_founding(world, machine);
     }
-    /* Record the id of the backup that the cluster was restored from, if it is still unknown and
-     * this node's directory has it. The first node to finish startup does not always have it. The
-     * restored node finishes last, after the others have joined with empty directories. After a
+    /* Record which backup the cluster was restored from, if that is still unknown. The first node
+     * to get here may not have the backup's id: the restored node admits the others, whose
+     * directories may be empty, and waits for them before it finishes its own startup. After a
      * crash during startup, even the restored node's directory may lack the id. */
     bool is_own = found->is_readable && memcmp(found->record.members.cluster_id, roster->cluster_id,
                                                sizeof(roster->cluster_id)) == 0;

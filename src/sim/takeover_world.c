@@ -46,8 +46,9 @@ struct voter {
     struct tn__hello hello;
     struct link from[VOTERS];
     uint32_t plans_count;
-    /* The id of each migration from etcd that this voter has ever prepared on disk. They are kept
-     * to check that a migration is committed only if all voters have prepared it (inv.X2). */
+    /* A migration from etcd is a two-phase commit, in which each voter first stores the migration's
+     * id on disk. These are all ids that this voter has ever stored. They are kept to check that no
+     * voter commits a migration before all have stored its id (inv.X2). */
     uint8_t plans[PLANS_MAX][TN_TAKEOVER_PLAN_BYTES];
 };
 
@@ -58,8 +59,8 @@ struct world {
     /* The operator has repaired etcd's files, as tenured advised when it refused to convert
      * them. */
     bool is_settled;
-    /* etcd has run since the simulation began, or since the operator last removed the fence files,
-     * which keep etcd from starting. */
+    /* True if etcd was restarted during this simulation. Reset when the operator removes the fence
+     * files, which keep etcd from starting. */
     bool has_etcd_run;
     bool serves;
     struct tn__takeover_counts *counts;
@@ -330,7 +331,8 @@ static void work(struct world *world, uint32_t self)
 }
 
 /* Once every voter has finished its migration from etcd, mark the new cluster as serving clients,
- * and check the invariants. This models the real bootstrap protocol (census.h). */
+ * and check the invariants. The real bootstrap protocol (census.h), which also waits for all
+ * voters, is not run here. */
 static void serve_if_all_are_done(struct world *world)
 {
     const struct disk *founder = NULL;

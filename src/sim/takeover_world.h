@@ -1,18 +1,19 @@
 /* A separate simulation of the takeover, which migrates a stopped etcd cluster to tenure
  * (start/takeover.h). Each of one to five voters has generated etcd files (etcd_history.h), a disk,
- * and a process. A voter first stores the migration's *plan* (its id) on disk. It commits the plan
- * by creating a file that keeps etcd from starting, and is then *fenced*.
+ * and a process. The migration is a two-phase commit. First, each voter stores the migration's id
+ * on disk. Then each voter commits by creating a file that keeps etcd from starting. A voter with
+ * that file is *fenced*.
  *
  * Processes crash between any two writes. Connections break and lose messages, and messages arrive
  * twice. The operator switches back to etcd. If a voter refuses to migrate, the operator follows
- * its advice. The new cluster's bootstrap is simplified: migrated members send handshake messages
- * to the others, and the cluster serves clients when all have migrated.
+ * its advice. The new cluster's bootstrap is simplified: migrated voters send handshake messages to
+ * the others, and the cluster serves clients when all have migrated.
  *
  *   inv.X1  The cluster serves each write that etcd has acknowledged, and no other one.
- *   inv.X2  No member serves before all are fenced. No member commits a plan that another member
- *           has never stored.
+ *   inv.X2  No voter serves clients before all are fenced. No voter commits a migration whose id
+ *           another voter has never stored.
  *   inv.X3  A refused migration fences no voter.
- *   inv.X4  All members that convert their own database get the same state and auth token secret.
+ *   inv.X4  All voters that convert their own database get the same state and auth token secret.
  *   inv.X5  Without faults the takeover ends. Only the contents of etcd's files can make it need
  *           the operator; a crash alone can't. */
 #ifndef TN_SIM_TAKEOVER_WORLD_H
@@ -31,7 +32,8 @@ struct tn__takeover_counts {
     /* Fence files (they keep etcd from starting) written by a member that started after another had
      * finished its migration. */
     uint64_t late_fences;
-    uint64_t copies; /* members that copy the store from a peer instead of converting their own */
+    /* Members that copy the data from a peer instead of converting their own etcd database. */
+    uint64_t copies;
 };
 
 /* Run the simulation with one seed. Returns false if an invariant is violated; `why` then names

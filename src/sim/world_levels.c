@@ -1,16 +1,17 @@
 /* Feature levels (cluster versions, replica/levels.h) in the simulation, and their checks.
  *
  * Each run of a process simulates a build that supports the levels up to process->level_known. The
- * replica, the handshake and the frames behave as in that build.
+ * replica, the handshake and the encoding of network messages behave as in that build.
  *
  * When a higher level is decided, the handshake refuses older builds at once, and their connections
  * are closed. A scheduled job then writes the level to the member's metadata file (the node file).
  * That write may suffer an injected disk fault.
  *
  * This file checks that:
- *   - no log entry or state machine of a process has a level above that in its node file (inv.U1);
+ *   - a process writes a level to its node file before any of its log entries or state machines
+ *     uses that level (inv.U1);
  *   - the level rises only after all members have run the newest build at the same time (inv.U2);
- *   - each frame has a protocol version that both ends support. */
+ *   - each network message has a protocol version that both ends support. */
 #include "base/assert.h"
 #include "sim/world_internal.h"
 

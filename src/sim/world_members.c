@@ -1,13 +1,14 @@
 /* Membership changes in the simulated world.
  *
- * Each position in the roster is one simulated process. Positions are reused, so a process serves
- * several members in turn, each with its own data directory:
+ * Simulated process i runs the member at index i of the member list (the roster). A new member can
+ * get the index of a removed one. So one process can run as several members, one after another,
+ * each with its own data directory:
  *
- *   tn__world_admit() --> a member admits the newcomer and assigns a position
- *                     --> the old process there crashes, and gets an empty disk and the new id
+ *   tn__world_admit() --> a member admits the newcomer and assigns it an index
+ *                     --> that index's process crashes, and gets an empty disk and the new id
  *
- * A process learns a roster from the cluster log, or from the handshake with a member that has a
- * newer one. */
+ * A process learns a new member list from the replicated log, or from a handshake with a member
+ * that has a newer list. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -64,8 +65,8 @@ int tn__world_admit(struct tn__world *world, uint32_t process, const struct tn__
         ++*place;
         tn_assert(*place < roster.count);
     }
-    /* The simulated process with the assigned member index becomes the new member, with an empty
-     * disk. Other members may not know that yet. */
+    /* The new member has index `*place`. Reuse the simulated process at that index for it, with an
+     * empty disk. Other members may not have learned of the admission yet. */
     node = &world->processes[*place];
     tn__world_crash(world, *place, TN_SIM_DISK_LOSE_ALL, 0);
     tn__sim_disk_free(node->data.disk);
@@ -129,7 +130,8 @@ int tn__world_obey(struct tn__world *world, uint32_t process, struct tn__members
         return TN_ERROR_VERSION;
     }
     int error = TN__GIVE(node, tn__replica_obey, order);
-    /* A process that crashes during the call gives no answer, but it may have sent its proposal. */
+    /* If the process crashed inside tn__replica_obey(), it may already have proposed the membership
+     * change. So report TN_ERROR_BUSY ("in progress") to the invariant checkers. */
     struct tn__sight sight = {.kind = TN_SIGHT_ORDERED,
                               .order = order,
                               .word = (uint64_t) - (node->is_dying ? TN_ERROR_BUSY : error)};

@@ -1,10 +1,10 @@
 /* The options with which a simulated process opens a group (a replicated log).
  *
  * If options.varies is set, they are picked at random at each opening, so they differ between
- * members and between restarts. But all members must use the same window_slots and mode. So these
- * two vary only if values recorded in the group's log override them (G7). That is the case if the
- * cluster began at feature level (cluster version) 3 or higher, or if this member already has that
- * record. */
+ * members and between restarts. But all members must use the same window_slots and mode. The
+ * group's log can have an entry that sets these two options and overrides each member's own values
+ * (G7). So the two are randomized only if this member already has that entry, or if the cluster
+ * began at feature level (cluster version) 3 or higher, where the log always gets one. */
 #include <stdlib.h>
 
 #include "base/assert.h"

@@ -2,8 +2,9 @@
  * api/v3/etcd_host.h does this.
  *
  * An *errand* is an asynchronous task that the service waits for: one attempt of a proposal or
- * read, or the hashing of a password. The replica ends an attempt while it handles its own event.
- * The errand is then due, and the next TN_JOB_SERVE gives its outcome to the service. */
+ * read, or the hashing of a password. When the replica reports the outcome of an attempt, the
+ * errand only stores that outcome. A scheduled simulator job, TN_JOB_SERVE, later passes it to the
+ * service. */
 #include "sim/world_service.h"
 
 #include <stdlib.h>
@@ -36,8 +37,9 @@ struct tn__world_errand {
     void (*end)(struct tn__world_errand *errand);
     /* The waiting struct tn__etcd_ask (proposal or read) or tn__etcd_call (password). */
     void *waiter;
-    /* Points to the pointer by which the pending proposal or read refers to this task, so that a
-     * shutdown can clear it. NULL once the proposal or read has ended. */
+    /* The address of the `errand` field in the pending proposal or read, which points back to this
+     * struct. A shutdown sets that field to NULL. `link` is NULL after the proposal or read
+     * ends. */
     struct tn__world_errand **link;
     struct tn__call *proposal; /* valid while `link` is not NULL */
     /* When the service gets this task's outcome, on the simulator's global clock. TN_TIME_NEVER
@@ -120,7 +122,8 @@ static struct tn__world_errand *add_errand(struct tn__world_service *host, void 
     return *last;
 }
 
-/* Complete the asynchronous tasks that are due by `until`. Returns when the next one is due. */
+/* Complete the asynchronous tasks that are due by `until`. Returns the earliest due time of the
+ * remaining tasks. */
 static tn_time run_errands(struct tn__world_service *host, tn_time until)
 {
     tn_time due = TN_TIME_NEVER;
@@ -140,9 +143,9 @@ static tn_time run_errands(struct tn__world_service *host, tn_time until)
 
 /* ---- Proposals and reads --------------------------------------------------------------------- */
 
-/* An upper bound on the client calls that the service advances when it handles one event, such as
- * the end of a read. It counts one for the call that the event is for, and one for each call that
- * may be waiting for the same event. */
+/* Return an upper bound on the number of client calls that one event, such as a completed read, can
+ * resume. The bound is the number of calls that may be waiting for a shared event, plus one for the
+ * call that the event belongs to. */
 static uint32_t count_calls(const struct tn__world_service *host)
 {
     uint32_t count = 0;
@@ -162,7 +165,8 @@ static void give_outcome(struct tn__world_errand *errand)
 }
 
 /* Create the record that tracks one attempt of a proposal or read. Its outcome is preset to
- * TN_ERROR_CLOSED, which is final if the process is stopping: the attempt is then never started. */
+ * TN_ERROR_CLOSED. If the process is stopping, the caller does not start the attempt, so the
+ * service gets that error. */
 static struct tn__world_errand *begin_attempt(struct tn__world_service *host,
                                               struct tn__etcd_ask *ask)
 {
@@ -299,8 +303,8 @@ static bool awaits_first_leader(void *context, tn_time begun_at)
     return false;
 }
 
-/* The service's callbacks `open` and `report_open` have nothing to do: in the simulation the
- * store's group is open from the start. */
+/* The service's callbacks `open` and `report_open` have nothing to do: in the simulation, the
+ * replicated log of the key-value store is open from the start. */
 static void do_nothing(void *context)
 {
     (void)context;
@@ -450,8 +454,8 @@ static bool hash_password(void *context, struct tn__etcd_call *call, struct tn__
     return true;
 }
 
-/* A simulated auth token is plain text: token->since, the first 8 bytes of the secret, and the user
- * name, separated by dots. */
+/* A simulated auth token is the plain text "SINCE.SECRET.USER". SINCE is token->since, SECRET is
+ * the first 8 bytes of `secret` as a number, and USER is the user name. */
 static bool write_token(void *context, struct tn__etcd_token *token,
                         const uint8_t secret[TN_KV_SECRET_BYTES],
                         char text[TN_ETCD_TOKEN_BYTES_MAX + 1])
@@ -628,7 +632,8 @@ void tn__sim_service_new(struct tn__world_group *group)
         .request_bytes_max = world->service.request_bytes_max,
         .step_looks_max = is_short ? SHORT_STEP_LOOKS : 0,
         .whole_bytes_max = is_short ? SHORT_WHOLE_BYTES : 0,
-        /* With one linearizable read in flight at a time, waiting calls share the next one. */
+        /* A limit of one linearizable read in flight exercises batching: the client calls that
+         * arrive meanwhile must wait, and then share a single read. */
         .reads_max = is_short ? 1 : 0,
     };
     tn__service_init(&host->service, &options);
@@ -648,8 +653,8 @@ void tn__sim_service_stop(struct tn__world_service *host, bool is_orderly)
             *errand->link = NULL;
         }
         if (errand->link != NULL && errand->proposal != NULL) {
-            /* `context` points to the client call's result buffer, which this shutdown frees while
-             * the proposal is still pending. Clear it, so that no result is written there. */
+            /* The proposal would write its result to the buffer that `context` points to. That
+             * buffer is freed below, while the proposal is still pending, so clear the pointer. */
             errand->proposal->context = NULL;
         }
     }

@@ -2,19 +2,22 @@
  *
  * Each simulated process runs the production code of the service (service/service.h) and of the
  * key-value store. The store is the state machine of the first replicated log (group 0). Service
- * and store read the process's own clock. One scheduled job, TN_JOB_SERVE, delivers all events to
- * the service. So no event is delivered while the process is paused, or after it has ended.
+ * and store read the process's own clock. The simulator schedules each process's work as jobs, and
+ * one job, TN_JOB_SERVE, delivers all events to the service. So no event is delivered while the
+ * process is paused, or after it has ended.
  *
  *     client --tn__world_stream_send()--> delay --> transport --> service --> replica
- *     client <-- take() <-- delay <-- as fast as the client reads <-- `out` <--'
+ *     client <-- its callback take() <-- delay <-- send buffer <-- service
  *
- * A *stream* is one call of a client to one run of a process. A *parcel* is a message or a control
+ * A *stream* is one RPC from a client to a process, and does not survive a restart of that process.
+ * Its send buffer drains only as fast as the client reads. A *parcel* is a message or a control
  * event on a stream; parcels stay in order. Messages are structs. Each side gets a copy, made
  * through protobuf. Streams and parcels stay allocated until the simulation ends, so clients and
  * checkers may keep pointers to them.
  *
- * Observers see each parcel when the client sends it (TN_SIGHT_ASKED) and when the client gets it
- * (TN_SIGHT_ANSWERED), and each command that a store executes (TN_SIGHT_STORED). */
+ * Observers, such as the invariant checkers, see each parcel when the client sends it
+ * (TN_SIGHT_ASKED) and when the client gets it (TN_SIGHT_ANSWERED), and each command that a store
+ * executes (TN_SIGHT_STORED). */
 #ifndef TN_SIM_WORLD_SERVICE_H
 #define TN_SIM_WORLD_SERVICE_H
 
@@ -26,7 +29,8 @@
 enum tn__parcel_kind {
     TN_PARCEL_OPEN = 1, /* the client opens the stream; always the first thing that it sends */
     TN_PARCEL_MESSAGE,
-    TN_PARCEL_END, /* no more messages follow; from the member, `code` and `text` give the status */
+    /* No more messages follow. If the server sends this, `code` and `text` hold the gRPC status. */
+    TN_PARCEL_END,
     TN_PARCEL_GONE, /* the client has abandoned the call, or the server's process has ended */
 };
 
@@ -62,7 +66,7 @@ struct tn__world_stream_options {
     tn_time read_ns;    /* the client's pause after each read, which simulates a slow reader */
     /* The most bytes that the service may keep for this client: tn__etcd_keep(). */
     size_t share_bytes;
-    bool needs_leader; /* the client wants an error from a member without a leader */
+    bool needs_leader; /* fail the call if the member has no leader (etcd's require-leader) */
     bool measures; /* the transport needs the length of a long response in advance, as gRPC does */
     /* Called when a response or the end of the stream reaches the client. The callback may call any
      * function of the simulation. */
@@ -118,7 +122,7 @@ struct tn__span tn__world_encoded(struct tn__world *world, const struct tn__etcd
 struct tn__world_stored {
     struct tn__span command;
     struct tn__span result;
-    uint32_t level; /* the feature level of the group */
+    uint32_t level; /* the cluster version (feature level) at which the command was executed */
 };
 
 /* In the simulation, the hash of a password is this character followed by the password. */
@@ -139,7 +143,8 @@ struct tn__world_work {
     /* Units of work spent on matching new changes to watchers: one per change or watcher
      * visited. */
     uint64_t told;
-    uint64_t followed; /* the number of changes that watchers have read to build their responses */
+    /* Total number of key changes that watchers have read from the store to build responses. */
+    uint64_t followed;
 };
 
 struct tn__world_service {
@@ -163,15 +168,17 @@ struct tn__world_service {
     bool is_stopped;                 /* the process is stopping */
     bool is_stalled;                 /* the store executes nothing; the simulation sets this */
     bool takes_steps;                /* the stall simulates a long command that runs in steps */
-    uint32_t steps; /* steps of such long commands so far; other commands take no time */
+    /* A progress counter for a simulated slow command. It rises only while `takes_steps` is set,
+     * because all other commands take no simulated time. */
+    uint32_t steps;
     /* The service has passed an event to the replica, so tn__sim_turn_end() must run to flush the
      * replica's output. */
     bool needs_turn;
     bool has_changed;    /* the store has changed, so tn__service_changed() is due */
-    bool has_new_leader; /* the group has a new leader, so tn__service_led() is due */
+    bool has_new_leader; /* the leader has changed, so tn__service_led() must be called */
     bool follows; /* the service wants tn__service_changed() after each change of the store */
-    /* The replica was told to apply each commit at once, because the service waits for changes.
-     * This is the value of `follows` last passed to tn__replica_await(). */
+    /* The value of `follows` that was last passed to tn__replica_await(). While it is true, the
+     * replica applies committed entries without delay, because the service waits for changes. */
     bool is_awaited;
     struct tn__service service;
 };
@@ -208,8 +215,8 @@ struct tn__service_backup *tn__sim_service_backup(void *context, struct tn__aren
 /* Whether this member, a learner, is to become a voter or stay a learner. The MemberAdd request
  * that added it, if any, decides: see tn__service_calling(). */
 enum tn__calling tn__sim_service_calling(struct tn__world_service *host);
-/* Deliver the requests that have arrived to the service, and send responses to the clients that are
- * ready to read. Returns when this function must run again. */
+/* Pass newly arrived requests to the service, and send responses to the clients that are ready to
+ * read. Returns the time at which this function must be called again. */
 tn_time tn__sim_streams_run(struct tn__world_service *host);
 /* End all streams, because the process stops. Unless `is_orderly`, their connections just break. */
 void tn__sim_streams_end(struct tn__world_service *host, bool is_orderly);

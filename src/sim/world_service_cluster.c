@@ -12,9 +12,9 @@ static struct tn__world_process *process_of(void *context)
     return ((struct tn__world_service *)context)->process;
 }
 
-/* Return the simulated process. The caller is about to pass an event to that process's replica, so
- * also set `needs_turn`. The simulator then calls tn__sim_turn_end(), which flushes the replica's
- * output. */
+/* Return the simulated process that runs the service `context`. Call this before passing an event
+ * to that process's replica. It sets `needs_turn`, a flag that makes the simulator flush the
+ * replica's output afterwards, with tn__sim_turn_end(). */
 static struct tn__world_process *enter(void *context)
 {
     ((struct tn__world_service *)context)->needs_turn = true;

@@ -414,8 +414,8 @@ static void free_call(struct tn__etcd_call *call)
         .await_room = await_room, .is_grpc = (grpc)                                                \
     }
 
-/* The two simulated transports. The second stands for gRPC. A stream uses it if options.measures is
- * set, which means that it needs the length of a long response in advance, as gRPC does. */
+/* The two simulated transports, indexed by a stream's options.measures. The second one simulates
+ * gRPC, which needs the length of a long response in advance. */
 static const struct tn__etcd_form forms[2] = {FORM(false), FORM(true)};
 
 /* ---- At the member --------------------------------------------------------------------------- */
@@ -459,8 +459,9 @@ static bool take_input(struct tn__world_service *host, struct tn__world_stream *
     return stream->unseen == NULL || stream->unseen->arrives_at > now;
 }
 
-/* Let the service continue the call if that is due, and send its output if the client is ready to
- * read. Returns false once the whole response is sent. */
+/* If the call's send buffer is empty and a random delay has passed, let the service write more of
+ * the response. Then send the buffer if the client is ready to read. Returns false once the whole
+ * response is sent. */
 static bool give_output(struct tn__world_service *host, struct tn__world_stream *stream)
 {
     struct tn__etcd_call *call = stream->call;

@@ -3,9 +3,9 @@
 #include "base/assert.h"
 #include "sim/world_internal.h"
 
-/* The longest tick of a simulated coarse clock. Lease durations are rounded up to a multiple of it,
- * so that leases expire exactly on a tick. If a lease expired between two ticks, its holder would
- * not notice until the next tick, and would keep using the lease. */
+/* A simulated coarse clock advances in ticks of at most this length. A lease starts on a tick, and
+ * its duration is rounded up to a multiple of this value, so it also expires on a tick. Otherwise
+ * the node that holds the lease would keep using it after expiry, until the next tick. */
 #define STEP_NS_MAX (4 * TN_MILLISECOND)
 
 static bool may_differ(const struct tn__world_process *process)

@@ -1,6 +1,6 @@
-/* Asserts that the etcd server does bounded work in one event of the service, and while it holds
- * the store's lock. Work is counted in the store's own units (`looks`), not in time. See
- * world_service.h. */
+/* Asserts that the etcd server does bounded work for each event that it handles (such as a request
+ * or a timer), and each time it holds the store's lock. Work is not measured in time, but in units
+ * called `looks`: one unit is about one visited key. See world_service.h. */
 #include "sim/world_service.h"
 
 #include "base/assert.h"
@@ -11,13 +11,14 @@
  * sift in the heap that sorts a range's results. */
 #define STEP_SLACK_LOOKS 4U
 
-/* The store executes a put in one piece, and counts one unit of work per this many bytes of its
- * value (kv_txn.c). */
+/* The store limits how much work it does without a pause, but can't pause within a put. It counts
+ * this many bytes of the put's value as one unit of work, like one visited key (kv_txn.c). */
 #define PUT_BYTES_PER_LOOK 256U
 
-/* Assert that the service did bounded work for `calls_count` client calls. Each call may use twice
- * the work budget (step_looks_max): one step of a list request may spend one budget on collecting
- * items, and another on returning them. */
+/* Assert that the service did bounded work for an event that resumed up to `calls_count` client
+ * calls. Each call may do about 2 * step_looks_max units of work, such as keys visited. The factor
+ * is 2 because a call that lists items may use step_looks_max units to collect them, and as many to
+ * return them. */
 void tn__sim_service_turned(struct tn__world_service *host, uint32_t calls_count)
 {
     uint64_t step = 2 * (uint64_t)host->service.options.step_looks_max + STEP_SLACK_LOOKS;
@@ -56,7 +57,8 @@ void tn__sim_service_release(void *context)
     tn_assert(work.looks - host->held_work.looks <= 2 * (step + STEP_SLACK_LOOKS) + put);
     tn_assert(work.swept - host->held_work.swept <= step);
     tn_assert(work.told - host->held_work.told <= step + 1);
-    /* Under the store's lock, a watch stream serves its watchers until it has used 4 * `step` units
-     * of work. The watcher that crosses this limit may use up to 2 * `step` more. */
+    /* While it holds the store's lock, a watch stream reads key changes for one watcher after
+     * another, until it has read 4 * `step` changes. The last watcher may exceed that limit by 2 *
+     * `step`. */
     tn_assert(work.followed - host->held_work.followed <= 6 * step + STEP_SLACK_LOOKS);
 }

@@ -5,8 +5,9 @@
 
 #include "base/text.h"
 
-/* The search for a data directory nested inside the given one tries at most this many entries. That
- * is enough, because a data directory has few files of other programs. */
+/* The search for a data directory inside the given directory examines at most this many directory
+ * entries. That is enough, because a directory that is meant for tenure's data has few unrelated
+ * files. */
 #define NESTED_TRIES_MAX 256U
 
 struct inspection {

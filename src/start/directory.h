@@ -45,19 +45,21 @@ int tn__directory_inspect(struct tn__directory *directory, const struct tn__file
 /* Whether the directory `path`/`folder` exists, or `path` itself if `folder` is NULL. */
 bool tn__directory_exists(const struct tn__files *files, const char *path, const char *folder);
 
+/* The result of comparing tenured's data directory with etcd's, if the same options select a
+ * different directory in each program. */
 enum tn__directory_choice {
-    TN_CHOICE_CLEAR = 0, /* the directory that etcd would use has no data */
+    TN_CHOICE_CLEAR = 0, /* etcd's directory has no data: start normally */
     /* The directory that tenured's options select and the one that etcd would use both have data,
      * and tenured has already run on the former: warn. */
     TN_CHOICE_IN_USE,
-    TN_CHOICE_EMPTIER, /* only the directory that etcd would use has data: refuse to start */
-    /* The directory that tenured's options select has only etcd's files, and the one that etcd
-     * would use has data too: refuse to start. */
+    TN_CHOICE_EMPTIER, /* etcd's directory has data, and tenured's has none: refuse to start */
+    /* Both directories have data, but tenured's directory holds only files that etcd wrote. It is
+     * unclear which data to migrate: refuse to start. */
     TN_CHOICE_AMBIGUOUS,
 };
 
-/* Compare the data directory that the options choose with the different one that etcd would use
- * with the same options. */
+/* Given the same options, tenured and etcd can select different data directories: `chosen` and
+ * `of_etcd`. Decide from their contents whether tenured may start on `chosen`. */
 enum tn__directory_choice tn__directory_compare(const struct tn__directory *chosen,
                                                 const struct tn__directory *of_etcd);
 

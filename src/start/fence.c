@@ -49,8 +49,8 @@ static uint64_t read_fence_number(const char **at)
     return number;
 }
 
-/* Parse the text of a fence file. The text is valid only if printing the parsed values gives the
- * same text again. */
+/* Parse a fence file, which records a migration from etcd and keeps etcd from starting again. The
+ * text is valid only if printing the parsed values gives the same text. */
 static bool parse_fence(const char *text, struct tn__fence *fence)
 {
     static const char member[] = "member ";

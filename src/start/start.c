@@ -123,9 +123,9 @@ static bool has_etcd_log(const struct tn__start_options *options)
                : tn__directory_exists(&options->files, options->path, "member/wal");
 }
 
-/* Refuse a directory that has files of both etcd and tenured, or a nested data directory (inv.B2).
- * Also refuse one from `tenure init` if an earlier startup found that a cluster of the same name
- * was already running (inv.B1). */
+/* Refuse to start if the directory has files of both etcd and tenured, or if the member's data is
+ * in a subdirectory instead (inv.B2). Also refuse if `tenure init` made the directory for a new
+ * cluster, but it is marked as a duplicate of an existing cluster with the same name (inv.B1). */
 static int check_contents(const struct tn__start *start, struct tn__text *why)
 {
     const struct tn__directory *found = &start->directory;
@@ -248,14 +248,15 @@ static int keep_disk_id(const struct tn__files *files, tn__file directory,
     if (error == TN_OK && bytes == TN_DISK_ID_BYTES) {
         error = tn__file_read_all(files, file, 0, kept, TN_DISK_ID_BYTES);
     }
-    /* A crash may leave the file at its full size, but filled with zeros. Treat that as no id,
-     * because member lists reserve the all-zero id for the members that created the cluster. */
+    /* The file holds this data directory's id. A crash may leave it at its full size, but filled
+     * with zeros. Treat that as no id: in a member list, zeros mark a founding member whose
+     * directory id was not recorded. */
     if (error == TN_OK && memcmp(kept, none, sizeof(none)) != 0) {
         memcpy(disk_id, kept, sizeof(kept));
     } else if (error == TN_OK) {
         error = tn__file_write_all(files, file, 0, disk_id, TN_DISK_ID_BYTES);
     }
-    /* The process that has written the id may have ended before its sync. */
+    /* Sync even if the file already had an id: an earlier run may have crashed before its sync. */
     error = error == TN_OK ? files->operations->sync(files->context, file) : error;
     error = error == TN_OK ? files->operations->sync_directory(files->context, directory) : error;
     files->operations->close(files->context, file);
@@ -286,9 +287,9 @@ static bool is_unnamed(const struct tn__node_record *record)
            record->members.count == 1 && strcmp(record->members.names[0], "default") == 0;
 }
 
-/* Give a restored member named "default" its real name. The restored directory may have been copied
- * to several nodes, with the same cluster id and directory id in each copy. So replace both ids
- * too, to keep the copies from being mistaken for each other. */
+/* A restore without --name calls its member "default". Give that member this node's name. Such a
+ * directory is not tied to one node, so it may have been copied to several. Therefore also replace
+ * its cluster id and directory id, to keep the copies from being mistaken for each other. */
 static bool rename_member(const struct tn__start *start, struct tn__node_file *file)
 {
     const struct tn__start_options *options = &start->options;
@@ -298,8 +299,8 @@ static bool rename_member(const struct tn__start *start, struct tn__node_file *f
     }
     struct tn__roster members = file->record.members;
     memcpy(members.cluster_id, options->entropy.cluster_id, sizeof(members.cluster_id));
-    /* Flip a bit, so that this cluster id differs from the one that tn__census_offer() may later
-     * take from the same random bytes. */
+    /* Later in this startup, tn__census_offer() may need another new cluster id, and takes it from
+     * the same random bytes. Flip a bit, so that the two ids differ. */
     members.cluster_id[0] ^= 1;
     memset(members.names[0], 0, sizeof(members.names[0]));
     memcpy(members.names[0], start->settings.hello.name, sizeof(members.names[0]));
@@ -318,8 +319,8 @@ static struct tn__node_file_options make_file_options(const struct tn__start *st
     const struct tn__hello *hello = &settings->hello;
     bool is_admitted = start->admitted.count > 0;
     const struct tn__roster *members = is_admitted ? &start->admitted : &hello->members;
-    /* Several founding members start at the first feature level, because they do not know yet which
-     * levels the others support. */
+    /* If a new cluster has more than one member, it starts at the lowest feature level (cluster
+     * version), because no member knows yet which levels the others support. */
     uint32_t own_level = members->count == 1 ? TN_FEATURE_LEVEL : TN_FEATURE_LEVEL_FIRST;
     struct tn__node_file_options options = {
         .files = start->options.files,

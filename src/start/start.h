@@ -16,23 +16,25 @@
  *   TAKE_OVER  convert etcd's files, as if they were restored from a backup (takeover.h)
  *   CONFIGURE  the caller computes its settings, using the member list of a migration from etcd
  *              and the cluster's name
- *   OPEN       open the node file, and convert it if the old release c710730 wrote it. Or find
- *              that ASK is needed first
+ *   OPEN       open the node file, and convert it if it has the old format of release c710730.
+ *              If the node must contact its peers first, go to ASK instead
  *   ASK        exchange handshake messages (HELLOs) with the configured peers (start_ask.c)
- *   OFFER      a node that creates a cluster from a backup waits until the others have joined
+ *   OFFER      a node that creates a cluster from a backup sends the new member list to its peers,
+ *              and waits until all have joined
  *
  * What the node does in ASK depends on its directory and its options:
  *
  *   directory              with --peers                     with --join
  *   empty                  asks to join, or runs a census   asks to join
- *   unused, restored       runs a census                    searches for another cluster
- *   unused, `tenure init`  nothing: OPEN refuses to start   searches for another cluster
+ *   unused, restored       runs a census                    checks that no cluster exists yet
+ *   unused, `tenure init`  nothing: OPEN refuses to start   checks that no cluster exists yet
  *
  * Invariants:
  *   inv.B1  A node does not open an unused directory while one of the configured peers is a member
  *           of a cluster with the same name, or would create one from its own unused directory.
  *   inv.B2  No directory opens as an empty one while it has data of etcd or of a member.
- *   inv.B3  Only OPEN counts a restart in the node file. So a startup can be aborted at any time.
+ *   inv.B3  Only OPEN increments the restart counter in the node file. An attempt that ends before
+ *           that does not count as a run of the member, so a startup can be aborted at any time.
  *
  * The module makes no system calls itself: all file access goes through store/file.h.
  */
@@ -148,11 +150,12 @@ struct tn__start {
     /* What the node has learned from its data directory and its peers. The caller computes its
      * settings from these fields in TN_START_CONFIGURE. */
     struct tn__fence fence;
-    /* The directory was migrated from etcd. `fence` holds the record of that migration, whose list
-     * of etcd's voters replaces --peers and --join. */
+    /* The directory was migrated from etcd. The options --peers and --join are then ignored. The
+     * node uses the list of etcd's voters instead, which the migration has recorded (`fence`). */
     bool follows_fence;
-    /* True: the voters of the migrated etcd cluster are used as --peers, to create the new cluster.
-     * False: their addresses are used as --join, because this node has no converted data. */
+    /* How a node that has migrated from etcd uses the list of etcd's voters. True: as --peers, to
+     * create the new cluster with them. False: as --join, because this node has not converted its
+     * etcd database, and must copy the data from the others. */
     bool lists_fence;
     char cluster[TN_NAME_BYTES_MAX + 1]; /* if not "", replaces the cluster name of the options */
     /* This startup attempt has learned the name in `cluster` from the members. */
@@ -161,13 +164,13 @@ struct tn__start {
     struct tn__start_settings settings;
     enum tn__start_question question;
 
-    /* The handshake message that this node sends before it is a member (TN_START_ASK and
-     * TN_START_OFFER). `hello.members` lists the peers to contact, and then this node. */
+    /* `hello` is the handshake message that this node sends while it is not a member yet. The
+     * member list in it has one entry for each peer to contact, and a last entry for this node. */
     struct tn__hello hello;
     struct tn__hello offer;
     struct tn__census census;
-    /* The value of `census.round` when the caller opened its current connections. When the two
-     * differ, this round of handshakes is over. */
+    /* The bootstrap check (`census`) queries the peers in rounds, each on new connections. This is
+     * the round of the current connections. That round is over when `census.round` differs. */
     uint32_t round;
     struct tn__start_reply replies[TN_MEMBERS_MAX]; /* indexed like `settings.targets` */
 
@@ -192,9 +195,9 @@ void tn__start_taken_over(struct tn__start *start);
 /* End the state TN_START_CONFIGURE with the settings that the caller has computed. */
 void tn__start_configured(struct tn__start *start, const struct tn__start_settings *settings);
 
-/* Run TN_START_OPEN: try to open the node file (the member's identity). If the state is then
- * TN_START_DONE, `node_file` is open and the caller owns it. Errors, explained in `why`: as
- * tn__convert_open(). */
+/* Try to open the node file (the member's identity). Call this when `start->state` is
+ * TN_START_OPEN. If `start->state` becomes TN_START_DONE, `node_file` is open and the caller owns
+ * it. Errors, explained in `why`: those of tn__convert_open(). */
 int tn__start_open(struct tn__start *start, struct tn__node_file *node_file, struct tn__text *why);
 
 /* ---- ASK and OFFER (start_ask.c) ---------------------------------------------------------------

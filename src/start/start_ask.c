@@ -2,23 +2,24 @@
  * The startup states ASK and OFFER (start.h), in which a node exchanges handshake messages (HELLOs)
  * with other nodes before it runs as a member.
  *
- * A node with an empty data directory asks to join the cluster:
+ * A node with an empty data directory asks to join the cluster. It identifies that directory by a
+ * random *disk id*:
  *
  *   this node                                      a member
  *   HELLO: newcomer, name, address, disk id  -->   the cluster decides, by its log
  *                                            <--   REFUSAL: not yet, or never: the reason
  *   HELLO once more ...                      -->
- *                                            <--   HELLO: the members, one with this disk id
+ *                                            <--   HELLO: a member list that includes this disk id
  *
  * With --peers, the peer may not be a member of any cluster yet. It then answers with a newcomer's
  * HELLO of its own. The bootstrap check (census.h) counts these answers.
  *
- * A node that would create a cluster from a backup or from `tenure init` first searches for another
- * cluster (inv.B1). Its HELLO has a *statement* of that origin (base/restored.h). A peer with an
- * empty directory answers such a HELLO with its own. A peer refuses it if the peer is a member of a
- * cluster, or would create one itself. So a refusal indicates another cluster, and this node does
- * not serve clients, unless that cluster has a different name. Each node listens before it dials,
- * so if two start together, at least one finds the other.
+ * A node that would create a cluster from a backup or from `tenure init` first checks that no
+ * cluster exists yet (inv.B1). Its HELLO has a *statement* of that origin (base/restored.h). A peer
+ * with an empty directory accepts the handshake, and replies with a HELLO. A peer that is a member
+ * of a cluster, or would create one itself, refuses the handshake. So a refusal indicates another
+ * cluster, and this node does not serve clients, unless that cluster has a different name. Each
+ * node listens before it dials, so if two start together, at least one finds the other.
  *
  * Any program can connect to this node. Without a key or a certificate, the node trusts only the
  * answers on connections that it has dialled.
@@ -40,8 +41,9 @@ static bool is_from_init(const struct tn__start *start)
 
 /* ---- The beginning --------------------------------------------------------------------------- */
 
-/* Fill the HELLO's member list with the peers to contact, and then this node. A peer whose name is
- * unknown gets the name "?N", which no real member can have. */
+/* Build the member list for this node's handshake message (`start->hello`). The list has one entry
+ * for each peer to contact, and a last entry for this node. A peer whose name is unknown gets the
+ * name "?N", which no real member can have. */
 static void list_targets(struct tn__start *start)
 {
     const struct tn__start_settings *settings = &start->settings;
@@ -130,9 +132,10 @@ static int32_t find_member_reply(const struct tn__start *start, int error)
 
 enum finding { FINDING_NO_CLUSTER = 0, FINDING_OPEN, FINDING_IN_THE_WAY };
 
-/* Whether this reply indicates another cluster, in which case this node must not serve (inv.B1). A
- * TLS failure or a timeout counts, because the peer may be a member of such a cluster. A connection
- * that closes at once proves nothing: the peer may be a proxy without a server, or a node that is
+/* Before this node creates a cluster, it checks that none exists at its peers (inv.B1). Classify
+ * one peer's reply for that check. A TLS failure or a timeout blocks this node
+ * (FINDING_IN_THE_WAY), because the peer may be a member of a cluster. A connection that closes at
+ * once decides nothing (FINDING_OPEN): the peer may be a proxy without a server, or a node that is
  * moving to its next startup state. */
 static enum finding judge_reply(const struct tn__start_reply *reply)
 {
@@ -161,8 +164,9 @@ static enum finding judge_replies(const struct tn__start *start)
     return worst;
 }
 
-/* Record the peer's latest reply. A connection also breaks when the peer just ends its own round of
- * handshakes, so a broken connection does not replace a reply that showed another cluster. */
+/* Record the peer's latest reply, with one exception: if an earlier reply showed that a cluster
+ * exists, a broken connection does not overwrite that reply. A starting peer closes its connections
+ * routinely, so a broken connection does not show that the cluster is gone. */
 void tn__start_reply(struct tn__start *start, uint32_t target, const struct tn__start_reply *reply)
 {
     tn_assert(target < start->settings.targets_count);
@@ -176,10 +180,10 @@ void tn__start_reply(struct tn__start *start, uint32_t target, const struct tn__
     }
 }
 
-/* The cluster name that peers have sent when they refused this node's handshake. Returns NULL if
- * none has sent a name, or if the names differ. The name could come from an unrelated cluster at a
- * mistyped address. So `*is_final` is true only if the connections to all peers that sent no name
- * have failed. */
+/* Return the cluster name that peers have sent when they refused this node's handshake, or NULL if
+ * none has sent a name or the names differ. The name could come from an unrelated cluster at a
+ * mistyped address, so the caller should wait for the other peers. `*is_final` is set to true if
+ * that wait is over: each peer has either sent a name, or its connection has failed. */
 static const char *find_offered_name(const struct tn__start *start, bool *is_final)
 {
     const char *common = NULL;
@@ -282,9 +286,10 @@ static int hear_newcomer(struct tn__start *start, const struct tn__hello_arrival
     const struct tn__hello *theirs = arrival->hello;
     int32_t place = tn__roster_find_name(&census->roster, theirs->name);
     if (has_list(start) && census->round <= 2) {
-        /* tn__census_hear() compares the peer's member list with this node's. A peer without
-         * --peers has no list that could conflict, so pass this node's own. Such a peer answers
-         * only if this node was restored from a backup. */
+        /* tn__census_hear() checks that `list` equals this node's member list. A peer without
+         * --peers has no list, so pass this node's list, which always matches. This case arises
+         * only if this node was restored from a backup: otherwise such a peer refuses the
+         * handshake. */
         const struct tn__roster *list =
             theirs->listed.count > 0 ? &theirs->members : &start->settings.hello.members;
         bool is_expected = strcmp(theirs->name, start->hello.members.names[arrival->dialled]) == 0;
@@ -322,8 +327,8 @@ static int hear_newcomer(struct tn__start *start, const struct tn__hello_arrival
     return TN_ERROR_NOT_MEMBER;
 }
 
-/* Search a member's HELLO for this node's directory id. If the member list has it, record that this
- * node is admitted. */
+/* A member's handshake message (HELLO) has the cluster's member list. If an entry of that list has
+ * the id of this node's data directory, record that the cluster has added this node as a member. */
 static void find_own_place(struct tn__start *start, const struct tn__hello_arrival *arrival)
 {
     const struct tn__roster *members = &arrival->hello->members;
@@ -347,8 +352,8 @@ void tn__start_hello(struct tn__start *start, const struct tn__hello_arrival *ar
     struct tn__text why;
     *answer = (struct tn__hello_answer){.error = TN_ERROR_BUSY, .member = TN_HELLO_NO_MEMBER};
     tn__text_init(&why, answer->why, sizeof(answer->why));
-    /* Once this node is admitted, or the current round of handshakes is over, refuse further HELLOs
-     * with TN_ERROR_BUSY. */
+    /* Refuse the handshake with TN_ERROR_BUSY if the cluster has already added this node as a
+     * member, or if the bootstrap check (census.h) has moved on and needs new connections. */
     bool is_open = start->admitted.count == 0 && start->census.round == start->round;
     if (is_open && theirs->node != TN_HELLO_NEWCOMER) {
         find_own_place(start, arrival);
@@ -390,9 +395,11 @@ static void log_start(const struct tn__start *start, const char *text, const cha
     start->options.log(start->options.context, line);
 }
 
-/* Create the cluster. All nodes of --peers have confirmed that they are not in any cluster. They
- * did so twice, the second time on new connections, to rule out an earlier attempt to create it. If
- * this node was restored from a backup, it first offers its member list to the others. */
+/* Create the cluster. All nodes of --peers have confirmed twice that they are not in any cluster. A
+ * node closes its other connections when it confirms. So by its second confirmation, on a new
+ * connection, no message from an earlier attempt to create the cluster can still reach it. If this
+ * node was restored from a backup, it does not start yet, but offers its member list to the
+ * others. */
 static int end_census(struct tn__start *start)
 {
     struct tn__census *census = &start->census;

@@ -38,8 +38,8 @@ static uint64_t hash_of_statement(const struct tn__takeover_statement *statement
 
 /* Compute the id of the migration from etcd, and whether this voter converts its own database.
  * Voter `source` has the newest database. The id is a hash of what all voters have reported about
- * their etcd files. A part of the auth token secret of `source` seeds the hash, because all
- * converted databases must contain that same secret. */
+ * their etcd files. All converted databases must contain the auth token secret of `source`. A part
+ * of that secret seeds the hash, so voters that agree on the id also agree on the secret. */
 static struct tn__takeover_plan plan_with(const struct tn__takeover *takeover, uint32_t source)
 {
     const struct tn__takeover_statement *own = &takeover->statements[takeover->options.self];
@@ -99,8 +99,8 @@ static void advance_takeover(struct tn__takeover *takeover)
     if ((prepared >> self & 1U) == 0) {
         enter_takeover_state(takeover, TN_TAKEOVER_PREPARING, NULL);
     } else if (self == source && prepared == all_voters(takeover)) {
-        /* All voters have prepared the same migration, so it can be committed. The first to commit
-         * it is always the voter with the newest etcd database, which is this one (X6). */
+        /* The migration from etcd is a two-phase commit, and all voters have finished its first
+         * phase. This voter has the newest etcd database, so it must commit first (X6). */
         takeover->state = TN_TAKEOVER_FENCING;
     }
 }
@@ -153,9 +153,9 @@ void tn__takeover_hello(const struct tn__takeover *takeover, struct tn__hello *h
     tn__put_u64(hello->disk_id, XXH3_64bits(ids, sizeof(ids)));
 }
 
-/* Handle the handshake message of a node that is bootstrapping or joining a cluster (census.h). If
- * that node has finished a migration from etcd, the message has the migration's id. If the local
- * node has stored the same id and is waiting for the decision, it commits the migration too. */
+/* Handle the handshake message of a node that is bootstrapping or joining a cluster (census.h). A
+ * migration from etcd is a two-phase commit. If the sender has committed one, its message has the
+ * migration's id. If the local node has prepared the migration with that id, it commits too. */
 static void greet_census(struct tn__takeover *takeover, const struct tn__hello *theirs)
 {
     if (!tn__is_restored(&theirs->restored) ||
@@ -237,8 +237,8 @@ void tn__takeover_connected(struct tn__takeover *takeover, uint32_t voter)
     takeover->other[0] = '\0';
 }
 
-/* Stop counting the disconnected voter as prepared for the migration. etcd may be restarted there
- * and change its files. */
+/* Discard the disconnected voter's report that it is ready to migrate from etcd. While it is
+ * disconnected, etcd may run again on its machine and change the files to be migrated. */
 void tn__takeover_disconnected(struct tn__takeover *takeover, uint32_t voter)
 {
     memset(takeover->prepared[voter], 0, sizeof(takeover->prepared[voter]));

@@ -4,13 +4,14 @@
  *
  *   READING --> STATED --> PREPARING <--> PREPARED --> FENCING --> MOVING --> DONE
  *      |          '--> REFUSED <-----------'  ^                      ^
- *      '--------------------------------------'                      a start that finds the fence
+ *      '--------------------------------------'                      a restart after FENCING
+ *                                                                    resumes here
  *
  * In a state that ends with -ING the caller works, and then calls tn__takeover_done().
  *
  * Each voter sends a *statement*, a summary of its etcd files (takeover_rule.h), to all others. The
  * *plan* is the id of the takeover: a hash of all statements. The *source* is the voter with the
- * newest database. A voter whose state equals the source's *keeps* that state: it converts its
+ * newest database. A voter whose data equals the source's *keeps* its data: it converts its
  * database as if it restored a backup, and uses the plan as the backup's id. Each other voter
  * converts nothing, and later copies the store as an empty member does. To *fence* is to create a
  * file that keeps etcd from starting.
@@ -22,8 +23,9 @@
  *       takeover, if that handshake has the plan that the voter has stored.
  *
  * After DONE the node continues its startup, and the bootstrap check (start/census.h) creates the
- * cluster. That check waits for all voters, and a voter refuses it until DONE. So no member serves
- * before all have fenced, and a member that is done does not need this object.
+ * cluster. That check needs a handshake with each voter, and a voter refuses that handshake until
+ * it is DONE. So no member serves before all have fenced, and a member that is done does not need
+ * this object.
  *
  * Assumptions: etcd can't run on the files from READING on. The messages of one voter arrive in
  * order, and none arrives after that voter has restarted and connected again. */
@@ -74,7 +76,8 @@ struct tn__takeover_options {
     char names[TN_MEMBERS_MAX][TN_MEMBER_NAME_BYTES_MAX + 1];
     uint32_t count;
     uint32_t self;
-    /* The migration that this voter prepared on disk before its restart; all zero: none. */
+    /* The record that this voter wrote before its restart, when it prepared to migrate its data
+     * from etcd to tenure. All zero: there is none. */
     struct tn__takeover_record stored;
 };
 
@@ -89,8 +92,9 @@ struct tn__takeover {
     /* For each voter, the id of the migration from etcd that it has prepared on disk; zero:
      * none. */
     uint8_t prepared[TN_MEMBERS_MAX][TN_TAKEOVER_PLAN_BYTES];
-    /* Which voter's etcd database is the newest, and whether this voter converts its own. Valid in
-     * TN_TAKEOVER_PREPARING. */
+    /* How this voter migrates from etcd. If its data equals that of the newest etcd database, it
+     * converts its database to tenure's format. Otherwise it later copies the data from a peer.
+     * Valid in TN_TAKEOVER_PREPARING. */
     struct tn__takeover_plan plan;
     /* The name of a node whose data conflicts with this voter's, or "". That node was restored from
      * a backup, or has finished a different migration from etcd. The name is reported to the
@@ -105,7 +109,9 @@ void tn__takeover_init(struct tn__takeover *takeover, const struct tn__takeover_
  * ends the state TN_TAKEOVER_READING. */
 void tn__takeover_read(struct tn__takeover *takeover, const struct tn__takeover_statement *own);
 
-/* Report that the disk work of the state PREPARING, FENCING or MOVING is done and durable. */
+/* Report that the caller has finished and synced the current step of the migration from etcd:
+ * converting the database (PREPARING), creating the file that keeps etcd from starting (FENCING),
+ * or moving the converted files into place (MOVING). */
 void tn__takeover_done(struct tn__takeover *takeover);
 
 /* Turn a node's ordinary handshake message (HELLO) into the one that this voter sends while it

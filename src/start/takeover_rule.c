@@ -37,10 +37,11 @@ static bool states_entry(const struct tn__takeover_statement *statement, uint64_
     return false;
 }
 
-/* Whether the log of voter `own` may have an acknowledged write above `top`, the highest index in
- * any database (X4). A write can have been acknowledged only if a majority of the logs have it.
- * Among the entries of one term, it is enough to check the first above `top`: a log that has a
- * later one has that one too. */
+/* Whether a migration from etcd could lose an acknowledged write that is in the Raft log of voter
+ * `own`, but in no database (X4). `top` is the highest index that any database has applied. A write
+ * can have been acknowledged only if a majority of the logs have it. For each term, it is enough to
+ * check the first entry above `top`, because a log with a later entry of that term also has this
+ * first entry. */
 static bool may_lose_write(const struct tn__takeover_statement *statements, uint32_t count,
                            const struct tn__takeover_statement *own, uint64_t top)
 {
@@ -96,8 +97,8 @@ bool tn__takeover_judge(const struct tn__takeover_statement *statements, uint32_
                          (unsigned long long)own->revision);
             return false;
         }
-        /* The first test: this voter's log records a snapshot at a higher Raft index than any
-         * voter's database has applied (X3). */
+        /* If this voter's log records a snapshot above `top->index`, no database has applied the
+         * snapshot's last writes, and the migration could lose them (X3). */
         if (own->snapshot > top->index || may_lose_write(statements, count, own, top->index)) {
             tn__text_add(why,
                          "etcd's log at %s may have acknowledged writes that no database file "

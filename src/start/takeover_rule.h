@@ -39,8 +39,8 @@ struct tn__takeover_statement {
     /* The newest log entries above `index`, as ranges with one term each. */
     struct tn__raft_run runs[TN_TAKEOVER_RUNS_MAX];
     char name[TN_MEMBER_NAME_BYTES_MAX + 1];
-    /* A random key. The key of the voter with the newest database signs the cluster's auth
-     * tokens. */
+    /* A random signing key that this voter proposes. After the migration from etcd, the cluster
+     * signs auth tokens with the `secret` of the voter that had the newest etcd database. */
     uint8_t secret[TN_TAKEOVER_SECRET_BYTES];
 };
 
@@ -48,8 +48,8 @@ struct tn__takeover_statement {
 void tn__takeover_state_log(struct tn__takeover_statement *statement,
                             const struct tn__raft_log *log);
 
-/* Check that the voters' databases lose no acknowledged write, and set `*source` to the voter with
- * the newest one. If this returns false, `why` has the reason and what to do. */
+/* Check that a migration from etcd would lose no acknowledged write, and set `*source` to the voter
+ * with the newest etcd database. If this returns false, `why` has the reason and what to do. */
 bool tn__takeover_judge(const struct tn__takeover_statement *statements, uint32_t count,
                         uint32_t *source, struct tn__text *why);
 

@@ -10,15 +10,17 @@
 #define COUNTERS_PER_NS 4U
 #define CLOCK_CEILING_MAX (3ULL << 61)
 
-/* A restore needs a new ballot ceiling (a bound above all used ballots). ceiling_of_date() maps the
- * current time to one. If the stored ceiling is at most LEAD_MAX above that value, the new ceiling
- * is derived from that value, and is at least RAISE_MIN above the stored ceiling. */
+/* A restored cluster must start above all ballots of earlier clusters, which a backup does not
+ * record. So its first ballot is derived from the clock, unless the backup's ballot ceiling (a
+ * bound above its ballots) is more than LEAD_MAX ahead of ceiling_of_date(). The first ballot is
+ * also at least RAISE_MIN above the backup's ceiling. */
 #define LEAD_MAX (TN_CEILING_STRIDE << 10)
 #define RAISE_MIN (TN_CEILING_STRIDE << 5)
 
-/* Used if the stored ballot ceiling is more than LEAD_MAX above ceiling_of_date(), the ceiling that
- * is computed from the current time. The new ceiling then includes that value divided by SLOWER. So
- * a later restore still gets a higher ceiling, but uses up few of the remaining ballots. */
+/* If the stored ceiling (a bound above all used ballots) is more than LEAD_MAX ahead of
+ * ceiling_of_date(), a restore raises it by a constant plus ceiling_of_date() / SLOWER. That term
+ * grows with time, so a later restore gets a higher ceiling. The division keeps the term from using
+ * up many of the remaining ballots. */
 #define SLOWER 256U
 
 /* Map a date to a ballot ceiling (a bound above all used ballots) that rises with time. Returns 0

@@ -10,17 +10,19 @@
  * TN_CEILING_STRIDE numbers, which equals 69 s of the clock ceiling's rise.
  *
  * The result depends on how the *stored ceiling*, from the backup or the data directory, compares
- * with the clock ceiling:
+ * with the clock ceiling. In this table, an "hour" is the amount by which the clock ceiling rises
+ * in one hour:
  *
- *   the stored ceiling is            the new ceiling is
- *   21 hours or more behind          the clock ceiling, whichever backup is used
- *   between that and 19 hours ahead  the average of the two ceilings, plus about 10 hours
- *   further ahead, or no valid date  at least TN_RECOVERY_CEILING above the stored ceiling
+ *   the stored ceiling is              the new ceiling is
+ *   21 hours or more behind            the clock ceiling, whichever backup is used
+ *   21 hours behind to 19 hours ahead  the average of the two ceilings, plus about 10 hours
+ *   further ahead, or no valid date    at least TN_RECOVERY_CEILING above the stored ceiling
  *
  * The second row is for a cluster that is lost on the day of its own restore, when its first starts
- * may have taken it ahead of the clock. In that row, the new ceiling is above both others. A date
- * is valid from 2021 to 2074. So even a cluster that was restored with a clock far in the future
- * has a quarter of all ballot numbers left. */
+ * may have taken it ahead of the clock. In that row, the new ceiling is above both the stored
+ * ceiling and the clock ceiling. A date is valid from 2021 to 2074. In 2074 the clock ceiling
+ * reaches three quarters of the largest ballot number. So even a cluster that was restored with a
+ * clock far in the future has a quarter of all ballot numbers left. */
 #ifndef TN_STORE_RECOVERY_CEILING_H
 #define TN_STORE_RECOVERY_CEILING_H
 
@@ -31,14 +33,16 @@ struct tn__recovery_ceiling {
     /* The new cluster's ballot numbers start above this value. 0: the old cluster's ballot numbers
      * are too close to the maximum, so no new cluster can follow it. */
     uint64_t ceiling;
-    /* Whether `ceiling` follows the date. False if the date is invalid, or gives a ceiling far
-     * below the old one. An earlier restore may then have issued higher fencing tokens. */
+    /* True if `ceiling` is derived from the current date. False if the date is invalid, or maps to
+     * a number far below the stored ceiling. In that case, a cluster from an earlier restore may
+     * have issued fencing tokens (ballot numbers) above `ceiling`. */
     bool is_by_clock;
 };
 
 /* Compute the number above which the ballots of a restored or recovered cluster start. `known` is
- * the bound on used ballots that the backup or the directory has stored. `date_ns` is the time in
- * nanoseconds since 1970. The result rises with it, so that a later restore gets higher ballots. */
+ * the ballot ceiling (a bound above all used ballots) from the backup or the data directory.
+ * `date_ns` is the time in nanoseconds since 1970. The result rises with `date_ns`, so that a later
+ * restore gets higher ballots. */
 struct tn__recovery_ceiling tn__recovery_ceiling(uint64_t known, uint64_t date_ns);
 
 #endif

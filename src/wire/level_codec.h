@@ -27,8 +27,8 @@ struct tn__level_message {
     uint8_t stored;
 };
 
-/* Encode `message` as a network frame of TN_FRAME_LEVEL_BYTES. The frame's header is `header`, with
- * the kind and length filled in. */
+/* Encode `message` as a network frame that is TN_FRAME_LEVEL_BYTES bytes long. This function sets
+ * the frame's kind and length, and copies the other header fields from `header`. */
 void tn__level_message_write(uint8_t *bytes, const struct tn__frame_header *header,
                              const struct tn__level_message *message);
 

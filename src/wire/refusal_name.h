@@ -1,8 +1,10 @@
 /*
  * The cluster's name at the end of a REFUSAL frame (handshake.h): a zero byte, then the name.
  *
- * A member appends it for a joining node of protocol version 5 or later whose HELLO has the digest
- * of another cluster name. Programs of version 4 would reject such a frame as malformed.
+ * A joining node sends a hash of its cluster name in its handshake message (HELLO). If the hash
+ * does not match, the member refuses the node, and appends the right name to the refusal. The name
+ * is sent only to nodes of protocol version 5 or later, because version 4 would reject such a frame
+ * as malformed.
  */
 #ifndef TN_WIRE_REFUSAL_NAME_H
 #define TN_WIRE_REFUSAL_NAME_H
