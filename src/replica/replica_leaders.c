@@ -13,7 +13,7 @@
  * After a release the member stands back for one lease, so that another one comes first.
  *
  * The leader record (S1). In each tenure this node proposes one entry that names it as the leader,
- * before anything else. The slot of the entry is the leader's version:
+ * behind the proposals that are waiting already. The slot of the entry is the leader's version:
  *
  *     tenure begins --> propose --> executed here? --yes--> done
  *                          ^              |
