@@ -39,8 +39,8 @@ struct tn__restart_wait {
     /* After a restart, this node reads from disk how long it must not vote. This is the lowest
      * value that it could read: during a write, the smaller of the old and the new value. */
     tn_time durable;
-    /* By this time, all granted leases that need more than the minimum wait after a restart have
-     * expired. Until then, that wait (`named`) must not be shortened. */
+    /* This node may have granted leases that are longer than its own. They expire by this time.
+     * Until then, `named` must stay long enough for them, and must not be lowered to `least`. */
     tn_time until;
     /* The sequence number of the first disk write that includes the current wait after a restart
      * (`named`). 0: no such write has started, or it has failed. */

@@ -58,7 +58,8 @@
  */
 #define FIRST_AGE_QUERY_NS (500 * TN_MILLISECOND)
 
-/* The member is unhealthy after this many election timeouts without a leader or progress. */
+/* The member is unhealthy after this many election timeouts in which it knows no leader, or in
+ * which it applies none of the committed entries that it lacks. */
 #define ELECTIONS_MAX 3U
 
 /* Extra time for one slow execution step or disk write, before the member counts as stalled. */

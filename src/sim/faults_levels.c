@@ -1,7 +1,7 @@
-/* Rolling upgrades (fault.C10). In a cluster with membership changes, the members start with a
- * build of an earlier feature level. At random times an operator restarts one member, usually with
- * the newest build and sometimes with the former one. When fault injection ends, all members are
- * upgraded. */
+/* Rolling upgrades (fault.C10), simulated only in clusters whose member list is not fixed. The
+ * members start with a build of an earlier feature level. At random times an operator restarts one
+ * member, usually with the newest build and sometimes with the former one. When fault injection
+ * ends, all members are upgraded. */
 #include "sim/faults_internal.h"
 
 static void restart_with(struct tn__faults *faults, uint32_t process, uint32_t level_known)
