@@ -304,8 +304,8 @@ enum tn__kv_watch_outcome tn__kv_watch_next(const struct tn__kv *kv, struct tn__
                                             struct tn__arena *arena,
                                             struct tn__etcd_watch_response *response);
 
-/* Move a watcher without places in the journal to its next event, or over at most `looks_max`
- * changes. One that a compaction has passed stays. Returns how many changes it has looked at. */
+/* Move a watcher to its next event, or over at most `looks_max` changes. One that a compaction has
+ * passed stays. Returns how many changes it has looked at. */
 uint32_t tn__kv_watch_skip(const struct tn__kv *kv, struct tn__kv_watcher *watcher,
                            uint32_t looks_max);
 

@@ -268,12 +268,13 @@ uint32_t tn__kv_watch_skip(const struct tn__kv *kv, struct tn__kv_watcher *watch
 {
     const struct tn__kv_store *store = kv->store;
     const struct batch batch = {.journal = &store->journal, .watcher = watcher};
-    tn_assert(watcher->first == watcher->end);
+    bool has_places = watcher->first < watcher->end;
     if (watcher->next < later_revision(watcher->compacted, kept_revision(kv))) {
         return 0;
     }
-    uint64_t first = tn__kv_journal_find(batch.journal, watcher->next) +
-                     (watcher->skipped_revision == watcher->next ? watcher->skipped_count : 0);
+    uint64_t skipped = watcher->skipped_revision == watcher->next ? watcher->skipped_count : 0;
+    uint64_t first =
+        has_places ? watcher->first : tn__kv_journal_find(batch.journal, watcher->next) + skipped;
     uint64_t end = tn__kv_journal_find(batch.journal, store->revision + 1);
     uint64_t place = first;
     while (place < end && place - first < looks_max &&
@@ -282,9 +283,14 @@ uint32_t tn__kv_watch_skip(const struct tn__kv *kv, struct tn__kv_watcher *watch
     }
     watcher->next = later_revision(watcher->next,
                                    place < end ? revision_at(store, place) : store->revision + 1);
-    watcher->skipped_revision = watcher->next;
-    watcher->skipped_count =
-        place < end ? place - tn__kv_journal_find(batch.journal, watcher->next) : 0;
+    if (has_places) {
+        tn_assert(place < watcher->end); /* the last of its places is an event */
+        watcher->first = place;
+    } else {
+        watcher->skipped_revision = watcher->next;
+        watcher->skipped_count =
+            place < end ? place - tn__kv_journal_find(batch.journal, watcher->next) : 0;
+    }
     return (uint32_t)(place - first);
 }
 

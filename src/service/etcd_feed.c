@@ -130,7 +130,7 @@ struct tn__kv_watcher tn__etcd_skip_others(struct tn__service *service,
 {
     struct tn__kv_watcher moved = follower->watcher;
     tn_assert(service->is_held && service->feed.telling != TN_ETCD_TELLS_JUMP);
-    if (follower->state == TN_ETCD_FOLLOWER_BEHIND) {
+    if (follower->state == TN_ETCD_FOLLOWER_BEHIND || moved.first < moved.end) {
         service->feed.looks_count +=
             tn__kv_watch_skip(service->kv, &moved, service->options.step_looks_max);
     }

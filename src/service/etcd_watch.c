@@ -475,6 +475,11 @@ static void let_watcher_look(struct tn__etcd_call *call, struct watcher *watcher
     } else if (outcome == TN_KV_WATCH_SYNCED || outcome == TN_KV_WATCH_BEHIND ||
                begin_answer(watch, watcher, &moved, &response, header)) {
         move_watcher(watch, watcher, &moved, header.revision);
+        if (outcome != TN_KV_WATCH_BEHIND && tn__etcd_has_news(&watcher->follower)) {
+            /* The client may be slow to read this answer. Go on to the next event meanwhile. */
+            moved = tn__etcd_skip_others(call->service, &watcher->follower);
+            move_watcher(watch, watcher, &moved, header.revision);
+        }
     } else {
         watch->lacks_room = true;
     }

@@ -58,7 +58,7 @@ void tn__sim_service_release(void *context)
     tn_assert(work.swept - host->held_work.swept <= step);
     tn_assert(work.told - host->held_work.told <= step + 1);
     /* While it holds the store's lock, a watch stream reads key changes for one watcher after
-     * another, until it has read 4 * `step` changes. The last watcher may exceed that limit by 2 *
-     * `step`. */
-    tn_assert(work.followed - host->held_work.followed <= 6 * step + STEP_SLACK_LOOKS);
+     * another, until it has read 4 * `step` changes. The last watcher may exceed that limit: it
+     * reads up to 2 * `step` changes, and then skips up to `step` changes of other keys. */
+    tn_assert(work.followed - host->held_work.followed <= 7 * step + STEP_SLACK_LOOKS);
 }

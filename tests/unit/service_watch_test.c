@@ -444,6 +444,31 @@ static void a_watcher_behind_its_long_answer_outlasts_a_compaction(void **state)
     }
 }
 
+/* The deletion is a long answer. The put is in the compacted revision, so it is not missed. */
+static void a_slow_watcher_passes_the_changes_between_its_events(void **state)
+{
+    (void)state;
+    static char value[200000];
+    struct client client;
+    memset(value, 'v', sizeof(value) - 1);
+    (void)put(&world.stage, "k1", value);
+    (void)put(&world.stage, "k2", value);
+    WATCH(&client, .key = text("k"), .range_end = text("l"), .prev_kv = true);
+    assert_int_equal(delete_range(&world.stage, "k", "l"), 2);
+    put_often("other", 10);
+    put_often("k", 1);
+    tell_change();
+    while (client.deletes_count == 0) {
+        tn__service_room(&client.call, world.stage.now);
+    }
+    assert_int_equal(client.puts_count, 0);
+    compact_all();
+    pass(3 * TN_SECOND);
+    take_turns(&client);
+    assert_true(client.deletes_count == 2 && client.puts_count == 1 && client.cancels_count == 0);
+    leave(&client);
+}
+
 static void a_long_answer_outlasts_a_compaction_unless_its_client_stops(void **state)
 {
     (void)state;
@@ -578,6 +603,7 @@ int main(void)
         OPEN(a_client_that_does_not_read_costs_nothing),
         OPEN(a_long_revision_is_one_answer_that_is_made_in_steps),
         OPEN(a_watcher_behind_its_long_answer_outlasts_a_compaction),
+        OPEN(a_slow_watcher_passes_the_changes_between_its_events),
         OPEN(a_long_answer_outlasts_a_compaction_unless_its_client_stops),
         OPEN(a_client_without_room_waits_at_its_place),
         OPEN(an_unlock_wakes_only_the_next_waiter),
