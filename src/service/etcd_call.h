@@ -265,8 +265,11 @@ void tn__etcd_refuse(struct tn__etcd_call *call, uint32_t code, const char *mess
 /* Have make_more() run as soon as the client has read what was written. */
 void tn__etcd_queue(struct tn__etcd_call *call);
 
-/* The same after a step of a read [with the lock]. If the step has used all its looks, the next
- * one waits for the host's next turn. So the answers of other calls leave between the two. */
+/* The same, but the call goes on only in the next iteration of the event loop. */
+void tn__etcd_queue_next_iteration(struct tn__etcd_call *call);
+
+/* Queue a call after a step of a read [with the lock]. If the step has used all its looks, the
+ * next one waits for the host's next turn. So the answers of other calls leave between the two. */
 void tn__etcd_queue_step(struct tn__etcd_call *call);
 
 /* As tn__etcd_queue(), for a call that has written nothing, but at once if the host's turn has time

@@ -96,16 +96,21 @@ void tn__etcd_queue(struct tn__etcd_call *call)
     }
 }
 
+void tn__etcd_queue_next_iteration(struct tn__etcd_call *call)
+{
+    if (may_write(call) && call->service->options.host->yield != NULL) {
+        TN__HOST_WITH(call->service, yield, call);
+    }
+    tn__etcd_queue(call);
+}
+
 void tn__etcd_queue_step(struct tn__etcd_call *call)
 {
     const struct tn__service *service = call->service;
     tn_assert(service->is_held);
     uint64_t looks = tn__kv_looks(service->kv) - service->held_looks;
     bool is_whole = looks >= service->options.step_looks_max;
-    if (may_write(call) && is_whole && service->options.host->yield != NULL) {
-        TN__HOST_WITH(service, yield, call);
-    }
-    tn__etcd_queue(call);
+    (is_whole ? tn__etcd_queue_next_iteration : tn__etcd_queue)(call);
 }
 
 void tn__etcd_make_in_turn(struct tn__etcd_call *call)

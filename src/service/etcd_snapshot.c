@@ -37,7 +37,8 @@ static void send_piece(struct tn__etcd_call *call)
     bool goes_on = backup->next(backup, &response.blob);
     if (response.blob.count == 0) {
         tn_assert(goes_on);
-        tn__etcd_queue(call); /* send no empty message: try again in a later step */
+        /* A whole step has produced no bytes, so no full send buffer will make this call pause. */
+        tn__etcd_queue_next_iteration(call);
         return;
     }
     call->has_more = goes_on;

@@ -34,6 +34,8 @@ static struct {
     bool is_cancelled;
     bool is_late;           /* the loop iteration has used up its time */
     uint64_t charged_count; /* units of work */
+    uint32_t yields_count;  /* how often a call was deferred to the next loop iteration */
+    struct tn__service_backup *backup;
 } world;
 
 static void host_open(void *context)
@@ -163,7 +165,25 @@ static void host_standing(void *context, struct tn__standing *standing)
     *standing = (struct tn__standing){.run = 1, .self = SELF, .level = 1};
 }
 
+static void host_yield(void *context, struct tn__etcd_call *call)
+{
+    (void)context;
+    (void)call;
+    world.yields_count += 1;
+}
+
+static struct tn__service_backup *host_begin_backup(void *context, struct tn__arena *arena,
+                                                    bool is_for_etcd)
+{
+    (void)context;
+    (void)arena;
+    (void)is_for_etcd;
+    return world.backup;
+}
+
 static const struct tn__service_host host = {
+    .yield = host_yield,
+    .begin_backup = host_begin_backup,
     .open = host_open,
     .report_open = host_report_open,
     .look = host_look,

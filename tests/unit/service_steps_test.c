@@ -413,6 +413,35 @@ static void a_read_that_ends_in_a_full_turn_waits_for_its_own(void **state)
     }
 }
 
+static bool give_no_bytes(struct tn__service_backup *backup, struct tn__span *piece)
+{
+    (void)backup;
+    *piece = (struct tn__span){0};
+    return true;
+}
+
+static void end_backup(struct tn__service_backup *backup)
+{
+    assert_ptr_equal(backup, world.backup);
+    world.backup = NULL;
+}
+
+/* A backup passes the versions of a long history in steps that have nothing to send. */
+static void a_backup_takes_one_empty_step_in_each_iteration(void **state)
+{
+    (void)state;
+    struct tn__service_backup backup = {.next = give_no_bytes, .end = end_backup};
+    struct client client;
+    world.backup = &backup;
+    call(&client, "maintenance/snapshot", NULL);
+    end_attempt(TN_OK);
+    assert_int_equal(world.yields_count, 1);
+    tn__service_room(&client.call, world.stage.now);
+    assert_int_equal(world.yields_count, 2);
+    leave(&client);
+    assert_null(world.backup);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -430,6 +459,7 @@ int main(void)
         OPEN(a_bid_notices_that_the_key_before_has_gone_during_its_search),
         OPEN(reads_share_only_an_attempt_that_begins_after_them),
         OPEN(a_read_that_ends_in_a_full_turn_waits_for_its_own),
+        OPEN(a_backup_takes_one_empty_step_in_each_iteration),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
