@@ -108,7 +108,9 @@ def build_modules(folder: pathlib.Path, mutants: list[str]) -> dict[str, bytes]:
                              stdout=subprocess.PIPE, text=True).stdout.strip()
     (folder / "include").mkdir(parents=True, exist_ok=True)
     shutil.copy2(pathlib.Path(headers) / "xxhash.h", folder / "include")
-    host = re.findall(r"tn__sim_service_\w+", (ROOT / "src/sim/world_internal.h").read_text())
+    host = sorted(set(re.findall(r"tn__sim_service_\w+", "".join(
+        (ROOT / "src/sim" / name).read_text()
+        for name in ("world_internal.h", "world_service.h")))))
     (folder / "imports.txt").write_text("\n".join(["tn__assert_failed", *host]) + "\n")
     (folder / "build.ninja").write_text(plan(mutants))
     jobs = str(len(os.sched_getaffinity(0)))

@@ -215,7 +215,7 @@ def base64_in_lines(store):
 
 def waiting_writes():
     """Without a quorum 60 MB of puts wait. That is more than a member reads ahead of a client."""
-    members = cluster.Cluster(2, scratch=SCRATCH, flags=["--bootstrap"])
+    members = cluster.Cluster(2, lease="15s", scratch=SCRATCH, flags=["--bootstrap"])
     members.start_all()
     members.wait_ready()
     with grpc.insecure_channel(members.endpoint(0)) as channel:

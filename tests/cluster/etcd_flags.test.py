@@ -202,7 +202,7 @@ def main():
         processes = [members.start(i, 3, "new") for i in range(3)]
         suite.check("three_members_found_a_cluster", wait_for(lambda: all(
             members.names(i) == ["n1", "n2", "n3"] for i in range(3))), members.logs())
-        lines = ("enabled capabilities for version 3.5\n", "]} to cluster ",
+        lines = ("enabled capabilities for version 3.7\n", "]} to cluster ",
                  "published {Name:n", "ready to serve client requests\n")
         suite.check("each_logs_the_lines_that_harnesses_wait_for", wait_for(
             lambda: all(members.logs().count(line) == 3 for line in lines)), members.logs())
