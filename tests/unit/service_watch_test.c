@@ -425,11 +425,11 @@ static void a_watcher_behind_its_long_answer_outlasts_a_compaction(void **state)
         }
         WATCH(&client, .key = text("k"), .range_end = text("l"));
         delete_long_keys();
+        assert_int_equal(delete_range(&world.stage, "m", "n"), LONG_KEYS); /* many steps */
         put_often("other", 10);
         while (client.deletes_count == 0) {
             tn__service_room(&client.call, world.stage.now);
         }
-        assert_int_equal(delete_range(&world.stage, "m", "n"), LONG_KEYS); /* many steps */
         put_often("other", 10);
         tell_change();
         pass(3 * TN_SECOND);
