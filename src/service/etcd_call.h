@@ -268,8 +268,9 @@ void tn__etcd_queue(struct tn__etcd_call *call);
 /* The same, but the call goes on only in the next iteration of the event loop. */
 void tn__etcd_queue_next_iteration(struct tn__etcd_call *call);
 
-/* Queue a call after a step of a read [with the lock]. If the step has used all its looks, the
- * next one waits for the host's next turn. So the answers of other calls leave between the two. */
+/* Queue a call after one step of a long read. The caller holds the store's lock. If the step has
+ * used its whole work budget, the call goes on only in the next iteration of the event loop, so
+ * that other calls' responses are sent in between. */
 void tn__etcd_queue_step(struct tn__etcd_call *call);
 
 /* As tn__etcd_queue(), for a call that has written nothing, but at once if the host's turn has time

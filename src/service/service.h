@@ -20,7 +20,7 @@
  *           |
  *           v
  *   the call's family --> reads the store (kv/kv.h), between host.hold and host.release
- *                     --> an ask --> host: propose, read --> an outcome, in a later event
+ *                     --> an operation --> host: propose, read --> its outcome, later
  *                     --> messages, as structs --> the call's form --> the client
  *
  * A call's state names what it waits for:
@@ -37,7 +37,7 @@
  * One put:
  *   1. The transport receives the request and calls tn__service_call(). The service authenticates
  *      the user, checks request, permissions and quota, and builds a command (state PROPOSES).
- *   2. The service starts an operation (an ask) to propose the command. The operation needs a
+ *   2. The service starts an operation to propose the command. The operation needs a
  *      client session, whose id deduplicates retries. The service reuses an idle session, or first
  *      registers a new one in the log. Then it calls host.propose.
  *   3. The group commits the command, and the store executes it. The host stores the result in the
