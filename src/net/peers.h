@@ -27,9 +27,10 @@
  * with TLS, a connection must first prove that it comes from a member. Without both, its HELLO is
  * believed. At most TN_PEERS_STRANGERS_MAX connections are not greeted yet, each for at most
  * TN_PEERS_GREETING_TICKS. When one more comes, the node finds the address with the most such
- * connections, and closes the oldest of them. So a flood from one address cannot keep a member out.
- * A connection is not closed in its first TN_PEERS_STRANGER_MS_MIN. The new one waits for that
- * time, and the greetings of members are read meanwhile.
+ * connections, and closes the oldest of them. So a flood from one address cannot keep a member out,
+ * unless it overflows the kernel's queue of the listener. A connection is not closed in its first
+ * TN_PEERS_STRANGER_MS_MIN. The new one waits for that time, and the greetings of members are read
+ * meanwhile.
  *
  * TLS whose certificates are not checked only encrypts. Here and below it counts as no TLS.
  *

@@ -180,23 +180,31 @@ static void who_never_says_hello_is_closed_and_does_not_keep_others_out(void **s
     members_are_unharmed();
 }
 
-/* Connects again and again, as fast as it can, and greets nobody. */
+/* Keeps many silent connections, and replaces each one as soon as the node has closed it. They all
+ * fit into the kernel's queue of the listener. Beyond that, the kernel would drop attempts at
+ * random, and the node would never see the member's. */
 static void *flood(void *argument)
 {
     const _Atomic bool *over = argument;
-    enum { HELD = 2 * TN_PEERS_STRANGERS_MAX };
-    int files[HELD];
-    memset(files, -1, sizeof(files));
+    enum { HELD = 8 * TN_PEERS_STRANGERS_MAX };
+    struct pollfd files[HELD];
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_port = htons(cluster.nodes[0].port)};
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    for (uint32_t i = 0; !atomic_load(over); i++) {
-        int *file = &files[i % HELD];
-        close(*file);
-        *file = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-        (void)connect(*file, (struct sockaddr *)&address, sizeof(address));
+    for (uint32_t i = 0; i < HELD; i++) {
+        files[i] = (struct pollfd){.fd = -1, .events = POLLRDHUP, .revents = POLLHUP};
+    }
+    while (!atomic_load(over)) {
+        for (struct pollfd *file = files; file < files + HELD; file++) {
+            if (file->revents != 0) {
+                close(file->fd);
+                file->fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+                (void)connect(file->fd, (struct sockaddr *)&address, sizeof(address));
+            }
+        }
+        (void)poll(files, HELD, 100);
     }
     for (uint32_t i = 0; i < HELD; i++) {
-        close(files[i]);
+        close(files[i].fd);
     }
     return NULL;
 }
