@@ -462,7 +462,7 @@ def main():
     for program in programs:
         if program.plain and sets[program.name] == "ci-asan":
             sets[program.name] = "ci"  # no sanitizer can run it
-        program.cost = costs.get(program.name, program.cost)
+        program.cost = costs.get(program.name, program.cost).slowed(runner.slowness)
     programs = [p for p in programs if selected(p.name, arguments.only)
                 and sets[p.name] in (arguments.set or test_plan.SETS)]
     if is_sanitized(runner.build):

@@ -30,6 +30,11 @@ class Cost:
     def load(self) -> float:
         return max(LOAD_MIN, self.processor_seconds / self.seconds)
 
+    def slowed(self, factor: float) -> "Cost":
+        """In a build that computes so many times slower. Waiting takes no longer there."""
+        more = (factor - 1) * self.processor_seconds
+        return Cost(self.seconds + more, self.processor_seconds + more)
+
 
 def rows_of(path: pathlib.Path) -> list[list[str]]:
     lines = path.read_text().splitlines() if path.exists() else []
