@@ -4,8 +4,10 @@ import base64
 import json
 import pathlib
 import re
+import select
 import signal
 import socket
+import struct
 import subprocess
 import sys
 import tempfile
@@ -21,6 +23,7 @@ from single_store import Store, text  # noqa: E402
 
 import etcd3gw  # noqa: E402
 import grpc  # noqa: E402
+import h2.connection  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="etcd-clients-"))
 KEYS = 6000
@@ -213,26 +216,72 @@ def base64_in_lines(store):
                 "must be base64" in store.ask("kv/put", key="YWJj\n YWJj").get("message", ""))
 
 
+class Interleaver:
+    """A gRPC client that sends one frame of each call in turn, as Go's does."""
+
+    def __init__(self, endpoint):
+        host, port = endpoint.split(":")
+        self.socket = socket.create_connection((host, int(port)), 60)
+        self.http = h2.connection.H2Connection()
+        self.http.initiate_connection()
+        self.unsent, self.statuses = {}, {}
+
+    def call(self, method, request):
+        stream = self.http.get_next_available_stream_id()
+        self.http.send_headers(stream, [
+            (":method", "POST"), (":scheme", "http"), (":authority", "localhost"),
+            (":path", f"/etcdserverpb.KV/{method}"), ("content-type", "application/grpc")])
+        self.unsent[stream] = memoryview(struct.pack(">BI", 0, len(request)) + request)
+        return stream
+
+    def send_round(self):
+        for stream, rest in list(self.unsent.items()):
+            size = min(len(rest), 16384, self.http.local_flow_control_window(stream))
+            if size > 0:
+                self.http.send_data(stream, bytes(rest[:size]), end_stream=size == len(rest))
+                self.unsent[stream] = rest[size:]
+            if size == len(rest):
+                del self.unsent[stream]
+        data = self.http.data_to_send()
+        self.socket.sendall(data)
+        return data
+
+    def run(self, is_done=lambda: False, silence=60):
+        """Until is_done(), or until nothing can be sent and nothing arrives for some seconds."""
+        while not is_done():
+            has_sent = self.send_round()
+            if select.select([self.socket], [], [], 0 if has_sent else silence)[0]:
+                data = self.socket.recv(65536)
+                assert data, "the member has closed the connection"
+                for event in self.http.receive_data(data):
+                    if status := dict(getattr(event, "headers", ())).get(b"grpc-status"):
+                        self.statuses[event.stream_id] = int(status)
+                        self.unsent.pop(event.stream_id, None)
+            elif not has_sent:
+                return
+
+
 def waiting_writes():
     """Without a quorum 60 MB of puts wait. That is more than a member reads ahead of a client."""
-    members = cluster.Cluster(2, lease="15s", scratch=SCRATCH, flags=["--bootstrap"])
+    members = cluster.Cluster(2, lease=None, scratch=SCRATCH,
+                              flags=["--bootstrap", "--election-timeout", "20000"])
     members.start_all()
     members.wait_ready()
-    with grpc.insecure_channel(members.endpoint(0)) as channel:
-        put = channel.unary_unary("/etcdserverpb.KV/Put")
-        read = channel.unary_unary("/etcdserverpb.KV/Range")
-        put(message((1, b"first")), 60, wait_for_ready=True)
-        members.members[1].send_signal(signal.SIGSTOP)
-        puts = []
-        for number in range(60):
-            puts.append(put.future(message((1, b"%d" % number), (2, bytes(10**6))), 60))
-            time.sleep(0.01)  # so that few of them interleave
-        answer = read.future(message((1, b"first"), (7, 1)), 60).result()
-        suite.check("a_short_call_is_read_beside_waiting_writes",
-                    2 in fields_of(answer) and not any(waiting.done() for waiting in puts))
-        members.members[1].send_signal(signal.SIGCONT)
-        faults = [waiting.exception() for waiting in puts]
-        suite.check("the_windows_open_again", not any(faults), faults)
+    client = Interleaver(members.endpoint(0))
+    first = client.call("Put", message((1, b"first")))
+    client.run(lambda: first in client.statuses)
+    members.members[1].send_signal(signal.SIGSTOP)
+    puts = [client.call("Put", message((1, b"%d" % number), (2, bytes(10**6))))
+            for number in range(60)]
+    client.run(silence=0.5)
+    read = client.call("Range", message((1, b"first"), (7, 1)))
+    client.run(lambda: len(client.statuses) > 1)
+    suite.check("a_short_call_is_read_beside_waiting_writes",
+                client.statuses == {first: 0, read: 0}, client.statuses)
+    members.members[1].send_signal(signal.SIGCONT)
+    client.run(lambda: all(put in client.statuses for put in puts))
+    suite.check("the_windows_open_again", all(client.statuses.get(put) == 0 for put in puts),
+                client.statuses)
 
 
 def main():

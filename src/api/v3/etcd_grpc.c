@@ -530,6 +530,13 @@ void tn__grpc_feed(struct tn__grpc_call *own, const uint8_t *bytes, size_t lengt
     }
 }
 
+bool tn__grpc_is_receiving(const struct tn__grpc_call *own)
+{
+    struct tn__grpc_prefix prefix;
+    return tn__etcd_is_open(&own->port.call) && !own->has_all && own->in.length > own->in_at &&
+           !find_message(own, &prefix);
+}
+
 void tn__grpc_look(struct tn__grpc_call *own)
 {
     own->has_news = true;

@@ -18,11 +18,9 @@
  *
  * Bounds. nghttp2 takes bytes out of `out` only as far as the client allows it to send, and a
  * family writes no more before `out` is empty. What a client sends ahead is bounded for each
- * stream, and counts as the client's share of memory (tn__api_hold()). While calls wait for a
- * command or a read, the streams get narrow windows from a quarter of that share on. Renewals,
- * pings and cancellations are still read. A client that gets to two thirds all the same, as by
- * many connections, is not read until calls end. A client that sends frames without a use is
- * disconnected (docs/etcd_compatibility.md, Hostile clients). */
+ * stream, and counts as the client's share of memory (tn__api_hold()). etcd_windows.c slows down a
+ * client that holds much of it. A client that sends frames without a use is disconnected
+ * (docs/etcd_compatibility.md, Hostile clients). */
 #ifndef TN_API_ETCD_GRPC_H
 #define TN_API_ETCD_GRPC_H
 
@@ -90,8 +88,8 @@ struct tn__grpc {
     size_t bytes;               /* held for all calls */
     uint32_t blocks;            /* TN_API_BLOCK_BYTES each, that they are counted with */
     uint32_t commands_count;    /* calls that end with their command or read */
-    bool is_narrow;             /* the windows of the streams are narrow because of them */
     bool is_held_back;          /* the connection is not read because of them */
+    bool is_narrow;             /* the windows of the streams are narrow */
     uint32_t useless_count;     /* frames without a use; falls with time */
     uint32_t message_bytes_max; /* that the client may send */
     tn_time begun_at;
@@ -103,10 +101,19 @@ struct tn__grpc_call *tn__grpc_call_new(struct tn__grpc *grpc, int32_t id);
 /* The client has sent bytes of messages. */
 void tn__grpc_feed(struct tn__grpc_call *own, const uint8_t *bytes, size_t length);
 
+/* Has only a part of the call's next message arrived? */
+bool tn__grpc_is_receiving(const struct tn__grpc_call *own);
+
 /* All headers have come and the call has its route, or more messages may be whole. */
 void tn__grpc_look(struct tn__grpc_call *own);
 
 /* Give the first call in the queue its turn. */
 void tn__grpc_take_turn(struct tn__grpc *grpc);
+
+/* etcd_windows.c. What a client may send ahead, on a stream and on the connection. */
+uint32_t tn__grpc_wide_window(const struct tn__grpc *grpc);
+
+/* Call after the connection's bytes or calls were served. */
+void tn__grpc_adjust_windows(struct tn__grpc *grpc);
 
 #endif

@@ -27,10 +27,6 @@
  * takes megabytes of a long one. */
 #define KERNEL_UNSENT_BYTES_MAX (64U << 10)
 
-/* What a client may send ahead on each stream while its waiting calls hold much memory. Renewals
- * and other short messages still fit. */
-#define NARROW_WINDOW_BYTES 1024U
-
 /* Answers to pings and settings that may wait to be sent. Clients send one ping at a time. */
 #define ACKS_MAX 100U
 
@@ -333,35 +329,6 @@ static int on_over(nghttp2_session *session, int32_t id, uint32_t code, void *da
 
 /* ---- Connections ----------------------------------------------------------------------------- */
 
-/* What a client may send ahead, on a stream and on the connection. nghttp2 opens the window again
- * when half of it was used. Even then the longest message fits. */
-static uint32_t wide_window_bytes(const struct tn__grpc *grpc)
-{
-    return 2 * (grpc->message_bytes_max + TN_GRPC_SPARE_BYTES);
-}
-
-/* Narrow the windows of all streams from a quarter of the client's share of memory on, and widen
- * them again below an eighth. They are narrow only while calls wait whose end frees memory. */
-static void adjust_windows(struct tn__grpc *grpc)
-{
-    const struct tn__connection *connection = grpc->connection;
-    const struct tn__shares *blocks = &connection->api->blocks;
-    bool is_narrow =
-        grpc->commands_count > 0 &&
-        (grpc->is_narrow ? 15U : 7U) * tn__shares_held(blocks, connection->client_key) >=
-            blocks->places - blocks->used;
-    if (is_narrow == grpc->is_narrow) {
-        return;
-    }
-    const nghttp2_settings_entry window = {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE,
-                                           is_narrow ? NARROW_WINDOW_BYTES
-                                                     : wide_window_bytes(grpc)};
-    grpc->is_narrow = is_narrow;
-    if (nghttp2_submit_settings(grpc->session, NGHTTP2_FLAG_NONE, &window, 1) != 0) {
-        tn__stream_cut(connection->stream, TN_ERROR_NO_MEMORY, "no memory for the settings");
-    }
-}
-
 /* The library's rules for headers refuse what clients of etcd send as `:authority`: a URL, or
  * "#initially=[HOST:PORT]". So they are off, and on_header() and on_frame() keep those that matter.
  * Nothing depends on the others: calls ignore `:authority`, `:scheme` and `content-length`, and a
@@ -371,7 +338,7 @@ static void adjust_windows(struct tn__grpc *grpc)
  * done with, and all calls whose time is over. A cancelled stream is charged like any other. */
 static int make_session(struct tn__grpc *grpc)
 {
-    uint32_t window_bytes = wide_window_bytes(grpc);
+    uint32_t window_bytes = tn__grpc_wide_window(grpc);
     const nghttp2_settings_entry settings[] = {
         {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, STREAMS_MAX},
         {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, window_bytes},
@@ -432,16 +399,6 @@ bool tn__grpc_begin(struct tn__connection *connection)
     return true;
 }
 
-bool tn__grpc_takes_more(struct tn__connection *connection)
-{
-    struct tn__grpc *grpc = connection->grpc;
-    const struct tn__shares *blocks = &connection->api->blocks;
-    grpc->is_held_back =
-        (grpc->commands_count > 0 || grpc->first != NULL) &&
-        2 * tn__shares_held(blocks, connection->client_key) >= blocks->places - blocks->used;
-    return !grpc->is_held_back;
-}
-
 void tn__grpc_take(struct tn__connection *connection, const uint8_t *bytes, size_t length)
 {
     struct tn__grpc *grpc = connection->grpc;
@@ -459,7 +416,7 @@ void tn__grpc_take(struct tn__connection *connection, const uint8_t *bytes, size
     if (grpc->first == NULL) {
         tn__api_unqueue(connection);
     }
-    adjust_windows(grpc);
+    tn__grpc_adjust_windows(grpc);
     tn__api_touch(connection);
 }
 
@@ -472,7 +429,7 @@ void tn__grpc_go_on(struct tn__connection *connection)
     if (grpc->first != NULL) {
         tn__api_queue(connection);
     }
-    adjust_windows(grpc);
+    tn__grpc_adjust_windows(grpc);
     tn__api_touch(connection);
 }
 
