@@ -318,6 +318,8 @@ enum tn_log_event_kind {
     TN_LOG_EVENT_CRASHED,    /* R8: the process `restart_word` of the member `from` has ended */
     TN_LOG_EVENT_LEFT, /* N4: `from` has released the group's lease, or its connection has ended */
     TN_LOG_EVENT_RESOLVE, /* N4: a proposal waits for slot `number`: have the log filled so far */
+    TN_LOG_EVENT_PROPOSE_FIRST, /* S1: as PROPOSE, for one value. If this node leads, the value gets
+                                   a slot before all proposals that wait */
 };
 
 struct tn_log_event {

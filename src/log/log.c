@@ -495,8 +495,11 @@ static void on_store_full(struct tn__log_turn *turn)
 
 static void on_retain(struct tn__log_turn *turn)
 {
-    turn->log->retained = tn__larger(turn->log->retained, turn->event->number);
-    tn__log_record_committed(turn);
+    struct tn_log *log = turn->log;
+    if (turn->event->number > log->retained || log->named < tn__log_committed(log)) {
+        log->retained = tn__larger(log->retained, turn->event->number);
+        tn__log_record_committed(turn);
+    }
 }
 
 /* settle() looks at everything else that is due. */
@@ -530,6 +533,7 @@ static void dispatch_event(struct tn__log_turn *turn)
         tn__log_stop(turn, TN_LOG_REASON_DISK_FAILED); /* V3, W2: final */
         break;
     case TN_LOG_EVENT_PROPOSE:
+    case TN_LOG_EVENT_PROPOSE_FIRST:
         tn__log_on_propose(turn);
         break;
     case TN_LOG_EVENT_CANCEL:
@@ -574,7 +578,6 @@ static void dispatch_event(struct tn__log_turn *turn)
     default:
         tn_assert(turn->event->kind == TN_LOG_EVENT_CHECKPOINT);
         tn__log_on_checkpoint(turn);
-        break;
     }
 }
 
@@ -587,7 +590,7 @@ void tn_log_step(struct tn_log *log, const struct tn_log_event *event,
                                 .now = event->now,
                                 .version = log->configurations.list[0].version};
     tn_assert(log != NULL && effects != NULL);
-    tn_assert(event->kind >= TN_LOG_EVENT_MESSAGE && event->kind <= TN_LOG_EVENT_RESOLVE);
+    tn_assert(event->kind >= TN_LOG_EVENT_MESSAGE && event->kind <= TN_LOG_EVENT_PROPOSE_FIRST);
     effects->entries_count = 0;
     effects->records_count = 0;
     effects->messages_count = 0;

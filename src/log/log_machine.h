@@ -206,6 +206,7 @@ struct tn_log {
     uint32_t fetch_polls;        /* C2: polls in a row that found no member with the next slot */
     struct tn__log_queue own;    /* proposals of this node */
     struct tn__log_queue guests; /* N4: proposals of others, while this node leads */
+    uint64_t first_number;       /* S1: the own proposal that precedes both queues; 0: none */
     struct tn__log_reads reads;
     struct tn_log_ballot seen;        /* the highest ballot seen anywhere */
     struct tn_log_ballot leader_seen; /* of whom the leader is */

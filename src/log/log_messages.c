@@ -12,7 +12,8 @@ const struct tn_log_entry *tn__log_entries_of(const struct tn__log_turn *turn)
 {
     const struct tn_log_event *event = turn->event;
     if (event->kind != TN_LOG_EVENT_MESSAGE) {
-        tn_assert(event->kind == TN_LOG_EVENT_PROPOSE || event->kind == TN_LOG_EVENT_FOUND);
+        tn_assert(event->kind == TN_LOG_EVENT_PROPOSE || event->kind == TN_LOG_EVENT_FOUND ||
+                  event->kind == TN_LOG_EVENT_PROPOSE_FIRST);
         return event->entries;
     }
     tn_assert(event->message != NULL);

@@ -114,6 +114,9 @@ void tn__log_on_propose(struct tn__log_turn *turn)
     const struct tn_log_event *event = turn->event;
     tn_assert(event->entries_count >= 1 && event->entries_count <= TN_LOG_RUN_MAX);
     tn_assert(event->number >= 1);
+    if (event->kind == TN_LOG_EVENT_PROPOSE_FIRST) {
+        log->first_number = event->number;
+    }
     uint32_t taken = 0;
     enum tn_log_reason reason = TN_LOG_REASON_BUSY;
     if (log->stopped != 0) {
@@ -328,6 +331,49 @@ static void pump_reported(struct tn__log_turn *turn, uint32_t first, uint64_t st
     tn_assert(log->proposer.next > tn__log_committed(log));
 }
 
+/* Put a waiting proposal into the next slot, which is free. False: the run has no room for it. */
+static bool assign(struct tn__log_turn *turn, struct tn__log_queue *queue,
+                   struct tn__log_waiting *waiting, uint32_t first, uint64_t start_sum,
+                   struct assigned *assigned)
+{
+    struct tn_log *log = turn->log;
+    tn_assert(waiting->state == TN__LOG_WAITING);
+    if (!run_takes(turn, first, start_sum, waiting->value.bytes)) {
+        turn->left = turn->left || turn->effects->entries_count > first;
+        return false;
+    }
+    if (!tn__log_notices_room(turn) || !tn__log_messages_room(turn, 2 + log->options.nodes_count)) {
+        turn->left = true;
+        return false;
+    }
+    uint64_t slot = log->proposer.next;
+    put_in_slot(turn, &waiting->value);
+    note_assigned(turn, assigned, waiting, slot);
+    (void)tn__log_queue_take(queue, waiting); /* the reference is the slot's now */
+    tn__log_queue_trim(log, queue);
+    return true;
+}
+
+/* S1: the proposal of TN_LOG_EVENT_PROPOSE_FIRST. False: it still waits, and so must all others. */
+static bool pump_first(struct tn__log_turn *turn, uint32_t first, uint64_t start_sum)
+{
+    struct tn_log *log = turn->log;
+    uint64_t index = tn__log_own_find(log, log->first_number);
+    struct tn__log_waiting *waiting =
+        index < log->own.tail ? tn__log_waiting_at(log, &log->own, index) : NULL;
+    if (waiting != NULL && waiting->number == log->first_number &&
+        waiting->state == TN__LOG_WAITING) {
+        struct assigned assigned = {0};
+        if (next_of(log) != TN__LOG_NEXT_FREE ||
+            !assign(turn, &log->own, waiting, first, start_sum, &assigned)) {
+            return false;
+        }
+        tell_assigned(turn, &assigned);
+    }
+    log->first_number = 0;
+    return true;
+}
+
 /* At most `most` proposals of a queue. */
 static void pump_queue(struct tn__log_turn *turn, struct tn__log_queue *queue, uint32_t first,
                        uint64_t start_sum, uint32_t most)
@@ -337,21 +383,9 @@ static void pump_queue(struct tn__log_turn *turn, struct tn__log_queue *queue, u
     tn__log_queue_trim(log, queue);
     while (queue->waiting > 0 && most > 0 && next_of(log) == TN__LOG_NEXT_FREE) {
         struct tn__log_waiting *waiting = tn__log_waiting_at(log, queue, queue->next);
-        tn_assert(waiting->state == TN__LOG_WAITING);
-        if (!run_takes(turn, first, start_sum, waiting->value.bytes)) {
-            turn->left = turn->left || turn->effects->entries_count > first;
+        if (!assign(turn, queue, waiting, first, start_sum, &assigned)) {
             break;
         }
-        if (!tn__log_notices_room(turn) ||
-            !tn__log_messages_room(turn, 2 + log->options.nodes_count)) {
-            turn->left = true;
-            break;
-        }
-        uint64_t slot = log->proposer.next;
-        put_in_slot(turn, &waiting->value);
-        note_assigned(turn, &assigned, waiting, slot);
-        (void)tn__log_queue_take(queue, waiting); /* the reference is the slot's now */
-        tn__log_queue_trim(log, queue);
         most--;
     }
     turn->left = turn->left || (most == 0 && queue->waiting > 0);
@@ -407,8 +441,10 @@ void tn__log_pump(struct tn__log_turn *turn)
     struct tn__log_queue *one = log->guests_turn != 0 ? &log->guests : &log->own;
     struct tn__log_queue *other = log->guests_turn != 0 ? &log->own : &log->guests;
     uint32_t half = other->waiting > 0 ? TN_LOG_RUN_MAX / 2 : TN_LOG_RUN_MAX;
-    pump_queue(turn, one, first, start_sum, half);
-    pump_queue(turn, other, first, start_sum, TN_LOG_RUN_MAX);
+    if (log->first_number == 0 || pump_first(turn, first, start_sum)) {
+        pump_queue(turn, one, first, start_sum, half);
+        pump_queue(turn, other, first, start_sum, TN_LOG_RUN_MAX);
+    }
     pump_resolve(turn, first, start_sum);
     if (turn->effects->entries_count > first) {
         log->guests_turn ^= 1U;

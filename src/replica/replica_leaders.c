@@ -13,7 +13,7 @@
  * After a release the member stands back for one lease, so that another one comes first.
  *
  * The leader record (S1). In each tenure this node proposes one entry that names it as the leader,
- * behind the proposals that are waiting already. The slot of the entry is the leader's version:
+ * before the proposals that are waiting already. The slot of the entry is the leader's version:
  *
  *     tenure begins --> propose --> executed here? --yes--> done
  *                          ^              |
@@ -453,7 +453,7 @@ static void propose_record(struct tn__replica_group *group)
                   .bytes = sizeof(bytes),
                   .digest = tn__crc32c(0, bytes, sizeof(bytes)),
                   .kind = TN_LOG_VALUE_PAYLOAD}};
-    const struct tn_log_event event = {.kind = TN_LOG_EVENT_PROPOSE,
+    const struct tn_log_event event = {.kind = TN_LOG_EVENT_PROPOSE_FIRST,
                                        .now = replica->now,
                                        .random = tn__random_next(&replica->random),
                                        .number = envelope.number,

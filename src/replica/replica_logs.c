@@ -225,6 +225,9 @@ uint64_t tn__replica_remove(struct tn__replica *replica, uint32_t group, tn_time
         return 0;
     }
     tn__replica_enter(replica, now, random);
+    /* K4: record how far the log is committed. Else the next start would take the last slots for
+     * undecided, and a copied checkpoint would replace them although the program holds them. */
+    tn__replica_event(replica, gone, &(struct tn_log_event){.kind = TN_LOG_EVENT_RETAIN});
     if (gone->executor != NULL) {
         tn__replica_calls_close(gone);
         gone->executor = NULL;

@@ -94,6 +94,27 @@ static void S1_all_members_know_the_leader_by_one_version_also_after_a_restart(v
     group_cluster_end(&cluster);
 }
 
+/* After a start, the value is proposed before the member has the lease. */
+static void S1_the_entry_of_the_leader_comes_before_waiting_values(void **state)
+{
+    (void)state;
+    struct tn_proposal_result result;
+    struct tn_propose_options options = {.timeout_ns = CLUSTER_PATIENCE_NS};
+    group_cluster_make(&cluster, 1, TN_LOG_MODE_LEASED);
+    group_cluster_start_all(&cluster);
+    uint64_t former = 0;
+    for (uint32_t start = 0; start < 3; start++) {
+        struct tn_leader leader;
+        assert_int_equal(group_cluster_try(&cluster, 0, 'a', 1, &options, &result), 0);
+        tn_group_leader(cluster.groups[0], &leader);
+        assert_in_range(leader.version, former + 1, result.slot - 1);
+        former = result.slot;
+        group_cluster_stop(&cluster, 0);
+        group_cluster_start(&cluster, 0);
+    }
+    group_cluster_end(&cluster);
+}
+
 static void S2_a_value_for_a_former_leader_is_refused_for_good(void **state)
 {
     (void)state;
@@ -181,6 +202,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(S1_all_members_know_the_leader_by_one_version_also_after_a_restart),
+        cmocka_unit_test(S1_the_entry_of_the_leader_comes_before_waiting_values),
         cmocka_unit_test(S2_a_value_for_a_former_leader_is_refused_for_good),
         cmocka_unit_test(S3_the_leader_is_handed_to_each_member_in_turn_and_again),
         cmocka_unit_test(S3_programs_hear_of_each_change_before_and_after_it),

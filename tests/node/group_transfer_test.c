@@ -151,7 +151,6 @@ static int read_value(uint64_t slot)
 
 static void K4_held_slots_outlast_a_copied_checkpoint(void **state)
 {
-    (void)state;
     group_cluster_make(&cluster, 3, TN_LOG_MODE_LEASED);
     cluster.options.window_slots = 8;
     group_cluster_start_all(&cluster);
@@ -161,7 +160,12 @@ static void K4_held_slots_outlast_a_copied_checkpoint(void **state)
     uint64_t second = atomic_load(&cluster.counters[0].slot);
     add_many(20);
     group_cluster_await_equal(&cluster, 22);
-    group_cluster_stop(&cluster, 2);
+    uint64_t last = atomic_load(&cluster.counters[2].slot);
+    if (*state == NULL) {
+        group_cluster_stop(&cluster, 2);
+    } else { /* the group is still open */
+        cluster_stop(&cluster.cluster, 2);
+    }
     add_many(20);
     uint64_t missed = atomic_load(&cluster.counters[0].slot);
     add_many(60);
@@ -177,6 +181,7 @@ static void K4_held_slots_outlast_a_copied_checkpoint(void **state)
     assert_int_equal(atomic_load(&cluster.counters[2].loads), 1);
     assert_int_equal(tn_group_checkpoint(cluster.groups[2], CLUSTER_PATIENCE_NS), TN_OK);
     assert_int_equal(read_value(first), TN_OK);
+    assert_int_equal(read_value(last), TN_OK);
     assert_int_equal(read_value(missed), TN_ERROR_NOT_FOUND);
     assert_int_equal(tn_group_hold(cluster.groups[2], second), TN_OK);
     assert_int_equal(read_value(first), TN_ERROR_NOT_FOUND);
@@ -196,6 +201,8 @@ int main(void)
         cmocka_unit_test(K2_a_member_that_was_away_past_the_logs_end_comes_back),
         cmocka_unit_test(K2_a_member_whose_checkpoint_is_damaged_gets_another),
         cmocka_unit_test(K4_held_slots_outlast_a_copied_checkpoint),
+        {"K4_held_slots_outlast_the_close_of_the_node", K4_held_slots_outlast_a_copied_checkpoint,
+         NULL, NULL, &cluster},
         cmocka_unit_test(a_machine_that_can_load_nothing_is_named),
         cmocka_unit_test(a_machine_that_fails_to_load_is_named_and_tried_again),
         cmocka_unit_test(a_checkpoint_of_a_later_version_halts_the_group),

@@ -337,6 +337,7 @@ static void groups_that_are_not_here_do_not_hold_up_the_others(void **state)
     for (uint32_t id = 0; id < GROUPS; id += 4) {
         remove_group(&nodes[1], id);
     }
+    sync_disk(&nodes[1]); /* each of them has recorded how far it is committed */
     (void)propose_runs();
     deliver(0, 1, 0);
     assert_int_equal(nodes[1].batch_count, GROUPS - GROUPS / 4);
