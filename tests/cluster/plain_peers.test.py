@@ -2,8 +2,8 @@
 """Members on separate hosts, with http:// peer URLs and no cluster key. Tests which nodes are
 admitted, and what both sides log about a refused node.
 
-Each scenario has its own cluster and ports. All run at the same time, because a refused node logs
-the reason only after some seconds.
+Each scenario has its own cluster and ports. Several run at the same time, because a refused node
+logs the reason only after some seconds.
 """
 import concurrent.futures
 import pathlib
@@ -11,6 +11,7 @@ import re
 import shutil
 import subprocess
 import sys
+import time
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE), str(HERE.parent / "house")]
@@ -19,6 +20,10 @@ import tap  # noqa: E402
 from cluster import TENURE, TENURED, last_object, stop_all, wait_for  # noqa: E402
 
 SECONDS = 60
+# With more clusters, or with a tool started for each poll of wait_for(), a small machine is so busy
+# that leaders lose their leases.
+SCENARIOS_AT_ONCE = 4
+TOOL_PAUSE_SECONDS = 0.25
 KEY = "/etc/cluster.key"
 TLS = ("--peer-ca", "/etc/node.pem", "--peer-cert", "/etc/node.pem", "--peer-key", "/etc/node.key")
 
@@ -55,6 +60,7 @@ class Scenario:
         self.is_self_signed = False
         self.listed = {}
         self.logs = {}
+        self.processes = []
         self.results = []
 
     def url(self, address):
@@ -69,12 +75,19 @@ class Scenario:
         self.logs[host, name] = host.path(log)
         storage = [] if "--diskless" in flags else ["--data-dir", self.directory(name)]
         flags = (*flags, "--peer-auto-tls") if self.is_self_signed else flags
-        return host.start(
+        process = host.start(
             [TENURED, "--name", name, *storage, "--lease", "1s",
              "--initial-cluster", ",".join(f"{n}={self.url(a)}" for n, a in listed.items()),
              "--listen-peer-urls", self.url(listen or listed[name]),
              "--initial-advertise-peer-urls", self.url(listed[name]),
              "--listen-client-urls", f"http://127.0.0.1:{self.port + 1}", *flags], log=log)
+        self.processes.append(process)
+        return process
+
+    def play(self, steps, machines):
+        steps(self, *machines)
+        for process in self.processes:
+            process.terminate()
 
     def log(self, host, name):
         return self.logs[host, name].read_text()
@@ -84,7 +97,8 @@ class Scenario:
 
     def members(self, host):
         """{name: id} of the members to which the one on this host is connected."""
-        status, out, _ = host.run([TENURE, "members", "--json", "--timeout", "1s",
+        time.sleep(TOOL_PAUSE_SECONDS)
+        status, out, _ = host.run([TENURE, "members", "--json", "--timeout", "5s",
                                    "--endpoints", f"127.0.0.1:{self.port + 1}"])
         found = last_object(out)["members"] if status == 0 else []
         return {member["name"]: member["node"] for member in found if member["connected"]}
@@ -132,9 +146,12 @@ def replacement(scenario, a, b, c, d):
 
 
 def reserve(scenario, host, address):
-    command = ["curl", "-sf", "-d", f'{{"peerURLs": ["{scenario.url(address)}"]}}',
-               f"http://127.0.0.1:{scenario.port + 1}/v3/cluster/member/add"]
-    return wait_for(lambda: host.run(command)[0] == 0, SECONDS)
+    def is_accepted():
+        time.sleep(TOOL_PAUSE_SECONDS)
+        return host.run(["curl", "-sf", "-d", f'{{"peerURLs": ["{scenario.url(address)}"]}}',
+                         f"http://127.0.0.1:{scenario.port + 1}/v3/cluster/member/add"])[0] == 0
+
+    return wait_for(is_accepted, SECONDS)
 
 
 def member_add(scenario, a, b, c, _):
@@ -281,8 +298,8 @@ def main():
         suite.skip("a_member_is_admitted_over_ipv6", "this machine has no IPv6")
     scenarios = [Scenario(number) for number in range(len(plays))]
     try:
-        with concurrent.futures.ThreadPoolExecutor(len(plays)) as pool:
-            list(pool.map(lambda play, scenario: play(scenario, *machines), plays, scenarios))
+        with concurrent.futures.ThreadPoolExecutor(SCENARIOS_AT_ONCE) as pool:
+            list(pool.map(lambda play, scenario: scenario.play(play, machines), plays, scenarios))
     finally:
         stop_all()
     for scenario in scenarios:
