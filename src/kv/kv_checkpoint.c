@@ -173,13 +173,14 @@ static bool append_leases(struct tn__kv_copy *copy, uint32_t looks_max)
 }
 
 /* Append keys whose version at the compacted revision is older than that. Returns false at the end
- * of the keys. A key with a long history takes several parts. The pin keeps its later versions. */
+ * of the keys. A key with a long history takes several parts. The pin keeps its later versions.
+ * Before the first compaction there are no such keys, and the history is not searched. */
 static bool append_keys(struct tn__kv_copy *copy, uint32_t looks_max)
 {
     struct tn__kv_walk walk;
     struct tn__span next = {copy->key.bytes, copy->key.length};
     tn__kv_tree_seek(&copy->store->keys, tn__kv_key_place(next), &walk);
-    const struct tn__kv_key *key = tn__kv_tree_next(&walk);
+    const struct tn__kv_key *key = copy->pin.revision > 0 ? tn__kv_tree_next(&walk) : NULL;
     uint32_t looks = 0;
     for (; looks < looks_max && copy->part.length < PART_BYTES && key != NULL; looks++) {
         const struct tn__kv_version *version = copy->version != NULL ? copy->version : key->last;

@@ -341,12 +341,39 @@ static void test_a_long_history_of_one_key_is_saved_in_steps(void **state)
     close_play(play);
 }
 
+static void test_a_store_that_was_never_compacted_is_saved_in_one_pass(void **state)
+{
+    (void)state;
+    struct play *play = open_play();
+    struct stage *stage = &play->stage;
+    int64_t first = put(stage, "a", "first");
+    for (uint32_t i = 1; i < 5000; i++) {
+        put(stage, "a", "");
+    }
+    struct tn_checkpoint file = {.room = SIZE_MAX};
+    uint64_t looks = status_of(stage).counters.looks;
+    measure_steps(play, 1024);
+    void *pinned = stage->machine.pin(stage->machine.data, 1);
+    assert_int_equal(stage->machine.save(stage->machine.data, pinned, &file), TN_OK);
+    stage->machine.unpin(stage->machine.data, pinned);
+    assert_in_range(play->looks - looks, 5000, 5010); /* each change */
+    stage->released = NULL;
+    assert_int_equal(stage->machine.load(stage->machine.data, 1, &file), TN_OK);
+    struct tn__etcd_range_request request = {.key = text("a"), .revision = first};
+    struct tn__etcd_range_response found;
+    assert_int_equal(range(stage, &request, &found), NONE);
+    assert_true(found.kvs.count == 1 && is_text(found.kvs.at[0].value, "first"));
+    buffer_free(&file.bytes);
+    close_play(play);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_readers_find_the_state_before_a_command_until_it_is_whole),
         cmocka_unit_test(test_commands_hold_the_lock_for_one_step),
         cmocka_unit_test(test_a_long_history_of_one_key_is_saved_in_steps),
+        cmocka_unit_test(test_a_store_that_was_never_compacted_is_saved_in_one_pass),
     };
     return cmocka_run_group_tests(tests, NULL, no_block_is_lost);
 }
