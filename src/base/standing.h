@@ -1,5 +1,5 @@
 /*
- * A snapshot of a member's status in one replicated log (a *group*). tn__replica_standing() fills
+ * A snapshot of a member's status in one replicated log (a *group*). tn__replica_group_view() fills
  * it in, for protocols that run in memory alongside that log, such as lease renewals.
  */
 #ifndef TN_BASE_STANDING_H

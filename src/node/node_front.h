@@ -257,10 +257,6 @@ int tn__node_group_hand_over(struct tn_node *node, uint32_t id, tn_node_id succe
 /* The member that holds the unexpired leader lease of the replicated log `id`, as far as this node
  * knows; 0: none. Call it on the event loop's thread. */
 tn_node_id tn__node_group_leader(const struct tn_node *node, uint32_t id);
-/* The version number that identifies the current leadership of this replicated log, like a Raft
- * term. tn_group_leader() gives the same number, but also looks up the leader's name. Any thread
- * may call this. */
-uint64_t tn__node_group_version(const struct tn_group *group);
 /* `id` identifies a replicated log. Pass true for `is_awaited` when a watcher or other consumer on
  * this node needs that log's commits at once, and false when none does any more. By default, this
  * node may apply a commit late if no local request waits for it: see tn__replica_await(). Call this

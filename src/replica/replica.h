@@ -69,6 +69,7 @@
 #include "base/heap.h"
 #include "base/histogram.h"
 #include "base/span.h"
+#include "base/group_view.h"
 #include "replica/crash.h"
 #include "replica/frames.h"
 #include "replica/health.h"
@@ -494,9 +495,12 @@ tn_node_id tn__replica_leader(const struct tn__replica *replica, uint32_t group,
 uint32_t tn__replica_count_leaderless(const struct tn__replica *replica, uint32_t except,
                                       tn_time now);
 
+/* replica_view.c. `roster` is the member list with which this process is connected to others. */
+void tn__replica_group_view(const struct tn__replica *replica, uint32_t group,
+                            const struct tn__roster *roster, tn_time now,
+                            struct tn__group_view *view);
+
 /* replica_notes.c: for those who agree on something in memory, beside the log of a group. */
-void tn__replica_standing(const struct tn__replica *replica, uint32_t group, tn_time now,
-                          struct tn__standing *standing);
 void tn__replica_send_note(struct tn__replica *replica, tn_node_id to, const void *bytes,
                            size_t count);
 

@@ -39,19 +39,12 @@ struct tn__span tn__etcd_join(struct tn__etcd_call *call, const char *before, co
     return tn__span_of(joined);
 }
 
-static uint32_t level_of(const struct tn__etcd_call *call)
-{
-    struct tn__service_facts facts = {0};
-    TN__HOST_WITH(call->service, look, &facts);
-    return facts.level;
-}
-
 /* Is the feature level (cluster version) high enough for membership RPCs to work as in etcd, and
  * reply only when the change is complete? If not, MemberUpdate and MemberPromote change nothing,
  * and MemberRemove may reply earlier. */
 static bool takes_orders(const struct tn__etcd_call *call)
 {
-    return level_of(call) >= TN_FEATURE_MEMBER_ORDERS;
+    return tn__etcd_view(call->service).level >= TN_FEATURE_MEMBER_ORDERS;
 }
 
 /* Set one peer URL for each of the comma-separated addresses. The member list stores no URL
@@ -97,7 +90,7 @@ struct members {
 static void list_member(struct tn__etcd_call *call, uint32_t place, bool lists_leavers,
                         struct members *members)
 {
-    const struct tn__roster *roster = TN__HOST(call->service, roster);
+    const struct tn__roster *roster = tn__etcd_view(call->service).roster;
     struct tn__etcd_member *member = &members->list[members->count];
     struct tn__service_contact contact;
     TN__HOST_WITH(call->service, contact, place, &contact);
@@ -137,7 +130,7 @@ static void list_seat(struct tn__etcd_call *call, const struct tn__kv_reservatio
 /* List the members, and then those that MemberAdd has added but that have not joined yet. */
 static void list_members(struct tn__etcd_call *call, struct members *members)
 {
-    const struct tn__roster *roster = TN__HOST(call->service, roster);
+    const struct tn__roster *roster = tn__etcd_view(call->service).roster;
     struct tn__kv_reservation seats[TN_MEMBERS_MAX];
     bool lists_leavers = takes_orders(call);
     memset(members, 0, sizeof(*members));
@@ -164,7 +157,7 @@ tn_node_id tn__etcd_find_voter(struct tn__etcd_call *call, uint64_t number)
     list_members(call, &members);
     for (uint32_t i = 0; i < members.count; i++) {
         if (members.list[i].id == number && members.places[i] >= 0 && !members.list[i].is_learner) {
-            return TN__HOST(call->service, roster)->ids[members.places[i]];
+            return tn__etcd_view(call->service).roster->ids[members.places[i]];
         }
     }
     return 0;
@@ -197,7 +190,7 @@ void tn__etcd_member_list(struct tn__etcd_call *call)
 /* Can this cluster's membership change? If not, the call is answered with an error. */
 static bool may_change(struct tn__etcd_call *call)
 {
-    bool can_change = TN__HOST(call->service, roster)->version != 0;
+    bool can_change = tn__etcd_view(call->service).roster->version != 0;
     if (!can_change) {
         tn__etcd_refuse(call, CODE_UNIMPLEMENTED, "the members of this cluster are fixed");
     }
@@ -244,7 +237,7 @@ static bool take_urls(struct tn__etcd_call *call, const struct tn__span *urls, s
         return false;
     }
     char *comma = strchr(addresses, ',');
-    if (comma != NULL && level_of(call) < TN_FEATURE_ADDRESS_LISTS) {
+    if (comma != NULL && tn__etcd_view(call->service).level < TN_FEATURE_ADDRESS_LISTS) {
         char line[TN_ADDRESS_BYTES_MAX + 80];
         struct tn__text text;
         *comma = '\0';
@@ -312,7 +305,7 @@ void tn__etcd_member_add(struct tn__etcd_call *call)
     } else if (may_change(call) &&
                take_urls(call, request->peer_urls.at, request->peer_urls.count, seat)) {
         seat->is_learner = request->is_learner;
-        seat->last_id = TN__HOST(call->service, roster)->last_id;
+        seat->last_id = tn__etcd_view(call->service).roster->last_id;
         if (is_taken(call, 0, seat->address)) {
             tn__etcd_fail(call, TN_ETCD_ERROR_URLS_EXIST);
         } else {
@@ -348,7 +341,7 @@ static struct order *find_member(struct tn__etcd_call *call, uint64_t id)
         if (member->id == id && member->peer_urls.count > 0) {
             order->place = members.places[i];
             order->change.order.member =
-                order->place >= 0 ? TN__HOST(call->service, roster)->ids[order->place] : 0;
+                order->place >= 0 ? tn__etcd_view(call->service).roster->ids[order->place] : 0;
             order->seat.address = tn__etcd_join(call, "", members.addresses[i]);
             order->seat.is_learner = member->is_learner;
             call->detail = order;
@@ -482,7 +475,7 @@ void tn__etcd_member_promote(struct tn__etcd_call *call)
         tn__etcd_fail(call, TN_ETCD_ERROR_NO_LEARNER);
     } else if (order->place >= 0 && takes_orders(call)) {
         begin_order(call, order, TN_ORDER_PROMOTE);
-    } else if (order->place < 0 || tn__roster_part(TN__HOST(call->service, roster),
+    } else if (order->place < 0 || tn__roster_part(tn__etcd_view(call->service).roster,
                                                    (uint32_t)order->place) != TN_PART_READY) {
         tn__etcd_fail(call, TN_ETCD_ERROR_LEARNER_BEHIND);
     } else {

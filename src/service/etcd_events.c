@@ -5,9 +5,6 @@
 #include "base/numbers.h"
 #include "etcd/protobuf.h"
 
-/* A long watch response is sent in parts. This limits the bytes of events in one part. */
-#define PART_EVENTS_BYTES (48U << 10)
-
 /*
  * Upper bounds on protobuf overhead: a response's header and other fields, and an event's tag and
  * length.
@@ -21,7 +18,7 @@
 
 uint32_t tn__etcd_events_bytes(const struct tn__service *service)
 {
-    return (uint32_t)tn__smaller(PART_EVENTS_BYTES, service->options.request_bytes_max);
+    return (uint32_t)tn__smaller(TN_ETCD_STEP_BYTES, service->options.request_bytes_max);
 }
 
 static size_t response_bytes(const struct tn__etcd_watch_response *response)

@@ -20,9 +20,6 @@
 #include "base/assert.h"
 #include "base/numbers.h"
 
-/* The most leases that one command revokes. */
-#define EXPIRED_MAX 500U
-
 /* ---- Queued renewals (Y10) ------------------------------------------------------------------- */
 
 /* Each member resends its pending batch of lease renewals to a new leader at once, but it may have
@@ -131,13 +128,14 @@ bool tn__etcd_expire(struct tn__service *service, struct tn__etcd_ask *ask)
     bool is_in_memory = tn__etcd_holds_renewals(service);
     uint64_t version = tn__etcd_surveyed_version(service); /* Y3 */
     bool may_end = is_in_memory ? version != 0
-                                : TN__HOST(service, leads) &&
+                                : tn__etcd_leads(service) &&
                                       service->now >= service->renewals.expiry.not_before;
     if (!may_end) {
         return false;
     }
     tn_time as_of = is_in_memory ? expiry_horizon(service) : service->now;
-    uint32_t count = tn__kv_expired(service->kv, version, as_of, EXPIRED_MAX, &ask->command, &due);
+    uint32_t count = tn__kv_expired(service->kv, version, as_of, TN_ETCD_STEP_EXPIRED_LEASES,
+                                    &ask->command, &due);
     if (is_in_memory && due <= service->now + TN_KV_GRACE_NS) {
         /* The next lease to expire is past its TTL. It can expire only after a majority has
          * acknowledged this leader again. */

@@ -24,10 +24,8 @@ static bool import_fits_quota(struct tn__service *service, const struct tn__kv_i
 void tn__etcd_import(struct tn__etcd_call *call)
 {
     struct tn__kv_import *request = call->request;
-    struct tn__service_facts facts = {0};
     uint8_t *secret = tn__arena_take(&call->arena, TN_KV_SECRET_BYTES);
-    TN__HOST_WITH(call->service, look, &facts);
-    if (facts.level < TN_FEATURE_SNAPSHOTS) {
+    if (tn__etcd_view(call->service).level < TN_FEATURE_SNAPSHOTS) {
         tn__etcd_refuse(call, IMPORT_UNIMPLEMENTED,
                         "an import needs feature level 2: upgrade all members");
     } else if (!import_fits_quota(call->service, request)) {

@@ -2,18 +2,29 @@
 #ifndef TN_SERVICE_ETCD_INTERNAL_H
 #define TN_SERVICE_ETCD_INTERNAL_H
 
+#include "service/etcd_budgets.h"
 #include "service/etcd_call.h"
 
 /* Interval at which the service checks all client calls for timeouts. */
 #define TN_ETCD_TICK_NS TN_SECOND
 
-/* A long response is produced in steps. This is the default limit for the output of one step. */
-#define TN_ETCD_STEP_BYTES (48U << 10)
-
 /* Invoke one of the callbacks through which the service does its I/O (struct tn__service_host). */
 #define TN__HOST(service, function) (service)->options.host->function((service)->options.context)
 #define TN__HOST_WITH(service, function, ...)                                                      \
     (service)->options.host->function((service)->options.context, __VA_ARGS__)
+
+static inline struct tn__group_view tn__etcd_view(const struct tn__service *service)
+{
+    struct tn__group_view view;
+    TN__HOST_WITH(service, view, &view);
+    return view;
+}
+
+/* Is this member the leader, with all entries that earlier leaders have committed? */
+static inline bool tn__etcd_leads(const struct tn__service *service)
+{
+    return tn__etcd_view(service).standing.version != 0;
+}
 
 static inline void tn__etcd_free(const struct tn__memory *memory, void *block)
 {

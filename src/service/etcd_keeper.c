@@ -39,9 +39,6 @@
 /* The most commands that revoke expired leases in one maintenance pass. */
 #define EXPIRIES_MAX 20U
 
-/* The maximum number of compacted key versions that are freed in one step. */
-#define SWEPT_MAX 256U
-
 /* ---- Tasks: with the lock -------------------------------------------------------------------- */
 
 static void make_task_command(struct tn__service *service, enum tn__kv_command command,
@@ -86,9 +83,9 @@ static bool expire_leases(struct tn__service *service)
  */
 static void update_reservations(struct tn__service *service)
 {
-    const struct tn__roster *roster = TN__HOST(service, roster);
+    const struct tn__roster *roster = tn__etcd_view(service).roster;
     struct tn__kv_reservation seats[TN_MEMBERS_MAX];
-    uint32_t seats_count = TN__HOST(service, leads) ? tn__kv_reserved(service->kv, seats) : 0;
+    uint32_t seats_count = tn__etcd_leads(service) ? tn__kv_reserved(service->kv, seats) : 0;
     for (uint32_t i = 0; i < seats_count && service->keeper.ask.command.length == 0; i++) {
         struct tn__kv_reservation *seat = &seats[i];
         tn_node_id holder = tn__etcd_seat_holder(seat, roster);
@@ -106,7 +103,7 @@ static void shorten_history(struct tn__service *service, const struct tn__kv_sta
 {
     const struct tn__etcd_compaction_request request = {
         .revision = tn__kv_history_look(&service->keeper.history, service->now, status->revision)};
-    if (request.revision > status->compacted && TN__HOST(service, leads)) {
+    if (request.revision > status->compacted && tn__etcd_leads(service)) {
         make_task_command(service, TN_KV_COMPACT, &request);
     }
 }
@@ -209,7 +206,8 @@ static void take_sweep_step(struct tn__service *service)
 {
     bool has_more = true;
     if (tn__etcd_try_lock(service)) {
-        uint32_t swept_max = (uint32_t)tn__smaller(SWEPT_MAX, service->options.step_looks_max);
+        uint32_t swept_max =
+            (uint32_t)tn__smaller(TN_ETCD_STEP_FREED_VERSIONS, service->options.step_looks_max);
         has_more = tn__kv_sweep(service->kv, swept_max);
         tn__etcd_unlock(service);
     }
@@ -230,7 +228,7 @@ void tn__etcd_keeper_init(struct tn__service *service)
 void tn__etcd_keeper_timer(struct tn__service *service)
 {
     struct tn__etcd_keeper *keeper = &service->keeper;
-    if (TN__HOST(service, has_halted)) { /* a halted store needs no maintenance */
+    if (tn__etcd_view(service).has_halted) { /* a halted store needs no maintenance */
         keeper->chore_at = TN_TIME_NEVER;
         keeper->sweep_at = TN_TIME_NEVER;
     }

@@ -7,9 +7,6 @@
 
 #include "base/assert.h"
 
-/* Limit for the bytes of events that an Observe call of the election API reads in one step. */
-#define OBSERVER_BYTES (48U << 10)
-
 /* ---- The keys of an election or lock --------------------------------------------------------- */
 
 bool tn__etcd_make_place(struct tn__etcd_call *call, struct tn__span name,
@@ -199,8 +196,9 @@ static bool find_observed(struct tn__service *service, struct observation *obser
                           struct tn__arena *arena, struct tn__etcd_watch_response *response)
 {
     if (observation->events != NULL) {
-        uint32_t looks_count = tn__kv_events_look(
-            observation->events, service->options.step_looks_max, OBSERVER_BYTES, arena, response);
+        uint32_t looks_count =
+            tn__kv_events_look(observation->events, service->options.step_looks_max,
+                               TN_ETCD_STEP_BYTES, arena, response);
         service->feed.looks_count += looks_count;
         if (!tn__kv_events_pass(observation->events, looks_count)) {
             drop_observed(observation);
@@ -210,7 +208,7 @@ static bool find_observed(struct tn__service *service, struct observation *obser
     struct tn__kv_watcher moved;
     struct tn__etcd_follower *follower = &observation->follower;
     enum tn__kv_watch_outcome outcome =
-        tn__etcd_find_news(service, follower, OBSERVER_BYTES, arena, &moved, response);
+        tn__etcd_find_news(service, follower, TN_ETCD_STEP_BYTES, arena, &moved, response);
     if (outcome == TN_KV_WATCH_LONG) {
         observation->events = tn__kv_events_begin(service->kv, &follower->watcher, &moved);
     }
@@ -254,7 +252,7 @@ static void go_on_observing(struct tn__etcd_call *call)
 {
     struct observation *observation = call->detail;
     struct tn__arena arena;
-    if (!tn__etcd_await_room(call, OBSERVER_BYTES)) {
+    if (!tn__etcd_await_room(call, TN_ETCD_STEP_BYTES)) {
         return;
     }
     tn__etcd_arena_init(call->service, &arena);

@@ -73,19 +73,18 @@ static void answer_status(struct tn__etcd_call *call)
     if (TN__HOST_WITH(call->service, awaits_first_leader, call->begun_at)) {
         return;
     }
-    struct tn__service_facts log = {0};
+    const struct tn__group_view view = tn__etcd_view(call->service);
     struct tn__kv_status store;
     struct tn__etcd_header header;
     struct tn__etcd_alarm_response alarms = {0};
-    tn_node_id leader = TN__HOST(call->service, leader);
     struct tn__facts facts;
     TN__HOST_WITH(call->service, health, &facts);
-    TN__HOST_WITH(call->service, look, &log);
     tn__etcd_lock(call->service);
     tn__etcd_header(call->service, &header);
     tn__kv_status(call->service->kv, &store);
     tn__kv_alarms(call->service->kv, &call->arena, &alarms);
-    uint64_t leader_number = leader != 0 ? tn__etcd_member_number(call->service, leader) : 0;
+    uint64_t leader_number =
+        view.owner != 0 ? tn__etcd_member_number(call->service, view.owner) : 0;
     tn__etcd_unlock(call->service);
     /* As in etcd, the history is in use. There are no free pages that defragmentation could
      * release. etcdctl 3.6 divides by the size. */
@@ -97,9 +96,9 @@ static void answer_status(struct tn__etcd_call *call)
         .version = tn__span_of(call->service->options.version.server),
         .leader = leader_number,
         .db_size = bytes,
-        .raft_index = log.committed,
+        .raft_index = view.committed,
         .raft_term = header.raft_term,
-        .raft_applied_index = log.executed,
+        .raft_applied_index = view.standing.executed,
         .db_size_in_use = bytes,
         .storage_version = tn__span_of(call->service->options.version.storage),
         .db_size_quota = quota < INT64_MAX ? (int64_t)quota : INT64_MAX,
@@ -174,7 +173,7 @@ struct leader_move {
 static bool is_connected(const struct tn__service *service, tn_node_id id)
 {
     struct tn__service_contact contact = {0};
-    int32_t place = tn__roster_find(TN__HOST(service, roster), id);
+    int32_t place = tn__roster_find(tn__etcd_view(service).roster, id);
     if (place >= 0) {
         TN__HOST_WITH(service, contact, (uint32_t)place, &contact);
     }
@@ -187,13 +186,12 @@ static void continue_move(struct tn__etcd_call *call)
 {
     struct leader_move *move = call->detail;
     const struct tn__service *service = call->service;
-    tn_node_id owner = TN__HOST(service, leader);
+    const struct tn__group_view view = tn__etcd_view(service);
+    tn_node_id owner = view.owner;
     bool owns = owner == service->options.self;
-    struct tn__standing standing;
-    TN__HOST_WITH(service, standing, &standing);
-    if (owner == move->target && standing.leader == move->target) {
+    if (owner == move->target && view.standing.leader == move->target) {
         answer_with_header(call);
-    } else if (!owns && owner != 0 && owner == standing.leader) {
+    } else if (!owns && owner != 0 && owner == view.standing.leader) {
         tn__etcd_fail(call, TN_ETCD_ERROR_NOT_LEADER);
     } else if (service->now >= call->begun_at + TN_ETCD_CHANGE_NS) {
         tn__etcd_fail(call, TN_ETCD_ERROR_TIMEOUT);
@@ -213,7 +211,7 @@ void tn__etcd_move_leader(struct tn__etcd_call *call)
     const struct tn__etcd_move_leader_request *request = call->request;
     struct leader_move *move = tn__arena_take(&call->arena, sizeof(*move));
     tn_node_id target = tn__etcd_find_voter(call, request->target_id);
-    if (TN__HOST(call->service, leader) != call->service->options.self) {
+    if (tn__etcd_view(call->service).owner != call->service->options.self) {
         tn__etcd_fail(call, TN_ETCD_ERROR_NOT_LEADER);
     } else if (move == NULL || target == 0) {
         tn__etcd_fail(call, move == NULL ? TN_ETCD_ERROR_TOO_LARGE : TN_ETCD_ERROR_BAD_TRANSFEREE);

@@ -65,14 +65,6 @@
 /* Extra time for one slow execution step or disk write, before the member counts as stalled. */
 #define SLOW_COMMAND_NS (2 * TN_SECOND)
 
-static struct tn__service_facts log_status_of(const struct tn__service *service)
-{
-    struct tn__service_facts facts = {0};
-    tn_assert(service->member.opening != TN_ETCD_OPENING_CLOSED && !service->is_held);
-    TN__HOST_WITH(service, look, &facts);
-    return facts;
-}
-
 /* ---- Opening --------------------------------------------------------------------------------- */
 
 static void await_age_query(struct tn__service *service)
@@ -125,10 +117,10 @@ static void open_for_clients(struct tn__service *service, bool has_majority)
     tn__etcd_wake_leader_waiters(service);
 }
 
-static bool has_own_state(const struct tn__service_facts *facts)
+static bool has_own_state(const struct tn__group_view *view)
 {
-    return facts->has_joined && facts->committed > 0 && facts->executed >= facts->committed &&
-           !facts->needs_checkpoint;
+    return view->has_joined && view->committed > 0 && view->standing.executed >= view->committed &&
+           !view->needs_checkpoint;
 }
 
 /*
@@ -139,10 +131,10 @@ static bool has_own_state(const struct tn__service_facts *facts)
 static void take_catching_up(struct tn__service *service, bool is_latest)
 {
     struct tn__etcd_own_state *member = &service->member;
-    const struct tn__service_facts facts = log_status_of(service);
-    if (!is_latest && !has_own_state(&facts)) {
+    const struct tn__group_view view = tn__etcd_view(service);
+    if (!is_latest && !has_own_state(&view)) {
         member->try_at = service->now + OPENING_PAUSE_NS;
-    } else if (facts.was_recovered) {
+    } else if (view.was_recovered) {
         member->opening = TN_ETCD_OPENING_RAISES;
         tn__etcd_try_opening(service);
     } else {
@@ -155,7 +147,7 @@ static void on_opening_done(struct tn__etcd_ask *ask, enum tn__etcd_error error)
     struct tn__service *service = ask->service;
     tn_assert(ask == &service->member.ask && !service->is_open);
     tn__etcd_ask_clear(ask);
-    if (TN__HOST(service, has_halted)) {
+    if (tn__etcd_view(service).has_halted) {
         /* The store has halted, so it is not opened for clients. */
     } else if (service->member.opening == TN_ETCD_OPENING_READS) {
         take_catching_up(service, error == TN_ETCD_ERROR_NONE);
@@ -222,23 +214,23 @@ void tn__etcd_find_fitness(struct tn__service *service)
     struct tn__etcd_own_state *member = &service->member;
     tn_time now = service->now;
     tn_assert(service->is_open && member->led_at <= now && member->kept_up_at <= now);
-    const struct tn__service_facts facts = log_status_of(service);
-    bool lacks = facts.executed < facts.committed || facts.executed < facts.ahead;
-    bool has_stepped = facts.steps != member->steps;
-    bool is_led = tn__etcd_is_led(service);
+    const struct tn__group_view view = tn__etcd_view(service);
+    bool lacks = view.standing.executed < view.committed || view.standing.executed < view.ahead;
+    bool has_stepped = view.steps != member->steps;
+    bool is_led = view.owner != 0;
     if (is_led) {
         member->led_at = now;
     }
-    if (!lacks || facts.executed + 1 != member->lacked_slot || has_stepped) {
+    if (!lacks || view.standing.executed + 1 != member->lacked_slot || has_stepped) {
         member->kept_up_at = now;
     }
-    set_busy(service, is_led && has_stepped && facts.executed < member->committed);
-    member->steps = facts.steps;
-    member->committed = facts.committed;
-    member->lacked_slot = lacks ? facts.executed + 1 : 0;
+    set_busy(service, is_led && has_stepped && view.standing.executed < member->committed);
+    member->steps = view.steps;
+    member->committed = view.committed;
+    member->lacked_slot = lacks ? view.standing.executed + 1 : 0;
     bool is_behind =
-        facts.has_failed || now >= member->kept_up_at + patience_of(service) + SLOW_COMMAND_NS;
-    member->last_health = TN__HOST(service, has_halted)                  ? TN_ETCD_HALTED
+        view.has_failed || now >= member->kept_up_at + patience_of(service) + SLOW_COMMAND_NS;
+    member->last_health = view.has_halted                                ? TN_ETCD_HALTED
                           : is_behind                                    ? TN_ETCD_BEHIND
                           : now >= member->led_at + patience_of(service) ? TN_ETCD_LEADERLESS
                                                                          : TN_ETCD_FIT;
@@ -272,7 +264,7 @@ enum tn__etcd_error tn__etcd_obstacle(const struct tn__etcd_call *call, bool is_
     bool has_no_effect = is_new || call->state == TN_ETCD_PARKED || (traits & TN_ETCD_STREAMS) != 0;
     bool is_behind = follows && service->member.last_health == TN_ETCD_BEHIND;
     tn_assert(tn__etcd_is_open(call));
-    if ((traits & TN_ETCD_NEEDS_STORE) != 0 && TN__HOST(service, has_halted)) {
+    if ((traits & TN_ETCD_NEEDS_STORE) != 0 && tn__etcd_view(service).has_halted) {
         return tn__etcd_awaits_outcome(call) ? TN_ETCD_ERROR_NONE : TN_ETCD_ERROR_STOPPED;
     }
     if (call->needs_leader && (is_behind || lacks_leader(service, is_new))) {
@@ -289,7 +281,11 @@ enum tn__etcd_error tn__etcd_obstacle(const struct tn__etcd_call *call, bool is_
 bool tn__etcd_awaits_vote(struct tn__service *service)
 {
     struct tn__etcd_own_state *member = &service->member;
-    member->serves_latest = member->serves_latest || !log_status_of(service).awaits_vote;
+    if (!member->serves_latest) {
+        const struct tn__group_view view = tn__etcd_view(service);
+        member->serves_latest =
+            !service->is_open || !view.awaits_vote[tn__service_calling(service)];
+    }
     return !member->serves_latest;
 }
 

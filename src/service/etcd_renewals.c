@@ -40,7 +40,7 @@ void tn__etcd_look_at_standing(struct tn__service *service)
     struct tn__standing *standing = &service->renewals.standing;
     const struct tn__standing former = *standing;
     tn_assert(service->is_held);
-    TN__HOST_WITH(service, standing, standing);
+    *standing = tn__etcd_view(service).standing;
     /*
      * The feature level (cluster-wide format version) never falls. It is reported as 0 while the
      * store's log is not open on this member, so keep the highest level seen.
@@ -88,7 +88,7 @@ struct tn__note_id tn__etcd_new_question(struct tn__service *service)
 
 tn_node_id tn__etcd_likely_leader(const struct tn__service *service)
 {
-    tn_node_id owner = TN__HOST(service, leader);
+    tn_node_id owner = tn__etcd_view(service).owner;
     return owner != 0 ? owner : service->renewals.standing.leader;
 }
 

@@ -144,7 +144,7 @@ void tn__etcd_begin_rounds(struct tn__service *service)
 /* The leader's state for the lease renewals that member `from` sends. NULL: it is not a member. */
 static struct tn__etcd_round *round_of(struct tn__service *service, tn_node_id from)
 {
-    const struct tn__roster *roster = TN__HOST(service, roster);
+    const struct tn__roster *roster = tn__etcd_view(service).roster;
     tn_assert(roster->count <= TN_MEMBERS_MAX);
     for (uint32_t place = 0; place < roster->count; place++) {
         if (roster->ids[place] == from) {

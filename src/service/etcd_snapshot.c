@@ -55,12 +55,11 @@ static void send_piece(struct tn__etcd_call *call)
 
 static void begin_download(struct tn__etcd_call *call)
 {
-    struct tn__service_facts facts = {0};
     if (!tn__etcd_authorize(call)) {
         return;
     }
-    TN__HOST_WITH(call->service, look, &facts);
-    bool is_for_etcd = call->form->is_grpc && facts.level >= TN_FEATURE_SNAPSHOTS;
+    bool is_for_etcd =
+        call->form->is_grpc && tn__etcd_view(call->service).level >= TN_FEATURE_SNAPSHOTS;
     struct download *download = tn__arena_take(&call->arena, sizeof(*download));
     if (download != NULL) {
         download->backup = TN__HOST_WITH(call->service, begin_backup, &call->arena, is_for_etcd);

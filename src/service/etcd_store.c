@@ -4,8 +4,6 @@
 
 #include <string.h>
 
-#include <tenure/log.h>
-
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
@@ -13,11 +11,7 @@
 #include "base/numbers.h"
 #include "base/roster.h"
 
-/* Calls that one step of a tick looks at. */
-#define TICKED_CALLS_MAX 1000U
-
-/* The defaults of the options. */
-#define STEP_LOOKS_MAX 1000U
+/* The default of options.reads_max. */
 #define READS_MAX 1024U
 
 void tn__service_init(struct tn__service *service, const struct tn__service_options *options)
@@ -27,7 +21,7 @@ void tn__service_init(struct tn__service *service, const struct tn__service_opti
     memset(service, 0, sizeof(*service));
     service->options = *options;
     service->options.step_looks_max =
-        options->step_looks_max != 0 ? options->step_looks_max : STEP_LOOKS_MAX;
+        options->step_looks_max != 0 ? options->step_looks_max : TN_ETCD_STEP_WORK;
     service->options.whole_bytes_max =
         options->whole_bytes_max != 0 ? options->whole_bytes_max : TN_ETCD_STEP_BYTES;
     service->options.reads_max = options->reads_max != 0 ? options->reads_max : READS_MAX;
@@ -92,7 +86,7 @@ static uint64_t number_in_cluster(const struct tn__roster *roster, tn_node_id id
 uint64_t tn__etcd_seat_number(const struct tn__service *service,
                               const struct tn__kv_reservation *seat)
 {
-    const struct tn__roster *roster = TN__HOST(service, roster);
+    const struct tn__roster *roster = tn__etcd_view(service).roster;
     return XXH3_64bits_withSeed(seat->address.at, seat->address.count,
                                 number_in_cluster(roster, (tn_node_id)seat->last_id));
 }
@@ -128,25 +122,26 @@ bool tn__service_is_reserved(struct tn__service *service, const char *addresses)
     uint32_t count = tn__kv_reserved(service->kv, seats);
     for (uint32_t i = 0; i < count && !is_reserved; i++) {
         is_reserved = seat_is_at(&seats[i], addresses) && seats[i].member == 0 &&
-                      tn__etcd_seat_holder(&seats[i], TN__HOST(service, roster)) == 0;
+                      tn__etcd_seat_holder(&seats[i], tn__etcd_view(service).roster) == 0;
     }
     tn__etcd_unlock(service);
     return is_reserved;
 }
 
 /* The reservation is at least a window before the first slot of this member (G2). */
-enum tn__calling tn__service_calling(struct tn__service *service, uint64_t executed,
-                                     const struct tn_log_status *log)
+enum tn__calling tn__service_calling(struct tn__service *service)
 {
+    const struct tn__group_view view = tn__etcd_view(service);
     struct tn__kv_reservation seats[TN_MEMBERS_MAX];
     enum tn__calling calling = TN_CALLING_OWN;
-    if (!service->is_open || executed + log->window_slots < log->committed) {
+    if (!service->is_open || view.window_slots == 0 ||
+        view.standing.executed + view.window_slots < view.committed) {
         return TN_CALLING_UNKNOWN;
     }
     tn__etcd_lock(service);
     uint32_t count = tn__kv_reserved(service->kv, seats);
     for (uint32_t i = 0; i < count; i++) {
-        if (tn__etcd_seat_holder(&seats[i], TN__HOST(service, roster)) == service->options.self) {
+        if (tn__etcd_seat_holder(&seats[i], view.roster) == service->options.self) {
             calling = seats[i].is_learner ? TN_CALLING_LEARNER : TN_CALLING_VOTER;
         }
     }
@@ -170,17 +165,18 @@ static uint64_t number_of_member(const struct tn__service *service, const struct
 
 uint64_t tn__etcd_member_number(const struct tn__service *service, tn_node_id id)
 {
-    const struct tn__roster *roster = TN__HOST(service, roster);
+    const struct tn__roster *roster = tn__etcd_view(service).roster;
     return number_of_member(service, roster, id);
 }
 
 void tn__etcd_header(struct tn__service *service, struct tn__etcd_header *header)
 {
-    const struct tn__roster *roster = TN__HOST(service, roster);
+    const struct tn__group_view view = tn__etcd_view(service);
+    const struct tn__roster *roster = view.roster;
     struct tn__kv_status status;
     tn__kv_status(service->kv, &status);
     if (service->is_open) {
-        service->term = tn__larger(service->term, TN__HOST(service, term));
+        service->term = tn__larger(service->term, view.term);
     }
     *header = (struct tn__etcd_header){
         .cluster_id = number_in_cluster(roster, 0),
@@ -192,7 +188,7 @@ void tn__etcd_header(struct tn__service *service, struct tn__etcd_header *header
 
 bool tn__etcd_is_led(const struct tn__service *service)
 {
-    return TN__HOST(service, leader) != 0;
+    return tn__etcd_view(service).owner != 0;
 }
 
 bool tn__service_may_stop(const struct tn__service *service)
@@ -249,7 +245,7 @@ static void take_tick(struct tn__service *service)
             tn__etcd_feed_tick(service);
         }
     }
-    for (uint32_t i = 0; i < TICKED_CALLS_MAX && service->unticked != NULL; i++) {
+    for (uint32_t i = 0; i < TN_ETCD_STEP_TIMED_CALLS && service->unticked != NULL; i++) {
         struct tn__etcd_call *call = service->unticked;
         service->unticked = call->older;
         tn__etcd_tick(call);

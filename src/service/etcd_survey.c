@@ -77,8 +77,7 @@ static bool is_sure(const struct tn__service *service)
 
 bool tn__service_is_sure(const struct tn__service *service)
 {
-    struct tn__standing standing;
-    TN__HOST_WITH(service, standing, &standing);
+    const struct tn__standing standing = tn__etcd_view(service).standing;
     return standing.level < TN_FEATURE_HELD_RENEWALS ||
            (is_sure(service) && standing.loads == service->renewals.standing.loads);
 }

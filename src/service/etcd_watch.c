@@ -21,17 +21,8 @@
 
 #include "base/assert.h"
 
-/* In one turn of a stream: requests that it takes, watchers that look, and changes that they look
- * at together. */
-#define REQUESTS_AT_ONCE 256U
-#define WATCHERS_AT_ONCE 64U
-#define STREAM_STEPS_MAX 4U /* of options.step_looks_max */
-
 /* Bytes of events in one answer to a watcher that takes fragments. */
 #define FRAGMENTED_BYTES (12U << 20)
-
-/* Watchers of streams that are over, freed in one step. */
-#define DROPPED_AT_ONCE 500U
 
 /* A place in a ring of watchers, or its head. Alone it points to itself. */
 struct ring {
@@ -364,7 +355,7 @@ static void take_watch_request(struct tn__etcd_call *call,
 static void take_some_requests(struct tn__etcd_call *call)
 {
     struct tn__etcd_watch *watch = call->detail;
-    for (uint32_t i = 0; i < REQUESTS_AT_ONCE && watch->has_requests &&
+    for (uint32_t i = 0; i < TN_ETCD_STEP_WATCH_REQUESTS && watch->has_requests &&
                          watch->answer.events == NULL && has_room_for_notice(watch);
          i++) {
         struct tn__etcd_watch_request request = {0};
@@ -500,7 +491,7 @@ static void skip_other_changes(struct tn__etcd_watch *watch)
     uint64_t looks_end = service->feed.looks_count + service->options.step_looks_max;
     bool goes_on = true;
     bool has_more = false;
-    for (uint32_t i = 0; i < WATCHERS_AT_ONCE && goes_on; i++) {
+    for (uint32_t i = 0; i < TN_ETCD_STEP_WATCHERS && goes_on; i++) {
         struct watcher *watcher = first_of_ring(&watch->line);
         uint64_t looks_before = service->feed.looks_count;
         const struct tn__kv_watcher moved = tn__etcd_skip_others(service, &watcher->follower);
@@ -572,7 +563,7 @@ static bool tell_progress(struct tn__etcd_call *call, struct tn__etcd_header hea
     if (header.revision < watch->known) {
         return watch->wants_progress || find_quiet(watch) != NULL;
     }
-    for (; count < WATCHERS_AT_ONCE && (watcher = find_quiet(watch)) != NULL &&
+    for (; count < TN_ETCD_STEP_WATCHERS && (watcher = find_quiet(watch)) != NULL &&
            has_room_for_notice(watch);
          count++) {
         note_message(watch, watcher);
@@ -580,7 +571,7 @@ static bool tell_progress(struct tn__etcd_call *call, struct tn__etcd_header hea
             send_message(call, &(struct tn__etcd_watch_response){.watch_id = watcher->id}, &header);
         }
     }
-    for (; count < WATCHERS_AT_ONCE && (watcher = first_of_ring(&watch->early)) != NULL &&
+    for (; count < TN_ETCD_STEP_WATCHERS && (watcher = first_of_ring(&watch->early)) != NULL &&
            !is_early(watcher, header.revision);
          count++) {
         tn_assert(watcher->follower.state == TN_ETCD_FOLLOWER_SYNCED);
@@ -591,7 +582,7 @@ static bool tell_progress(struct tn__etcd_call *call, struct tn__etcd_header hea
         watch->wants_progress = false;
         send_message(call, &(struct tn__etcd_watch_response){.watch_id = -1}, &header);
     }
-    return count == WATCHERS_AT_ONCE || watch->lacks_room;
+    return count == TN_ETCD_STEP_WATCHERS || watch->lacks_room;
 }
 
 /* ---- Turns ----------------------------------------------------------------------------------- */
@@ -607,10 +598,10 @@ static bool serve_line(struct tn__etcd_call *call)
         return true;
     }
     tn__etcd_header(call->service, &header);
-    uint64_t looks_end =
-        feed->looks_count + (uint64_t)STREAM_STEPS_MAX * call->service->options.step_looks_max;
+    uint64_t looks_end = feed->looks_count + (uint64_t)TN_ETCD_STEP_WATCH_FACTOR *
+                                                 call->service->options.step_looks_max;
     size_t out_end = tn__etcd_events_bytes(call->service);
-    for (uint32_t i = 0; i < WATCHERS_AT_ONCE && watch->answer.events == NULL; i++) {
+    for (uint32_t i = 0; i < TN_ETCD_STEP_WATCHERS && watch->answer.events == NULL; i++) {
         watcher = first_of_ring(&watch->line);
         if (watcher == NULL || feed->looks_count >= looks_end || call->out.length >= out_end ||
             !has_room_for_notice(watch)) {
@@ -662,7 +653,7 @@ static void tick_watch(struct tn__etcd_call *call)
 
 void tn__etcd_drop_watchers(struct tn__service *service)
 {
-    for (uint32_t i = 0; i < DROPPED_AT_ONCE && service->left_watches != NULL; i++) {
+    for (uint32_t i = 0; i < TN_ETCD_STEP_FREED_WATCHERS && service->left_watches != NULL; i++) {
         struct tn__etcd_watch *watch = service->left_watches;
         struct watcher *watcher = find_watcher(watch, NULL);
         tn_assert(watch->call == NULL && (watcher == NULL) == (watch->bytes == 0));

@@ -260,41 +260,27 @@ static void read_latest(void *context, struct tn__etcd_ask *ask, tn_time timeout
     tn__replica_read(replica_of(host), 0, &read->read, now_of(host), next_random(host));
 }
 
-static bool has_halted(void *context)
-{
-    return tn__executor_halted(group_of(context)->executor) != TN_HALT_NONE;
-}
-
 static bool is_current(void *context)
 {
     const struct tn__world_process *process = group_of(context)->process;
     uint64_t slot;
-    return tn__world_current(process->world, process->index, 0, &slot) && !has_halted(context);
+    return tn__world_current(process->world, process->index, 0, &slot) &&
+           tn__executor_halted(group_of(context)->executor) == TN_HALT_NONE;
 }
 
 /* ---- The store ------------------------------------------------------------------------------- */
 
-static void look(void *context, struct tn__service_facts *facts)
+static void fill_view(void *context, struct tn__group_view *view)
 {
-    const struct tn__world_group *group = group_of(context);
-    const struct tn__world_process *process = group->process;
-    const struct tn_log_status log = tn__world_log_status(process->world, process->index, 0);
-    *facts = (struct tn__service_facts){
-        .executed = tn__executor_executed(group->executor),
-        .committed = log.committed,
-        .ahead = log.ahead,
-        .level = tn__replica_level(process->replica),
-        .steps = group->service->steps,
-        .has_joined = ((log.voters | log.learners) >> process->member & 1U) != 0 &&
-                      tn__members_means(tn__world_roster(process->world, process->index),
-                                        process->member, log.configuration),
-        .awaits_vote = process->world->options.service.has_operator != 0 &&
-                       group->service->service.is_open &&
-                       tn__members_awaits_vote(tn__sim_service_roster(context), process->member,
-                                               tn__sim_service_calling(context), &log),
-        .needs_checkpoint = log.needs_checkpoint != 0,
-        .has_failed = log.state == TN_LOG_STATE_STOPPED,
-    };
+    const struct tn__world_service *host = context;
+    const struct tn__world_process *process = host->process;
+    tn__replica_group_view(process->replica, 0, tn__sim_service_roster(context), now_of(context),
+                           view);
+    view->steps = host->steps;
+    if (process->world->options.service.has_operator == 0) {
+        /* Roles are then assigned without MemberAdd, so the store does not know them. */
+        memset(view->awaits_vote, 0, sizeof(view->awaits_vote));
+    }
 }
 
 static bool awaits_first_leader(void *context, tn_time begun_at)
@@ -386,28 +372,6 @@ static int execute(void *data, const struct tn_execution *execution)
 }
 
 /* ---- Members --------------------------------------------------------------------------------- */
-
-static tn_node_id leader_of(void *context)
-{
-    return tn__replica_leader(group_of(context)->process->replica, 0, now_of(context));
-}
-
-static bool leads(void *context)
-{
-    const struct tn__world_process *process = group_of(context)->process;
-    return tn__world_leads(process->world, process->index, 0) != 0;
-}
-
-static uint64_t term(void *context)
-{
-    tn_node_id node;
-    return tn__executor_leader(group_of(context)->executor, &node);
-}
-
-static void tell_standing(void *context, struct tn__standing *standing)
-{
-    tn__replica_standing(group_of(context)->process->replica, 0, now_of(context), standing);
-}
 
 static void send_note(void *context, tn_node_id to, struct tn__span note)
 {
@@ -511,9 +475,8 @@ static void check_line(void *context, bool is_warning, const char *text)
 static const struct tn__service_host host_table = {
     .open = do_nothing,
     .report_open = do_nothing,
-    .look = look,
+    .view = fill_view,
     .awaits_first_leader = awaits_first_leader,
-    .has_halted = has_halted,
     .hold = tn__sim_service_hold,
     .release = tn__sim_service_release,
     .try_hold = try_hold,
@@ -524,16 +487,11 @@ static const struct tn__service_host host_table = {
     .cancel = cancel,
     .is_current = is_current,
     .read = read_latest,
-    .leader = leader_of,
-    .leads = leads,
-    .term = term,
-    .roster = tn__sim_service_roster,
     .contact = tn__sim_service_contact,
     .begin_change = tn__sim_service_begin_change,
     .cancel_change = tn__sim_service_cancel_change,
     .hand_over = tn__sim_service_hand_over,
     .health = tn__sim_service_health,
-    .standing = tell_standing,
     .send = send_note,
     .hash_password = hash_password,
     .write_token = write_token,

@@ -65,14 +65,6 @@ int tn__sim_service_hand_over(void *context, tn_node_id successor)
     return error;
 }
 
-enum tn__calling tn__sim_service_calling(struct tn__world_service *host)
-{
-    const struct tn__world_process *process = host->process;
-    const struct tn_log_status log = tn__world_log_status(process->world, process->index, 0);
-    return tn__service_calling(&host->service, tn__executor_executed(process->groups[0].executor),
-                               &log);
-}
-
 void tn__sim_service_health(void *context, struct tn__facts *facts)
 {
     const struct tn__world_service *host = context;

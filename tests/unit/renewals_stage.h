@@ -87,13 +87,6 @@ static void host_report_open(void *context)
     assert_true(((struct member *)context)->service.is_open);
 }
 
-static void host_look(void *context, struct tn__service_facts *facts)
-{
-    facts->executed = ((struct member *)context)->standing.executed;
-    facts->committed = ((struct member *)context)->takes_steps ? world.committed : facts->executed;
-    facts->steps = ((struct member *)context)->stage.steps;
-}
-
 static bool host_try_hold(void *context)
 {
     stage_lock(context);
@@ -141,40 +134,26 @@ static void host_read(void *context, struct tn__etcd_ask *ask, tn_time timeout)
     *place = ask;
 }
 
-static tn_node_id host_leader(void *context)
-{
-    (void)context;
-    return world.owner == NOBODY ? 0 : (tn_node_id)(world.owner + 1);
-}
-
-static uint64_t host_term(void *context)
-{
-    return ((struct member *)context)->record;
-}
-
-static bool host_leads(void *context)
-{
-    return place_of(context) == world.owner && world.owner_record != 0 &&
-           host_term(context) == world.owner_record;
-}
-
-static const struct tn__roster *host_roster(void *context)
+static void host_view(void *context, struct tn__group_view *view)
 {
     static const struct tn__roster roster = {.count = MEMBERS,
                                              .ids = {1, 2, 3, 4, 5},
                                              .addresses = {"a", "b", "c", "d", "e"},
                                              .last_id = MEMBERS,
                                              .cluster_id = "cluster"};
-    (void)context;
-    return &roster;
-}
-
-static void host_standing(void *context, struct tn__standing *standing)
-{
     const struct member *member = context;
-    *standing = member->standing;
-    standing->committed = place_of(member) == world.owner ? world.committed : standing->executed;
-    standing->version = host_leads(context) ? world.owner_record : 0;
+    struct tn__standing *standing = &view->standing;
+    bool owns = place_of(member) == world.owner;
+    *view = (struct tn__group_view){
+        .standing = member->standing,
+        .roster = &roster,
+        .committed = member->takes_steps ? world.committed : member->standing.executed,
+        .term = member->record,
+        .owner = world.owner == NOBODY ? 0 : (tn_node_id)(world.owner + 1),
+        .steps = member->stage.steps,
+    };
+    standing->committed = owns ? world.committed : standing->executed;
+    standing->version = owns && member->record == world.owner_record ? world.owner_record : 0;
     standing->tenure = world.owner != NOBODY ? world.tenures : 0;
     standing->led_at = member->stage.now;
     standing->voters.count = (uint16_t)__builtin_popcount(member->voters);
@@ -196,8 +175,7 @@ static void host_send(void *context, tn_node_id to, struct tn__span note)
 
 static const struct tn__service_host host = {
     .report_open = host_report_open,
-    .look = host_look,
-    .has_halted = host_no,
+    .view = host_view,
     .hold = stage_lock,
     .release = stage_unlock,
     .try_hold = host_try_hold,
@@ -206,11 +184,6 @@ static const struct tn__service_host host = {
     .cancel = host_cancel,
     .is_current = host_is_current,
     .read = host_read,
-    .leader = host_leader,
-    .leads = host_leads,
-    .term = host_term,
-    .roster = host_roster,
-    .standing = host_standing,
     .send = host_send,
 };
 

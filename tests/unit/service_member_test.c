@@ -13,17 +13,17 @@ static const struct tn__etcd_range_request own_k = {.key = {(const uint8_t *)"k"
 static void a_member_without_a_state_of_its_own_answers_nothing(void **state)
 {
     (void)state;
-    const struct tn__service_facts lacking[] = {
-        {.has_joined = false},                               /* new or wiped */
-        {.has_joined = true},                                /* an initial member without data */
-        {.executed = 9, .committed = 9},                     /* during its first catch-up */
-        {.executed = 8, .committed = 9, .has_joined = true}, /* replaying its log */
-        {.executed = 9, .committed = 9, .has_joined = true, .needs_checkpoint = true},
+    const struct tn__group_view lacking[] = {
+        {.has_joined = false},                    /* new or wiped */
+        {.has_joined = true},                     /* an initial member without data */
+        {.standing.executed = 9, .committed = 9}, /* during its first catch-up */
+        {.standing.executed = 8, .committed = 9, .has_joined = true}, /* replaying its log */
+        {.standing.executed = 9, .committed = 9, .has_joined = true, .needs_checkpoint = true},
     };
     struct client client;
     tn__service_opened(&world.service, world.stage.now);
     for (size_t i = 0; i < sizeof(lacking) / sizeof(lacking[0]); i++) {
-        world.facts = lacking[i];
+        world.view = lacking[i];
         call(&client, "kv/range", &own_k);
         end_attempt(TN_ERROR_TIMEOUT);
         pass(HOLD + TN_SECOND);
@@ -39,7 +39,8 @@ static void a_member_without_a_majority_answers_from_its_own_state(void **state)
     (void)state;
     struct client client;
     world.leader = 0;
-    world.facts = (struct tn__service_facts){.executed = 9, .committed = 9, .has_joined = true};
+    world.view =
+        (struct tn__group_view){.standing.executed = 9, .committed = 9, .has_joined = true};
     tn__service_opened(&world.service, world.stage.now);
     call(&client, "kv/range", &own_k);
     assert_int_equal(client.answers_count, 0);
@@ -53,7 +54,7 @@ static void a_recovered_store_is_raised_before_the_first_answer(void **state)
 {
     (void)state;
     struct client client;
-    world.facts.was_recovered = true;
+    world.view.was_recovered = true;
     tn__service_opened(&world.service, world.stage.now);
     call(&client, "kv/range", &own_k);
     end_attempt(TN_OK);
@@ -69,8 +70,9 @@ static void a_store_that_has_halted_stays_closed(void **state)
 {
     (void)state;
     tn__service_opened(&world.service, world.stage.now);
-    world.has_halted = true;
-    world.facts = (struct tn__service_facts){.executed = 9, .committed = 9, .has_joined = true};
+    world.view =
+        (struct tn__group_view){.standing.executed = 9, .committed = 9, .has_joined = true};
+    world.view.has_halted = true;
     end_attempt(TN_ERROR_VERSION);
     pass(10 * TN_SECOND);
     assert_false(world.is_open);
@@ -105,9 +107,9 @@ static void a_member_that_falls_behind_ends_the_calls_that_follow_the_store(void
     call_as(&strict, "watch", &watch_k, true);
     call(&plain, "watch", &watch_k);
     begin_waiting(&waiter, false);
-    world.facts.ahead = 1000;
+    world.view.ahead = 1000;
     for (uint32_t i = 0; i < 20; i++) { /* slow, but making progress */
-        world.facts.committed = ++world.facts.executed;
+        world.view.committed = ++world.view.standing.executed;
         pass(4 * TN_SECOND);
         assert_false(is_sent_away());
     }
@@ -123,12 +125,12 @@ static void a_member_that_falls_behind_ends_the_calls_that_follow_the_store(void
     assert_int_equal(other.answers_count, 1);
     leave(&other);
 
-    world.facts.executed += 1;
+    world.view.standing.executed += 1;
     pass(TN_SECOND);
     assert_false(is_sent_away());
     call_as(&strict, "watch", &watch_k, true);
     assert_null(strict.refusal);
-    world.facts.has_failed = true;
+    world.view.has_failed = true;
     pass(TN_SECOND);
     expect_refusal(&strict, TN_ETCD_ERROR_NO_LEADER);
 }
@@ -178,7 +180,7 @@ static void a_store_that_halts_ends_all_calls(void **state)
     (void)state;
     struct client client;
     call(&client, "watch", &watch_k);
-    world.has_halted = true;
+    world.view.has_halted = true;
     pass(TN_SECOND);
     assert_true(is_sent_away());
     expect_refusal(&client, TN_ETCD_ERROR_STOPPED);
@@ -193,7 +195,7 @@ static void a_tick_goes_through_many_calls_in_steps(void **state)
     for (size_t i = 0; i < 1100; i++) {
         call(&clients[i], "watch", NULL);
     }
-    world.has_halted = true;
+    world.view.has_halted = true;
     pass(TN_SECOND);
     assert_true(clients[100].refusal != NULL && clients[99].refusal == NULL);
     leave(&clients[99]); /* the call that the timer would examine next */
@@ -242,7 +244,7 @@ static void a_deletion_that_takes_its_steps_sends_no_client_away(void **state)
     tn_time begun_at = world.stage.now;
     tn__kv_command(TN_KV_DELETE_RANGE, &all, &memory, &command);
     call_as(&client, "watch", &watch_k, true);
-    world.facts.committed += 1;
+    world.view.committed += 1;
     world.stage.released = take_slow_step;
     stage_execute(&world.stage, command.bytes, command.length);
     world.stage.released = NULL;
@@ -258,7 +260,7 @@ static void a_deletion_that_takes_its_steps_sends_no_client_away(void **state)
 static uint32_t lack_slot(uint32_t seconds, bool takes_steps, int error)
 {
     uint32_t attempts_count = 0;
-    world.facts.committed = world.facts.executed + 1;
+    world.view.committed = world.view.standing.executed + 1;
     for (uint32_t i = 0; i < 2 * seconds; i++) {
         world.stage.steps += takes_steps;
         pass(TN_SECOND / 2);
@@ -345,7 +347,7 @@ static void steps_of_short_commands_prolong_no_wait(void **state)
     call_put(&client);
     end_attempt(TN_OK);
     for (uint32_t i = 0; i < 9; i++) {
-        world.facts.executed += 1;
+        world.view.standing.executed += 1;
         (void)lack_slot(1, true, TN_ERROR_UNKNOWN);
     }
     expect_refusal(&client, TN_ETCD_ERROR_TIMEOUT);
@@ -357,7 +359,7 @@ static void a_new_member_serves_only_its_own_state_until_it_votes(void **state)
     const struct tn__etcd_range_request latest = {.key = own_k.key};
     const struct tn__etcd_put_request put = {.key = own_k.key};
     struct client client;
-    world.facts.awaits_vote = true;
+    world.view.awaits_vote[TN_CALLING_UNKNOWN] = true;
     call(&client, "kv/range", &latest);
     expect_refusal(&client, TN_ETCD_ERROR_LEARNER);
     call(&client, "kv/put", &put);
@@ -366,7 +368,7 @@ static void a_new_member_serves_only_its_own_state_until_it_votes(void **state)
     assert_int_equal(client.answers_count, 1);
     leave(&client);
     for (uint32_t i = 0; i < 2; i++) { /* a member that has served once goes on */
-        world.facts.awaits_vote = i == 1;
+        world.view.awaits_vote[TN_CALLING_UNKNOWN] = i == 1;
         call(&client, "kv/range", &latest);
         end_attempt(TN_OK);
         assert_int_equal(client.answers_count, 1);

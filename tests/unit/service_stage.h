@@ -23,8 +23,7 @@ static struct {
     struct tn__kv_quota quota;
     struct tn__service service;
     tn_node_id leader;
-    struct tn__service_facts facts;
-    bool has_halted;
+    struct tn__group_view view; /* host_view() adds the leader, the members and the steps */
     bool is_wanted;
     bool is_open; /* the service has reported the store as open */
     bool is_followed;
@@ -49,19 +48,6 @@ static void host_report_open(void *context)
     (void)context;
     assert_false(world.is_open);
     world.is_open = true;
-}
-
-static void host_look(void *context, struct tn__service_facts *facts)
-{
-    (void)context;
-    *facts = world.facts;
-    facts->steps = world.stage.steps;
-}
-
-static bool host_has_halted(void *context)
-{
-    (void)context;
-    return world.has_halted;
 }
 
 static bool host_no(void *context)
@@ -117,24 +103,9 @@ static void host_cancel(void *context, struct tn__etcd_ask *ask)
     world.is_cancelled = true;
 }
 
-static tn_node_id host_leader(void *context)
-{
-    (void)context;
-    return world.leader;
-}
-
-static bool host_leads(void *context)
-{
-    return host_leader(context) == SELF;
-}
-
-static uint64_t host_term(void *context)
-{
-    (void)context;
-    return 7;
-}
-
-static const struct tn__roster *host_roster(void *context)
+/* The store has feature level 1, where renewals go through the log. renewals_test.c covers the
+ * later level. */
+static void host_view(void *context, struct tn__group_view *view)
 {
     static const struct tn__roster roster = {.count = 3,
                                              .ids = {SELF, 2, 3},
@@ -142,7 +113,15 @@ static const struct tn__roster *host_roster(void *context)
                                              .last_id = 3,
                                              .cluster_id = "cluster"};
     (void)context;
-    return &roster;
+    *view = world.view;
+    view->roster = &roster;
+    view->owner = world.leader;
+    view->term = 7;
+    view->steps = world.stage.steps;
+    view->standing.run = 1;
+    view->standing.self = SELF;
+    view->standing.level = 1;
+    view->standing.version = world.leader == SELF ? view->term : 0;
 }
 
 static void host_charge(void *context, uint32_t looks_count)
@@ -155,14 +134,6 @@ static bool host_has_time(void *context)
 {
     (void)context;
     return !world.is_late;
-}
-
-/* Reports feature level 1, where renewals go through the log. renewals_test.c covers the later
- * level. */
-static void host_standing(void *context, struct tn__standing *standing)
-{
-    (void)context;
-    *standing = (struct tn__standing){.run = 1, .self = SELF, .level = 1};
 }
 
 static void host_yield(void *context, struct tn__etcd_call *call)
@@ -186,9 +157,8 @@ static const struct tn__service_host host = {
     .begin_backup = host_begin_backup,
     .open = host_open,
     .report_open = host_report_open,
-    .look = host_look,
+    .view = host_view,
     .awaits_first_leader = host_awaits_first_leader,
-    .has_halted = host_has_halted,
     .hold = host_hold,
     .release = stage_unlock,
     .try_hold = host_try_hold,
@@ -198,11 +168,6 @@ static const struct tn__service_host host = {
     .cancel = host_cancel,
     .is_current = host_no,
     .read = host_attempt,
-    .leader = host_leader,
-    .leads = host_leads,
-    .term = host_term,
-    .roster = host_roster,
-    .standing = host_standing,
     .charge = host_charge,
     .has_time = host_has_time,
 };

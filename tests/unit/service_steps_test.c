@@ -267,7 +267,7 @@ static void no_error_denies_a_command_whose_answer_is_under_way(void **state)
     const struct tn__etcd_delete_range_request deletion = deletion_of_all();
     put_keys(0);
     execute_without_room(&client, "kv/deleterange", &deletion);
-    world.has_halted = true;
+    world.view.has_halted = true;
     pass(2 * TN_SECOND);
     assert_true(tn__etcd_is_open(&client.call));
     tn__service_stop(&client.call, world.stage.now);

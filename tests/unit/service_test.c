@@ -224,11 +224,11 @@ static void an_import_waits_for_the_feature_level_and_keeps_the_quota(void **sta
     static const uint8_t bytes[2000];
     const struct tn__kv_import part = {.bytes = {bytes, sizeof(bytes)}};
     struct client client;
-    world.facts.level = TN_FEATURE_SNAPSHOTS - 1;
+    world.view.level = TN_FEATURE_SNAPSHOTS - 1;
     call(&client, "maintenance/import", &part);
     assert_non_null(strstr(client.refusal, "upgrade all members"));
     leave(&client);
-    world.facts.level = TN_FEATURE_SNAPSHOTS;
+    world.view.level = TN_FEATURE_SNAPSHOTS;
     world.quota = tn__kv_quota_of(1ULL << 30, 0, sizeof(bytes) - 1);
     call(&client, "maintenance/import", &part);
     expect_refusal(&client, TN_ETCD_ERROR_NO_SPACE);

@@ -11,7 +11,6 @@
 #include "backup/backup.h"
 #include "base/assert.h"
 #include "base/random.h"
-#include "node/group/node_group_halt.h"
 #include "os/clock.h"
 #include "os/entropy.h"
 #include "os/memory.h"
@@ -28,42 +27,20 @@ static void report_open(void *context)
     tn__etcd_store_report_open(context);
 }
 
-static void look(void *context, struct tn__service_facts *facts)
+static void fill_view(void *context, struct tn__group_view *view)
 {
     const struct tn__etcd_store *store = context;
-    const struct tn__node_config *config = tn__node_config_of(store->node);
-    struct tn_group_status group;
-    if (tn__node_groups_look(store->node, TN_STORE_GROUP, &group, 1) == 0) {
-        return;
-    }
-    const struct tn_log_status *log = &group.log;
-    *facts = (struct tn__service_facts){
-        .executed = group.executed,
-        .committed = log->committed,
-        .ahead = log->ahead,
-        .level = tn_node_feature_level(store->node),
-        .steps = atomic_load_explicit(&store->steps, memory_order_relaxed),
-        .has_joined = ((log->voters | log->learners) >> config->self & 1U) != 0 &&
-                      tn__members_means(&config->roster, config->self, log->configuration),
-        .awaits_vote =
-            !store->service.member.serves_latest && store->service.is_open &&
-            tn__members_awaits_vote(&config->roster, config->self, tn__etcd_calling(context), log),
-        .needs_checkpoint = log->needs_checkpoint != 0,
-        .has_failed = log->state == TN_LOG_STATE_STOPPED,
-        .was_recovered = store->was_recovered,
-    };
+    const struct tn_node *node = store->node;
+    tn__replica_group_view(tn__node_replica_of(node), tn__node_group_key(node, TN_STORE_GROUP),
+                           &tn__node_config_of(node)->roster, tn__clock_now(), view);
+    view->steps = atomic_load_explicit(&store->steps, memory_order_relaxed);
+    view->was_recovered = store->was_recovered;
 }
 
 static bool awaits_first_leader(void *context, tn_time begun_at)
 {
     const struct tn__etcd_store *store = context;
     return tn__api_awaits_first_leader(store->api, begun_at);
-}
-
-static bool has_halted(void *context)
-{
-    const struct tn__etcd_store *store = context;
-    return tn__node_group_has_halted(store->node, TN_STORE_GROUP);
 }
 
 static void release(void *context)
@@ -244,32 +221,9 @@ static void read_latest(void *context, struct tn__etcd_ask *ask, tn_time timeout
 
 /* ---- Members --------------------------------------------------------------------------------- */
 
-static tn_node_id leader(void *context)
-{
-    const struct tn__etcd_store *store = context;
-    return tn__node_group_leader(store->node, TN_STORE_GROUP);
-}
-
-static bool leads(void *context)
-{
-    const struct tn__etcd_store *store = context;
-    return tn_group_is_leader(store->group, NULL, NULL);
-}
-
-static uint64_t term(void *context)
-{
-    const struct tn__etcd_store *store = context;
-    return tn__node_group_version(store->group);
-}
-
 static struct tn_node *node_of(void *context)
 {
     return ((const struct tn__etcd_store *)context)->node;
-}
-
-static const struct tn__roster *roster_of(void *context)
-{
-    return &tn__node_config_of(node_of(context))->roster;
 }
 
 /* Fill in the addresses and connection state of the member with index `place`. The client URL that
@@ -320,22 +274,12 @@ static void collect_health(void *context, struct tn__facts *facts)
 
 enum tn__calling tn__etcd_calling(struct tn__etcd_store *store)
 {
-    struct tn_group_status group;
     if (!atomic_load(&store->is_wanted)) {
         /* This member would open the store if any other member had it open. So the store is unused,
          * and no MemberAdd request has assigned a role to this member. */
         return TN_CALLING_OWN;
     }
-    return tn__node_groups_look(store->node, TN_STORE_GROUP, &group, 1) != 0
-               ? tn__service_calling(&store->service, group.executed, &group.log)
-               : TN_CALLING_UNKNOWN;
-}
-
-static void tell_standing(void *context, struct tn__standing *standing)
-{
-    const struct tn_node *node = node_of(context);
-    tn__replica_standing(tn__node_replica_of(node), tn__node_group_key(node, TN_STORE_GROUP),
-                         tn__clock_now(), standing);
+    return tn__service_calling(&store->service);
 }
 
 static void send_note(void *context, tn_node_id to, struct tn__span note)
@@ -499,9 +443,8 @@ static struct tn__service_backup *begin_backup(void *context, struct tn__arena *
 const struct tn__service_host tn__etcd_host = {
     .open = open_store,
     .report_open = report_open,
-    .look = look,
+    .view = fill_view,
     .awaits_first_leader = awaits_first_leader,
-    .has_halted = has_halted,
     .hold = tn__etcd_store_hold,
     .release = release,
     .try_hold = try_hold,
@@ -512,16 +455,11 @@ const struct tn__service_host tn__etcd_host = {
     .cancel = cancel,
     .is_current = is_current,
     .read = read_latest,
-    .leader = leader,
-    .leads = leads,
-    .term = term,
-    .roster = roster_of,
     .contact = contact_of,
     .begin_change = begin_change,
     .cancel_change = cancel_change,
     .hand_over = hand_over,
     .health = collect_health,
-    .standing = tell_standing,
     .send = send_note,
     .hash_password = hash_password,
     .write_token = write_token,

@@ -34,11 +34,6 @@ static enum tn_halt halt_of(const struct tn_group *group)
     return group != NULL && group->here ? tn__executor_halted(group->executor) : TN_HALT_NONE;
 }
 
-bool tn__node_group_has_halted(const struct tn_node *node, uint32_t id)
-{
-    return node->groups != NULL && halt_of(node->groups->by_id[id]) != TN_HALT_NONE;
-}
-
 const char *tn__node_halt_fault(const struct tn_node *node)
 {
     const struct tn_group *group = node->groups != NULL ? node->groups->first : NULL;

@@ -26,12 +26,6 @@ void tn_group_leader(const struct tn_group *group, struct tn_leader *leader)
     name_leader(group, leader);
 }
 
-uint64_t tn__node_group_version(const struct tn_group *group)
-{
-    tn_node_id leader;
-    return tn__executor_leader(group->executor, &leader);
-}
-
 bool tn_group_is_leader(const struct tn_group *group, uint64_t *version, tn_time *deadline)
 {
     uint64_t token = 0;

@@ -1,0 +1,71 @@
+/* This member's status in a replicated log, for a server on top of it: see base/group_view.h. */
+#include "lease/quorum.h"
+#include "replica/replica.h"
+
+/* Map the member indexes in `executed`, the last applied voter set, to node ids. Leave an index out
+ * if its voter has since been removed and a new member has taken over the index (E12). */
+static struct tn__standing_voters name_voters(const struct tn__replica *replica,
+                                              const struct tn__executed_voters *executed)
+{
+    const struct tn__frames_options *options = &replica->frames.options;
+    struct tn__standing_voters voters = {.changes = executed->changes,
+                                         .count = (uint16_t)tn__members_in(executed->places)};
+    for (uint32_t place = 0; place < options->members_count && place < TN_MEMBERS_MAX; place++) {
+        if ((executed->places & tn__member_bit(place)) != 0 &&
+            tn__members_means(&replica->members.roster, place, executed->version)) {
+            voters.ids[place] = options->members[place];
+        }
+    }
+    return voters;
+}
+
+/* The applier thread first publishes new voters or a new feature level (cluster version), and then
+ * advances its applied slot. So the voters and the level in `standing` are at least as new as the
+ * applied slot, standing->executed. */
+static void read_standing(const struct tn__replica_group *group, tn_time now,
+                          struct tn__standing *standing)
+{
+    standing->version = tn__replica_version(group, now);
+    tn__replica_known_tenure(group, now, standing);
+    const struct tn__executed_voters voters = tn__executor_standing(group->executor, standing);
+    standing->voters = name_voters(group->replica, &voters);
+}
+
+static void read_log(const struct tn__replica_group *group, tn_time now,
+                     struct tn__group_view *view)
+{
+    uint32_t self = group->replica->frames.options.self;
+    struct tn_log_status log;
+    tn_log_status(group->log, now, &log);
+    view->committed = log.committed;
+    view->ahead = log.ahead;
+    view->window_slots = log.window_slots;
+    view->needs_checkpoint = log.needs_checkpoint != 0;
+    view->has_failed = log.state == TN_LOG_STATE_STOPPED;
+    view->has_joined = ((log.voters | log.learners) & tn__member_bit(self)) != 0 &&
+                       tn__members_means(view->roster, self, log.configuration);
+    for (enum tn__calling calling = 0; calling <= TN_CALLING_UNKNOWN; calling++) {
+        view->awaits_vote[calling] = tn__members_awaits_vote(view->roster, self, calling, &log);
+    }
+}
+
+void tn__replica_group_view(const struct tn__replica *replica, uint32_t group,
+                            const struct tn__roster *roster, tn_time now,
+                            struct tn__group_view *view)
+{
+    const struct tn__frames_options *options = &replica->frames.options;
+    const struct tn__replica_group *here = tn__replica_here(replica, group);
+    tn_node_id leader;
+    *view = (struct tn__group_view){
+        .standing = {.run = options->restart_word, .self = options->members[options->self]},
+        .roster = roster};
+    if (here == NULL || here->executor == NULL) {
+        return;
+    }
+    read_standing(here, now, &view->standing);
+    read_log(here, now, view);
+    view->term = tn__executor_leader(here->executor, &leader);
+    view->level = tn__replica_level(replica);
+    view->owner = tn__replica_leader(replica, group, now);
+    view->has_halted = tn__executor_halted(here->executor) != TN_HALT_NONE;
+}
