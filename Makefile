@@ -106,10 +106,12 @@ mutants: build ## put faults into the code, one at a time, and show that each is
 
 patroni: build ## PostgreSQL with Patroni on three servers; SERVER=etcd tries etcd instead
 	@tools/setup.sh patroni
+	@tools/unpack.sh prometheus || true
 	@tests/cluster/patroni.py $(SERVER)
 
 kubernetes: build ## a Kubernetes API server on three servers; SERVER=etcd tries etcd instead
 	@tools/unpack.sh kubernetes || true
+	@tools/unpack.sh prometheus || true
 	@tests/cluster/kubernetes.py $(SERVER)
 
 console: build ## the status page with a million keys; makes its picture for the README

@@ -126,3 +126,19 @@ groups:
         annotations:
           summary: "the certificate of {{ $labels.instance }} for {{ $labels.shown_to }} expires in {{ $value | humanizeDuration }}"
           description: "Put the new one in its place, then: systemctl reload tenured."
+
+      - alert: TenureCertificateChainExpires
+        expr: tenure_health_condition{name="certificate"} > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "a certificate or CA certificate of {{ $labels.instance }} expires within 30 days"
+          description: "The member's log names it, with its date. Put the new one in its place, then: systemctl reload tenured."
+
+      - alert: TenureBackupFails
+        expr: tenure_health_condition{name="backup"} > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "the last scheduled backup of {{ $labels.instance }} has failed"
+          description: "The member's log has the reason."

@@ -21,6 +21,7 @@ import time
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "house"))
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 import tap  # noqa: E402
+from alerts import Monitor  # noqa: E402
 from cluster import environment, free_ports, run, start, stop_all, wait_for  # noqa: E402
 from etcd_servers import Store, ask  # noqa: E402
 
@@ -251,10 +252,15 @@ def play(bed):
     for index in range(3):
         bed.store.start(index)
     bed.check("three_servers_are_healthy", bed.store.are_healthy)
+    monitor = Monitor(bed.store, suite)
+    monitor.start()
     bed.start_api_server()
     bed.check("the_api_server_is_ready", bed.is_ready)
     for test in (test_objects, test_controllers, test_manifest, test_conflict, test_event,
-                 test_compaction, test_one_server_lost, test_controllers_go_on, test_majority_lost):
+                 test_compaction):
+        test(bed)
+    monitor.check_silence()
+    for test in (test_one_server_lost, test_controllers_go_on, test_majority_lost):
         test(bed)
 
 

@@ -22,6 +22,7 @@ import time
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "house"))
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 import tap  # noqa: E402
+from alerts import Monitor  # noqa: E402
 from cluster import environment, free_ports, start, stop_all, wait_for  # noqa: E402
 from etcd_servers import Store, ask  # noqa: E402
 
@@ -221,7 +222,7 @@ def test_one_server_lost(bed):
         bed.check(f"server_{index + 1}_comes_back", lambda i=index: bed.store.is_healthy(i))
 
 
-def test_majority_lost(bed):
+def test_majority_lost(bed, monitor):
     primary = bed.primary()
     for index in range(2):
         bed.store.kill(index)
@@ -230,6 +231,7 @@ def test_majority_lost(bed):
         for node in bed.nodes))
     suite.check("a_demoted_node_refuses_writes",
                 primary.sql("INSERT INTO kept VALUES (0)") is None, bed.logs())
+    monitor.check_lost_majority()
     for index in range(2):
         bed.store.start(index)
     primary = bed.check("with_the_majority_one_node_leads_again", bed.primary)
@@ -260,9 +262,13 @@ def main():
             for index in range(3):
                 bed.store.start(index)
             bed.check("three_servers_are_healthy", bed.store.are_healthy)
-            for test in (test_replication, test_crash, test_switchover, test_one_server_lost,
-                         test_majority_lost):
+            monitor = Monitor(bed.store, suite)
+            monitor.start()
+            for test in (test_replication, test_crash, test_switchover):
                 test(bed)
+            monitor.check_silence()
+            test_one_server_lost(bed)
+            test_majority_lost(bed, monitor)
         except RuntimeError:
             pass  # the check has been reported; the rest builds on it
         finally:
