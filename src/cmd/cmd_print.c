@@ -12,6 +12,7 @@
 
 /* The longest visible form of a character: <U+10FFFF>. */
 #define SHOWN_BYTES_MAX 10U
+#define UTF8_BYTES_MAX 4U
 
 /* Beside what is hidden everywhere: a blank pattern of Braille, no characters, and those without an
  * agreed shape. */
@@ -26,7 +27,7 @@ static bool is_hidden(uint32_t character)
 static size_t show(const char *text, char *out, size_t room)
 {
     uint32_t character = 0;
-    size_t length = tn__plain_decode(text, strlen(text), &character);
+    size_t length = tn__plain_decode(text, strnlen(text, UTF8_BYTES_MAX), &character);
     if (length == 0) {
         snprintf(out, room, "<%02X>", (unsigned char)text[0]);
         return 1;
@@ -45,6 +46,10 @@ void tn__cmd_visible(char *out, size_t size, const char *text)
     size_t at = 0;
     char shown[16];
     while (*text != '\0') {
+        if (*text >= ' ' && *text <= '~' && at + 1 < size) {
+            out[at++] = *text++;
+            continue;
+        }
         text += show(text, shown, sizeof(shown));
         size_t length = strlen(shown);
         if (at + length >= size) {
