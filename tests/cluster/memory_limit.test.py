@@ -49,6 +49,21 @@ def by_default():
     store.stop()
 
 
+def after_a_compaction():
+    store = Store(SCRATCH, "compacted", "--quota-backend-bytes", 6 * MIB).start().wait_open()
+    for i in range(11):
+        store.put(f"k/{i}", VALUE)
+    suite.check("a_nearly_full_store_warns", cluster.wait_for(lambda: "80 %" in store.log()))
+    store.must("kv/compaction", revision=store.delete("k"))
+    store.process.kill()
+    store.process.wait()
+    store.start().wait_open()
+    suite.check("compacted_history_in_the_replayed_log_causes_no_warning",
+                cluster.wait_for(lambda: store.size() < MIB) and store.log().count("80 %") == 1,
+                store.log())
+    store.stop()
+
+
 def after_a_run_with_more_memory():
     store = Store(SCRATCH, "shrunk").start().wait_open()
     for i in range(130):
@@ -96,6 +111,7 @@ def main():
         suite.skip("members_with_little_memory", "this build needs more, as with a sanitizer")
         return
     by_default()
+    after_a_compaction()
     after_a_run_with_more_memory()
     with_a_quota_that_does_not_fit()
     beside_larger_members()

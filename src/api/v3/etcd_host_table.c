@@ -77,7 +77,7 @@ static bool measure(void *context, const struct tn__kv_status *status)
                        status->corrupt ? "is raised" : "has ended");
     }
     tn__shrink_look(&store->shrink, store->group, status->bytes_followed);
-    return tn__etcd_quota_look(&store->quota, status);
+    return tn__etcd_quota_look(&store->quota, &store->service, status);
 }
 
 static void report_alarm(void *context, bool is_raised)

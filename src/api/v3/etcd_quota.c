@@ -3,6 +3,7 @@
 #include "api/v3/etcd_quota.h"
 
 #include "node/node_front.h"
+#include "service/service.h"
 
 /* Memory that a member needs when its store is empty, including its buffers for reading the log. It
  * is given in three measures: resident memory, writable private mappings (RLIMIT_DATA), and all
@@ -82,11 +83,24 @@ static void measure(struct tn__etcd_quota *quota, const struct tn__kv_status *st
     quota->is_shortage_logged = is_short;
 }
 
-static void report_size(struct tn__etcd_quota *quota, const struct tn__kv_status *status)
+/* status->bytes includes compacted history that is not freed yet, as after a replay of the log. */
+static bool stays_above(struct tn__service *service, uint64_t bytes)
+{
+    tn__etcd_lock(service);
+    bool has_room = tn__kv_has_room(service->kv, 1, bytes);
+    tn__etcd_unlock(service);
+    return !has_room;
+}
+
+static void report_size(struct tn__etcd_quota *quota, struct tn__service *service,
+                        const struct tn__kv_status *status)
 {
     uint64_t bytes = quota->rule.quota_bytes;
     double percent = 100 * (double)status->bytes / (double)bytes;
     if (percent >= WARNING_PERCENT && !quota->is_nearly_full_logged) {
+        if (!stays_above(service, bytes / 100 * WARNING_PERCENT)) {
+            return;
+        }
         tn__node_log(quota->node, TN_LEVEL_WARNING,
                      "the key-value store has %u %% or more of its quota: %.1f of %.1f MiB. A full "
                      "store refuses writes. Delete keys and compact the history, or raise "
@@ -97,12 +111,13 @@ static void report_size(struct tn__etcd_quota *quota, const struct tn__kv_status
         percent >= (quota->is_nearly_full_logged ? CALM_PERCENT : WARNING_PERCENT);
 }
 
-bool tn__etcd_quota_look(struct tn__etcd_quota *quota, const struct tn__kv_status *status)
+bool tn__etcd_quota_look(struct tn__etcd_quota *quota, struct tn__service *service,
+                         const struct tn__kv_status *status)
 {
     uint64_t additions = status->counters.puts + status->counters.leases_granted;
     bool has_grown = additions > quota->additions;
     quota->additions = additions;
     measure(quota, status);
-    report_size(quota, status);
+    report_size(quota, service, status);
     return has_grown && status->bytes > quota->rule.bound_bytes;
 }

@@ -11,6 +11,7 @@
 #include "os/memory_limit.h"
 
 struct tn_node;
+struct tn__service;
 
 struct tn__etcd_quota {
     struct tn_node *node;
@@ -34,6 +35,7 @@ void tn__etcd_quota_report(const struct tn__etcd_quota *quota);
  * short. Returns true if the store is too large for this member's memory, and clients have put keys
  * or created leases since the last call. The caller then raises the NOSPACE alarm for the whole
  * cluster, because members with more memory would keep accepting such writes. */
-bool tn__etcd_quota_look(struct tn__etcd_quota *quota, const struct tn__kv_status *status);
+bool tn__etcd_quota_look(struct tn__etcd_quota *quota, struct tn__service *service,
+                         const struct tn__kv_status *status);
 
 #endif
