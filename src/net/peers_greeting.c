@@ -208,6 +208,8 @@ void tn__link_refused(struct link *link, const uint8_t *bytes,
         why[0] = '\0'; /* the next connection has TLS */
     } else if (tn__link_is_unproved(link)) {
         snprintf(why, sizeof(why), "it refuses this node, and has not proved that it is a member");
+    } else if (refusal.error == TN_ERROR_CLOSED) { /* the peer is out of date, or was removed */
+        snprintf(why, sizeof(why), "%.255s", refusal.text);
     } else {
         snprintf(why, sizeof(why), "it refuses this node: %.220s", refusal.text);
     }

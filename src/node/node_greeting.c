@@ -68,7 +68,8 @@ void tn__node_greeting_silence(struct tn_node *node)
         tn__node_log(node, TN_LEVEL_ERROR,
                      "data directory %s is out of date: it is an old copy, as the other members "
                      "have seen %s run with a newer one. This node neither votes nor grants locks. "
-                     "Stop it, and start it with its latest data directory",
+                     "Stop it, and start it with its latest data directory. If that is lost and "
+                     "the others have a quorum, move this one aside instead",
                      node->config.data_dir, node->config.name);
     }
     char why[TN_WHY_BYTES_MAX + 1];
@@ -83,7 +84,7 @@ static const char *admission_refused(int error)
     case TN_ERROR_BUSY:
         return "the cluster decides just now whether it may join";
     case TN_ERROR_NO_QUORUM:
-        return "a majority of the voters is needed to add a member, and is not connected";
+        return "a majority of the voters is needed to add a member, but too few are connected";
     case TN_ERROR_HELD:
         return "a member of this name is there already. Choose another name. If that member is "
                "gone for good, use: tenure members remove NAME";

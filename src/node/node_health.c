@@ -47,10 +47,10 @@ int tn__node_watch_failure(struct tn_node *node, tn__node_on_failure *on_failure
 void tn__node_report_alone(const struct tn_node *node, enum tn_level level)
 {
     tn__node_log(node, level,
-                 "data directory %s holds a cluster of its own, in which this node is the only "
-                 "member. So --join is not used. After tenure recover that is right: replace the "
-                 "other members. To join another cluster instead, stop this node and move the "
-                 "directory aside. Keep it: it has the only copy of its keys",
+                 "data directory %s holds a cluster of its own, with this node as its only member, "
+                 "so --join is not used. That is normal after tenure init or tenure recover: start "
+                 "the other members with empty directories. If this node was meant to join another "
+                 "cluster, stop it and move the directory aside, without deleting its keys",
                  node->config.data_dir);
 }
 

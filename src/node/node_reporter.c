@@ -179,8 +179,9 @@ void tn__node_reporter_on_report(void *owner, uint32_t member, uint64_t restart_
         tn__node_member_name(node, crash.successor, successor);
         tn__node_log(
             node, TN_LEVEL_INFO,
-            "the process of member %s has ended: member %s may take over as the leader now", name,
-            successor);
+            "the process of member %s has ended. If there is a quorum, member %s may take over as "
+            "the leader now",
+            name, successor);
     }
     tn__replica_crashed(node->replica, &crash, tn__node_enter(node),
                         tn__random_next(&node->random));

@@ -60,17 +60,18 @@ static bool are_changeable(const struct tn__hello *ours, const struct tn__hello 
     return ours->members.version != 0 && theirs->members.version != 0;
 }
 
-/* "a, b, c (revision 812)" */
+/* "a is in the one of a, b, c (revision 812)" */
 static void add_cluster(struct tn__text *why, const struct tn__hello *hello)
 {
     const struct tn__last_write *last = &hello->last_write;
+    tn__text_add(why, "%s is in the one of ", hello->name);
     tn__roster_add(why, &hello->members, CLUSTER_MEMBERS_BYTES_SHOWN);
     if (last->revision != 0) {
         tn__text_add(why, " (revision %llu)", (unsigned long long)last->revision);
     } else if (last->slot != 0) {
         tn__text_add(why, " (last slot %llu)", (unsigned long long)last->slot);
     } else {
-        tn__text_add(why, " (last write not read yet)");
+        tn__text_add(why, " (revision unknown)");
     }
 }
 
@@ -97,10 +98,11 @@ static int compare_members(const struct tn__hello *ours, const struct tn__hello 
     if (are_changeable(ours, theirs) && !is_founding &&
         !have_one_history(&ours->members, &theirs->members)) {
         tn__text_add(why, "two clusters of the same name: ");
-        add_cluster(why, theirs);
-        tn__text_add(why, " and ");
-        add_cluster(why, ours);
-        tn__text_add(why, ". Keep the one with your data. Move the other's directories aside");
+        bool is_ours_first = strcmp(ours->name, theirs->name) < 0; /* the same text at both */
+        add_cluster(why, is_ours_first ? ours : theirs);
+        tn__text_add(why, "; ");
+        add_cluster(why, is_ours_first ? theirs : ours);
+        tn__text_add(why, ". Replace the member that lacks your data");
         return TN_ERROR_WRONG_CLUSTER;
     }
     if (tn__roster_equal(&ours->members, &theirs->members) ||

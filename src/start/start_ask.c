@@ -542,10 +542,24 @@ static void explain_restored(const struct tn__start *start, struct tn__text *why
     add_reasons(start, why);
 }
 
+/* The replies do not show which of these members has the newest data, so none is recommended. */
+static void add_lost_quorum(const struct tn__start *start, struct tn__text *why)
+{
+    const char *before = ". The cluster has no quorum. Do not wipe the members that have data: ";
+    for (uint32_t i = 0; i < start->settings.targets_count; i++) {
+        if (comes_from_member(&start->replies[i])) {
+            tn__text_add(why, "%s%.*s", before, first_address_bytes(start, i),
+                         start->settings.targets[i].addresses);
+            before = ", ";
+        }
+    }
+    tn__text_add(why, ". Start the missing members. If they are lost for good, run tenure recover "
+                      "DIR on the survivor with the newest data (recovery.md, Lost quorum)");
+}
+
 static void explain_empty(const struct tn__start *start, struct tn__text *why)
 {
     const struct tn__census *census = &start->census;
-    int32_t lonely = find_member_reply(start, TN_ERROR_NO_QUORUM);
     tn__text_add(why, " is empty");
     if (start->settings.targets_count == 0) {
         tn__text_add(why,
@@ -555,13 +569,8 @@ static void explain_empty(const struct tn__start *start, struct tn__text *why)
         return;
     }
     tn__text_add(why, ", and no member has admitted this node yet");
-    if (lonely >= 0) {
-        tn__text_add(why,
-                     ". No quorum. The member at %.*s may have the only copy of the data: do not "
-                     "wipe it. Start the other members. If they are lost for good, stop that one "
-                     "and run there: tenure recover DIR",
-                     first_address_bytes(start, (uint32_t)lonely),
-                     start->settings.targets[lonely].addresses);
+    if (find_member_reply(start, TN_ERROR_NO_QUORUM) >= 0) {
+        add_lost_quorum(start, why);
     } else if (has_list(start) && tn__census_founder(census) == census->self &&
                find_member_reply(start, 0) < 0) {
         tn__text_add(why, ". A new cluster needs all members of --peers, with the same list. Do "

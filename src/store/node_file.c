@@ -302,7 +302,8 @@ const char *tn__node_file_advice(int error)
     case TN_ERROR_READ_ONLY:
         return "it cannot be written: check its permissions and its mount";
     case TN_ERROR_LOCKED:
-        return "another process is using it: stop that one, or give this node its own directory";
+        return "another process is using it, probably a running tenured: stop that one first. Each "
+               "member needs its own directory";
     case TN_ERROR_NO_MEMORY:
         return "out of memory or file descriptors: raise the limit";
     default:

@@ -85,7 +85,7 @@ def signals():
     suite.check("signals_that_ask_for_nothing_do_no_harm",
                 up and member.answers() and member.process.poll() is None, member.log())
     status = member.leave()
-    suite.check("and_it_still_leaves_in_order", status == 0 and "left" in member.log(),
+    suite.check("and_it_still_leaves_in_order", status == 0 and ": stopped\n" in member.log(),
                 f"status {status}\n{member.log()}")
     member = Member(before=("sh", "-c", 'trap "" HUP TERM INT; exec "$@"', "sh"))
     up = wait_for(member.answers)

@@ -240,7 +240,7 @@ class Stage:
         log = self.log(self.subject)
         if status < 0:
             raise Wrong(f"it has died by {signal.Signals(-status).name}")
-        if not (status == 0 and was_stopped and log.endswith(": left\n")
+        if not (status == 0 and was_stopped and log.endswith(": stopped\n")
                 or status == 1 and LAST_WORDS.search(log)):
             raise Wrong(f"it has ended with status {status}, and without the message for that")
 

@@ -65,7 +65,8 @@ def grows(world):
     for name in "bc":
         said = world.log(name)
         suite.check(f"{name}_says_that_it_joined_and_votes",
-                    said.count(": joined as member ") == 1 and said.count(": votes\n") == 1, said)
+                    said.count(": joined as member ") == 1 and
+                    said.count(": promoted to voter\n") == 1, said)
     return holder
 
 

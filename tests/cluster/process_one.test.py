@@ -84,7 +84,7 @@ def main():
         os.kill(first, number)
         status = members.members[index].wait(cluster.PATIENCE)
         suite.check(f"{number.name.lower()}_stops_the_server_in_order",
-                    status == 0 and members.log(index).rstrip().endswith("left"),
+                    status == 0 and members.log(index).rstrip().endswith(": stopped"),
                     members.log(index))
 
 

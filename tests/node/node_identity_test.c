@@ -120,6 +120,7 @@ static void V4_a_new_directory_under_an_old_name_takes_no_part(void **state)
                       "the data directory of a is out of date (an old copy), so it does not vote");
     cluster_await_log(&cluster, 2,
                       "the data directory of a is out of date (an old copy), so it does not vote");
+    assert_int_equal(cluster_count_log(&cluster, 1, "it refuses this node: the data directory"), 0);
     cluster_status(&cluster, 0, &status);
     assert_int_equal(status.out_of_date, 1);
     (void)take_token(&cluster, 1); /* the others live on */

@@ -160,7 +160,7 @@ def three_machines_become_a_cluster(world):
     world.await_ready()
     for host in world.members[1:]:
         world.await_log(host, replaced(OPERATIONS.inline("joined as member 2"), " 2", ""))
-        world.await_log(host, OPERATIONS.inline("votes"))
+        world.await_log(host, OPERATIONS.inline("promoted to voter"))
     listed = world.sh(world.members[0], OPERATIONS.block("systemctl enable --now tenured"))
     expect(listed.count("voter") == 3, "three voters are shown", listed)
     world.go_into_service()

@@ -434,12 +434,12 @@ static void two_clusters_are_shown_with_their_members_and_last_writes(void **sta
     theirs.members.names[0][0] = 'x';
     theirs.last_write.slot = 7;
     assert_false(tn__greeting_has_news(&greeting, &theirs));
-    assert_refused(&theirs, TN_ERROR_WRONG_CLUSTER, "a, b, c (revision 812)",
-                   "x, b, c (last slot 7)");
+    assert_refused(&theirs, TN_ERROR_WRONG_CLUSTER, "is in the one of a, b, c (revision 812)",
+                   "is in the one of x, b, c (last slot 7)");
     theirs.members = *own;
     theirs.members.cluster_id[0] = 1;
     theirs.last_write.slot = 0;
-    assert_refused(&theirs, TN_ERROR_WRONG_CLUSTER, "(revision 812)", "(last write not read yet)");
+    assert_refused(&theirs, TN_ERROR_WRONG_CLUSTER, "(revision 812)", "(revision unknown)");
 }
 
 int main(void)

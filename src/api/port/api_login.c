@@ -61,7 +61,8 @@ static void refuse(struct tn__etcd_call *call, uint32_t code, const char *messag
                !tn__replica_has_quorum(tn__node_replica_of(connection->api->node))) {
         /* Without a quorum, a change of the cluster fails for any user. */
         tn__api_fail(connection, TN_API_ERROR_CONFLICT, NULL,
-                     "no quorum: too many of the members are not connected: start them first");
+                     "no quorum: too many of the members are not connected: start them first. If "
+                     "they are lost for good, see Lost quorum in recovery.md");
     } else {
         tn__api_fail(connection, TN_API_ERROR_NO_QUORUM, NULL,
                      "the client's rights can't be checked now (%s). A majority of the members "

@@ -505,7 +505,8 @@ int tn__tool_init(struct tn__tool *tool)
     } else {
         tn__cmd_print(stdout,
                       "%s founds a cluster. Now start it: tenured --name %s --data-dir %s "
-                      "--listen-peer HOST:PORT --cluster-key-file FILE\n",
+                      "--listen-peer HOST:PORT --join OTHER_MEMBERS --cluster-key-file FILE\n"
+                      "Do not run tenure init to replace a member of a cluster that exists.\n",
                       name, name, directory);
     }
     return TN_CMD_DONE;

@@ -101,9 +101,13 @@ static void show(const struct tn__node_record *record, const struct recover_grou
         }
     }
     for (uint32_t i = 0; i < groups->count; i++) {
-        if (is_shown(&groups->list[i])) {
-            tn__cmd_print(stdout, "%s has replicated log %u up to slot %llu.\n", own,
-                          (unsigned)groups->list[i].id, (unsigned long long)groups->list[i].slot);
+        const struct recover_group *group = &groups->list[i];
+        if (group->id == TN_STORE_GROUP) {
+            tn__cmd_print(stdout, "Last log index of the key-value store: %llu\n",
+                          (unsigned long long)group->slot);
+        } else if (is_shown(group)) {
+            tn__cmd_print(stdout, "Last log index of group %u: %llu\n", (unsigned)group->id,
+                          (unsigned long long)group->slot);
         }
     }
     if (groups->is_damaged) {
@@ -114,12 +118,13 @@ static void show(const struct tn__node_record *record, const struct recover_grou
             "tenure\nrestore FILE.\n",
             own);
     }
-    tn__cmd_print(stdout,
-                  "\nLost for good: what the others have and %s has not, and all locks of "
-                  "clients.\nDo this only if a majority of the members will never come back, and "
-                  "with the\nmember that has the most. Others that are left must stop. To have "
-                  "them join\nagain, move their data directories aside, and keep those.\n",
-                  own);
+    tn__cmd_print(
+        stdout,
+        "\nRecover only if a majority of the members will never come back. Stop all\n"
+        "survivors first, and recover only the one with the highest log index. Then move\n"
+        "the others' data directories aside and start them, so that they join.\n"
+        "You will lose the writes that never reached %s, and all locks of clients.\n",
+        own);
 }
 
 static json_t *json_of(const struct tn__node_record *record, const struct recover_groups *groups,
@@ -166,7 +171,7 @@ static int recover(struct tn__tool *tool, struct tn__node_file *file,
     if (!tool->json) {
         show(&found, groups);
     }
-    if (asks && (tool->json || !tn__tool_is_sure("Have it go on alone?"))) {
+    if (asks && (tool->json || !tn__tool_is_sure("Make this member a cluster of one?"))) {
         if (tool->json) {
             tn__tool_print(json_of(&found, groups, false));
             return TN_CMD_DONE;

@@ -76,14 +76,16 @@ static void show_node(const json_t *node)
     if (fault != NULL) {
         tn__cmd_print(stdout, "  not ready: %s\n", fault);
     }
+    /* The other conditions are then its consequences, and would suggest that waiting helps. */
+    bool is_out_of_date = fault != NULL && tn__tool_flag(node, "out_of_date");
     json_array_foreach(json_object_get(json_object_get(node, "health"), "conditions"), i, item)
     {
         const char *reason = tn__tool_text(item, "reason", "");
-        if (fault == NULL || strcmp(reason, fault) != 0) {
+        if (!is_out_of_date && (fault == NULL || strcmp(reason, fault) != 0)) {
             tn__cmd_print(stdout, "  %s: %s\n", tn__tool_text(item, "verdict", "?"), reason);
         }
     }
-    if (silent > 0) {
+    if (silent > 0 && !is_out_of_date) {
         char left[24];
         tn__flag_print_duration(left, sizeof(left),
                                 (tn_time)(silent + 99) / 100 * 100 * TN_MILLISECOND);

@@ -23,7 +23,7 @@ int tn__tool_store_refused(const struct tn__tool *tool, json_t *error)
          "It may have been done, or may be done yet: check before you repeat it", TN_TOOL_TIMEOUT},
         {"no leader",
          "Nothing was done. A majority of the members must run, and this one must have caught up: "
-         "see tenure status --groups",
+         "try another member, and see tenure status",
          TN_CMD_FAILED},
         {"has been compacted", "The store has no older revisions any more: give a later --rev",
          TN_CMD_FAILED},

@@ -374,7 +374,7 @@ static int run(struct daemon *daemon)
     alarm(LEAVE_S_MAX);
     tn_node_close(daemon->node);
     if (status == TN_CMD_DONE) {
-        tn__message(TN_LEVEL_INFO, "left");
+        tn__message(TN_LEVEL_INFO, "stopped");
     }
     return shown_status(status);
 }

@@ -1,0 +1,38 @@
+/* What a node that cannot start tells its operator. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include <string.h>
+
+#include "start/start.h"
+
+/* The first survivor in --join may be the one with the older data. */
+static void without_a_quorum_all_survivors_are_named_and_none_is_preferred(void **state)
+{
+    (void)state;
+    static struct tn__start start = {
+        .options.path = "data",
+        .settings = {.targets_count = 3,
+                     .targets = {{.addresses = "b:1"}, {.addresses = "c:1"}, {.addresses = "d:1"}}},
+        .replies = {[0] = {.kind = TN_REPLY_REFUSED, .error = TN_ERROR_NO_QUORUM},
+                    [2] = {.kind = TN_REPLY_REFUSED, .error = TN_ERROR_NO_QUORUM}},
+    };
+    char said[1000];
+    struct tn__text why;
+    tn__text_init(&why, said, sizeof(said));
+    tn__start_explain(&start, &why);
+    assert_non_null(strstr(said, "Do not wipe the members that have data: b:1, d:1. "));
+    assert_non_null(strstr(said, "tenure recover DIR on the survivor with the newest data"));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(without_a_quorum_all_survivors_are_named_and_none_is_preferred),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
