@@ -8,7 +8,9 @@ import contextlib
 import functools
 import itertools
 import json
+import os
 import pathlib
+import subprocess
 import tempfile
 import time
 from collections.abc import Callable, Iterator
@@ -74,10 +76,14 @@ def plain_load(load: rows.Load, run: Run) -> None:
     for side, servers in run.turns(run.shared_clusters()):
         is_alone = load.clients == 1 and not load.watchers
         host = servers.hosts[servers.leader()] if is_alone else ""
+        if load.watch_connections:  # the load has one connection for the watchers of each endpoint
+            host = ",".join(itertools.islice(itertools.cycle(servers.hosts),
+                                             load.watch_connections))
         result = servers.measure(load.words(), run.plan.seconds, host)
-        if "cpu_us" in load.figures:
+        if any(figure.endswith("cpu_us") for figure in load.figures):
             servers.rest(0.1)
             result["cpu_us"] -= 1e6 * setup_seconds(servers) / result["requests"]
+            result["event_cpu_us"] = result["cpu_us"] / max(1, load.watchers)
         for figure in load.figures:
             run.add(figure, side, result[figure])
 
@@ -155,6 +161,22 @@ def kubernetes(run: Run) -> None:
             "kubernetes", "--factor", f"{rows.KUBERNETES_FACTOR * run.plan.size:g}",
             "--duration", f"{1000 * run.plan.kubernetes_seconds:.0f}ms"))
         run.add("p99_us", side, result["latency"]["p99_us"])
+
+
+def get_prefix(run: Run) -> None:
+    sides = run.start(3)
+    for servers in sides.values():
+        servers.fill(run.plan.sized(rows.PRINTED_KEYS), rows.PRINTED_VALUE_BYTES)
+    for side, servers in run.turns(sides):
+        tool = ([cluster.TENURE, "get", "--timeout", "120s", *servers.tls_options("--ca")]
+                if side == "tenure" else
+                ["etcdctl", "get", "--command-timeout", "120s", *servers.tls_options("--cacert")])
+        before = os.times()
+        subprocess.run([*tool, "--endpoints", f"{servers.scheme}://{servers.hosts[0]}", "--prefix",
+                        FIRST.decode()], stdout=subprocess.DEVNULL, check=True)
+        after = os.times()
+        run.add("cpu_us", side, 1e6 * (after.children_user + after.children_system -
+                                       before.children_user - before.children_system))
 
 
 # ---- One member with many keys -------------------------------------------------------------------
@@ -235,5 +257,5 @@ def sizing_rates(run: Run) -> None:
 ROWS: dict[str, Callable[[Run], None]] = {
     **{name: functools.partial(plain_load, load) for name, load in rows.LOADS.items()},
     **{row.__name__.replace("_", "-"): row for row in (
-        failover, put_beside_scan, put_beside_kubernetes, kubernetes, size, sizing_stores,
-        sizing_rates)}}
+        failover, put_beside_scan, put_beside_kubernetes, kubernetes, get_prefix, size,
+        sizing_stores, sizing_rates)}}

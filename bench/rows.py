@@ -12,6 +12,8 @@ HEARTBEATS_PER_SECOND = 1000
 KUBERNETES_FACTOR = 0.25  # of 5,000 nodes and 150,000 pods: tenure help bench
 LARGE_KEYS = 500_000
 LARGE_VALUE_BYTES = 100
+PRINTED_KEYS = 170_000
+PRINTED_VALUE_BYTES = 1000
 LIST_PUTS_PER_SECOND = 200
 SAMPLED_PAGES = 10
 SIZING_KEYS = (0, 10_000, 100_000, 1_000_000)
@@ -62,6 +64,7 @@ class Load:
     connections: int = 0  # 0: one for each client
     watchers: int = 0
     value_bytes: int = VALUE_BYTES
+    watch_connections: int = 0  # 0: one for each member
 
     def words(self) -> list[str]:
         return [self.operation, "--clients", str(self.clients),
@@ -74,6 +77,7 @@ class Load:
         clients = ("1 client" if self.clients == 1 else
                    f"{self.clients} clients over {self.connections or self.clients} connections")
         watchers = f", {self.watchers} watchers" if self.watchers else ""
+        watchers += f" on {self.watch_connections} connections" if self.watch_connections else ""
         return f"{OPERATIONS[self.operation]}{size}, {clients}{watchers}"
 
 
@@ -90,9 +94,12 @@ LOADS = {
     "watch-1": Load("watch", 1, ("events_per_second", "p99_us"), watchers=100),
     "watch-16": Load("watch", 16, ("events_per_second", "p99_us"), watchers=100),
     "txn-64": Load("txn", 64, ("cpu_us",), value_bytes=4096),
+    "put-large": Load("put", 8, ("cpu_us",), value_bytes=100_000),
+    "watch-4": Load("watch", 4, ("event_cpu_us",), watchers=100, watch_connections=8),
 }
 FIGURES = {"median_us": "median latency", "p99_us": "99th percentile", "per_second": "requests",
-           "events_per_second": "events", "cpu_us": "processor time per request"}
+           "events_per_second": "events", "cpu_us": "processor time per request",
+           "event_cpu_us": "processor time per event"}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -115,6 +122,9 @@ CLUSTER_LINES = (
     Line("kubernetes/p99_us",
          f"writes of a Kubernetes with {5000 * KUBERNETES_FACTOR:,.0f} nodes and "
          f"{150_000 * KUBERNETES_FACTOR:,.0f} pods: 99th percentile"),
+    Line("get-prefix/cpu_us",
+         f"`get --prefix` of {PRINTED_KEYS:,} values of {PRINTED_VALUE_BYTES:,} bytes: processor "
+         "time of `tenure` or `etcdctl`"),
 )
 LARGE_LINES = (
     Line("size/memory_bytes", "resident memory after loading and compaction"),
