@@ -334,7 +334,7 @@ static enum tn__calling on_calling(void *context)
 {
     const struct tn__world_process *process = context;
     return process->world->options.service.has_operator != 0
-               ? tn__service_calling(&process->groups[0].service->service)
+               ? tn__sim_service_calling(process->groups[0].service)
                : (enum tn__calling)process->calling;
 }
 

@@ -212,6 +212,8 @@ int tn__sim_service_hand_over(void *context, tn_node_id successor);
 void tn__sim_service_health(void *context, struct tn__facts *facts);
 struct tn__service_backup *tn__sim_service_backup(void *context, struct tn__arena *arena,
                                                   bool is_for_etcd);
+/* tn__service_calling(), for the parts of the simulator that are also built without the service. */
+enum tn__calling tn__sim_service_calling(struct tn__world_service *host);
 /* Pass newly arrived requests to the service, and send responses to the clients that are ready to
  * read. Returns the time at which this function must be called again. */
 tn_time tn__sim_streams_run(struct tn__world_service *host);

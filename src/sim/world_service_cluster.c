@@ -65,6 +65,11 @@ int tn__sim_service_hand_over(void *context, tn_node_id successor)
     return error;
 }
 
+enum tn__calling tn__sim_service_calling(struct tn__world_service *host)
+{
+    return tn__service_calling(&host->service);
+}
+
 void tn__sim_service_health(void *context, struct tn__facts *facts)
 {
     const struct tn__world_service *host = context;
