@@ -313,6 +313,31 @@ static void test_commands_hold_the_lock_for_one_step(void **state)
     close_play(play);
 }
 
+/* Save the store in steps, and load it again. Returns the units of work that saving took. */
+static uint64_t save_and_load(struct play *play)
+{
+    struct stage *stage = &play->stage;
+    struct tn_checkpoint file = {.room = SIZE_MAX};
+    uint64_t before = status_of(stage).counters.looks;
+    measure_steps(play, 1024);
+    void *pinned = stage->machine.pin(stage->machine.data, 1);
+    assert_int_equal(stage->machine.save(stage->machine.data, pinned, &file), TN_OK);
+    stage->machine.unpin(stage->machine.data, pinned);
+    uint64_t work = play->looks - before;
+    stage->released = NULL;
+    assert_int_equal(stage->machine.load(stage->machine.data, 1, &file), TN_OK);
+    buffer_free(&file.bytes);
+    return work;
+}
+
+static void assert_value_of_a(struct stage *stage, int64_t revision, const char *value)
+{
+    struct tn__etcd_range_request request = {.key = text("a"), .revision = revision};
+    struct tn__etcd_range_response found;
+    assert_int_equal(range(stage, &request, &found), NONE);
+    assert_true(found.kvs.count == 1 && is_text(found.kvs.at[0].value, value));
+}
+
 static void test_a_long_history_of_one_key_is_saved_in_steps(void **state)
 {
     (void)state;
@@ -324,20 +349,8 @@ static void test_a_long_history_of_one_key_is_saved_in_steps(void **state)
     for (uint32_t i = 0; i < 5000; i++) {
         put(stage, "a", "");
     }
-    struct tn_checkpoint file = {.room = SIZE_MAX};
-    uint64_t looks = status_of(stage).counters.looks;
-    measure_steps(play, 1024);
-    void *pinned = stage->machine.pin(stage->machine.data, 1);
-    assert_int_equal(stage->machine.save(stage->machine.data, pinned, &file), TN_OK);
-    stage->machine.unpin(stage->machine.data, pinned);
-    assert_in_range(play->looks - looks, 10000, 10010); /* each version, and each change */
-    stage->released = NULL;
-    assert_int_equal(stage->machine.load(stage->machine.data, 1, &file), TN_OK);
-    struct tn__etcd_range_request request = {.key = text("a"), .revision = compacted};
-    struct tn__etcd_range_response found;
-    assert_int_equal(range(stage, &request, &found), NONE);
-    assert_true(found.kvs.count == 1 && is_text(found.kvs.at[0].value, "before the compaction"));
-    buffer_free(&file.bytes);
+    assert_in_range(save_and_load(play), 10000, 10010); /* each version, and each change */
+    assert_value_of_a(stage, compacted, "before the compaction");
     close_play(play);
 }
 
@@ -350,20 +363,8 @@ static void test_a_store_that_was_never_compacted_is_saved_in_one_pass(void **st
     for (uint32_t i = 1; i < 5000; i++) {
         put(stage, "a", "");
     }
-    struct tn_checkpoint file = {.room = SIZE_MAX};
-    uint64_t looks = status_of(stage).counters.looks;
-    measure_steps(play, 1024);
-    void *pinned = stage->machine.pin(stage->machine.data, 1);
-    assert_int_equal(stage->machine.save(stage->machine.data, pinned, &file), TN_OK);
-    stage->machine.unpin(stage->machine.data, pinned);
-    assert_in_range(play->looks - looks, 5000, 5010); /* each change */
-    stage->released = NULL;
-    assert_int_equal(stage->machine.load(stage->machine.data, 1, &file), TN_OK);
-    struct tn__etcd_range_request request = {.key = text("a"), .revision = first};
-    struct tn__etcd_range_response found;
-    assert_int_equal(range(stage, &request, &found), NONE);
-    assert_true(found.kvs.count == 1 && is_text(found.kvs.at[0].value, "first"));
-    buffer_free(&file.bytes);
+    assert_in_range(save_and_load(play), 5000, 5010); /* each change */
+    assert_value_of_a(stage, first, "first");
     close_play(play);
 }
 
