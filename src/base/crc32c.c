@@ -189,44 +189,27 @@ uint32_t tn__crc32c(uint32_t crc, const void *bytes, size_t length)
 
 #endif
 
-/* A linear map of sums: 32 columns of bits. */
-struct map {
-    uint32_t columns[32];
-};
-
-static uint32_t map_apply(const struct map *map, uint32_t sum)
+/* The product of two polynomials modulo that of CRC-32C. As in a sum, the highest bit is x^0. */
+static uint32_t multiply(uint32_t left, uint32_t right)
 {
-    uint32_t result = 0;
-    for (uint32_t i = 0; sum != 0; i++, sum >>= 1) {
-        result ^= sum & 1 ? map->columns[i] : 0;
+    uint32_t product = 0;
+    for (; left != 0; left <<= 1) {
+        product ^= right & (0U - (left >> 31));
+        right = right >> 1 ^ (0x82f63b78U & (0U - (right & 1)));
     }
-    return result;
+    return product;
 }
 
-static struct map map_twice(const struct map *map)
-{
-    struct map twice;
-    for (uint32_t i = 0; i < 32; i++) {
-        twice.columns[i] = map_apply(map, map->columns[i]);
-    }
-    return twice;
-}
-
-/* A zero byte behind what was summed is a linear map of the sum; 2^n zero bytes are that map
- * applied to itself n times over. So the first sum is carried over as many zeros as the second part
- * has bytes, and the second part, summed from nothing, is added. */
+/* A zero byte after what was summed multiplies the sum by x^8. So the first sum is carried over as
+ * many zeros as the second part has bytes, and the second part, summed from nothing, is added. */
 uint32_t tn__crc32c_combine(uint32_t first, uint32_t second, uint64_t length)
 {
-    struct map map;
-    for (uint32_t i = 0; i < 32; i++) {
-        uint32_t bit = 1U << i;
-        map.columns[i] = table[bit & 0xff] ^ (bit >> 8);
-    }
+    uint32_t factor = 1U << (31 - 8);
     for (; length != 0; length >>= 1) {
         if (length & 1) {
-            first = map_apply(&map, first);
+            first = multiply(factor, first);
         }
-        map = map_twice(&map);
+        factor = multiply(factor, factor);
     }
     return first ^ second;
 }

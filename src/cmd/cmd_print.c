@@ -63,6 +63,47 @@ void tn__cmd_visible(char *out, size_t size, const char *text)
     }
 }
 
+/* How many of the first bytes are printable ASCII. The compiler vectorises the inner loop. */
+static size_t count_printable(const uint8_t *bytes, size_t count)
+{
+    enum { BLOCK = 32 };
+    size_t at = 0;
+    for (; count - at >= BLOCK; at += BLOCK) {
+        uint8_t has_other = 0;
+        for (size_t i = 0; i < BLOCK; i++) {
+            has_other |= (uint8_t)(bytes[at + i] - ' ') > '~' - ' ';
+        }
+        if (has_other != 0) {
+            break;
+        }
+    }
+    while (at < count && bytes[at] >= ' ' && bytes[at] <= '~') {
+        at++;
+    }
+    return at;
+}
+
+void tn__cmd_write_visible(FILE *out, const uint8_t *bytes, size_t count)
+{
+    for (size_t at = 0; at < count;) {
+        size_t length = count_printable(bytes + at, count - at);
+        if (length > 0) {
+            (void)fwrite(bytes + at, 1, length, out);
+        } else if (bytes[at] == 0) {
+            length = 1;
+            fputs("<U+0000>", out);
+        } else {
+            char character[UTF8_BYTES_MAX + 1] = "";
+            char shown[SHOWN_BYTES_MAX + 1];
+            memcpy(character, bytes + at,
+                   count - at < UTF8_BYTES_MAX ? count - at : UTF8_BYTES_MAX);
+            length = show(character, shown, sizeof(shown));
+            fputs(shown, out);
+        }
+        at += length;
+    }
+}
+
 void tn__cmd_print(FILE *out, const char *format, ...)
 {
     char *text = NULL;

@@ -6,11 +6,15 @@
 #ifndef TN_CMD_CMD_PRINT_H
 #define TN_CMD_CMD_PRINT_H
 
+#include <stdint.h>
 #include <stdio.h>
 
 /* Copy `text` with such characters made visible. Line ends are among them. The result is cut to
  * `size` bytes, terminator included, at a character. */
 void tn__cmd_visible(char *out, size_t size, const char *text);
+
+/* Write bytes in the same form, and a zero byte as <U+0000>. */
+void tn__cmd_write_visible(FILE *out, const uint8_t *bytes, size_t count);
 
 /* As fprintf(3). Line ends are printed as they are. A stream without a buffer gets one write, so
  * the lines of processes that share a standard error do not mix. */

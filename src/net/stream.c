@@ -233,43 +233,20 @@ static void send_pending(struct tn__stream *stream)
     stream->references += 1;
 }
 
-/* Move what TLS has sealed, handshake included, to `pending`. */
-static bool collect_sealed(struct tn__stream *stream)
-{
-    const uint8_t *bytes = NULL;
-    size_t length = tn__tls_pending(stream->tls, &bytes);
-    if (length > 0 && !tn__buffer_add(&stream->pending, bytes, length)) {
-        tn__stream_cut(stream, TN_ERROR_NO_MEMORY, "no memory for what is to be sent");
-        return false;
-    }
-    tn__tls_taken(stream->tls);
-    return true;
-}
-
 void tn__stream_flush(struct tn__stream *stream)
 {
-    if (stream->state == STREAM_GREETING) {
-        if (collect_sealed(stream)) {
-            send_pending(stream);
-        }
+    if (stream->state != STREAM_GREETING && stream->state != STREAM_OPEN) {
         return;
     }
-    if (stream->state != STREAM_OPEN) {
-        return;
-    }
-    if (stream->tls != NULL) {
-        if (stream->kept_plain.length > 0) {
-            char why[TN_WHY_BYTES_MAX + 1];
-            if (tn__tls_write(stream->tls, stream->kept_plain.bytes, stream->kept_plain.length, why,
-                              sizeof(why)) != 0) {
-                tn__stream_cut(stream, TN_ERROR_TLS, why);
-                return;
-            }
-            buffer_take(stream, &stream->kept_plain, stream->kept_plain.length);
-        }
-        if (!collect_sealed(stream)) {
+    if (stream->state == STREAM_OPEN && stream->tls != NULL && stream->kept_plain.length > 0) {
+        char why[TN_WHY_BYTES_MAX + 1];
+        int error = tn__tls_write(stream->tls, stream->kept_plain.bytes, stream->kept_plain.length,
+                                  why, sizeof(why));
+        if (error != 0) {
+            tn__stream_cut(stream, error, why);
             return;
         }
+        buffer_take(stream, &stream->kept_plain, stream->kept_plain.length);
     }
     send_pending(stream);
 }
@@ -454,9 +431,14 @@ static void on_read(uv_stream_t *handle, ssize_t length, const uv_buf_t *buffer)
     stream->may_be_plain = false;
     if (stream->tls == NULL) {
         deliver(stream, (const uint8_t *)buffer->base, (size_t)length);
-    } else if (tn__tls_feed(stream->tls, (const uint8_t *)buffer->base, (size_t)length) == 0) {
+        return;
+    }
+    int error = tn__tls_feed(stream->tls, (const uint8_t *)buffer->base, (size_t)length);
+    if (error == 0) {
         open_sealed(stream);
-    } else {
+        error = tn__tls_keep_input(stream->tls); /* the next read of any stream reuses `buffer` */
+    }
+    if (error != 0) {
         tn__stream_cut(stream, TN_ERROR_NO_MEMORY, "no memory for what was received");
     }
 }
@@ -516,7 +498,7 @@ struct tn__stream *tn__stream_make(struct tn__net *net, const struct tn__stream_
     stream->kept_bytes_max = TN_NET_KEPT_BYTES;
     stream->tls_context = options->tls;
     if (options->tls != NULL && !dials) {
-        stream->tls = tn__tls_open(options->tls, NULL);
+        stream->tls = tn__tls_open(options->tls, NULL, &stream->pending);
         if (stream->tls == NULL) {
             free(stream);
             return NULL;
@@ -577,13 +559,14 @@ void tn__stream_connected(struct tn__stream *stream, bool dialled)
     stream->state = STREAM_GREETING;
     if (dialled) {
         char why[TN_WHY_BYTES_MAX + 1] = "";
-        stream->tls = tn__tls_open(stream->tls_context, stream->host);
+        stream->tls = tn__tls_open(stream->tls_context, stream->host, &stream->pending);
         if (stream->tls == NULL) {
             tn__stream_cut(stream, TN_ERROR_NO_MEMORY, "no memory for a TLS session");
             return;
         }
-        if (tn__tls_greet(stream->tls, why, sizeof(why)) != 0) {
-            tn__stream_cut(stream, TN_ERROR_TLS, why);
+        error = tn__tls_greet(stream->tls, why, sizeof(why));
+        if (error != 0) {
+            tn__stream_cut(stream, error, why);
             return;
         }
         tn__stream_flush(stream);

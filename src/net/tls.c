@@ -1,4 +1,4 @@
-/* Sessions: TLS over buffers, by OpenSSL's memory BIOs. See tls.h. */
+/* Sessions: TLS over the caller's buffers (tls_wire.h). See tls.h. */
 #define _GNU_SOURCE
 #include "net/tls_internal.h"
 
@@ -15,7 +15,11 @@
 #include "net/tls_dates.h"
 #include "net/tls_trust.h"
 
-struct tn__tls *tn__tls_open(struct tn__tls_context *context, const char *host)
+#define RECORD_BYTES 16384U    /* of plain text */
+#define RECORD_EXTRA_BYTES 32U /* header and tag, with the usual ciphers */
+
+struct tn__tls *tn__tls_open(struct tn__tls_context *context, const char *host,
+                             struct tn__buffer *output)
 {
     tn_assert(context != NULL);
     struct tn__tls *tls = calloc(1, sizeof(*tls));
@@ -25,19 +29,13 @@ struct tn__tls *tn__tls_open(struct tn__tls_context *context, const char *host)
     tls->context = context;
     tls->edition = context->edition;
     tls->ssl = SSL_new(context->ssl);
-    tls->input = BIO_new(BIO_s_mem());
-    tls->output = BIO_new(BIO_s_mem());
-    if (tls->ssl == NULL || tls->input == NULL || tls->output == NULL ||
+    if (tls->ssl == NULL || !tn__tls_wire_attach(&tls->wire, tls->ssl, output) ||
         (host != NULL && !tn__tls_expect_host(tls->ssl, host))) {
-        SSL_free(tls->ssl);
-        BIO_free(tls->input);
-        BIO_free(tls->output);
-        free(tls);
+        tn__tls_close(tls);
         return NULL;
     }
     SSL_set_hostflags(tls->ssl, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
     SSL_set_app_data(tls->ssl, tls);
-    SSL_set_bio(tls->ssl, tls->input, tls->output);
     if (host != NULL) {
         SSL_set_connect_state(tls->ssl);
     } else {
@@ -49,7 +47,8 @@ struct tn__tls *tn__tls_open(struct tn__tls_context *context, const char *host)
 void tn__tls_close(struct tn__tls *tls)
 {
     if (tls != NULL) {
-        SSL_free(tls->ssl); /* and with it both BIOs */
+        SSL_free(tls->ssl);
+        tn__tls_wire_free(&tls->wire);
         X509_free(tls->refused);
         free(tls);
     }
@@ -63,6 +62,10 @@ bool tn__tls_ready(const struct tn__tls *tls)
 /* What went wrong. The verdict on a certificate is more exact than OpenSSL's queue. */
 static int refuse_session(struct tn__tls *tls, char *why, size_t why_size)
 {
+    if (tls->wire.lacks_memory) {
+        snprintf(why, why_size, "no memory for what is to be sent");
+        return TN_ERROR_NO_MEMORY;
+    }
     const struct tn__tls_owners owners = {"this member",
                                           tls->context->serves_clients ? "the client" : "the peer"};
     char dates[256];
@@ -107,11 +110,12 @@ int tn__tls_greet(struct tn__tls *tls, char *why, size_t why_size)
 
 int tn__tls_feed(struct tn__tls *tls, const uint8_t *bytes, size_t length)
 {
-    tn_assert(length <= INT_MAX);
-    if (length == 0) {
-        return 0;
-    }
-    return BIO_write(tls->input, bytes, (int)length) == (int)length ? 0 : TN_ERROR_NO_MEMORY;
+    return tn__tls_wire_lend(&tls->wire, bytes, length) ? 0 : TN_ERROR_NO_MEMORY;
+}
+
+int tn__tls_keep_input(struct tn__tls *tls)
+{
+    return tn__tls_wire_keep(&tls->wire) ? 0 : TN_ERROR_NO_MEMORY;
 }
 
 /* Was the other side's certificate revoked since the session began? Asked once for each reload. One
@@ -138,6 +142,9 @@ int tn__tls_read(struct tn__tls *tls, uint8_t *bytes, size_t size, char *why, si
     if (was_revoked(tls)) {
         return refuse_session(tls, why, why_size);
     }
+    if (tls->wire.input.count == 0 && SSL_has_pending(tls->ssl) == 0) {
+        return 0;
+    }
     ERR_clear_error();
     int done = SSL_read(tls->ssl, bytes, (int)size);
     if (done > 0) {
@@ -160,9 +167,10 @@ int tn__tls_write(struct tn__tls *tls, const uint8_t *bytes, size_t length, char
     if (was_revoked(tls)) { /* a watcher only receives, so no read would notice it */
         return refuse_session(tls, why, why_size);
     }
+    tn__tls_wire_reserve(&tls->wire, length + (length / RECORD_BYTES + 1) * RECORD_EXTRA_BYTES);
     size_t taken = 0;
     while (taken < length) {
-        size_t part = length - taken < 16384 ? length - taken : 16384;
+        size_t part = length - taken < RECORD_BYTES ? length - taken : RECORD_BYTES;
         ERR_clear_error();
         int done = SSL_write(tls->ssl, bytes + taken, (int)part);
         if (done <= 0) {
@@ -171,17 +179,4 @@ int tn__tls_write(struct tn__tls *tls, const uint8_t *bytes, size_t length, char
         taken += (size_t)done;
     }
     return 0;
-}
-
-size_t tn__tls_pending(struct tn__tls *tls, const uint8_t **bytes)
-{
-    char *data = NULL;
-    long length = BIO_get_mem_data(tls->output, &data);
-    *bytes = (const uint8_t *)data;
-    return length > 0 ? (size_t)length : 0;
-}
-
-void tn__tls_taken(struct tn__tls *tls)
-{
-    (void)BIO_reset(tls->output);
 }

@@ -12,6 +12,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/buffer.h"
+
 struct tn__tls_context;
 struct tn__tls;
 
@@ -62,33 +64,33 @@ bool tn__tls_context_remark(const struct tn__tls_context *context,
                             const struct tn__tls_files *files, char *text, size_t text_size);
 
 /* A session, which ends before its context: with `host` the dialling side, which checks that the
- * certificate is made out to it; with NULL the accepting side. NULL is returned when memory is
+ * certificate is made out to it; with NULL the accepting side. Each call on the session appends
+ * its bytes for the wire to `output`, which grows by realloc(). NULL is returned when memory is
  * short. */
-struct tn__tls *tn__tls_open(struct tn__tls_context *context, const char *host);
+struct tn__tls *tn__tls_open(struct tn__tls_context *context, const char *host,
+                             struct tn__buffer *output);
 void tn__tls_close(struct tn__tls *tls);
 
 /* Is the handshake done, so that plain bytes may flow? */
 bool tn__tls_ready(const struct tn__tls *tls);
 
 /* Drive the handshake: called first by the dialling side, and after bytes were fed. Returns 0, or
- * TN_ERROR_TLS with the cause in `why`. */
+ * TN_ERROR_TLS or TN_ERROR_NO_MEMORY with the cause in `why`. */
 int tn__tls_greet(struct tn__tls *tls, char *why, size_t why_size);
 
-/* Give bytes that came from the wire. Errors: TN_ERROR_NO_MEMORY. */
+/* Lend bytes that came from the wire. They must stay until tn__tls_keep_input(), which copies those
+ * that were not read. Errors of both: TN_ERROR_NO_MEMORY. */
 int tn__tls_feed(struct tn__tls *tls, const uint8_t *bytes, size_t length);
+int tn__tls_keep_input(struct tn__tls *tls);
 
 /* Take up to `size` plain bytes: how many, 0 when there are none for now, TN_ERROR_CLOSED when the
- * other side has said goodbye, TN_ERROR_TLS with the cause in `why`. */
+ * other side has said goodbye, or an error as of tn__tls_greet(). */
 int tn__tls_read(struct tn__tls *tls, uint8_t *bytes, size_t size, char *why, size_t why_size);
 
 /* Give plain bytes for the wire; all are taken. Precondition: ready.
- * Errors: TN_ERROR_TLS with the cause in `why`. */
+ * Errors: as of tn__tls_greet(). */
 int tn__tls_write(struct tn__tls *tls, const uint8_t *bytes, size_t length, char *why,
                   size_t why_size);
-
-/* Bytes that wait for the wire: borrow them, then say that they were taken. */
-size_t tn__tls_pending(struct tn__tls *tls, const uint8_t **bytes);
-void tn__tls_taken(struct tn__tls *tls);
 
 /* The name of the other side: the common name of its certificate, else the first DNS name; "" if it
  * showed no certificate, or one without either. 256 bytes hold every name. */

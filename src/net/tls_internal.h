@@ -15,6 +15,7 @@
 #include <openssl/ssl.h>
 
 #include "net/tls.h"
+#include "net/tls_wire.h"
 
 struct tn__tls_context {
     SSL_CTX *ssl;
@@ -29,8 +30,7 @@ struct tn__tls {
     /* The context's reload count when this session was last checked for revocation. */
     uint32_t edition;
     SSL *ssl;
-    BIO *input;    /* encrypted bytes from the network; owned by `ssl` */
-    BIO *output;   /* encrypted bytes for the network; owned by `ssl` */
+    struct tn__tls_wire wire;
     X509 *refused; /* the other side's certificate, if it was refused; else NULL */
     bool failed_by_date;
 };

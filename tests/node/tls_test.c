@@ -78,16 +78,27 @@ static struct tn__tls_context *open_side(struct tn__tls_files files)
     return context;
 }
 
+/* What each of the two sessions has written. */
+static struct tn__buffer outputs[2];
+
+static void open_sessions(struct tn__tls *sessions[2], struct tn__tls_context *contexts[2],
+                          const char *host)
+{
+    sessions[0] = tn__tls_open(contexts[0], host, &outputs[0]);
+    sessions[1] = tn__tls_open(contexts[1], NULL, &outputs[1]);
+    outputs[0].length = outputs[1].length = 0;
+}
+
 static bool shake_hands(struct tn__tls *sessions[2])
 {
     for (uint32_t i = 0; i < 6; i++) {
-        const uint8_t *bytes;
         if (tn__tls_greet(sessions[i % 2], why, sizeof(why)) != 0) {
             return false;
         }
-        size_t length = tn__tls_pending(sessions[i % 2], &bytes);
-        assert_int_equal(tn__tls_feed(sessions[1 - i % 2], bytes, length), 0);
-        tn__tls_taken(sessions[i % 2]);
+        struct tn__buffer *output = &outputs[i % 2];
+        assert_int_equal(tn__tls_feed(sessions[1 - i % 2], output->bytes, output->length), 0);
+        assert_int_equal(tn__tls_keep_input(sessions[1 - i % 2]), 0);
+        output->length = 0;
     }
     return tn__tls_ready(sessions[0]) && tn__tls_ready(sessions[1]);
 }
@@ -96,8 +107,8 @@ static bool shake_hands(struct tn__tls *sessions[2])
 static bool meet(struct tn__tls_files client, const char *host, struct tn__tls_files server)
 {
     struct tn__tls_context *contexts[2] = {open_side(client), open_side(server)};
-    struct tn__tls *sessions[2] = {tn__tls_open(contexts[0], host),
-                                   tn__tls_open(contexts[1], NULL)};
+    struct tn__tls *sessions[2];
+    open_sessions(sessions, contexts, host);
     bool have_met = shake_hands(sessions);
     if (have_met) { /* the accepting side checks host names by the same rules */
         assert_true(tn__tls_made_out_to(sessions[0], host, "nobody"));
@@ -187,7 +198,8 @@ static void a_session_ends_when_its_authority_is_revoked(void **state)
 {
     (void)state;
     struct tn__tls_context *context = open_side(side("both", "a", NULL));
-    struct tn__tls *sessions[2] = {tn__tls_open(context, "a.example"), tn__tls_open(context, NULL)};
+    struct tn__tls *sessions[2];
+    open_sessions(sessions, (struct tn__tls_context *[]){context, context}, "a.example");
     uint8_t byte = 0;
     assert_true(shake_hands(sessions));
     tn__tls_context_replace(context, open_side(side("other", "b", "b.crl")));
@@ -195,6 +207,39 @@ static void a_session_ends_when_its_authority_is_revoked(void **state)
     tn__tls_context_replace(context, open_side(side("both", "a", "team.crl")));
     assert_int_equal(tn__tls_write(sessions[0], &byte, 1, why, sizeof(why)), TN_ERROR_TLS);
     assert_int_equal(tn__tls_read(sessions[1], &byte, 1, why, sizeof(why)), TN_ERROR_TLS);
+    tn__tls_close(sessions[0]);
+    tn__tls_close(sessions[1]);
+    tn__tls_context_close(context);
+}
+
+/* The reader lags: it reads once after each piece, and the piece's memory is overwritten then. */
+static void input_that_is_not_read_at_once_is_kept(void **state)
+{
+    (void)state;
+    static uint8_t sent[100000];
+    static uint8_t received[sizeof(sent) + 1];
+    struct tn__tls_context *context = open_side(side("both", "a", NULL));
+    struct tn__tls *sessions[2];
+    open_sessions(sessions, (struct tn__tls_context *[]){context, context}, "a.example");
+    assert_true(shake_hands(sessions));
+    for (size_t i = 0; i < sizeof(sent); i++) {
+        sent[i] = (uint8_t)(i % 251);
+    }
+    assert_int_equal(tn__tls_write(sessions[0], sent, sizeof(sent), why, sizeof(why)), 0);
+    size_t count = 0;
+    size_t fed = 0;
+    for (int done = 1; done > 0 || fed < outputs[0].length; count += (size_t)done) {
+        size_t length = outputs[0].length - fed < 7001 ? outputs[0].length - fed : 7001;
+        size_t room = sizeof(received) - count < 3000 ? sizeof(received) - count : 3000;
+        assert_int_equal(tn__tls_feed(sessions[1], outputs[0].bytes + fed, length), 0);
+        done = tn__tls_read(sessions[1], received + count, room, why, sizeof(why));
+        assert_true(done >= 0);
+        assert_int_equal(tn__tls_keep_input(sessions[1]), 0);
+        memset(outputs[0].bytes + fed, 0, length);
+        fed += length;
+    }
+    assert_int_equal(count, sizeof(sent));
+    assert_memory_equal(received, sent, sizeof(sent));
     tn__tls_close(sessions[0]);
     tn__tls_close(sessions[1]);
     tn__tls_context_close(context);
@@ -255,6 +300,7 @@ int main(void)
         cmocka_unit_test(lists_in_both_forms_refuse_only_what_they_name),
         cmocka_unit_test(a_revoked_authority_takes_its_certificates_along),
         cmocka_unit_test(a_session_ends_when_its_authority_is_revoked),
+        cmocka_unit_test(input_that_is_not_read_at_once_is_kept),
         cmocka_unit_test(a_damaged_list_is_refused),
         cmocka_unit_test(versions_are_bounded),
         cmocka_unit_test(an_own_certificate_names_the_hosts_of_its_node),

@@ -89,6 +89,20 @@ static void a_sum_in_parts_is_the_sum_of_the_whole(void **state)
     }
 }
 
+static void sums_of_long_parts_are_combined(void **state)
+{
+    (void)state;
+    static uint8_t bytes[(1 << 21) + 9];
+    for (size_t i = 0; i < sizeof(bytes); i++) {
+        bytes[i] = (uint8_t)(i * i >> 7);
+    }
+    for (size_t length = 1; length < sizeof(bytes); length = 2 * length + 1) {
+        assert_int_equal(
+            tn__crc32c_combine(tn__crc32c(0, bytes, 9), tn__crc32c(0, bytes + 9, length), length),
+            tn__crc32c(0, bytes, 9 + length));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -96,6 +110,7 @@ int main(void)
         cmocka_unit_test(every_path_agrees_at_every_length_and_alignment),
         cmocka_unit_test(long_pieces_are_summed_as_well_side_by_side),
         cmocka_unit_test(a_sum_in_parts_is_the_sum_of_the_whole),
+        cmocka_unit_test(sums_of_long_parts_are_combined),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

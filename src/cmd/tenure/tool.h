@@ -12,6 +12,7 @@
 #include <jansson.h>
 
 #include "cmd/cmd_http.h"
+#include "cmd/cmd_pairs.h"
 #include "flags/flags.h"
 #include "cmd/cmd_print.h"
 
@@ -127,6 +128,11 @@ bool tn__tool_is_from_learner(const struct tn__tool_answer *answer);
  * or, after a complaint, an error; `*status` is then the command's status. */
 int tn__tool_call(struct tn__tool *tool, const char *method, const char *path, json_t *body,
                   const char *elsewhere, struct tn__tool_answer *answer, int *status);
+
+/* The same for a range of the store. If `pairs` accepts the answer, the caller frees pairs->body,
+ * and answer->json is an empty object. `pairs` may be NULL. */
+int tn__tool_call_range(struct tn__tool *tool, json_t *body, struct tn__tool_answer *answer,
+                        struct tn__cmd_pairs *pairs, int *status);
 
 /* Fields of an answer, with a value for those that are missing or of another type. */
 const char *tn__tool_text(const json_t *object, const char *name, const char *otherwise);

@@ -125,8 +125,8 @@ int tn__tool_refused(const struct tn__tool *tool, struct tn__tool_answer *answer
     return tn__tool_end(tool, status, error, message, answer->json);
 }
 
-int tn__tool_call_node(struct tn__http *node, const char *method, const char *path, json_t *body,
-                       tn_time deadline, struct tn__tool_answer *answer)
+static int call_node(struct tn__http *node, const char *method, const char *path, json_t *body,
+                     tn_time deadline, struct tn__tool_answer *answer, struct tn__cmd_pairs *pairs)
 {
     struct tn__http_answer got;
     char *text = body == NULL ? NULL : json_dumps(body, JSON_COMPACT);
@@ -139,6 +139,11 @@ int tn__tool_call_node(struct tn__http *node, const char *method, const char *pa
     }
     answer->status = got.status;
     answer->sent = got.sent;
+    if (pairs != NULL && got.status == 200 &&
+        tn__cmd_pairs_begin(pairs, got.body, got.body_bytes)) {
+        answer->json = json_object();
+        return TN_OK;
+    }
     answer->json = json_loadb(got.body, got.body_bytes, JSON_ALLOW_NUL, NULL);
     free(got.body);
     if (!json_is_object(answer->json)) {
@@ -153,6 +158,12 @@ int tn__tool_call_node(struct tn__http *node, const char *method, const char *pa
     return TN_OK;
 }
 
+int tn__tool_call_node(struct tn__http *node, const char *method, const char *path, json_t *body,
+                       tn_time deadline, struct tn__tool_answer *answer)
+{
+    return call_node(node, method, path, body, deadline, answer, NULL);
+}
+
 bool tn__tool_is_from_learner(const struct tn__tool_answer *answer)
 {
     return strstr(tn__tool_text(answer->json, "message", ""), "not supported for learner") != NULL;
@@ -165,8 +176,9 @@ static bool serves(const struct tn__tool_answer *answer, const char *elsewhere)
            (elsewhere == NULL || strcmp(tn__tool_text(answer->json, "error", ""), elsewhere) != 0);
 }
 
-int tn__tool_call(struct tn__tool *tool, const char *method, const char *path, json_t *body,
-                  const char *elsewhere, struct tn__tool_answer *answer, int *status)
+static int call_in_turn(struct tn__tool *tool, const char *method, const char *path, json_t *body,
+                        const char *elsewhere, struct tn__tool_answer *answer,
+                        struct tn__cmd_pairs *pairs, int *status)
 {
     char why[TN_HTTP_WHY_BYTES] = "";
     bool late = false;
@@ -175,8 +187,8 @@ int tn__tool_call(struct tn__tool *tool, const char *method, const char *path, j
     for (uint32_t left = tool->nodes_count; left > 0; left--) {
         struct tn__http *node = &tool->nodes[tool->current];
         struct tn__tool_answer one;
-        int result = tn__tool_call_node(node, method, path, json_incref(body),
-                                        tn__http_share(end, left), &one);
+        int result = call_node(node, method, path, json_incref(body), tn__http_share(end, left),
+                               &one, pairs);
         if (result == TN_OK) {
             json_decref(answer->json);
             *answer = one;
@@ -199,4 +211,16 @@ int tn__tool_call(struct tn__tool *tool, const char *method, const char *path, j
         tn__tool_fail(tool, late ? TN_TOOL_TIMEOUT : TN_CMD_FAILED,
                       late ? "timeout" : "unreachable", "%s%s", why, tn__tool_timeout_advice(late));
     return late ? TN_ERROR_TIMEOUT : TN_ERROR_REFUSED;
+}
+
+int tn__tool_call(struct tn__tool *tool, const char *method, const char *path, json_t *body,
+                  const char *elsewhere, struct tn__tool_answer *answer, int *status)
+{
+    return call_in_turn(tool, method, path, body, elsewhere, answer, NULL, status);
+}
+
+int tn__tool_call_range(struct tn__tool *tool, json_t *body, struct tn__tool_answer *answer,
+                        struct tn__cmd_pairs *pairs, int *status)
+{
+    return call_in_turn(tool, "POST", "/v3/kv/range", body, NULL, answer, pairs, status);
 }

@@ -28,6 +28,23 @@ static int print_value(const struct tn__tool *tool, const json_t *pair)
     return TN_CMD_DONE;
 }
 
+/* The lines of tn__tool_print_pair(). */
+static void print_pairs(struct tn__cmd_pairs *pairs, bool with_values)
+{
+    static char buffer[1 << 16];
+    struct tn__span key;
+    struct tn__span value;
+    (void)setvbuf(stdout, buffer, _IOFBF, sizeof(buffer)); /* without it, only slower */
+    while (tn__cmd_pairs_next(pairs, &key, &value)) {
+        tn__cmd_write_visible(stdout, key.at, key.count);
+        if (with_values) {
+            putchar('\t');
+            tn__cmd_write_visible(stdout, value.at, value.count);
+        }
+        putchar('\n');
+    }
+}
+
 int tn__tool_get(struct tn__tool *tool)
 {
     const struct tn__flags *options = &tool->options;
@@ -43,9 +60,14 @@ int tn__tool_get(struct tn__tool *tool)
     json_object_set_new(request, "keys_only", json_boolean(keys_only));
     json_object_set_new(request, "serializable",
                         json_boolean(tn__flag_switch(options, "serializable")));
-    int status = tn__tool_ask(tool, "/v3/kv/range", request, &answer);
+    struct tn__cmd_pairs list = {0};
+    int status = tn__tool_ask_pairs(tool, request, &answer, prefix && !tool->json ? &list : NULL);
     if (status != TN_CMD_DONE) {
         return status;
+    }
+    if (list.body != NULL) {
+        print_pairs(&list, !keys_only);
+        free(list.body);
     }
     const json_t *pairs = json_object_get(answer.json, "kvs");
     const json_t *pair;

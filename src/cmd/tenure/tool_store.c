@@ -89,6 +89,14 @@ int tn__tool_ask(struct tn__tool *tool, const char *path, json_t *body,
                : status;
 }
 
+int tn__tool_ask_pairs(struct tn__tool *tool, json_t *body, struct tn__tool_answer *answer,
+                       struct tn__cmd_pairs *pairs)
+{
+    int status = TN_CMD_DONE;
+    return tn__tool_call_range(tool, body, answer, pairs, &status) == TN_OK ? finish(tool, answer)
+                                                                            : status;
+}
+
 /* Was the change certainly not done, so that another endpoint may be asked? */
 static bool is_undone(const struct tn__tool_answer *answer)
 {
@@ -240,13 +248,7 @@ bool tn__tool_input(const struct tn__tool *tool, struct tn__tool_bytes *input)
 
 void tn__tool_print_bytes(const char *at, size_t count)
 {
-    size_t room = 12 * count + 1;
-    char *shown = at == NULL ? NULL : malloc(room);
-    for (size_t i = 0; shown != NULL && i <= count; i += strlen(at + i) + 1) {
-        tn__cmd_visible(shown, room, at + i);
-        printf("%s%s", i == 0 ? "" : "<U+0000>", shown);
-    }
-    free(shown);
+    tn__cmd_write_visible(stdout, (const uint8_t *)at, at == NULL ? 0 : count);
 }
 
 static void print_field(const json_t *pair, const char *name)

@@ -28,6 +28,10 @@ struct tn__tool_bytes {
 int tn__tool_ask(struct tn__tool *tool, const char *path, json_t *body,
                  struct tn__tool_answer *answer);
 
+/* The same for a range that may be long: see tn__tool_call_range(). */
+int tn__tool_ask_pairs(struct tn__tool *tool, json_t *body, struct tn__tool_answer *answer,
+                       struct tn__cmd_pairs *pairs);
+
 /* Change something, at most once. As tn__tool_ask(). */
 int tn__tool_change(struct tn__tool *tool, const char *path, json_t *body,
                     struct tn__tool_answer *answer);

@@ -1,0 +1,30 @@
+/* Reads the keys and values of a range's JSON answer in place.
+ *
+ * A tree of jansson takes several times as long as the transfer of a large answer, and several
+ * times its memory. So this reader takes answers in the form that etcd and tenured write: the
+ * header comes first, and no string has an escape. The caller gives any other answer to jansson. */
+#ifndef TN_CMD_CMD_PAIRS_H
+#define TN_CMD_CMD_PAIRS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/span.h"
+
+struct tn__cmd_pairs {
+    char *body; /* NULL: no answer was accepted */
+    char *next;
+    char *end;
+    uint32_t depth; /* objects and arrays that are open at `next` */
+    bool is_in_kvs; /* `next` is within the answer's field "kvs" */
+};
+
+/* False: the answer has another form, and `pairs` is unchanged. */
+bool tn__cmd_pairs_begin(struct tn__cmd_pairs *pairs, char *body, size_t bytes);
+
+/* Decodes the next pair within the body. A field that is absent or no base64 is empty.
+ * False: there is no further pair. */
+bool tn__cmd_pairs_next(struct tn__cmd_pairs *pairs, struct tn__span *key, struct tn__span *value);
+
+#endif
