@@ -1,0 +1,40 @@
+/* When a gRPC client is held back, by how much of its share of memory it holds.
+ *
+ *   a quarter   the windows of its streams become narrow, until it holds less than an eighth. Short
+ *               messages still pass. Of the long ones, only the oldest gets a wide window
+ *   half        none gets a wide window while a command or a read of the connection waits
+ *   two thirds  its connections are not read while their calls wait. That takes several
+ *               connections, or thousands of calls
+ *
+ * A client's share is half of the memory that the other clients leave (base/shares.h). A client is
+ * only held back while something is under way that will free memory. */
+#ifndef TN_SERVICE_ETCD_BACKPRESSURE_H
+#define TN_SERVICE_ETCD_BACKPRESSURE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* One connection of a client. */
+struct tn__etcd_client_load {
+    uint32_t held_blocks; /* by all connections of the client */
+    uint32_t free_blocks;
+    bool has_commands; /* a command or a read of the connection waits for the log */
+    bool has_turns;    /* a call of the connection waits for its turn */
+    bool is_narrow;    /* the last result of tn__etcd_windows() */
+};
+
+enum tn__etcd_windows {
+    TN_ETCD_WINDOWS_WIDE,
+    TN_ETCD_WINDOWS_OLDEST_WIDE, /* narrow, but for the oldest message that has come in part */
+    TN_ETCD_WINDOWS_NARROW,
+};
+
+/* False: the windows are wide, so the caller need not search for a message that has come in part. */
+bool tn__etcd_holds_much(const struct tn__etcd_client_load *load);
+
+enum tn__etcd_windows tn__etcd_windows(const struct tn__etcd_client_load *load,
+                                       bool has_partial_message);
+
+bool tn__etcd_reads_connection(const struct tn__etcd_client_load *load);
+
+#endif
