@@ -38,3 +38,9 @@ uint64_t tn__clock_calendar(void)
 {
     return read_clock(CLOCK_REALTIME) / TN_SECOND;
 }
+
+void tn__clock_update_processor_time(void)
+{
+    struct timespec time;
+    (void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time); /* reading it is what updates it */
+}

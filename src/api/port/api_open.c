@@ -81,6 +81,9 @@ static void front_turn_end(void *context)
     tn__api_bury(api);
     tn__etcd_share_room(api);
     tn__etcd_queue_yielded(api);
+    if (api->queued_count > 0) { /* the loop goes on without sleeping */
+        tn__clock_update_processor_time();
+    }
     if (api->stop_at != 0 && !api->stopping && has_finished(api)) {
         tn__node_wake(api->node);
     }
