@@ -83,6 +83,9 @@ def main():
         suite.check(f"{name}: each_expression_has_a_metric", used and all(used), expressions)
         missing = set().union(*used) - served
         suite.check(f"{name}: each_metric_is_served", not missing, sorted(missing))
+    conditions = re.findall(r"tenure_health_condition\{.*?\}", " ".join(expressions_of_rules()))
+    suite.check("rules: each_condition_is_served", conditions and all(
+        f"\n{condition} " in text for condition in conditions), (conditions, text))
     number = re.search(r'^etcd_network_peer_sent_bytes_total\{To="[0-9a-f]+"\} (\d+)$', text,
                        re.MULTILINE)
     suite.check("bytes_to_the_other_member_are_counted", number and int(number[1]) > 0, text)

@@ -189,7 +189,11 @@ class UpgradeWorld(World):
         self.stop(host)
         self.start(host, build)
         self.lead(host)
+        lease = self.call(host, "lease/grant", TTL=5)["ID"]
         self.await_checkpoints()
+        for member in self.members:
+            eventually(f"a lease that is not renewed ends at {member.name}", lambda: lease not in [
+                one["ID"] for one in self.call(member, "lease/leases")["leases"]])
 
     def files(self, host):
         return {path.name: hashlib.sha256(path.read_bytes()).hexdigest()
