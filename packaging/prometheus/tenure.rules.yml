@@ -27,6 +27,14 @@ groups:
           summary: "member {{ $labels.name }} is not connected to all others"
           description: "tenure status has the reason. A member that has lost its disk joins again with an empty data directory."
 
+      - alert: TenureScrapeFails
+        expr: up == 0 and on (job, instance) max_over_time(tenure_up_seconds[1d])
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer Prometheus"
+          description: "If all members are down, no other alert fires. Start tenured, and read its log."
+
       - alert: TenureLogNotVoting
         expr: sum by (job, instance, state) (tenure_groups_state{state=~"damaged|stopped|behind"}) > 0
         for: 10m
@@ -125,7 +133,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "the certificate of {{ $labels.instance }} for {{ $labels.shown_to }} expires in {{ $value | humanizeDuration }}"
-          description: "Put the new one in its place, then: systemctl reload tenured."
+          description: "Put the new one in its place. See operations.md."
 
       - alert: TenureCertificateChainExpires
         expr: tenure_health_condition{name="certificate"} > 0
@@ -133,7 +141,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "a certificate or CA certificate of {{ $labels.instance }} expires within 30 days"
-          description: "The member's log names it, with its date. Put the new one in its place, then: systemctl reload tenured."
+          description: "The member's log names it, with its date. Put the new one in its place. See operations.md."
 
       - alert: TenureBackupFails
         expr: tenure_health_condition{name="backup"} > 0

@@ -5,8 +5,10 @@
 #include "cmd/cmd_tls.h"
 
 #include <errno.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/socket.h>
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
@@ -76,6 +78,45 @@ bool tn__http_check(struct tn__http *http)
     return fine;
 }
 
+/* OpenSSL's own socket BIO uses write(). Then a server that has ended would end this program by
+ * SIGPIPE. */
+static int send_without_signal(BIO *bio, const char *bytes, int length)
+{
+    ssize_t sent = send((int)BIO_get_fd(bio, NULL), bytes, (size_t)length, MSG_NOSIGNAL);
+    BIO_clear_retry_flags(bio);
+    if (sent < 0 && (errno == EAGAIN || errno == EINTR)) {
+        BIO_set_retry_write(bio);
+    }
+    return (int)sent;
+}
+
+static BIO_METHOD *socket_method; /* NULL: there was no memory */
+
+static void make_socket_method(void)
+{
+    const BIO_METHOD *usual = BIO_s_socket();
+    socket_method = BIO_meth_new(BIO_TYPE_SOCKET, "socket");
+    if (socket_method != NULL) {
+        BIO_meth_set_create(socket_method, BIO_meth_get_create(usual));
+        BIO_meth_set_destroy(socket_method, BIO_meth_get_destroy(usual));
+        BIO_meth_set_ctrl(socket_method, BIO_meth_get_ctrl(usual));
+        BIO_meth_set_read(socket_method, BIO_meth_get_read(usual));
+        BIO_meth_set_write(socket_method, send_without_signal);
+    }
+}
+
+static bool attach_socket(SSL *session, int socket)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    pthread_once(&once, make_socket_method);
+    BIO *bio = socket_method != NULL ? BIO_new(socket_method) : NULL;
+    if (bio != NULL) {
+        BIO_set_fd(bio, socket, BIO_NOCLOSE);
+        SSL_set_bio(session, bio, bio);
+    }
+    return bio != NULL;
+}
+
 bool tn__http_tls_begin(struct tn__http *http)
 {
     tn_assert(http->session == NULL && http->socket >= 0);
@@ -85,7 +126,7 @@ bool tn__http_tls_begin(struct tn__http *http)
     }
     SSL *session = SSL_new(context);
     SSL_CTX_free(context); /* the session keeps it */
-    if (session == NULL || SSL_set_fd(session, http->socket) != 1) {
+    if (session == NULL || !attach_socket(session, http->socket)) {
         SSL_free(session);
         return fail(http, "TLS cannot be used at", http->endpoint);
     }

@@ -92,7 +92,7 @@ static uint32_t add_if_expiring(struct tn__text *text, const X509 *certificate, 
         } else {
             tn__text_add(text, "certificate %.160s", file);
         }
-        tn__text_add(text, " expires in %d days, on ", days);
+        tn__text_add(text, " expires in %d day%s, on ", days, days == 1 ? "" : "s");
         tn__tls_add_date(text, end);
         tn__text_add(text, ": renew it. ");
     }

@@ -4,11 +4,18 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "os/memory.h"
+static void *resize(void *context, void *block, size_t bytes)
+{
+    (void)context;
+    return realloc(block, bytes);
+}
+
+/* Buffers only grow. Their owners call free(). */
+static const struct tn__memory heap = {.allocate = resize};
 
 static bool append(struct tn__buffer *buffer, const void *bytes, size_t length)
 {
-    if (!tn__buffer_make_room(buffer, &tn__memory_heap, length)) {
+    if (!tn__buffer_make_room(buffer, &heap, length)) {
         return false;
     }
     if (length > 0) {
@@ -115,5 +122,5 @@ bool tn__tls_wire_keep(struct tn__tls_wire *wire)
 
 void tn__tls_wire_reserve(struct tn__tls_wire *wire, size_t length)
 {
-    (void)tn__buffer_make_room(wire->output, &tn__memory_heap, length);
+    (void)tn__buffer_make_room(wire->output, &heap, length);
 }

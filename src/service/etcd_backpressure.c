@@ -2,14 +2,14 @@
 #include "service/etcd_backpressure.h"
 
 /* Does the client hold at least `part` of `whole` parts of its share? */
-static bool holds(const struct tn__etcd_client_load *load, uint64_t part, uint64_t whole)
+static bool holds_part(const struct tn__etcd_client_load *load, uint64_t part, uint64_t whole)
 {
     return (2 * whole - part) * load->held_blocks >= part * load->free_blocks;
 }
 
 bool tn__etcd_holds_much(const struct tn__etcd_client_load *load)
 {
-    return holds(load, 1, load->is_narrow ? 8 : 4);
+    return holds_part(load, 1, load->is_narrow ? 8 : 4);
 }
 
 enum tn__etcd_windows tn__etcd_windows(const struct tn__etcd_client_load *load,
@@ -18,12 +18,12 @@ enum tn__etcd_windows tn__etcd_windows(const struct tn__etcd_client_load *load,
     if (!tn__etcd_holds_much(load) || (!load->has_commands && !has_partial_message)) {
         return TN_ETCD_WINDOWS_WIDE;
     }
-    return has_partial_message && (!load->has_commands || !holds(load, 1, 2))
+    return has_partial_message && (!load->has_commands || !holds_part(load, 1, 2))
                ? TN_ETCD_WINDOWS_OLDEST_WIDE
                : TN_ETCD_WINDOWS_NARROW;
 }
 
 bool tn__etcd_reads_connection(const struct tn__etcd_client_load *load)
 {
-    return (!load->has_commands && !load->has_turns) || !holds(load, 2, 3);
+    return (!load->has_commands && !load->has_turns) || !holds_part(load, 2, 3);
 }

@@ -29,7 +29,7 @@ enum tn__etcd_windows {
     TN_ETCD_WINDOWS_NARROW,
 };
 
-/* False: the windows are wide, so the caller need not search for a message that has come in part. */
+/* False: the windows are wide, so the caller need not search for a partial message. */
 bool tn__etcd_holds_much(const struct tn__etcd_client_load *load);
 
 enum tn__etcd_windows tn__etcd_windows(const struct tn__etcd_client_load *load,

@@ -114,7 +114,8 @@ def lost_promise():
         suite.check(f"n{index + 1}_counts_the_damaged_member_as_absent", wait_for(
             lambda at=index: may_stop(at) == {"n1": False, "n2": False, "n3": True}),
             may_stop(index))
-    suite.check("the_table_shows_the_damage", " damaged " in tenure(0, "members")[1])
+    suite.check("the_table_shows_the_damage",
+                wait_for(lambda: " damaged " in tenure(0, "members")[1]), tenure(0, "members"))
     stop(members.members[2])
     (folder / "n3").rename(folder / "n3.old")
     members.start(2)

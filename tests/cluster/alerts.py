@@ -116,6 +116,6 @@ class Monitor:
             self.suite.skip(name, self.obstacle)
             return
         wanted = {"MemberDown", "NoLeader", "TenureMemberDown", "TenureNoLeader",
-                  "TenureNoMajority"}
+                  "TenureNoMajority", "TenureScrapeFails"}
         self.suite.check(name, wait_for(
             lambda: wanted <= {alert["alertname"] for alert in self.raised()}), self.raised())

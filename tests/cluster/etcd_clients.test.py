@@ -203,6 +203,10 @@ def versions(store):
                            check=True).stdout.splitlines()
     suite.check("under_the_name_etcd_it_prints_both_versions",
                 lines[0] == "etcd Version: 3.7.1" and lines[1].startswith("tenured "), lines)
+    for words, shown in ((["--etcd-version", "3.5.24"], "3.5.24"), (["--etcd-version=x"], "3.7.1")):
+        out = cluster.run([SCRATCH / "etcd", *words, "--version"])[1]
+        suite.check(f"with {words} it prints {shown}",
+                    out.startswith(f"etcd Version: {shown}\n"), out)
 
 
 def base64_in_lines(store):

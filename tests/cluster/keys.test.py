@@ -371,6 +371,31 @@ def hanging(three):
     watch.wait(cluster.PATIENCE)
 
 
+def keep_alive_over_tls():
+    """The tool writes the end of TLS to a connection that the killed server has left."""
+    folder = pathlib.Path(tempfile.mkdtemp(prefix="tls-", dir=SCRATCH))
+    if not cluster.certify(folder):
+        suite.skip("keep_alive_outlasts_its_member", "no openssl here")
+        return
+    three = cluster.Cluster(3, scratch=folder, flags=(
+        "--client-ca", folder / "ca.pem", "--client-cert", folder / "node.pem", "--client-key",
+        folder / "node.key")).start_all()
+    access = ["--endpoints", ",".join(f"https://{three.endpoint(i)}" for i in range(3)), "--ca",
+              folder / "ca.pem", "--cert", folder / "client.pem", "--key", folder / "client.key"]
+    lease = wait_for(lambda: cluster.run([TENURE, "lease", "grant", "9s", *access])[1].strip())
+    renewing = cluster.start([TENURE, "lease", "keep-alive", lease, "--json", *access],
+                             stdout=subprocess.PIPE)
+    line = renewing.stdout.readline()
+    three.members[0].kill()
+    three.members[0].wait()
+    while (line := renewing.stdout.readline()) and "TTL" not in last_object(line):
+        pass
+    suite.check("keep_alive_outlasts_its_member", last_object(line).get("TTL") == "9",
+                (line, renewing.poll()))
+    renewing.terminate()
+    renewing.wait(cluster.PATIENCE)
+
+
 def start_etcd():
     client, peer = (f"http://127.0.0.1:{port}" for port in cluster.free_ports(2))
     cluster.start(["etcd", "--name", "e", "--data-dir", str(SCRATCH / "etcd"),
@@ -399,6 +424,7 @@ def main():
                      broken_connections, compaction, users):
             test(store)
     fail_over()
+    keep_alive_over_tls()
 
 
 cluster.play(main, suite, SCRATCH)

@@ -35,6 +35,7 @@ struct http_call {
     uint32_t blocks;    /* TN_API_BLOCK_BYTES each: tn__etcd_keep() */
     size_t message_at;  /* the message being written begins here in `out` */
     size_t pairs_count; /* written as parts of an answer */
+    bool lacks_memory;  /* a part of the answer is missing, and the connection is being cut */
     bool measures;      /* text is only counted, in `chunk_bytes` */
     bool is_in_chunk;   /* a chunk of several parts has begun */
     size_t chunk_bytes; /* that were measured, and are not written yet */
@@ -96,6 +97,7 @@ static bool make_room(struct tn__etcd_call *call, size_t bytes)
 {
     bool has_room = tn__buffer_make_room(&call->out, &tn__node_memory, bytes);
     if (!has_room) {
+        http_of(call)->lacks_memory = true;
         tn__stream_cut(tn__etcd_connection(call)->stream, TN_ERROR_NO_MEMORY,
                        "no memory for an answer");
     }
@@ -212,9 +214,10 @@ static void send_added(struct tn__etcd_call *call, size_t length, bool is_last)
     tn__api_queue(connection);
 }
 
-static bool is_connected(const struct tn__etcd_call *call)
+static bool is_connected(struct tn__etcd_call *call)
 {
-    return tn__etcd_connection(call) != NULL && tn__etcd_connection(call)->stream != NULL;
+    return !http_of(call)->lacks_memory && tn__etcd_connection(call) != NULL &&
+           tn__etcd_connection(call)->stream != NULL;
 }
 
 static void end_message(struct tn__etcd_call *call, bool is_last)
@@ -411,6 +414,7 @@ static void write_part(struct tn__etcd_call *call, const struct tn__etcd_part *p
     size_t length = call->out.length - from;
     add_text(call, ends && call->needs_length ? "\r\n" : "");
     if (!is_connected(call)) {
+        http->is_in_chunk = false;
         return;
     }
     if (call->needs_length) {

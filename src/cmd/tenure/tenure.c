@@ -119,8 +119,10 @@ static int end_output(int status)
     if ((fflush(stdout) == 0 && ferror(stdout) == 0) || status != TN_CMD_DONE) {
         return status;
     }
-    fprintf(stderr, "%stenure: standard output can't be written: is its disk full?\n",
-            tn__journal_stderr(TN_LEVEL_ERROR));
+    fprintf(
+        stderr,
+        "%stenure: standard output can't be written: its disk is full, or its reader has ended\n",
+        tn__journal_stderr(TN_LEVEL_ERROR));
     return TN_CMD_FAILED;
 }
 

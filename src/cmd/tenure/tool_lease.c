@@ -7,6 +7,7 @@
 
 #include "cmd/tenure/tool_store.h"
 #include "os/clock.h"
+#include "os/journal.h"
 
 /* Print the answer with --json, else the text. Takes the answer's JSON. */
 static int finish(const struct tn__tool *tool, struct tn__tool_answer *answer, const char *text)
@@ -78,6 +79,10 @@ static int keep_alive(struct tn__tool *tool, json_int_t id)
         } else if (lease_end == 0) {
             return status;
         } else if (tn__clock_now() >= lease_end) {
+            tn__cmd_print(stderr,
+                          "%stenure: lease %lld was not renewed within its TTL, so it may have "
+                          "ended. Giving up\n",
+                          tn__journal_stderr(TN_LEVEL_ERROR), (long long)id);
             return TN_TOOL_LOST;
         }
         const struct timespec pause = {.tv_sec = (time_t)(wait / TN_SECOND),

@@ -131,12 +131,15 @@ static const struct tn__flags_command command_table[] = {
                          "list shows the groups, dump prints each record, verify checks every "
                          "byte.\nStatus: 0 whole, 1 damaged or not readable, 2 wrong "
                          "usage.\n"},
-    [TN_TOOL_GET] = {.name = "get",
-                     .arguments = "KEY",
-                     .help = "print the value of a key, or with --prefix of several",
-                     .arguments_min = 1,
-                     .arguments_max = 1,
-                     .epilogue = STORE_STATUSES("no such key or lease")},
+    [TN_TOOL_GET] =
+        {.name = "get",
+         .arguments = "KEY",
+         .help = "print the value of a key, or with --prefix of several",
+         .arguments_min = 1,
+         .arguments_max = 1,
+         .epilogue = "--prefix prints a line for each key, with control characters as <U+000A>;\n"
+                     "--json has the exact bytes. An empty list is status 0.\n" STORE_STATUSES(
+                         "no such key or lease")},
     [TN_TOOL_PUT] = {.name = "put",
                      .arguments = "KEY VALUE|-",
                      .help = "set the value of a key",

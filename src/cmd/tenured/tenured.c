@@ -75,9 +75,21 @@ static bool is_named_etcd(void)
 /* Scripts read the first line of `etcd --version`. tenured's own line follows it. */
 static void show_etcd_version(int argc, char **argv)
 {
+    static const char flag[] = "--etcd-version";
     const char *stated = getenv("TENURED_ETCD_VERSION");
-    if (is_named_etcd() && argc == 2 && strcmp(argv[1], "--version") == 0) {
-        printf("etcd Version: %s\n", stated != NULL && *stated != '\0' ? stated : TN_ETCD_VERSION);
+    bool is_asked = false;
+    for (int i = 1; i < argc; i++) {
+        is_asked = is_asked || strcmp(argv[i], "--version") == 0;
+        if (strcmp(argv[i], flag) == 0) {
+            stated = argv[i + 1];
+        } else if (strncmp(argv[i], flag, strlen(flag)) == 0 && argv[i][strlen(flag)] == '=') {
+            stated = argv[i] + sizeof(flag);
+        }
+    }
+    struct tn__etcd_version version;
+    if (is_named_etcd() && is_asked) { /* a start reports a version that is not valid */
+        printf("etcd Version: %s\n",
+               tn__etcd_version_parse(&version, stated) ? version.server : TN_ETCD_VERSION);
     }
 }
 

@@ -9,3 +9,4 @@ char *strchr(const char *text, int wanted);
 int strcmp(const char *a, const char *b);
 size_t strlen(const char *text);
 int strncmp(const char *a, const char *b, size_t count);
+char *strrchr(const char *text, int wanted);
