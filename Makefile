@@ -28,13 +28,14 @@ TEST := python3 tools/test.py --compile $(if $(ONLY),--only '$(ONLY)')
 RUNTIME_TESTS := node/* cluster/* unit/* sim/takeover_test \
     ^log_random_test ^node_file_test ^wal_crash_test ^wal_fault_test
 # What packaging/install.cmake installs, without tests, benchmarks and examples.
-INSTALLED := program_tenured program_tenure program_tenure_sim tenure_shared tenure_static
+INSTALLED := program_tenured program_tenure program_tenure_sim tenure_shared tenure_static \
+    tenure_sim_shared
 
 .DEFAULT_GOAL := build
 .PHONY: help setup build run test bench sim explore mutants patroni kubernetes clients fuzz asan \
 	asan-runtime recipes calls tsan clang format lint tidy amalgamation deb static fresh \
 	long sim-coverage subproject upgrade swap trial arm64 console playground install clean \
-	release simulator
+	release simulator docs
 
 help: ## this list
 	@sed -n 's/^\([a-z0-9-]*\):.*## /\1|/p' Makefile | \
@@ -75,6 +76,7 @@ else
 	@python3 bench/etcd.py
 	@python3 bench/scale.py
 	@python3 bench/swap.py
+	@python3 bench/database.py
 endif
 
 simulator: setup ## build/bin/tenure-sim, optimised for long runs
@@ -189,11 +191,16 @@ clang: ## build and test with clang
 
 format: ## format every C file with clang-format
 	@tools/setup.sh format
-	@find include src tests bench examples -name '*.[ch]' -print0 | xargs -0 clang-format -i
+	@find include src tests bench examples \( -name '*.[ch]' -o -name '*.[ch]pp' \) -print0 | \
+		xargs -0 clang-format -i
 
 lint: ## clang-tidy, clang-format, flake8, mypy and shellcheck on the files that are not exempt
 	@tools/setup.sh lint
 	@python3 tools/lint.py
+
+docs: ## build/reference/index.html: the reference of the headers, by Doxygen
+	@tools/setup.sh docs
+	@tools/reference/generate.sh build
 
 tidy: build ## check the rules of the house
 	@python3 tools/tidy.py --build build

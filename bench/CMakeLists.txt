@@ -12,6 +12,10 @@ endforeach()
 target_compile_definitions(group_failover_bench PRIVATE
     TN_TENURED="$<TARGET_FILE:program_tenured>")
 add_dependencies(group_failover_bench program_tenured)
+target_sources(planted_bench PRIVATE ${CMAKE_SOURCE_DIR}/tests/support/ledger.c)
+target_include_directories(planted_bench PRIVATE ${CMAKE_SOURCE_DIR}/tests)
+target_include_directories(sqlite_bench PRIVATE ${CMAKE_SOURCE_DIR}/examples)
+target_link_libraries(sqlite_bench PRIVATE example_database)
 # The log's benchmarks alone have a pwrite and an fdatasync of their own, which can be slowed.
 file(GLOB log_sources CONFIGURE_DEPENDS load.c floor.c slow_sync.c log_cluster.c)
 target_sources(log_bench PRIVATE ${log_sources})

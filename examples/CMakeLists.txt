@@ -7,3 +7,15 @@ foreach(source IN LISTS example_sources)
     set_target_properties(example_${stem} PROPERTIES OUTPUT_NAME ${stem})
     target_link_libraries(example_${stem} PRIVATE tenure_static)
 endforeach()
+
+# examples/sqlite: build/bin/examples/sqlite, and its test in the simulator.
+pkg_check_modules(TN_SQLITE REQUIRED IMPORTED_TARGET sqlite3>=3.35) # RETURNING
+add_library(example_database INTERFACE)
+target_compile_options(example_database INTERFACE -Wno-unused-parameter)
+target_link_libraries(example_database INTERFACE tenure_static PkgConfig::TN_SQLITE)
+add_executable(example_sqlite sqlite/shell.c)
+add_executable(example_sqlite_test sqlite/test.c)
+set_target_properties(example_sqlite PROPERTIES OUTPUT_NAME sqlite)
+set_target_properties(example_sqlite_test PROPERTIES OUTPUT_NAME sqlite_test)
+target_link_libraries(example_sqlite PRIVATE example_database)
+target_link_libraries(example_sqlite_test PRIVATE tenure_sim_static example_database)

@@ -7,6 +7,7 @@ It needs libtenure.so: make install. For example, in three terminals, with a, b 
 
     PYTHONPATH=python examples/counter.py a a=127.0.0.1:7101,b=127.0.0.1:7102,c=127.0.0.1:7103
 """
+import math
 import sys
 import time
 
@@ -29,20 +30,9 @@ class Counter:
         self.total = int(state)
 
 
-def join(name, peers):
-    """The first process has to wait until the others run, too."""
-    while True:
-        try:
-            return tenure_node.Node(name=name, peers=peers)
-        except Error as error:
-            if error.code != "TN_ERROR_NOT_MEMBER":
-                raise
-            print(error, flush=True)
-
-
 if len(sys.argv) != 3:
     sys.exit(__doc__)
-with join(*sys.argv[1:]) as node:
+with tenure_node.Node(name=sys.argv[1], peers=sys.argv[2], admission_wait=math.inf) as node:
     group = node.group(Counter())
     while True:
         try:

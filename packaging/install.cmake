@@ -13,11 +13,13 @@ foreach(kind shared static)
         $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
 endforeach()
 set_target_properties(tenure_shared PROPERTIES EXPORT_NAME tenure)
-install(TARGETS tenure_shared EXPORT tenureTargets LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR})
+set_target_properties(tenure_sim_shared PROPERTIES EXPORT_NAME sim)
+install(TARGETS tenure_shared tenure_sim_shared EXPORT tenureTargets
+    LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR})
 install(TARGETS tenure_static EXPORT tenureStaticTargets
     ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR})
 install(DIRECTORY include/tenure DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}
-    FILES_MATCHING PATTERN "*.h")
+    FILES_MATCHING PATTERN "*.h" PATTERN "*.hpp")
 
 # CMake package files.
 set(package_dir ${CMAKE_INSTALL_LIBDIR}/cmake/tenure)
@@ -33,7 +35,7 @@ install(EXPORT tenureStaticTargets NAMESPACE tenure:: DESTINATION ${package_dir}
 
 # pkg-config: the prefix is where the file lies, less the path from the prefix to it.
 file(RELATIVE_PATH TN_PREFIX_FROM_PKGCONFIG /p/${CMAKE_INSTALL_LIBDIR}/pkgconfig /p)
-foreach(name tenure tenure-static)
+foreach(name tenure tenure-static tenure-sim)
     configure_file(${packaging}/${name}.pc.in ${configured}/${name}.pc @ONLY)
     install(FILES ${configured}/${name}.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig)
 endforeach()
@@ -62,7 +64,7 @@ install(FILES ${packaging}/systemd/tenure-lock@.timer DESTINATION lib/systemd/sy
 install(DIRECTORY ${packaging}/systemd/examples DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(FILES ${packaging}/grafana/tenure.json ${packaging}/prometheus/tenure.rules.yml
     DESTINATION ${CMAKE_INSTALL_DATADIR}/tenure)
-install(FILES python/tenure.py python/tenure_node.py
+install(FILES python/tenure.py python/tenure_node.py python/tenure_sim.py
     DESTINATION ${CMAKE_INSTALL_DATADIR}/tenure/python)
 install(FILES LICENSE CHANGELOG.md DESTINATION ${CMAKE_INSTALL_DOCDIR})
 

@@ -16,22 +16,26 @@ file and tenure.py must be beside your program, or installed by pip. docs/python
 """
 from __future__ import annotations
 
+import asyncio
 import atexit
+import concurrent.futures
 import contextlib
 import ctypes
 import functools
+import itertools
 import logging
 import mmap
+import operator
 import os
 import queue
 import sys
 import threading
 import time
-from typing import Any, Callable, Iterator
+from typing import Any, Callable, Iterator, NamedTuple
 
 from tenure import Error, Holding, LockTaken, _Claim, _ended, _exiting, _Latch, _Thread, now
 
-__all__ = ["Group", "Node", "NodeLock"]
+__all__ = ["Group", "Member", "Node", "NodeLock", "RolledBack"]
 
 _log = logging.getLogger("tenure")
 
@@ -40,13 +44,27 @@ _VERSION = "0.3.0"
 _RESULT_BYTES_MAX = 1 << 20
 _MACHINE = 1           # the id of the state machine in its group
 _RETRY = 1
+_ROLLED_BACK = 1
 _BUSY = -3
 _CLOSED = -4
 _TIMEOUT = -5
 _NOT_FOUND = -9
+_FULL = -10
+_NO_QUORUM = -12
 _UNKNOWN = -13
+_EVICTED = -14
 _IO = -20
+_NOT_MEMBER = -43
 _READ_LATEST = 1
+_RESULT_LOST = 2       # in tn_proposal_result.repeated
+_CHOSEN_IDS_LEVEL = 2  # the feature level from which a program may choose once-only ids
+_ROLES = {1: "follower", 2: "learner", 3: "voter"}
+
+# The once-only ids that this module chooses. A member's id and a number fill their lower 32 bits.
+_OWN_IDS = 0x7465_6E75 << 32
+
+# So many calls of one group wait at once for the tasks of asyncio. Further ones queue.
+_ASYNC_THREADS = 64
 
 # When the wait for a lock is over and no owner is known, the members get so long for their vote.
 _VOTE_SECONDS = 2.0
@@ -68,17 +86,24 @@ _View = _struct("tn_lease_view", owned=_u8, wanted=_u8, certain=_u8, table=_u8, 
                 remaining=_u64, name=ctypes.c_char * 64)
 _Execution = _struct("tn_execution", group=_u32, machine=_u32, slot=_u64, bytes=_pointer,
                      bytes_count=_size, context=_pointer, retries=_u32, proposed_here=_u32,
-                     reply_to=_pointer)
+                     reply_to=_pointer, feature_level=_u32, proposer_level=_u32, client=_u64,
+                     sequence=_u64)
 _EXECUTE = ctypes.CFUNCTYPE(_int, _pointer, ctypes.POINTER(_Execution))
 _SAVE = ctypes.CFUNCTYPE(_int, _pointer, _pointer, _pointer)
 _LOAD = ctypes.CFUNCTYPE(_int, _pointer, _u32, _pointer)
+_COVERED = ctypes.CFUNCTYPE(_u64, _pointer, _u32)
+_COMMIT = ctypes.CFUNCTYPE(_int, _pointer, _u32, _u64)
+_UNPIN_FILES = ctypes.CFUNCTYPE(None, _pointer, _u32)
+_LOAD_FILES = ctypes.CFUNCTYPE(_int, _pointer, _u32, _text)
 _Machine = _struct("tn_state_machine", id=_u32, data_bytes=_u32, data=_pointer, execute=_EXECUTE,
-                   before_propose=_pointer, covered=_pointer, pin=_pointer, save=_SAVE,
-                   unpin=_pointer, load=_LOAD)
+                   before_propose=_pointer, covered=_COVERED, pin=_pointer, save=_SAVE,
+                   unpin=_pointer, load=_LOAD, commit=_COMMIT, pin_files=_LOAD,
+                   unpin_files=_UNPIN_FILES, load_files=_LOAD_FILES)
 _GroupOptions = _struct("tn_group_options", id=_u32, mode=_u32, lease_table=_text,
                         machines=ctypes.POINTER(_Machine), machines_count=_u32, window_slots=_u32,
                         value_bytes_max=_u64, waiting_max=_u32, priority=_u32, log_keep_slots=_u64,
-                        accept_loss=_u32, on_notice=_pointer, on_leader=_pointer, data=_pointer)
+                        accept_loss=_u32, on_notice=_pointer, on_leader=_pointer, data=_pointer,
+                        wait_for_machines=_u64)
 _ProposeOptions = _struct("tn_propose_options", machine=_u32, register_client=_u32,
                           timeout_ns=_u64, client=_u64, sequence=_u64, leader_version=_u64,
                           context=_pointer)
@@ -88,6 +113,7 @@ _Member = _struct("tn_member", id=_u16, role=_u16, connected=_u8, may_stop=_u8, 
                   reserved=_u8, name=ctypes.c_char * 64, address=ctypes.c_char * 262)
 _Members = _struct("tn_members", cluster_id=_u8 * 16, version=_u32, count=_u32, list=_Member * 15,
                    closed_group=ctypes.c_int32)
+_Leader = _struct("tn_leader", node=_u16, reserved=_u16 * 3, version=_u64, name=ctypes.c_char * 64)
 
 _Size = _struct("tn_size", id=_u32, bytes=_u32)
 
@@ -108,6 +134,17 @@ _SIZES = {
     "tn_node_table": (12, 1024),
 }
 
+
+class _NodeOptions(ctypes.Structure):
+    """struct tn_node_options with these sizes, up to the one option that has no flag."""
+    _fields_ = [("name", _text), ("cluster", _text), ("members", _pointer), ("members_count", _u32),
+                ("drift_ppm", _u32), ("tables", _pointer), ("tables_count", _u32),
+                ("join", _pointer), ("join_count", _u32), ("follower", _u32), ("bootstrap", _u32),
+                ("data_dir", _text), ("listen_peer", _text), ("advertise_peer", _text),
+                ("peer_tls", _u8 * _SIZES["tn_node_tls"][1]), ("cluster_key_file", _text),
+                ("peer_plain", _u32), ("reporter", _text)]
+
+
 _FUNCTIONS = {
     "tn_strerror": (_text, _int),
     "tn_err_name": (_text, _int),
@@ -117,6 +154,8 @@ _FUNCTIONS = {
     "tn_node_close": (_int, _pointer),
     "tn_node_who_sized": (_int, _pointer, _text, _text, _pointer),
     "tn_node_members_sized": (_int, _pointer, _pointer),
+    "tn_node_feature_level": (_u32, _pointer),
+    "tn_node_member_remove": (_int, _pointer, _text, _u32, _u64),
     "tn_node_lease_open_sized": (_int, _pointer, _text, _text, _pointer, _pointer),
     "tn_node_lease_wait": (_int, _pointer, _u64),
     "tn_node_lease_owned": (ctypes.c_bool, _pointer, _pointer, _pointer),
@@ -124,6 +163,8 @@ _FUNCTIONS = {
     "tn_group_open_sized": (_int, _pointer, _pointer, _pointer, _pointer, _size),
     "tn_group_close": (_int, _pointer),
     "tn_group_is_leader": (ctypes.c_bool, _pointer, _pointer, _pointer),
+    "tn_group_leader": (None, _pointer, _pointer),
+    "tn_group_hand_over": (_int, _pointer, _text),
     "tn_group_propose_wait_sized": (_int, _pointer, _text, _size, _pointer, _pointer, _size,
                                     _pointer),
     "tn_group_read_wait_sized": (_int, _pointer, _int, _u64, _pointer),
@@ -131,6 +172,7 @@ _FUNCTIONS = {
     "tn_execution_reply": (_int, _pointer, _text, _size),
     "tn_checkpoint_write": (_int, _pointer, _text, _size),
     "tn_checkpoint_read": (_int, _pointer, _pointer, _size, _pointer),
+    "tn_files_add": (_int, _pointer, _text, _text),
 }
 
 
@@ -192,15 +234,15 @@ def _as_bytes(value: Any, what: str) -> bytes:
 # library that return at once, under _main_call. It leaves all others to a thread: _in_thread().
 
 _main_call = threading.RLock()
-_opening = threading.Lock()  # the parsed options belong to the library until the next call
+_parsing = threading.Lock()  # of options: one thread at a time
 _idle: list[queue.SimpleQueue] = []  # of each thread of _in_thread() that waits for a function
 _executing = threading.local()  # `node`: whose state machine the library runs on this thread
 
 
 def _in_child() -> None:
     """The parent's threads are gone, and may have had the mutexes."""
-    global _main_call, _opening, _idle
-    _main_call, _opening, _idle = threading.RLock(), threading.Lock(), []
+    global _main_call, _parsing, _idle
+    _main_call, _parsing, _idle = threading.RLock(), threading.Lock(), []
 
 
 os.register_at_fork(after_in_child=_in_child)
@@ -308,15 +350,30 @@ class _Handle:
         return pointer
 
 
+class Member(NamedTuple):
+    """A member of the cluster, as one node knows it: see struct tn_member in tenure/node.h."""
+    id: int
+    name: str
+    address: str
+    role: str  # "voter", "learner" or "follower"
+    connected: bool
+    may_stop: bool
+    leaving: bool
+
+
 class Node:
     """A member of a cluster inside this program. Its options are the flags of tenured(8), written
     as names: Node(name="a", peers="a=db1:2380,b=db2:2380", data_dir="a.tenure"). True stands for
     a flag without a value, and None for a flag that is not given. All threads may use the node.
-    Child processes that are made by os.fork() or multiprocessing's "fork" cannot."""
+    Child processes that are made by os.fork() or multiprocessing's "fork" cannot.
+
+    Two options are no flags. `admission_wait`: a node with an empty data directory waits at least
+    so many seconds for the other members. `reporter`: the path of tenured, which then reports a
+    crash of this process at once."""
 
     _words = []  # of all nodes: the library's messages begin with a name that lies among them
 
-    def __init__(self, **flags):
+    def __init__(self, *, admission_wait=0, reporter=None, **flags):
         if flags.get("data_dir") is False:
             raise ValueError("data_dir=False: for no data directory write diskless=True")
         words = [b"tenure"]
@@ -329,10 +386,12 @@ class Node:
         self._handle = _Handle("node")
         self._groups = []
         self._member_until = 0.0
+        self._name = ""
+        self._reporter = None if reporter is None else _c_string(os.fsdecode(reporter))
         self._changing = threading.RLock()  # while the node or one of its groups opens or closes
         atexit.register(self._at_exit)
         try:
-            _in_thread(functools.partial(self._open, words))
+            _in_thread(functools.partial(self._open, words, now() + admission_wait))
         except BaseException as reason:
             self._close(wait=isinstance(reason, Exception))
             raise
@@ -342,6 +401,12 @@ class Node:
 
     def __exit__(self, *_):
         self.close()
+
+    async def __aenter__(self):
+        return self
+
+    async def __aexit__(self, *_):
+        await asyncio.to_thread(self.close)
 
     def is_here(self):
         """False in a child process, which has none of the node's threads."""
@@ -359,9 +424,24 @@ class Node:
 
     def removed(self) -> bool:
         """True: this member was removed from the cluster, and serves no lock or group any more."""
+        return not self.members()
+
+    def members(self) -> list[Member]:
+        """The members of the cluster, with this one."""
         members = _Members()
         _expect(self._handle.call(_library().tn_node_members, ctypes.byref(members)))
-        return members.count == 0
+        return [Member(one.id, one.name.decode(), one.address.decode(), _ROLES[one.role],
+                       bool(one.connected), bool(one.may_stop), bool(one.leaving))
+                for one in members.list[:members.count]]
+
+    def remove_member(self, name: str, timeout: float = 10.0) -> None:
+        """Have a member leave the cluster for good. To add one, start it with `join`."""
+        def call() -> int:
+            with self._handle.use() as node:
+                return _library().tn_node_member_remove(node, _c_string(name), 0,
+                                                        _nanoseconds(timeout))
+
+        _expect(_in_thread(call))
 
     def who(self, name, table="names"):
         """What this node knows about a name: see struct tn_lease_view in tenure/lease.h."""
@@ -383,19 +463,28 @@ class Node:
         """Open a replicated log with a state machine: see Group."""
         return Group(self, machine, number)
 
-    def _open(self, words: list[bytes]) -> None:
+    def _open(self, words: list[bytes], wait_until: float) -> None:
         count = _int(len(words))
         argv = (_text * (len(words) + 1))(*words)
         options = ctypes.create_string_buffer(_SIZES["tn_node_options"][1])
         why = ctypes.create_string_buffer(512)
-        with self._changing, _opening:
+        with self._changing:
             self._handle.expect_open()
-            _expect(_library().tn_node_options_parse(options, ctypes.byref(count), argv, why,
-                                                     len(why)), why.value)
+            with _parsing:
+                _expect(_library().tn_node_options_parse(options, ctypes.byref(count), argv, why,
+                                                         len(why)), why.value)
             if count.value > 1:
                 raise ValueError(f"{argv[1].decode()}: tenured has no such option")
-            _expect(_library().tn_node_open(ctypes.byref(self._handle.pointer), options, why,
-                                            len(why)), why.value)
+            fields = _NodeOptions.from_buffer(options)
+            fields.reporter = self._reporter
+            self._name = (fields.name or b"default").decode()
+            # Each try waits for the other members. Between two tries Ctrl-C can end the wait.
+            while (error := _library().tn_node_open(
+                    ctypes.byref(self._handle.pointer), options, why,
+                    len(why))) == _NOT_MEMBER and now() < wait_until:
+                _log.warning("not started yet: %s", why.value.decode(errors="replace"))
+                self._handle.expect_open()
+            _expect(error, why.value)
 
     def _can_wait(self) -> bool:
         """False if closing would wait for the caller itself: for a call that a signal handler has
@@ -527,6 +616,260 @@ class _NodeClaim(_Claim):
                 _library().tn_node_lease_close(lease)
 
 
+class RolledBack(Exception):
+    """A machine's commit() raises this if it has lost the values since the last commit. They are
+    executed again."""
+
+
+class _Adapter:
+    """A machine as the library calls it, on threads of its own. An exception must not leave these
+    methods: ctypes would drop it, and return 0, as after a success."""
+
+    def __init__(self, machine: Any, node: Node | None) -> None:
+        self.machine = machine
+        self.mutex = threading.RLock()
+        self.fault: BaseException | None = None  # the last exception, until the machine goes on
+        self.bad_results: dict[tuple[int, int], str] = {}  # for propose(): see _key_of_result()
+        self._node = node
+        self._covered = operator.index(machine.covered()) if hasattr(machine, "pin_files") else 0
+
+    def failed(self, message: str, fault: BaseException, is_first: bool = True) -> None:
+        self.fault = fault
+        if is_first:
+            _log.error("%s", message, exc_info=fault)
+
+    def reply_failed(self, execution: Any, fault: Exception) -> None:
+        if execution.proposed_here:
+            key = _key_of_result(execution.client, execution.sequence, execution.slot)
+            self.bad_results[key] = str(fault)
+
+    def _guarded(self, message: str, function: Callable[[], int | None]) -> int:
+        _executing.node = self._node
+        try:
+            return function() or 0
+        except BaseException as fault:  # pylint: disable=broad-exception-caught
+            self.failed(message, fault)
+            return _IO
+
+    def execute(self, execution: Any) -> int:
+        entry = execution.contents
+        _executing.node = self._node
+        try:
+            value = ctypes.string_at(entry.bytes, entry.bytes_count)
+            with self.mutex:
+                reply = self.machine.execute(value)
+            self.fault = None
+        except BaseException as fault:  # pylint: disable=broad-exception-caught
+            self.failed(f"slot {entry.slot} can't be executed; trying again", fault,
+                        entry.retries == 0)
+            return _RETRY
+        try:
+            if reply is not None:
+                self._reply(execution, reply)
+        except Exception as fault:  # pylint: disable=broad-exception-caught
+            self.reply_failed(entry, fault)
+        return 0
+
+    def _reply(self, execution: Any, reply: Any) -> None:
+        reply = _as_bytes(reply.encode() if isinstance(reply, str) else reply, "its result")
+        if len(reply) > _RESULT_BYTES_MAX:
+            raise ValueError(f"its result has {len(reply)} bytes, and the limit is "
+                             f"{_RESULT_BYTES_MAX}: get long results with read()")
+        _expect(_library().tn_execution_reply(execution, reply, len(reply)))
+
+    def save(self, _pinned: None, checkpoint: int) -> int:
+        def write() -> int:
+            state = _as_bytes(self.machine.save(), "the state")  # no value is executed meanwhile
+            return _library().tn_checkpoint_write(checkpoint, state, len(state))
+
+        return self._guarded("the state can't be saved", write)
+
+    def load(self, _group: int, checkpoint: int) -> int:
+        def read() -> None:
+            buffer, count, state = ctypes.create_string_buffer(1 << 16), _size(1), bytearray()
+            while count.value > 0:
+                _expect(_library().tn_checkpoint_read(checkpoint, buffer, len(buffer),
+                                                      ctypes.byref(count)))
+                state += buffer[:count.value]
+            with self.mutex:
+                self.machine.load(bytes(state))
+
+        return self._guarded("the state can't be loaded", read)
+
+    def commit(self, _group: int, slot: int) -> int:
+        _executing.node = self._node
+        try:
+            with self.mutex:
+                self.machine.commit(slot)
+            self.fault = None
+            return 0
+        except RolledBack:
+            return _ROLLED_BACK
+        except BaseException as fault:  # pylint: disable=broad-exception-caught
+            self.failed(f"slot {slot} can't be committed; trying again", fault, self.fault is None)
+            return _IO
+
+    def covered(self, _group: int) -> int:
+        """After an exception, the last slot that is known to be stored."""
+        def ask() -> None:
+            with self.mutex:
+                self._covered = operator.index(self.machine.covered())
+
+        self._guarded("covered() has failed", ask)
+        return self._covered
+
+    def pin_files(self, _group: int, files: int) -> int:
+        """After an error of tn_files_add() the library sends nothing, and calls unpin_files()."""
+        def add() -> None:
+            with self.mutex:
+                paths = self.machine.pin_files()
+            if isinstance(paths, (str, bytes, os.PathLike)):
+                raise TypeError("pin_files() has returned one path: make it a list")
+            for path in map(os.fsencode, paths):
+                _library().tn_files_add(files, os.path.basename(path), path)
+
+        return self._guarded("the files can't be pinned", add)
+
+    def unpin_files(self, _group: int) -> None:
+        def call() -> None:
+            with self.mutex:
+                self.machine.unpin_files()
+
+        self._guarded("the files can't be unpinned", call)
+
+    def load_files(self, _group: int, directory: bytes) -> int:
+        def call() -> None:
+            with self.mutex:
+                self.machine.load_files(os.fsdecode(directory))
+
+        return self._guarded("the files can't be loaded", call)
+
+
+def _key_of_result(client: int, sequence: int, slot: int) -> tuple[int, int]:
+    """A request that is repeated has several slots."""
+    return (client, sequence if client else slot)
+
+
+def _machine_struct(machine: Any, adapter_of: Callable[[Any], _Adapter]) -> Any:
+    """The struct for machines of this kind. adapter_of(data) finds the one that a call is for."""
+    def forward(name: str, data: Any, *arguments: Any) -> Any:
+        return getattr(adapter_of(data), name)(*arguments)
+
+    has_files = hasattr(machine, "pin_files") or hasattr(machine, "load_files")
+    names = ["execute", *(["save", "load"] if hasattr(machine, "save") else [])]
+    if has_files:
+        names += ["commit", "covered", "pin_files", "load_files"]
+        if missing := [f"{name}()" for name in names if not hasattr(machine, name)]:
+            raise TypeError(f"a machine with files also needs {', '.join(missing)}")
+        names += [name for name in ("unpin_files", "load") if hasattr(machine, name)]
+    kinds = dict(_Machine._fields_)
+    return _Machine(id=_MACHINE,
+                    **{name: kinds[name](functools.partial(forward, name)) for name in names})
+
+
+class _Session:
+    """A once-only id. One request at a time uses it."""
+
+    def __init__(self, chosen: int) -> None:
+        self.id = chosen
+        self.is_registered = False
+
+
+class _Proposer:
+    """Proposes a value with a once-only id until its outcome is known.
+
+    The first registration would end the time in which other programs may choose ids (group.h). So a
+    member chooses ids too, one for each request that it has under way at once, and uses the same
+    ones after a restart. It registers only in a group that refuses new chosen ids already.
+
+    Requests are numbered from the slot of an empty value that this opening has proposed. So their
+    numbers lie above those of all earlier openings.
+    """
+    _NUMBERS_PER_SLOT = 1 << 20
+
+    def __init__(self, node: Node, handle: _Handle) -> None:
+        self._node = node
+        self._handle = handle
+        self._idle: list[_Session] = []
+        self._numbers = itertools.count()  # of sessions
+        self._sequences: Iterator[int] = iter(())
+        self._last = 0  # of `_sequences`
+        self._mutex = threading.Lock()
+
+    def propose(self, value: bytes, until: float, reply: Any, result: Any) -> tuple[int, Any]:
+        """Returns the library's error, and the options of the last try."""
+        options = _ProposeOptions(machine=_MACHINE)
+        if self._node._handle.call(_library().tn_node_feature_level) < _CHOSEN_IDS_LEVEL:
+            return self._call(value, options, until, reply, result), options
+        try:
+            session = self._idle.pop()
+        except IndexError:
+            own = [one.id for one in self._node.members() if one.name == self._node._name]
+            if not own:
+                raise Error(*_REMOVED) from None
+            session = _Session(_OWN_IDS | own[0] << 16 | next(self._numbers))
+        try:
+            return self._propose_once(session, value, options, until, reply, result), options
+        finally:
+            self._idle.append(session)
+
+    def _call(self, value: bytes, options: Any, until: float, reply: Any = None,
+              result: Any = None) -> int:
+        options.timeout_ns = _nanoseconds(until - now())
+        return _library().tn_group_propose_wait(
+            self._handle.pointer, value, len(value), ctypes.byref(options), reply,
+            0 if reply is None else len(reply), result and ctypes.byref(result))
+
+    def _propose_once(self, session: _Session, value: bytes, options: Any, until: float, reply: Any,
+                      result: Any) -> int:
+        may_be_executed = False
+        while True:
+            error = 0 if options.sequence else self._number(options, until)
+            if error == 0:
+                options.client = session.id
+                error = self._call(value, options, until, reply, result)
+                may_be_executed = may_be_executed or error == _UNKNOWN
+                if error == 0:
+                    return 0
+            # A registered id may have been removed after the value was executed.
+            if error == _EVICTED and not (may_be_executed and session.is_registered):
+                error = self._introduce(session, until)
+            if error == _FULL:  # other programs have chosen all ids that the group keeps
+                options.client = options.sequence = 0
+                return self._call(value, options, until, reply, result)
+            if error not in (0, _UNKNOWN, _NO_QUORUM, _BUSY) or now() >= until or \
+                    self._handle.closed.wait(0.01 if error else 0):
+                unsent = _NO_QUORUM if error in (0, _UNKNOWN) else error
+                return _UNKNOWN if may_be_executed else unsent
+
+    def _number(self, options: Any, until: float) -> int:
+        """Sets the request's number."""
+        with self._mutex:
+            options.sequence = next(self._sequences, 0)
+        if options.sequence == 0:
+            result = _ProposalResult()
+            if error := self._call(b"", _ProposeOptions(), until, None, result):
+                return error
+            with self._mutex:
+                first = result.slot * self._NUMBERS_PER_SLOT
+                if first > self._last:  # else another thread has a later slot
+                    self._last = first + self._NUMBERS_PER_SLOT - 1
+                    self._sequences = iter(range(first, self._last + 1))
+            return self._number(options, until)
+        return 0
+
+    def _introduce(self, session: _Session, until: float) -> int:
+        """The group does not know the session's id. A chosen one begins with request 1."""
+        error = _EVICTED if session.is_registered else self._call(
+            b"", _ProposeOptions(client=session.id, sequence=1), until)
+        if error == _EVICTED:
+            result = _ProposalResult()
+            error = self._call(b"", _ProposeOptions(register_client=1), until, None, result)
+            if error == 0:
+                session.id, session.is_registered = result.slot, True
+        return error
+
+
 class Group:
     """A replicated log with a state machine: see Node.group(). Open it at every member, with the
     same number.
@@ -537,20 +880,23 @@ class Group:
     and tries the same value again until it succeeds. So raise before the state is changed.
 
     With save(), which returns the whole state as bytes, and load(state), the log stays short.
+
+    A machine with files of its own has these methods instead (tenure/state_machine.h):
+    commit(slot) stores the values since its last call, together with the slot. covered() returns
+    the slot that is stored, or 0. pin_files() returns the paths of the files with the whole state.
+    unpin_files() is optional. load_files(directory) takes over the files of another member, which
+    lie there under their own names.
     """
 
     def __init__(self, node, machine, number):
         node._handle.expect_open()
         self._node = node
-        self._machine = machine
-        self._fault = None  # what execute() has raised last, until it succeeds
-        self._mutex = threading.RLock()  # of the machine
+        self._callbacks = _machine_struct(machine, lambda _data: self._adapter)  # used until close
+        self._adapter = _Adapter(machine, node)
+        self._mutex = self._adapter.mutex
         self._handle = _Handle("group")
-        self._bad_results: dict[int, str] = {}  # by slot, from _execute() to propose()
-        self._callbacks = _Machine(id=_MACHINE, execute=_EXECUTE(self._execute))  # used until close
-        if hasattr(machine, "save"):
-            self._callbacks.save = _SAVE(self._save)
-            self._callbacks.load = _LOAD(self._load)
+        self._proposer = _Proposer(node, self._handle)
+        self._pool = concurrent.futures.ThreadPoolExecutor(_ASYNC_THREADS)  # it has no thread yet
         self._expect_not_executing()
         try:
             _in_thread(functools.partial(self._open, number))
@@ -559,20 +905,36 @@ class Group:
             raise
 
     def propose(self, value, timeout=10.0):
-        """Have a value executed at all members. Returns the result of this member's machine. An
+        """Have a value executed at all members, at most once. Returns the result of this member's
+        machine. The value is proposed again until its outcome is known, or the time is over. An
         Error with the code TN_ERROR_UNKNOWN means that it may have been executed, or may be yet.
         With the code "bad_result" it was executed, and only the result can't be returned."""
         value = _as_bytes(value, "the value")
-        options = _ProposeOptions(machine=_MACHINE, timeout_ns=_nanoseconds(timeout))
+        until = now() + timeout
         pages = mmap.mmap(-1, _RESULT_BYTES_MAX, mmap.MAP_PRIVATE)  # only those in use cost time
         reply = (ctypes.c_char * _RESULT_BYTES_MAX).from_buffer(pages)
         result = _ProposalResult()
-        self._wait_for(_library().tn_group_propose_wait, value, len(value), ctypes.byref(options),
-                       reply, len(reply), ctypes.byref(result))
-        fault = self._bad_results.pop(result.slot, None)
+        faults = []
+
+        def call(_group: Any) -> int:
+            error, options = self._proposer.propose(value, until, reply, result)
+            key = _key_of_result(options.client, options.sequence, result.slot)
+            faults.append(self._adapter.bad_results.pop(key, None))
+            return error
+
+        self._wait_for(call)
+        fault = "its result was lost" if result.repeated == _RESULT_LOST else faults[0]
         if fault is not None:
             raise Error("bad_result", f"the value was executed, but {fault}")
         return ctypes.string_at(reply, result.bytes_count)
+
+    async def propose_async(self, value: Any, timeout: float = 10.0) -> bytes:
+        """As propose(), for asyncio. If the task is cancelled, the value may still be executed."""
+        return await self._in_pool(self.propose, _as_bytes(value, "the value"), timeout)
+
+    async def read_async(self, function: Callable[[], Any], timeout: float = 10.0) -> Any:
+        """As read(), for asyncio. The function runs on another thread."""
+        return await self._in_pool(self.read, function, timeout)
 
     def read(self, function, timeout=10.0):
         """Return function(), called when the machine has all values that were committed before.
@@ -585,6 +947,17 @@ class Group:
         """Does this member lead the group now? A child of fork() never does."""
         return self._handle.is_here() and self._handle.call(_library().tn_group_is_leader, None,
                                                             None)
+
+    def leader(self) -> str | None:
+        """The name of the member that leads by the log so far. It may have stopped since."""
+        leader = _Leader()
+        self._handle.call(_library().tn_group_leader, ctypes.byref(leader))
+        return leader.name.decode() or None
+
+    def hand_over(self, member: str | None = None) -> None:
+        """Let the member of this name lead, or any other one. Call it at the member that leads."""
+        _expect(self._handle.call(_library().tn_group_hand_over,
+                                  None if member is None else _c_string(member)))
 
     def checkpoint(self, timeout=10.0):
         """Save the state to the disk now. The group also does it by itself."""
@@ -608,8 +981,14 @@ class Group:
                                              ctypes.byref(self._handle.pointer), why, len(why)),
                     why.value)
 
+    def _in_pool(self, method: Callable[[Any, float], Any], argument: Any, timeout: float) -> Any:
+        self._handle.expect_open()
+        until = now() + timeout
+        return asyncio.wrap_future(self._pool.submit(lambda: method(argument, until - now())))
+
     def _free(self) -> None:
         self._handle.drain()
+        self._pool.shutdown(wait=False)
         with self._node._changing:
             _library().tn_group_close(self._handle.take())
             if self in self._node._groups:
@@ -634,7 +1013,7 @@ class Group:
             raise Error("TN_ERROR_UNKNOWN" if error == _UNKNOWN else _REMOVED[0], _REMOVED[1])
         if error == _UNKNOWN and self._node._handle.closed.is_set:
             raise _ended("TN_ERROR_UNKNOWN", "the node is closed; the value may yet be committed")
-        _expect(error, cause=self._fault)
+        _expect(error, cause=self._adapter.fault)
 
     def _was_removed(self) -> bool:
         """No error here may hide the outcome of a proposal."""
@@ -642,58 +1021,3 @@ class Group:
             return self._node.removed()
         except Error:  # the node is closed
             return False
-
-    # The library calls these on its own threads. An exception must not leave them: ctypes would
-    # drop it, and return 0, as after a success.
-
-    def _execute(self, _data, execution):
-        entry = execution.contents
-        _executing.node = self._node
-        try:
-            value = ctypes.string_at(entry.bytes, entry.bytes_count)
-            with self._mutex:
-                reply = self._machine.execute(value)
-            self._fault = None
-        except BaseException as fault:  # pylint: disable=broad-exception-caught
-            self._fault = fault
-            if entry.retries == 0:
-                _log.exception("slot %d can't be executed; trying again", entry.slot)
-            return _RETRY
-        try:
-            if reply is not None:
-                self._reply(execution, reply)
-        except Exception as fault:  # pylint: disable=broad-exception-caught
-            if entry.proposed_here:
-                self._bad_results[entry.slot] = str(fault)
-        return 0
-
-    def _reply(self, execution: Any, reply: Any) -> None:
-        reply = _as_bytes(reply.encode() if isinstance(reply, str) else reply, "its result")
-        if len(reply) > _RESULT_BYTES_MAX:
-            raise ValueError(f"its result has {len(reply)} bytes, and the limit is "
-                             f"{_RESULT_BYTES_MAX}: get long results with read()")
-        _expect(_library().tn_execution_reply(execution, reply, len(reply)))
-
-    def _save(self, _data, _pinned, checkpoint):
-        _executing.node = self._node
-        try:
-            state = _as_bytes(self._machine.save(), "the state")  # no value is executed meanwhile
-            return _library().tn_checkpoint_write(checkpoint, state, len(state))
-        except BaseException:  # pylint: disable=broad-exception-caught
-            _log.exception("the state can't be saved")
-            return _IO
-
-    def _load(self, _data, _group, checkpoint):
-        buffer, count, state = ctypes.create_string_buffer(1 << 16), _size(1), bytearray()
-        _executing.node = self._node
-        try:
-            while count.value > 0:
-                _expect(_library().tn_checkpoint_read(checkpoint, buffer, len(buffer),
-                                                      ctypes.byref(count)))
-                state += buffer[:count.value]
-            with self._mutex:
-                self._machine.load(bytes(state))
-            return 0
-        except BaseException:  # pylint: disable=broad-exception-caught
-            _log.exception("the state can't be loaded")
-            return _IO

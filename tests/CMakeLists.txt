@@ -110,3 +110,5 @@ foreach(source IN LISTS fuzz_sources)
     endif()
     add_dependencies(fuzz_targets ${stem})
 endforeach()
+
+add_subdirectory(cxx)

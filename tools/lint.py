@@ -27,7 +27,9 @@ HERE = pathlib.Path(__file__).resolve().parent.parent
 RELEASE = "afc5a8d9"
 C_FLAGS = ["-xc", "-std=c17", "-Iinclude", "-Isrc", "-Itests", '-DTN_SOURCE_DIR="."',
            '-DTN_BINARY_DIR="build"']
-SUFFIXES = {".c": "c", ".h": "c", ".py": "python", ".sh": "shell", ".js": "js"}
+CXX_FLAGS = ["-xc++", "-std=c++17", "-Iinclude"]
+SUFFIXES = {".c": "c", ".h": "c", ".cpp": "c", ".hpp": "c",
+            ".py": "python", ".sh": "shell", ".js": "js"}
 TSC_FLAGS = ["--allowJs", "--checkJs", "--noEmit", "--strict", "--skipLibCheck", "--target",
              "es2022", "--lib", "es2022,dom,dom.iterable"]
 DEBIAN_MODULES = "/usr/share/nodejs"  # only Debian's build of node searches there by default
@@ -98,7 +100,7 @@ def commands_for(root: pathlib.Path, names: list[str]) -> list[list[str]]:
                                  for language in ("c", "python", "shell", "js"))
     typed = [name for name in python if not name.startswith("tests/")]
     commands = [["clang-tidy", "--quiet", f"--config-file={HERE / '.clang-tidy'}", name, "--",
-                 *C_FLAGS] for name in c]
+                 *(CXX_FLAGS if name.endswith("pp") else C_FLAGS)] for name in c]
     if c:
         commands.append(["clang-format", f"--style=file:{HERE / '.clang-format'}", "--dry-run",
                          "--Werror", *c])

@@ -26,7 +26,7 @@ LEVELS = {
     "replica": 3, "service": 3, "locks": 3, "net": 3, "os": 3, "check": 3,
     "start": 4,
     "flags": 5, "node": 5, "sim": 5,
-    "backup": 6,
+    "backup": 6, "harness": 6,
     "api": 7,
     "cmd": 8,
 }
@@ -72,6 +72,7 @@ OUTSIDE = {
     "check": VALUE_HEADERS | {"errno.h", "math.h", "pthread.h", "sched.h", "stdatomic.h",
                               "stdlib.h", "sys/mman.h", "time.h", "unistd.h", "xxhash.h"},
     "node": SYSTEM_HEADERS | {"uv.h", "openssl/", "xxhash.h"},
+    "harness": SYSTEM_HEADERS | {"ftw.h", "sys/sendfile.h", "xxhash.h"},
     "backup": SYSTEM_HEADERS | {"openssl/"},
     "api": SYSTEM_HEADERS | {"uv.h", "openssl/", "jansson.h", "nghttp2/", "xxhash.h", "zlib.h",
                                "crypt.h"},
@@ -224,7 +225,7 @@ def check_outside_headers(tree):
                 yield path, number, f"a public header does not need <{header}>"
     for path in tree.below("examples"):
         for number, quote, header in includes(tree, path):
-            if quote != "<" and header != "tenure_core.h":  # the amalgamation
+            if quote != "<" and header not in ("tenure_core.h", "database.h"):  # their own
                 yield path, number, f'an example uses what is installed, not "{header}"'
 
 

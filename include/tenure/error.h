@@ -40,6 +40,7 @@ extern "C" {
     X(-25, NOT_EMPTY, "the directory belongs to another cluster or node")                          \
     X(-26, VERSION, "the data or the other member has a version that is not supported")            \
     X(-27, OLD_LIBRARY, "the program needs a later version of libtenure")                          \
+    X(-28, MACHINE, "the simulator has found a fault of the state machine")                        \
     X(-30, MALFORMED, "the bytes received are not a valid frame or request")                       \
     X(-31, TOO_LARGE, "larger than the limit")                                                     \
     X(-32, CHECKSUM, "the checksum does not match")                                                \

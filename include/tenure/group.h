@@ -115,6 +115,10 @@ struct tn_group_options {
      * that this member has missed, because it goes on from a checkpoint, are left out. [none] */
     void (*on_leader)(struct tn_group *group, const struct tn_leader_change *change, void *data);
     void *data;
+    /* 1: at a value for a machine that is not in `machines`, this member waits until the group is
+     * opened with that machine: see TN_HALT_MACHINE. Use it if your machines depend on each other.
+     * [0: the member passes over the value, and keeps its log for a later opening] */
+    uint64_t wait_for_machines;
 };
 
 /* Open a group at a running node [not callback]. The group reads its log. Its machines execute all
@@ -126,7 +130,7 @@ struct tn_group_options {
  * TN_ERROR_IO (this data cannot be written); TN_ERROR_FILE_LIMIT; TN_ERROR_FULL (TN_GROUPS_MAX
  * groups are open); TN_ERROR_NOT_FOUND (no such lease table); TN_ERROR_NO_MEMORY; TN_ERROR_CLOSED;
  * TN_ERROR_WRONG_THREAD; TN_ERROR_DAMAGED (a single node's log ends before the slot that a machine
- * has covered); TN_ERROR_OUT_OF_DATE (a machine covers less than tn_group_truncate() was told). */
+ * has covered); TN_ERROR_OUT_OF_DATE (a machine has lost what it covered, and the log is gone). */
 TN_SIZED int tn_group_open(struct tn_node *node, const struct tn_group_options *options,
                            struct tn_group **group, char *why, size_t why_size);
 
@@ -308,7 +312,7 @@ TN_EXPORT bool tn_group_current(const struct tn_group *group);
 /* Why a group makes no checkpoints, so that its log grows. */
 enum tn_checkpoint_obstacle {
     TN_CHECKPOINT_NO_OBSTACLE = 0,
-    TN_CHECKPOINT_NO_SAVE,    /* a state machine has no save() */
+    TN_CHECKPOINT_NO_SAVE,    /* a state machine has neither save() nor pin_files() */
     TN_CHECKPOINT_NO_MACHINE, /* the log has a value for a machine that is not registered here */
     TN_CHECKPOINT_FAILED,     /* the last try has failed; the group tries again a minute later */
 };
@@ -323,22 +327,23 @@ enum tn_halt {
     TN_HALT_VALUE,      /* execute() has returned TN_EXECUTE_UNKNOWN for slot `executed` + 1 */
     TN_HALT_ENTRY,      /* a later version of tenure has made the entry of that slot */
     TN_HALT_CHECKPOINT, /* a later version has made the checkpoint that this member has copied */
+    TN_HALT_MACHINE,    /* `wait_for_machines`: the log or a checkpoint needs a further machine */
 };
 
 struct tn_group_status {
     struct tn_log_status log;
     struct tn_log_counters counters;
-    uint64_t executed;            /* the machines have executed all slots up to this one */
-    uint32_t stalled;             /* 1: slot `executed` + 1 can't be executed, or gets a retry */
-    uint32_t calls;               /* open proposals of this node */
-    uint64_t retries;             /* how often execute() has returned TN_EXECUTE_RETRY */
-    uint64_t unknowns;            /* proposals that ended with TN_ERROR_UNKNOWN */
-    uint64_t once_ids;            /* once-only ids that the group keeps */
-    uint64_t leader_version;      /* of log.leader (struct tn_leader); 0: not executed here yet */
-    tn_time leader_ns;            /* so long ago this node has learned of it; 0: not known */
-    uint64_t checkpoint_slot;     /* of the last checkpoint; 0: there is none */
-    uint64_t checkpoint_bytes;    /* of its file */
-    uint64_t log_bytes;           /* executed since: a restart executes so much again */
+    uint64_t executed;         /* the machines have executed all slots up to this one */
+    uint32_t stalled;          /* 1: slot `executed` + 1 can't be executed, or gets a retry */
+    uint32_t calls;            /* open proposals of this node */
+    uint64_t retries;          /* how often execute() has asked for one, or commit() has failed */
+    uint64_t unknowns;         /* proposals that ended with TN_ERROR_UNKNOWN */
+    uint64_t once_ids;         /* once-only ids that the group keeps */
+    uint64_t leader_version;   /* of log.leader (struct tn_leader); 0: not executed here yet */
+    tn_time leader_ns;         /* so long ago this node has learned of it; 0: not known */
+    uint64_t checkpoint_slot;  /* of the last checkpoint; 0: there is none */
+    uint64_t checkpoint_bytes; /* of its file */
+    uint64_t log_bytes;        /* executed since: a restart executes so much again */
     uint32_t checkpoint_obstacle; /* enum tn_checkpoint_obstacle */
     TN_EXTENSION union {
         uint32_t halt;     /* enum tn_halt */
@@ -374,7 +379,8 @@ TN_EXPORT int tn_group_value(struct tn_group *group, uint64_t slot, void *bytes,
  * slots that this member had executed before the call. `timeout_ns`: the longest wait; 0: 10 s.
  * Errors: TN_ERROR_NOT_FOUND (the group makes no checkpoints: the status has the reason);
  * TN_ERROR_DISK_FULL, TN_ERROR_IO, or what save() has returned: the former checkpoint and the log
- * stay; TN_ERROR_TIMEOUT (it is still being made); TN_ERROR_CLOSED, TN_ERROR_WRONG_THREAD. */
+ * stay; TN_ERROR_TIMEOUT (it is still being made, or waits for covered() of a machine with files);
+ * TN_ERROR_CLOSED, TN_ERROR_WRONG_THREAD. */
 TN_EXPORT int tn_group_checkpoint(struct tn_group *group, tn_time timeout_ns);
 
 /* Keep the log from `slot` on, also when a checkpoint is made [any]. This lasts until the next

@@ -286,6 +286,9 @@ struct tn_node_options {
     /* The version of etcd that the store reports, such as "3.5.24", for a client that refuses the
      * default. It changes nothing else. [the newest that this release was tested with] */
     const char *store_etcd_version;
+    /* How long tn_node_open() waits at least for the other members to admit a node with an empty
+     * data directory, or TN_TIME_NEVER. The reason of the wait goes to `on_log`. [about 5 s] */
+    tn_time admission_wait_ns;
 };
 
 /* Set options from the command line of your program, with the flags of tenured(8): --name, --peers,
@@ -301,12 +304,12 @@ struct tn_node_options {
  * sets `*argc` to the number of words that are left: argv[0], unknown flags, other words, --help,
  * and everything from "--" on. Write the value of a flag of your own with a space or with '='.
  *
- * The texts and arrays in `options` belong to the library. They are valid until the next call of
- * this function. tn_node_open() copies them. The strings of `argv` must stay valid until the
- * process ends, as those of main() do.
+ * The texts and arrays in `options` belong to the library. They are valid until the same thread
+ * calls this function again; if it has ended, until any thread does. tn_node_open() copies them.
+ * The strings of `argv` must stay valid until the process ends, as those of main() do.
  *
- * Errors: TN_ERROR_INVALID. `why` (may be NULL) then gets a sentence that names the flag and says
- * what is wrong, and `argv` is undefined. */
+ * Errors: TN_ERROR_NO_MEMORY, TN_ERROR_INVALID. `why` (may be NULL) then gets a sentence that names
+ * the flag and says what is wrong, and `argv` is undefined. */
 TN_SIZED int tn_node_options_parse(struct tn_node_options *options, int *argc, char **argv,
                                    char *why, size_t why_size);
 

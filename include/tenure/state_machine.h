@@ -25,6 +25,9 @@ extern "C" {
  * save() and load() get one. */
 struct tn_checkpoint; /* Opaque. */
 
+/* The list of files that a machine hands to another member. pin_files() gets one. */
+struct tn_files; /* Opaque. */
+
 /* One value to execute. The struct and its pointers are valid until execute() returns. */
 struct tn_execution {
     uint32_t group;
@@ -58,6 +61,9 @@ enum tn_execute_result {
     TN_EXECUTE_UNKNOWN = 0x554e4b4e,
 };
 
+/* What commit() returns after a rollback. No error has this number. */
+#define TN_ROLLED_BACK 1
+
 struct tn_state_machine {
     uint32_t id; /* unique within the group, below TN_MACHINE_RESERVED_MIN */
     /* If the state is a plain struct without pointers, set this to its size, and let `data` point
@@ -78,8 +84,8 @@ struct tn_state_machine {
      * gives the machine only the slots above it. It does not call load() if that covers the
      * machine's last value in the checkpoint; below feature level 3, the checkpoint's slot. The
      * group does not know the results of the slots that it has not executed again. If repeated
-     * requests need them, store them in the machine. Such a machine needs save() and load() too, or
-     * the log grows.
+     * requests need them, store them in the machine. Such a machine also needs pin_files() and
+     * load_files(), or save() and load(). Without either the log grows.
      *
      * The slot must be one of this group's log. If the log ends before it, a single node does not
      * open the group. A member of a cluster reports an error when it learns where the log ends, and
@@ -112,7 +118,52 @@ struct tn_state_machine {
      * tn_checkpoint_read(). If that fails, leave the state as it was. It is called before the
      * machine's first execution, or between two of them. */
     int (*load)(void *data, uint32_t group, struct tn_checkpoint *from);
+
+    /* Store the effects of all values since the last call together, such as by one transaction.
+     * `slot` is that of the last one: store it with them, for covered(). The group calls this on
+     * the applier thread at the end of each *run*: when no further value waits, and after 512 at
+     * the latest. Until it has succeeded, no result of the run goes out, and no read is answered.
+     *
+     * Return TN_OK. After an error, the group calls it again a little later, and executes nothing
+     * meanwhile. After TN_ROLLED_BACK, it first executes the machine's values of the run again. In
+     * both cases the status shows `stalled`. [NULL: a result goes out when execute() returns] */
+    int (*commit)(void *data, uint32_t group, uint64_t slot);
+
+    /* State in files. A machine with covered(), pin_files() and load_files() needs no save(): its
+     * state is never copied into a checkpoint. The group asks covered() between runs, and deletes
+     * the log only up to that slot. So covered() must reach the slot of each executed value, sooner
+     * or later. All members must begin with the same state. This needs feature level 3. Below it,
+     * the group uses save() if there is one, and else keeps its log.
+     *
+     * The group calls the next three functions between two runs, never beside execute(). */
+
+    /* Another member needs the state. Bring the files up to the last executed value, name each
+     * with tn_files_add(), and return TN_OK or an error. They are sent from where they lie, while
+     * further values are executed. So until unpin_files(), their present bytes must not change. You
+     * may append to such a file, delete it, or rename another one over it. The other machines of
+     * the group are saved at the same moment, and their pin() is called even if one is held. */
+    int (*pin_files)(void *data, uint32_t group, struct tn_files *files);
+    /* The files may change again. It is called once for each pin_files() that has returned TN_OK: a
+     * minute after the last request of a receiver, or when the group closes. [none] */
+    void (*unpin_files)(void *data, uint32_t group);
+    /* Replace the state by the files of another member. They lie in `directory`, within the data
+     * directory, and are checked and synced. Move them to their place, make that durable, and
+     * return TN_OK. covered() must then return what they hold. The group deletes what is left.
+     *
+     * After an error or a crash, the group calls this again with the same directory, until
+     * covered() shows the new state. So move the file with the slot last, and pass over files that
+     * are gone already. rename() works only within the file system of the data directory. */
+    int (*load_files)(void *data, uint32_t group, const char *directory);
 };
+
+/* Add the regular file at `path` to the machine's state, with its present length. The receiver gets
+ * it as `name`: up to 255 bytes, without a slash. Call it from pin_files() only. The file stays
+ * open until unpin_files(); closing it ends your process's fcntl() locks on it. If a call fails,
+ * nothing is sent, even if pin_files() returns TN_OK. Errors: TN_ERROR_INVALID (the name is not
+ * allowed, or was added before), TN_ERROR_NOT_FOUND, TN_ERROR_READ_ONLY (no permission),
+ * TN_ERROR_IO, TN_ERROR_TOO_LARGE (more than TN_FILES_MAX files), TN_ERROR_NO_MEMORY (also: the
+ * process may open no further file). */
+TN_EXPORT int tn_files_add(struct tn_files *files, const char *name, const char *path);
 
 /* Append bytes to the state that save() writes. There is no limit but the disk's. Call it from
  * save() only. If a call fails, no checkpoint is made, even if save() returns TN_OK. Errors:

@@ -97,6 +97,10 @@
  * the slots that had no effect, such as duplicate requests (replica/skipped_slots.h). */
 #define TN_FEATURE_CHECKPOINT_SLOTS 3U
 
+/* From this feature level on, a checkpoint may omit the state machines that keep their state in
+ * files, and a transfer sends those files after it (store/machine_files.h). */
+#define TN_FEATURE_MACHINE_FILES 3U
+
 /* From this feature level on, a member may have several peer addresses in the member list. */
 #define TN_FEATURE_ADDRESS_LISTS 3U
 

@@ -3,8 +3,11 @@
 #define _GNU_SOURCE
 #include "flags/node_flags.h"
 
+#include <pthread.h>
+#include <stdatomic.h>
 #include <stddef.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/assert.h"
@@ -398,18 +401,66 @@ enum tn__flags_outcome tn__node_flags_read(struct tn__node_flags *read,
     return TN_FLAGS_GO_ON;
 }
 
+/* What tn_node_options_parse() returns stays valid until the same thread calls it again, so that
+ * threads can open their nodes at once. A thread that ends leaves it to the next call of any. */
+struct parsed {
+    struct tn__node_flags read;
+    struct parsed *next; /* in `left_over` */
+};
+
+static pthread_key_t own_parsed;
+static bool has_key;
+static _Atomic(struct parsed *) left_over; /* without a mutex, which a fork() could find locked */
+
+static void leave_parsed(void *value)
+{
+    struct parsed *parsed = value;
+    parsed->next = atomic_load(&left_over);
+    while (!atomic_compare_exchange_weak(&left_over, &parsed->next, parsed)) {
+    }
+}
+
+static void make_key(void)
+{
+    has_key = pthread_key_create(&own_parsed, leave_parsed) == 0;
+}
+
+/* The thread's room, emptied. NULL: out of memory. */
+static struct tn__node_flags *room_of_thread(void)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    for (struct parsed *old = atomic_exchange(&left_over, NULL), *next; old != NULL; old = next) {
+        next = old->next;
+        tn__flags_free(&old->read.flags);
+        free(old);
+    }
+    if (pthread_once(&once, make_key) != 0 || !has_key) {
+        return NULL;
+    }
+    struct parsed *parsed = pthread_getspecific(own_parsed);
+    if (parsed != NULL) {
+        tn__flags_free(&parsed->read.flags);
+    } else if ((parsed = calloc(1, sizeof(*parsed))) == NULL ||
+               pthread_setspecific(own_parsed, parsed) != 0) {
+        free(parsed);
+        return NULL;
+    }
+    return &parsed->read;
+}
+
 int tn__own_node_options_parse(struct tn_node_options *options, int *argc, char **argv, char *why,
                                size_t why_size)
 {
-    static struct tn__node_flags read;
-    tn__flags_free(&read.flags);
-    if (tn__node_flags_read(&read, &tn__shared_program, options, *argc, argv) != TN_FLAGS_GO_ON) {
+    struct tn__node_flags *read = room_of_thread();
+    if (read == NULL ||
+        tn__node_flags_read(read, &tn__shared_program, options, *argc, argv) != TN_FLAGS_GO_ON) {
         if (why != NULL && why_size > 0) {
-            snprintf(why, why_size, "%s", read.flags.complaint);
+            snprintf(why, why_size, "%s",
+                     read != NULL ? read->flags.complaint : tn_strerror(TN_ERROR_NO_MEMORY));
         }
-        return TN_ERROR_INVALID;
+        return read != NULL ? TN_ERROR_INVALID : TN_ERROR_NO_MEMORY;
     }
-    *argc = (*argc > 0 ? 1 : 0) + (int)read.flags.arguments_count;
+    *argc = (*argc > 0 ? 1 : 0) + (int)read->flags.arguments_count;
     argv[*argc] = NULL;
     return TN_OK;
 }

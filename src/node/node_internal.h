@@ -307,6 +307,7 @@ struct tn_node {
     struct tn__replica *replica;
     size_t replica_bytes;
     struct tn__node_file_writer file_writer;
+    char data_path[4096]; /* config.data_dir, absolute: the program may change its directory */
     struct tn__greeting greeting;
     _Atomic uint32_t level; /* the feature level in use */
     struct tn__node_members members;

@@ -247,6 +247,9 @@ static int start_with_directory(struct host *host, struct tn__text *why)
     while (error == TN_OK && host->start.state != TN_START_DONE) {
         error = carry_out(host, why);
     }
+    if (error == TN_OK && realpath(options.path, host->node->data_path) == NULL) {
+        snprintf(host->node->data_path, sizeof(host->node->data_path), "%s", options.path);
+    }
     if (error == TN_OK) {
         tn__node_file_writer_begin(host->node);
     }

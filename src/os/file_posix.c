@@ -166,6 +166,52 @@ static int posix_open(void *context, tn__file directory, const char *name, uint3
     return TN_OK;
 }
 
+static int posix_open_path(void *context, const char *path, tn__file *file)
+{
+    (void)context;
+    int flags = O_RDONLY | O_CLOEXEC | O_NONBLOCK;
+    int fd;
+    do {
+        fd = open(path, flags);
+    } while (fd < 0 && errno == EINTR);
+    if (fd < 0) {
+        return tn__file_posix_error(errno);
+    }
+    int error = check_regular(fd, flags);
+    if (error != TN_OK) {
+        close(fd);
+        return error;
+    }
+    *file = fd;
+    return TN_OK;
+}
+
+static int posix_open_subdirectory(void *context, tn__file parent, const char *name, bool create,
+                                   tn__file *directory)
+{
+    (void)context;
+    tn_assert(strchr(name, '/') == NULL);
+    if (create && mkdirat((int)parent, name, 0700) != 0 && errno != EEXIST) {
+        return tn__file_posix_error(errno);
+    }
+    int fd;
+    do {
+        fd = openat((int)parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    } while (fd < 0 && errno == EINTR);
+    if (fd < 0) {
+        return tn__file_posix_error(errno);
+    }
+    *directory = fd;
+    return TN_OK;
+}
+
+static int posix_remove_directory(void *context, tn__file parent, const char *name)
+{
+    (void)context;
+    tn_assert(strchr(name, '/') == NULL);
+    return unlinkat((int)parent, name, AT_REMOVEDIR) == 0 ? TN_OK : tn__file_posix_error(errno);
+}
+
 static void posix_close(void *context, tn__file file)
 {
     (void)context;
@@ -251,6 +297,12 @@ static int posix_sync(void *context, tn__file file)
     return status == 0 ? TN_OK : tn__file_posix_error(errno);
 }
 
+static void posix_write_back(void *context, tn__file file)
+{
+    (void)context;
+    (void)sync_file_range((int)file, 0, 0, SYNC_FILE_RANGE_WRITE);
+}
+
 static int posix_data_sync(void *context, tn__file file)
 {
     (void)context;
@@ -328,12 +380,16 @@ static const struct tn__file_operations posix_operations = {
     .truncate = posix_truncate,
     .sync = posix_sync,
     .data_sync = posix_data_sync,
+    .write_back = posix_write_back,
     .allocate = posix_allocate,
     .sync_directory = posix_sync,
     .rename = posix_rename,
     .unlink = posix_unlink,
     .lock = posix_lock,
     .is_abandoned = posix_is_abandoned,
+    .open_subdirectory = posix_open_subdirectory,
+    .remove_directory = posix_remove_directory,
+    .open_path = posix_open_path,
 };
 
 struct tn__files tn__file_posix(void)

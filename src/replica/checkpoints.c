@@ -8,7 +8,6 @@
 #include "base/assert.h"
 #include "base/numbers.h"
 #include "base/random.h"
-#include "base/text.h"
 
 #define LOG_BYTES_MIN_DEFAULT (64ULL << 20)
 
@@ -76,6 +75,14 @@ bool tn__checkpoints_sized(struct tn__checkpoints *checkpoints, uint64_t state_b
     return shrinks;
 }
 
+static void choose_id(struct tn__checkpoints *checkpoints, uint64_t random)
+{
+    for (uint32_t i = 0; i < TN_CHECKPOINT_ID_BYTES; i += 8) {
+        uint64_t word = tn__random_next(&random);
+        memcpy(checkpoints->id + i, &word, sizeof(word));
+    }
+}
+
 bool tn__checkpoints_look(struct tn__checkpoints *checkpoints, uint64_t executed,
                           uint64_t executed_bytes, tn_time now, uint64_t random)
 {
@@ -90,10 +97,7 @@ bool tn__checkpoints_look(struct tn__checkpoints *checkpoints, uint64_t executed
     if (!is_asked && (pauses || !is_due(checkpoints, executed_bytes))) {
         return false;
     }
-    for (uint32_t i = 0; i < TN_CHECKPOINT_ID_BYTES; i += 8) {
-        uint64_t word = tn__random_next(&random);
-        memcpy(checkpoints->id + i, &word, sizeof(word));
-    }
+    choose_id(checkpoints, random);
     checkpoints->wanted_at = now;
     checkpoints->job_follows_shrinking = checkpoints->has_shrunk;
     checkpoints->has_shrunk = false;
@@ -101,10 +105,19 @@ bool tn__checkpoints_look(struct tn__checkpoints *checkpoints, uint64_t executed
     return true;
 }
 
-/* The checkpoint that was begun needs a further report of the program. */
+/* The checkpoint that was begun needs a further report of the program, or of covered(). */
 static bool awaits_truncation(const struct tn__checkpoints *checkpoints)
 {
-    return checkpoints->job_error == TN_OK && checkpoints->job_covered > checkpoints->truncated;
+    return checkpoints->job_error == TN_OK && (checkpoints->job_covered > checkpoints->truncated ||
+                                               atomic_load(&checkpoints->awaits_machines));
+}
+
+void tn__checkpoints_stop_waiting(struct tn__checkpoints *checkpoints)
+{
+    if (state_of(checkpoints) == TN_CHECKPOINTS_BEGUN && awaits_truncation(checkpoints)) {
+        checkpoints->job_error = TN_ERROR_CANCELLED;
+        atomic_store(&checkpoints->awaits_machines, false);
+    }
 }
 
 bool tn__checkpoints_may_save(struct tn__checkpoints *checkpoints, uint64_t stored)
@@ -208,6 +221,10 @@ void tn__checkpoints_received(struct tn__checkpoints *checkpoints, uint64_t slot
     checkpoints->slot = slot;
     checkpoints->bytes = bytes;
     checkpoints->executed_then = executed_bytes;
+    if (checkpoints->error == TN_ERROR_CANCELLED) { /* it has made way for this one */
+        checkpoints->error = TN_OK;
+        hand_on_checkpoint(checkpoints, TN_CHECKPOINTS_REST);
+    }
 }
 
 uint64_t tn__checkpoints_log_ahead(const struct tn__checkpoints *checkpoints)
@@ -236,6 +253,41 @@ uint64_t tn__checkpoints_first_kept(const struct tn__checkpoints *checkpoints)
 
 /* ---- The executor ---------------------------------------------------------------------------- */
 
+const char *tn__machine_fault(const struct tn_state_machine *machine)
+{
+    bool has_files = machine->pin_files != NULL;
+    if (machine->id == TN_MACHINE_NONE || machine->id >= TN_MACHINE_RESERVED_MIN) {
+        return "a machine's id is 0 or reserved";
+    }
+    if (machine->execute == NULL) {
+        return "a machine has no execute function";
+    }
+    /* With files, load() alone reads the checkpoints of an earlier version of the program. */
+    bool lacks_save = machine->save == NULL && machine->load != NULL && !has_files;
+    if (lacks_save || (machine->save != NULL && machine->load == NULL) ||
+        (machine->data_bytes > 0 && (machine->save != NULL || machine->data == NULL))) {
+        return "a machine needs both save() and load(), or data and data_bytes, or nothing of "
+               "these";
+    }
+    if ((machine->pin != NULL && machine->save == NULL) ||
+        (machine->unpin != NULL && machine->pin == NULL)) {
+        return "pin() needs save(), and unpin() needs pin(): add what is missing";
+    }
+    if ((has_files || machine->load_files != NULL || machine->unpin_files != NULL) &&
+        (!has_files || machine->load_files == NULL || machine->covered == NULL)) {
+        return "a machine with files needs covered(), pin_files() and load_files(): add what is "
+               "missing";
+    }
+    return NULL;
+}
+
+/* Does the checkpoint that is being written get the state of this machine? */
+static bool is_saved(const struct tn__checkpoints *checkpoints,
+                     const struct tn_state_machine *machine)
+{
+    return tn__machine_saves(machine) && !tn__machine_uses_files(machine, checkpoints->job_level);
+}
+
 /* The state of one machine, or what is pinned of it, becomes a part. */
 static int save_machine(struct tn__checkpoints *checkpoints, const struct tn_state_machine *machine,
                         void *pinned)
@@ -259,7 +311,7 @@ static int save_machine(struct tn__checkpoints *checkpoints, const struct tn_sta
 }
 
 static int begin_written_file(struct tn__checkpoints *checkpoints,
-                              const struct tn__system_state *state)
+                              const struct tn__system_state *state, const struct tn_files *files)
 {
     const struct tn__checkpoints_options *options = &checkpoints->options;
     struct tn__checkpoint_head head = {.group = options->key,
@@ -268,14 +320,16 @@ static int begin_written_file(struct tn__checkpoints *checkpoints,
                                        .checksum = state->checksum};
     memcpy(head.cluster_id, options->cluster_id, sizeof(head.cluster_id));
     memcpy(head.id, checkpoints->id, sizeof(head.id));
-    int error = tn__checkpoint_create(&checkpoints->to, &options->place, &head);
+    int error = (files != NULL ? tn__checkpoint_create_export
+                               : tn__checkpoint_create)(&checkpoints->to, &options->place, &head);
     if (error != TN_OK) {
         return error;
     }
     error = tn__checkpoint_begin_part(checkpoints->to, TN_CHECKPOINT_PART_SYSTEM);
     error = error == TN_OK ? tn__system_state_save(state, checkpoints->to) : error;
     int ended = tn__checkpoint_end_part(checkpoints->to);
-    return error == TN_OK ? ended : error;
+    error = error == TN_OK ? ended : error;
+    return error == TN_OK && files != NULL ? tn__files_save(files, checkpoints->to) : error;
 }
 
 /* A part with the id of a machine and a slot in each pair. Without pairs there is no such part. */
@@ -300,7 +354,7 @@ static int save_last(const struct tn__checkpoints *checkpoints,
         return TN_OK;
     }
     for (uint32_t i = 0; i < machines_count; i++) {
-        if (tn__machine_saves(&machines[i]) && machines[i].covered != NULL) {
+        if (is_saved(checkpoints, &machines[i]) && machines[i].covered != NULL) {
             pairs[count][0] = machines[i].id;
             pairs[count++][1] = given[i];
         }
@@ -316,34 +370,34 @@ static int save_covered(struct tn__checkpoints *checkpoints,
     size_t count = 0;
     checkpoints->job_covered = 0;
     for (uint32_t i = 0; i < machines_count; i++) {
-        if (!tn__machine_saves(&machines[i])) {
+        if (!is_saved(checkpoints, &machines[i])) {
             tn_assert(machines[i].covered != NULL);
             pairs[count][0] = machines[i].id;
             pairs[count++][1] = given[i];
-            checkpoints->job_covered = tn__larger(checkpoints->job_covered, given[i]);
+            if (!tn__machine_uses_files(&machines[i], checkpoints->job_level)) {
+                checkpoints->job_covered = tn__larger(checkpoints->job_covered, given[i]);
+            }
         }
     }
     return save_pairs(checkpoints->to, TN_CHECKPOINT_PART_COVERED, pairs, count);
 }
 
-void tn__checkpoints_begin(struct tn__checkpoints *checkpoints,
-                           const struct tn__system_state *state,
-                           const struct tn_state_machine *machines, uint32_t machines_count,
-                           const uint64_t *given, uint64_t executed_bytes)
+/* Write all but the pinned machines. `files`: of an export; else NULL. */
+static int begin_job(struct tn__checkpoints *checkpoints, const struct tn__system_state *state,
+                     const struct tn_state_machine *machines, uint32_t machines_count,
+                     const uint64_t *given, const struct tn_files *files)
 {
-    tn_assert(state_of(checkpoints) == TN_CHECKPOINTS_WANTED && checkpoints->to == NULL);
     tn_assert(machines_count <= TN_MACHINES_MAX);
     checkpoints->job_slot = state->slot;
     checkpoints->job_level = state->level;
-    checkpoints->job_executed = executed_bytes;
     checkpoints->failed_machine = 0;
     checkpoints->pinned_count = 0;
-    int error = begin_written_file(checkpoints, state);
+    int error = begin_written_file(checkpoints, state, files);
     error = error == TN_OK ? save_covered(checkpoints, machines, machines_count, given) : error;
     error = error == TN_OK ? save_last(checkpoints, machines, machines_count, given) : error;
     for (uint32_t i = 0; i < machines_count && error == TN_OK; i++) {
         const struct tn_state_machine *machine = &machines[i];
-        if (!tn__machine_saves(machine)) {
+        if (!is_saved(checkpoints, machine)) {
             continue;
         }
         if (machine->pin == NULL) {
@@ -359,8 +413,45 @@ void tn__checkpoints_begin(struct tn__checkpoints *checkpoints,
         checkpoints->pinned[checkpoints->pinned_count++] =
             (struct tn__pinned){.machine = machine, .pinned = pinned};
     }
-    checkpoints->job_error = error;
+    return error;
+}
+
+void tn__checkpoints_begin(struct tn__checkpoints *checkpoints,
+                           const struct tn__system_state *state,
+                           const struct tn_state_machine *machines, uint32_t machines_count,
+                           const uint64_t *given, uint64_t executed_bytes)
+{
+    tn_assert(state_of(checkpoints) == TN_CHECKPOINTS_WANTED && checkpoints->to == NULL);
+    checkpoints->job_executed = executed_bytes;
+    checkpoints->job_error = begin_job(checkpoints, state, machines, machines_count, given, NULL);
     hand_on_checkpoint(checkpoints, TN_CHECKPOINTS_BEGUN);
+}
+
+/* Save the pinned machines unless there is an error already, and unpin them. */
+static int save_pinned(struct tn__checkpoints *checkpoints, int error)
+{
+    for (uint32_t i = 0; i < checkpoints->pinned_count; i++) {
+        const struct tn__pinned *pinned = &checkpoints->pinned[i];
+        error = error == TN_OK ? save_machine(checkpoints, pinned->machine, pinned->pinned) : error;
+        if (pinned->machine->unpin != NULL) {
+            pinned->machine->unpin(pinned->machine->data, pinned->pinned);
+        }
+    }
+    checkpoints->pinned_count = 0;
+    return error;
+}
+
+int tn__checkpoints_export(const struct tn__checkpoints_options *options, uint64_t random,
+                           const struct tn__system_state *state,
+                           const struct tn_state_machine *machines, uint32_t machines_count,
+                           const uint64_t *given, const struct tn_files *files, tn__file *file)
+{
+    struct tn__checkpoints job = {.options = *options};
+    choose_id(&job, random);
+    int error = save_pinned(&job, begin_job(&job, state, machines, machines_count, given, files));
+    error = error == TN_OK ? tn__checkpoint_finish_export(job.to, file) : error;
+    tn__checkpoint_close(job.to);
+    return error;
 }
 
 void tn__checkpoints_refuse(struct tn__checkpoints *checkpoints, int error)
@@ -391,14 +482,7 @@ void tn__checkpoints_save(struct tn__checkpoints *checkpoints)
     tn_assert(state_of(checkpoints) == TN_CHECKPOINTS_SAVING);
     int error = checkpoints->job_error;
     tn_assert(error != TN_OK || checkpoints->to != NULL);
-    for (uint32_t i = 0; i < checkpoints->pinned_count; i++) {
-        const struct tn__pinned *pinned = &checkpoints->pinned[i];
-        error = error == TN_OK ? save_machine(checkpoints, pinned->machine, pinned->pinned) : error;
-        if (pinned->machine->unpin != NULL) {
-            pinned->machine->unpin(pinned->machine->data, pinned->pinned);
-        }
-    }
-    checkpoints->pinned_count = 0;
+    error = save_pinned(checkpoints, error);
     error = error == TN_OK ? save_skipped(checkpoints) : error;
     tn__skipped_slots_free(&checkpoints->job_skipped, &checkpoints->options.place.memory);
     error = error == TN_OK ? tn__checkpoint_finish(checkpoints->to) : error;
@@ -414,224 +498,6 @@ void tn__checkpoints_cancel(struct tn__checkpoints *checkpoints)
 {
     checkpoints->job_error = TN_ERROR_CANCELLED;
     tn__checkpoints_save(checkpoints);
-}
-
-/* ---- A start --------------------------------------------------------------------------------- */
-
-/* The system state is that of the head's slot, or the file is none of ours. Bytes behind it are
- * fields of a later version. */
-int tn__checkpoints_load_system(struct tn_checkpoint *from, struct tn__system_state *state)
-{
-    const struct tn__checkpoint_head *head = tn__checkpoint_head(from);
-    uint32_t part = 0;
-    int error = tn__checkpoint_next_part(from, &part);
-    error = error == TN_ERROR_NOT_FOUND || (error == TN_OK && part != TN_CHECKPOINT_PART_SYSTEM)
-                ? TN_ERROR_DAMAGED
-                : error;
-    error = error == TN_OK ? tn__system_state_load(state, from) : error;
-    error = error == TN_OK && !tn__checkpoint_part_is_read(from) ? TN_ERROR_VERSION : error;
-    bool fits = error != TN_OK || (state->slot == head->slot && state->checksum == head->checksum);
-    return fits ? error : TN_ERROR_MALFORMED;
-}
-
-static int open_named(struct tn_checkpoint **from, const struct tn__checkpoint_place *place,
-                      const char *suffix, const uint8_t cluster_id[16], uint32_t key,
-                      struct tn__system_state *state, char *why, size_t why_size)
-{
-    char name[TN_CHECKPOINT_NAME_BYTES];
-    tn__checkpoint_name(name, key, suffix);
-    int error = tn__checkpoint_open(from, place, name, cluster_id, key, why, why_size);
-    if (error != TN_OK) {
-        return error;
-    }
-    error = tn__checkpoints_load_system(*from, state);
-    if (error != TN_OK) {
-        struct tn__text text;
-        tn__text_init(&text, why, why_size);
-        tn__text_add(&text, "checkpoint %s: the state of the log in it can't be used: %s", name,
-                     error == TN_ERROR_VERSION ? "it " TN_WRITTEN_LATER : tn_strerror(error));
-        tn__checkpoint_close(*from);
-        *from = NULL;
-    }
-    return error;
-}
-
-int tn__checkpoints_read(struct tn_checkpoint **from, const struct tn__checkpoint_place *place,
-                         const uint8_t cluster_id[16], uint32_t key, struct tn__system_state *state,
-                         char *why, size_t why_size)
-{
-    return open_named(from, place, "", cluster_id, key, state, why, why_size);
-}
-
-int tn__checkpoints_open(struct tn_checkpoint **from, const struct tn__checkpoint_place *place,
-                         const uint8_t cluster_id[16], uint32_t key, struct tn__system_state *state,
-                         char *why, size_t why_size)
-{
-    char name[TN_CHECKPOINT_NAME_BYTES];
-    tn__checkpoint_name(name, key, TN_CHECKPOINT_RECEIVED); /* half a copy */
-    (void)place->files.operations->unlink(place->files.context, place->directory, name);
-    int error = tn__checkpoints_read(from, place, cluster_id, key, state, why, why_size);
-    if (error != TN_OK) {
-        return error;
-    }
-    /* K1: an earlier process may have ended before the file's name was durable. */
-    error = place->files.operations->sync_directory(place->files.context, place->directory);
-    if (error != TN_OK) {
-        struct tn__text text;
-        tn__text_init(&text, why, why_size);
-        tn__text_add(&text, "the data directory can't be synced: %s. Check the disk",
-                     tn_strerror(error));
-        tn__checkpoint_close(*from);
-        *from = NULL;
-    }
-    return error;
-}
-
-int tn__checkpoints_receive(struct tn_checkpoint **from, const struct tn__checkpoint_place *place,
-                            const uint8_t cluster_id[16], uint32_t key,
-                            struct tn__system_state *state, char *why, size_t why_size)
-{
-    char name[TN_CHECKPOINT_NAME_BYTES];
-    tn__checkpoint_name(name, key, TN_CHECKPOINT_RECEIVED);
-    int error =
-        open_named(from, place, TN_CHECKPOINT_RECEIVED, cluster_id, key, state, why, why_size);
-    if (error != TN_OK) {
-        return error;
-    }
-    error = tn__checkpoint_switch(place, key, name, tn__checkpoint_head(*from)->block_bytes);
-    if (error != TN_OK) {
-        tn__checkpoint_close(*from);
-        *from = NULL;
-    }
-    return error;
-}
-
-/* Into a copy first, as a struct of another version of the program may have another size. */
-static int load_data(struct tn_checkpoint *from, const struct tn_state_machine *machine)
-{
-    const struct tn__memory *memory = tn__checkpoint_memory(from);
-    void *copy = memory->allocate(memory->context, NULL, machine->data_bytes);
-    size_t count = 0;
-    if (copy == NULL) {
-        return TN_ERROR_NO_MEMORY;
-    }
-    int error = tn_checkpoint_read(from, copy, machine->data_bytes, &count);
-    if (error == TN_OK && (count != machine->data_bytes || !tn__checkpoint_part_is_read(from))) {
-        error = TN_ERROR_INVALID;
-    }
-    if (error == TN_OK) {
-        memcpy(machine->data, copy, machine->data_bytes);
-    }
-    (void)memory->allocate(memory->context, copy, 0);
-    return error;
-}
-
-static int load_machine(struct tn_checkpoint *from, uint32_t group,
-                        const struct tn_state_machine *machine)
-{
-    if (machine->load == NULL && machine->data_bytes > 0) {
-        return load_data(from, machine);
-    }
-    if (machine->load == NULL) {
-        return TN_ERROR_INVALID; /* an earlier version of the program could save it */
-    }
-    int error = machine->load(machine->data, group, from);
-    return error == TN_OK && !tn__checkpoint_part_is_read(from) ? TN_ERROR_INVALID : error;
-}
-
-/* The place of the machine with this id; `machines_count`: there is none. */
-static uint32_t place_of_machine(const struct tn__checkpoint_target *target, uint64_t id)
-{
-    uint32_t place = 0;
-    while (place < target->machines_count && target->machines[place].id != id) {
-        place++;
-    }
-    return place;
-}
-
-/* Read a part of save_pairs(). slots[i] is set for each machine i that it names. */
-static int load_pairs(struct tn_checkpoint *from, struct tn__checkpoint_target *target,
-                      uint64_t slots[TN_MACHINES_MAX])
-{
-    uint64_t pairs[TN_MACHINES_MAX][2];
-    size_t bytes = 0;
-    int error = tn_checkpoint_read(from, pairs, sizeof(pairs), &bytes);
-    if (error == TN_OK && (bytes % sizeof(pairs[0]) != 0 || !tn__checkpoint_part_is_read(from))) {
-        error = TN_ERROR_MALFORMED;
-    }
-    for (size_t pair = 0; error == TN_OK && pair < bytes / sizeof(pairs[0]); pair++) {
-        uint32_t i = place_of_machine(target, pairs[pair][0]);
-        if (i < target->machines_count) {
-            slots[i] = pairs[pair][1];
-        } else {
-            target->is_foreign = true;
-        }
-    }
-    return error;
-}
-
-/* Check the machines against the part that save_covered() has written. */
-static int load_covered(struct tn_checkpoint *from, struct tn__checkpoint_target *target)
-{
-    uint64_t needed[TN_MACHINES_MAX] = {0};
-    int error = load_pairs(from, target, needed);
-    for (uint32_t i = 0; error == TN_OK && i < target->machines_count; i++) {
-        if (target->covered[i] < needed[i]) {
-            target->machine = target->machines[i].id;
-            error = TN_ERROR_OUT_OF_DATE;
-        }
-    }
-    return error;
-}
-
-/* last[i]: no later value is in the state of machine i. A machine that has had no value is loaded
- * in any case, as its state may not be the first one of the others. */
-static int load_part(struct tn_checkpoint *from, struct tn__checkpoint_target *target, uint32_t id,
-                     const uint64_t *last)
-{
-    uint32_t i = place_of_machine(target, id);
-    if (i == target->machines_count) {
-        target->is_foreign = true;
-        return TN_OK;
-    }
-    const struct tn_state_machine *machine = &target->machines[i];
-    if (machine->covered != NULL && target->given[i] != 0 && target->given[i] >= last[i]) {
-        return TN_OK;
-    }
-    int error = load_machine(from, target->group, machine);
-    if (error == TN_OK) {
-        target->given[i] = last[i];
-    } else {
-        target->machine = id;
-    }
-    return error;
-}
-
-int tn__checkpoints_load(struct tn_checkpoint *from, struct tn__checkpoint_target *target)
-{
-    uint64_t last[TN_MACHINES_MAX];
-    uint32_t part = 0;
-    target->is_foreign = false;
-    target->machine = 0;
-    for (uint32_t i = 0; i < TN_MACHINES_MAX; i++) {
-        last[i] = tn__checkpoint_head(from)->slot;
-    }
-    int error;
-    while ((error = tn__checkpoint_next_part(from, &part)) == TN_OK) {
-        if (part == TN_CHECKPOINT_PART_COVERED) {
-            error = load_covered(from, target);
-        } else if (part == TN_CHECKPOINT_PART_LAST) {
-            error = load_pairs(from, target, last);
-        } else if (part != TN_CHECKPOINT_PART_SKIPPED) {
-            error = load_part(from, target, part, last);
-        } else if (target->skipped != NULL) {
-            error = tn__skipped_slots_load(target->skipped, target->memory, from);
-        }
-        if (error != TN_OK) {
-            return error;
-        }
-    }
-    return error == TN_ERROR_NOT_FOUND ? TN_OK : error;
 }
 
 void tn__checkpoints_check(const struct tn__checkpoints *checkpoints, uint64_t executed)

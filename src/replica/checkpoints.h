@@ -48,6 +48,9 @@
  * executed. The checkpoint stays BEGUN until a report reaches that slot, and is loaded only where
  * the machine covers it.
  *
+ * Files (K6, executor_files.c). A machine with pin_files() is stored in the same way. The
+ * checkpoint stays BEGUN until the executor has seen that the machine covers its slot.
+ *
  * Invariants (tn__checkpoints_check):
  *   1. The slot of a checkpoint is never above the last executed one, and never falls.
  *   2. The first slot that the log must keep is at most the one after the checkpoint. Without a
@@ -61,9 +64,10 @@
 #include <tenure/limits.h>
 #include <tenure/state_machine.h>
 
+#include "base/feature_level.h"
 #include "replica/skipped_slots.h"
 #include "replica/system_state.h"
-#include "store/checkpoint.h"
+#include "store/machine_files.h"
 
 enum tn__checkpoints_state {
     TN_CHECKPOINTS_REST = 0,
@@ -97,6 +101,9 @@ struct tn__pinned {
 struct tn__checkpoints {
     struct tn__checkpoints_options options;
     _Atomic uint32_t state; /* enum tn__checkpoints_state */
+    /* BEGUN: a machine with files does not cover its last value yet. The executor sets it before it
+     * begins, and clears it. The loop clears it when it gives the checkpoint up. */
+    _Atomic bool awaits_machines;
 
     /* The loop. */
     uint64_t slot;          /* of the last checkpoint; 0: there is none */
@@ -156,6 +163,9 @@ void tn__checkpoints_add_skipped(struct tn__checkpoints *checkpoints,
 /* The loop has to look again, as the executor or the log's disk is not done. */
 bool tn__checkpoints_are_awaited(const struct tn__checkpoints *checkpoints);
 
+/* Give up one that waits for its machines, as they are to be loaded from another member. */
+void tn__checkpoints_stop_waiting(struct tn__checkpoints *checkpoints);
+
 /* The group ends, and no side runs: give up one that was begun. */
 void tn__checkpoints_close(struct tn__checkpoints *checkpoints);
 
@@ -191,6 +201,15 @@ static inline bool tn__machine_saves(const struct tn_state_machine *machine)
     return machine->save != NULL || machine->data_bytes > 0;
 }
 
+/* K6: does the state of the machine stay out of the checkpoints of this feature level? */
+static inline bool tn__machine_uses_files(const struct tn_state_machine *machine, uint32_t level)
+{
+    return machine->pin_files != NULL && level >= TN_FEATURE_MACHINE_FILES;
+}
+
+/* What is wrong with the functions of a machine, as a sentence. NULL: nothing. */
+const char *tn__machine_fault(const struct tn_state_machine *machine);
+
 /* ---- The executor ---------------------------------------------------------------------------- */
 
 static inline bool tn__checkpoints_are_wanted(const struct tn__checkpoints *checkpoints)
@@ -204,6 +223,13 @@ void tn__checkpoints_begin(struct tn__checkpoints *checkpoints,
                            const struct tn__system_state *state,
                            const struct tn_state_machine *machines, uint32_t machines_count,
                            const uint64_t *given, uint64_t executed_bytes);
+
+/* K6: write an export at the slot of `state`, which lists `files`. `random`: for its id. On success
+ * the caller owns `*file`. Errors: those of the files and of save(). */
+int tn__checkpoints_export(const struct tn__checkpoints_options *options, uint64_t random,
+                           const struct tn__system_state *state,
+                           const struct tn_state_machine *machines, uint32_t machines_count,
+                           const uint64_t *given, const struct tn_files *files, tn__file *file);
 
 /* There can be none now: the try ends with this error. */
 void tn__checkpoints_refuse(struct tn__checkpoints *checkpoints, int error);
@@ -254,6 +280,7 @@ struct tn__checkpoint_target {
     uint32_t group;
     uint32_t machines_count;
     const struct tn_state_machine *machines;
+    const struct tn__checkpoint_place *place; /* of the checkpoint; read for machines with files */
     const uint64_t *covered;           /* by the durable state of each machine, at the start */
     uint64_t *given;                   /* the last slot that each one has; the load raises it */
     struct tn__skipped_slots *skipped; /* an empty set that gets the checkpoint's; may be NULL */
@@ -266,7 +293,8 @@ struct tn__checkpoint_target {
 /* Load the machines from the rest of the checkpoint. One with covered() that has all its values
  * already is left alone. Errors: those of load(), TN_ERROR_INVALID (the machine has no load(), or
  * it has not read all that save() wrote), TN_ERROR_OUT_OF_DATE (its state is not in the checkpoint,
- * and it covers too few slots). */
+ * and it covers too few slots), those of load_files(), TN_ERROR_CONFLICT (after that, covered()
+ * does not fit the checkpoint). */
 int tn__checkpoints_load(struct tn_checkpoint *from, struct tn__checkpoint_target *target);
 
 /* Check the invariants [loop]. */

@@ -50,11 +50,13 @@ int tn_execution_reply(const struct tn_execution *execution, const void *bytes, 
 {
     struct tn__executor *executor = execution->reply_to;
     tn_assert(executor != NULL);
-    tn_assert(execution->slot == tn__executor_executed(executor) + 1);
+    tn_assert(execution->slot > tn__executor_executed(executor));
     if (count > TN_RESULT_BYTES_MAX) {
         return TN_ERROR_TOO_LARGE;
     }
-    if (!reply_has_room(executor, (uint32_t)count)) {
+    if (!reply_has_room(executor, (uint32_t)count) ||
+        (executor->run.is_possible &&
+         !tn__buffer_make_room(&executor->run.results, &executor->options.memory, count))) {
         return TN_ERROR_NO_MEMORY;
     }
     if (count > 0) {
@@ -91,12 +93,31 @@ static uint32_t find_machine(const struct tn__executor *executor, uint32_t id)
     return place;
 }
 
+struct tn_execution tn__executor_execution(struct tn__executor *executor,
+                                           const struct tn__log_envelope *envelope, uint64_t slot,
+                                           const uint8_t *bytes, size_t count)
+{
+    return (struct tn_execution){
+        .group = executor->options.group,
+        .machine = envelope->machine,
+        .slot = slot,
+        .bytes = bytes,
+        .bytes_count = count,
+        .retries = executor->retries,
+        .reply_to = executor,
+        .feature_level = executor->state.level,
+        .proposer_level = envelope->level,
+        .client = envelope->client,
+        .sequence = envelope->sequence,
+    };
+}
+
 /* False: the machine asks for a retry, or does not know the value. */
 static bool run_machine(struct tn__executor *executor, const struct call *call, uint32_t place)
 {
     const struct tn__executor_options *options = &executor->options;
     tn_assert(place < options->machines_count && executor->machines[place].execute != NULL);
-    tn_assert(call->slot == tn__executor_executed(executor) + 1 && executor->reply.count == 0);
+    tn_assert(call->slot == executor->state.slot + 1 && executor->reply.count == 0);
     if (call->slot <= executor->covered[place]) {
         executor->reply.unknown = true;
         return true;
@@ -106,20 +127,9 @@ static bool run_machine(struct tn__executor *executor, const struct call *call, 
      * copy of its value, so there need not be a caller. */
     bool is_own = (call->caller != NULL || call->slot > options->committed) &&
                   tn__log_envelope_is_of(&call->envelope, options->node, options->restart_word);
-    struct tn_execution execution = {
-        .group = options->group,
-        .machine = machine->id,
-        .slot = call->slot,
-        .bytes = call->bytes,
-        .bytes_count = call->bytes_count,
-        .retries = executor->retries,
-        .proposed_here = is_own ? 1 : 0,
-        .reply_to = executor,
-        .feature_level = executor->state.level,
-        .proposer_level = call->envelope.level,
-        .client = call->envelope.client,
-        .sequence = call->envelope.sequence,
-    };
+    struct tn_execution execution = tn__executor_execution(executor, &call->envelope, call->slot,
+                                                           call->bytes, call->bytes_count);
+    execution.proposed_here = is_own ? 1 : 0;
     if (call->caller != NULL) {
         execution.context = options->context_of(options->context, call->caller);
     }
@@ -131,6 +141,9 @@ static bool run_machine(struct tn__executor *executor, const struct call *call, 
         atomic_fetch_add_explicit(&executor->retries_all, 1, memory_order_relaxed);
     } else {
         executor->given[place] = call->slot;
+        if (machine->commit != NULL) {
+            tn__executor_join_run(executor, place, call->slot);
+        }
         return true;
     }
     if (call->caller != NULL) {
@@ -157,6 +170,10 @@ static bool execute_new(struct tn__executor *executor, const struct call *call,
     uint32_t place = find_machine(executor, call->envelope.machine);
     if (place < executor->options.machines_count) {
         return run_machine(executor, call, place);
+    }
+    if (executor->options.waits_for_machines) {
+        tn__executor_halt(executor, TN_HALT_MACHINE);
+        return false;
     }
     outcome->answer = TN__LOG_ANSWER_NO_MACHINE;
     if (atomic_load_explicit(&executor->passed_over, memory_order_relaxed) == 0) {
@@ -319,12 +336,16 @@ static void finish_call(struct tn__executor *executor, const struct call *call,
                         const struct outcome *outcome)
 {
     const struct tn__executor_options *options = &executor->options;
-    tn_assert(call->slot == tn__executor_executed(executor) + 1);
+    tn_assert(call->slot == executor->state.slot);
     tn_assert(outcome->result == NULL || outcome->result->count <= outcome->result->capacity);
     atomic_store_explicit(&executor->clients, executor->state.once.count, memory_order_relaxed);
+    executor->retries = 0;
+    if (executor->run.machines != 0) {
+        tn__executor_hold_answer(executor, outcome->answer, outcome->result);
+        return;
+    }
     atomic_store_explicit(&executor->stalled, false, memory_order_relaxed);
     atomic_store_explicit(&executor->executed, call->slot, memory_order_release);
-    executor->retries = 0;
     executor->delay = 0;
     if (call->caller != NULL) {
         uint32_t count = outcome->result != NULL ? outcome->result->count : 0;
@@ -380,7 +401,7 @@ static bool execute_payload(struct tn__executor *executor, const struct tn_log_v
 static bool execute_entry(struct tn__executor *executor, struct tn__executor_item *item)
 {
     const struct tn_log_entry *entry = &item->entry;
-    tn_assert(entry->slot == tn__executor_executed(executor) + 1); /* P8: no gap, nothing twice */
+    tn_assert(entry->slot == executor->state.slot + 1); /* P8: no gap, nothing twice */
     struct call call = {.slot = entry->slot, .caller = item->caller};
     struct outcome outcome = {0};
     uint32_t level = executor->state.level;
@@ -410,7 +431,7 @@ static bool execute_entry(struct tn__executor *executor, struct tn__executor_ite
 void tn__executor_begin_checkpoint(struct tn__executor *executor)
 {
     const struct tn__executor_options *options = &executor->options;
-    if (!tn__checkpoints_are_wanted(&executor->checkpoints)) {
+    if (!tn__checkpoints_are_wanted(&executor->checkpoints) || executor->run.machines != 0) {
         return;
     }
     tn_assert(executor->state.slot == tn__executor_executed(executor));
@@ -418,6 +439,7 @@ void tn__executor_begin_checkpoint(struct tn__executor *executor)
     if (tn__executor_passed_over(executor) != 0) { /* since the loop has looked */
         tn__checkpoints_refuse(&executor->checkpoints, TN_ERROR_NOT_FOUND);
     } else {
+        tn__executor_await_covered(executor);
         tn__checkpoints_begin(
             &executor->checkpoints, &executor->state, executor->machines, options->machines_count,
             executor->given, atomic_load_explicit(&executor->executed_bytes, memory_order_relaxed));
@@ -435,36 +457,67 @@ tn_time tn__executor_put_off(struct tn__executor *executor, tn_time now)
     return executor->retry_at;
 }
 
-tn_time tn__executor_run(struct tn__executor *executor, tn_time now, uint32_t limit)
+enum progress {
+    PROGRESS_MORE, /* further items may wait */
+    PROGRESS_IDLE,
+    PROGRESS_RETRY,
+};
+
+/* It may leave a run open. */
+static enum progress execute_items(struct tn__executor *executor, uint32_t limit)
 {
     struct tn__executor_place *next = &executor->next;
-    tn_assert(limit > 0 && executor->delay <= RETRY_NS_MAX);
-    tn_time again_at = tn__executor_work(executor, now);
-    if (again_at != 0) {
-        return again_at;
-    }
-    tn__executor_answer_reads(executor);
-    tn__executor_begin_checkpoint(executor);
-    if (now < executor->retry_at) {
-        return executor->retry_at;
-    }
-    executor->retry_at = 0;
     for (uint32_t i = 0; i < limit; i++) {
         uint64_t put = atomic_load_explicit(&executor->put, memory_order_acquire);
         tn_assert(next->position <= put);
         if (next->position == put ||
             atomic_load_explicit(&executor->stopped, memory_order_relaxed)) {
-            return TN_TIME_NEVER;
+            return PROGRESS_IDLE;
         }
-        if (!execute_entry(executor, tn__executor_item_at(next))) {
-            bool has_halted = tn__executor_halted(executor) != TN_HALT_NONE;
-            return has_halted ? TN_TIME_NEVER : tn__executor_put_off(executor, now);
+        struct tn__executor_item *item = tn__executor_item_at(next);
+        if (executor->run.machines != 0 && !tn__executor_fits_run(executor, &item->entry.value)) {
+            return PROGRESS_MORE;
+        }
+        if (!execute_entry(executor, item)) {
+            return tn__executor_halted(executor) != TN_HALT_NONE ? PROGRESS_IDLE : PROGRESS_RETRY;
         }
         next->position += 1;
-        atomic_store_explicit(&executor->taken, next->position, memory_order_release);
-        tn__executor_answer_reads(executor);
+        if (executor->run.machines == 0) {
+            atomic_store_explicit(&executor->taken, next->position, memory_order_release);
+            tn__executor_answer_reads(executor);
+        }
     }
-    return 0;
+    return PROGRESS_MORE;
+}
+
+tn_time tn__executor_run(struct tn__executor *executor, tn_time now, uint32_t limit)
+{
+    tn_assert(limit > 0 && executor->delay <= RETRY_NS_MAX);
+    tn_time again_at = tn__executor_work(executor, now);
+    if (again_at != 0) {
+        return again_at;
+    }
+    bool has_failed_run = executor->run.machines != 0;
+    if (!has_failed_run) {
+        tn__executor_answer_reads(executor);
+        tn__executor_begin_checkpoint(executor);
+    }
+    if (now < executor->retry_at) {
+        return executor->retry_at;
+    }
+    executor->retry_at = 0;
+    enum progress progress = has_failed_run ? PROGRESS_MORE : execute_items(executor, limit);
+    if (executor->run.machines != 0) {
+        if (!tn__executor_end_run(executor)) {
+            return tn__executor_put_off(executor, now);
+        }
+        tn__executor_answer_reads(executor);
+        tn__executor_begin_checkpoint(executor);
+    }
+    tn_time poll_at = tn__executor_poll_covered(executor, now);
+    return progress == PROGRESS_RETRY  ? tn__executor_put_off(executor, now)
+           : progress == PROGRESS_MORE ? 0
+                                       : poll_at;
 }
 
 static bool is_brief_item(const struct tn__executor *executor, const struct tn__executor_item *item,
@@ -496,10 +549,12 @@ bool tn__executor_is_brief(struct tn__executor *executor, tn__is_brief *is_brief
 
 struct tn__executor_item *tn__executor_look(struct tn__executor *executor, uint32_t ahead)
 {
-    struct tn__executor_place place = executor->next;
-    for (; place.position < atomic_load(&executor->put); place.position++) {
+    struct tn__executor_place place =
+        executor->run.machines != 0 ? executor->run.first : executor->next;
+    for (uint64_t first = place.position; place.position < atomic_load(&executor->put);
+         place.position++) {
         struct tn__executor_item *item = tn__executor_item_at(&place);
-        if (place.position == executor->next.position + ahead) {
+        if (place.position == first + ahead) {
             return item;
         }
     }
@@ -508,6 +563,7 @@ struct tn__executor_item *tn__executor_look(struct tn__executor *executor, uint3
 
 const struct tn__system_state *tn__executor_state(const struct tn__executor *executor)
 {
-    tn_assert(executor->state.slot == tn__executor_executed(executor));
+    tn_assert(executor->state.slot == tn__executor_executed(executor) ||
+              executor->run.machines != 0);
     return &executor->state;
 }

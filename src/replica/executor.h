@@ -37,6 +37,9 @@
  * another log. A read or a call shows that, as its slot is at or behind all that were committed
  * before it.
  *
+ * A machine with commit() has its values answered in runs (executor_commit.c). A machine with files
+ * is left out of checkpoints (executor_files.c).
+ *
  * Reads have a queue of their own (executor_reads.c). A read is answered between two executions, as
  * soon as its slot is executed.
  *
@@ -51,7 +54,8 @@
  *   3. queued <= committed. No entry is read back while queued = committed.
  *   4. The payload of each item between `released` and `put` is held by the loop.
  *   5. `bytes` is the sum of the values between `released` and `put`.
- *   6. The system state is that of the last executed slot (system_state.h). */
+ *   6. The system state is that of the last executed slot (system_state.h), or of the last slot of
+ *      an open run. */
 #ifndef TN_REPLICA_EXECUTOR_H
 #define TN_REPLICA_EXECUTOR_H
 
@@ -90,7 +94,7 @@ enum tn__log_answer {
 struct tn__executor_options {
     uint32_t group;
     tn_node_id node;
-    uint16_t reserved;
+    bool waits_for_machines; /* halt at what is for a machine that is not here */
     uint64_t restart_word;
     /* The executor begins behind its slot, and takes its contents over if tn__executor_new()
      * succeeds. Above slot 0 it is that of a checkpoint: call tn__executor_load() next. */
@@ -138,6 +142,11 @@ struct tn__executor_item {
     struct tn_log_entry entry;
     void *caller;    /* NULL: no call waits for this entry here */
     bool is_skipped; /* K4: the value had no effect. The executor sets it before `taken` */
+    /* The executor's, while the item is in an open run. */
+    uint8_t machine; /* 1 + the place of the machine with commit() that has executed it; 0: none */
+    uint8_t level;   /* the feature level of that execution */
+    uint8_t answer;  /* enum tn__log_answer, if there is a caller */
+    uint32_t result_bytes;
 };
 
 #define TN_EXECUTOR_BLOCK_ITEMS 64U
@@ -177,6 +186,26 @@ struct tn__executor_loading {
     _Atomic uint64_t failure;
     uint64_t bytes;                /* DONE: of the checkpoint */
     struct tn_log_recovered found; /* DONE: what the log machine goes on from */
+};
+
+/* K7: the items from `first` to before `next` are executed, and not answered yet. */
+struct tn__executor_run {
+    uint32_t machines; /* a bit for the place of each one that must commit; 0: no run is open */
+    bool is_possible;  /* a machine of the group has commit() */
+    uint32_t failures; /* how often the run could not end */
+    uint32_t failed_machine;
+    int error; /* what the last commit() that failed has returned; 0: none has in this run */
+    struct tn__executor_place first;
+    struct tn__buffer results;         /* of the items with a caller, in their order */
+    uint64_t stored[TN_MACHINES_MAX];  /* the machine has committed its values up to this slot */
+    uint64_t applied[TN_MACHINES_MAX]; /* it holds those up to this one; below `given` after a
+                                          rollback */
+};
+
+/* K6: the executor's. */
+struct tn__executor_files {
+    uint32_t pinned;                   /* a bit for the place of each machine with pinned files */
+    uint64_t awaited[TN_MACHINES_MAX]; /* the slot that a checkpoint needs it to cover; 0: none */
 };
 
 /* What each commit and each execution reads stands together, at the beginning (sweep.h). */
@@ -222,6 +251,7 @@ struct tn__executor {
     tn_time delay;
     tn_time retry_at;
     struct tn__once_result reply; /* of the execution under way */
+    struct tn__executor_run run;
     struct tn__system_state state;
 
     struct tn__executor_loading loading;
@@ -232,6 +262,7 @@ struct tn__executor {
     struct tn__skipped_slots skipped;   /* the loop's: of the slots up to `passed` (K4) */
     struct tn__checkpoints checkpoints; /* of its owner at the time */
     struct tn__transfer transfer;       /* likewise */
+    struct tn__executor_files files;
 };
 
 /* Of the last configuration that is executed. */
@@ -299,7 +330,7 @@ bool tn__executor_wants_checkpoint(struct tn__executor *executor, tn_time now, u
 /* A checkpoint was begun, and can be saved now: have tn__checkpoints_save() called. */
 bool tn__executor_may_save(struct tn__executor *executor);
 
-/* Does each machine save, or have covered()? Then the program may truncate the log. */
+/* Does each machine save, or have covered()? Then the program may truncate the log [any]. */
 bool tn__executor_can_truncate(const struct tn__executor *executor);
 
 /* K2: can all machines go on from a checkpoint? One without load() needs a state that is ahead of
@@ -340,7 +371,8 @@ void tn__executor_close(struct tn__executor *executor);
 /* ---- The executor's side --------------------------------------------------------------------- */
 
 /* Execute up to `limit` items. Returns when to call it again: 0: at once, there is more;
- * TN_TIME_NEVER: when something was put, or it has halted; else a machine has asked for a retry. */
+ * TN_TIME_NEVER: when something was put, or it has halted; else a machine has asked for a retry, or
+ * a checkpoint waits for covered(). */
 tn_time tn__executor_run(struct tn__executor *executor, tn_time now, uint32_t limit);
 
 /* Is little to be done: a few values, and each of them is brief? `is_brief` gets what a machine
@@ -356,6 +388,12 @@ tn_time tn__executor_work(struct tn__executor *executor, tn_time now);
 
 /* Begin a checkpoint if one is wanted (K1). tn__executor_run() does it first. */
 void tn__executor_begin_checkpoint(struct tn__executor *executor);
+
+/* K6: does a checkpoint wait for covered() of a machine? */
+static inline bool tn__executor_awaits_covered(const struct tn__executor *executor)
+{
+    return atomic_load_explicit(&executor->checkpoints.awaits_machines, memory_order_relaxed);
+}
 
 /* The machine has done one step of a long execution, so it is not stuck (lag.h). */
 static inline void tn__executor_stepped(struct tn__executor *executor)
@@ -417,7 +455,7 @@ int tn__executor_error(const struct tn__executor *executor);
  * restart with that machine needs the log [any]. */
 uint64_t tn__executor_passed_over(const struct tn__executor *executor);
 
-/* For the simulator: the item that is `ahead` of the next one. NULL: there is none. */
+/* For the simulator: the item `ahead` of the first one that is not answered, or NULL. */
 struct tn__executor_item *tn__executor_look(struct tn__executor *executor, uint32_t ahead);
 
 /* ---- Shared by executor*.c ------------------------------------------------------------------- */
@@ -428,11 +466,41 @@ void tn__executor_halt(struct tn__executor *executor, enum tn_halt reason);
 /* The machines, as a checkpoint is loaded into them. */
 struct tn__checkpoint_target tn__executor_target(struct tn__executor *executor);
 
+/* A checkpoint was loaded. `is_foreign`: it has a machine that is not registered here. */
+void tn__executor_note_foreign(struct tn__executor *executor, bool is_foreign);
+
 /* A machine can't do its work now: when to try again. Each time the wait is longer. */
 tn_time tn__executor_put_off(struct tn__executor *executor, tn_time now);
 
 /* The item at this place, which must have been put. Moves the place to the item's block. */
 struct tn__executor_item *tn__executor_item_at(struct tn__executor_place *place);
+
+/* Can a checkpoint be made of all machines? `truncates`: one with covered() need not save [any]. */
+bool tn__executor_saves_all(const struct tn__executor *executor, bool truncates);
+
+/* What the machine gets for a value, but for the fields about this member's call. */
+struct tn_execution tn__executor_execution(struct tn__executor *executor,
+                                           const struct tn__log_envelope *envelope, uint64_t slot,
+                                           const uint8_t *bytes, size_t count);
+
+/* executor_commit.c [executor]. The machine at this place has executed the next item. */
+void tn__executor_join_run(struct tn__executor *executor, uint32_t place, uint64_t slot);
+/* Keep the answer of the next item until the run ends. `result` may be NULL. */
+void tn__executor_hold_answer(struct tn__executor *executor, enum tn__log_answer answer,
+                              const struct tn__once_result *result);
+/* May this value be executed while the run is open? */
+bool tn__executor_fits_run(const struct tn__executor *executor, const struct tn_log_value *value);
+/* Have the machines commit, and answer. False: a machine has failed, and the run stays open. */
+bool tn__executor_end_run(struct tn__executor *executor);
+
+/* executor_files.c [executor]. A checkpoint is about to begin. */
+void tn__executor_await_covered(struct tn__executor *executor);
+/* Returns when to call it again; TN_TIME_NEVER: no checkpoint waits. */
+tn_time tn__executor_poll_covered(struct tn__executor *executor, tn_time now);
+/* The functions of struct tn__exporter. */
+enum tn__export_verdict tn__executor_may_export(void *context, uint64_t above);
+int tn__executor_export(void *context, uint64_t random, struct tn_files *files, tn__file *file);
+void tn__executor_unpin_files(void *context);
 
 /* Pass the reads that are answered [loop]. */
 void tn__executor_release_reads(struct tn__executor *executor);
@@ -451,7 +519,7 @@ void tn__executor_show_standing(struct tn__executor *executor, uint64_t slot);
 
 /* ---- Checking -------------------------------------------------------------------------------- */
 
-/* The system state after the last executed slot, between two executions [executor]. */
+/* The system state between two executions (invariant 6) [executor]. */
 const struct tn__system_state *tn__executor_state(const struct tn__executor *executor);
 
 /* Check the invariants, while neither side runs. */

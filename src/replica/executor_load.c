@@ -33,6 +33,7 @@ bool tn__executor_can_load(const struct tn__executor *executor)
 {
     for (uint32_t i = 0; i < executor->options.machines_count; i++) {
         if (!tn__machine_saves(&executor->machines[i]) &&
+            executor->machines[i].load_files == NULL &&
             executor->covered[i] <= tn__executor_committed(executor)) {
             return false;
         }
@@ -118,8 +119,7 @@ static int load(struct tn__executor *executor, struct tn_checkpoint *from,
     loading->found = (struct tn_log_recovered){.committed = state->slot,
                                                .checksum = state->checksum,
                                                .configurations = state->configurations};
-    atomic_store_explicit(&executor->passed_over, target.is_foreign ? state->slot : 0,
-                          memory_order_relaxed);
+    tn__executor_note_foreign(executor, target.is_foreign);
     atomic_store_explicit(&executor->clients, state->once.count, memory_order_relaxed);
     atomic_store_explicit(&executor->stalled, false, memory_order_relaxed);
     atomic_store_explicit(&executor->executed, state->slot, memory_order_release);

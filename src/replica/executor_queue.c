@@ -22,9 +22,7 @@ static bool machines_are_valid(const struct tn__executor_options *options)
     }
     for (uint32_t i = 0; i < options->machines_count; i++) {
         const struct tn_state_machine *machine = &options->machines[i];
-        if (machine->id == TN_MACHINE_NONE || machine->id >= TN_MACHINE_RESERVED_MIN ||
-            machine->execute == NULL || (machine->save == NULL) != (machine->load == NULL) ||
-            (machine->data_bytes > 0 && (machine->data == NULL || machine->save != NULL))) {
+        if (tn__machine_fault(machine) != NULL) {
             return false;
         }
         for (uint32_t j = 0; j < i; j++) {
@@ -72,6 +70,31 @@ static void set_defaults(struct tn__executor_options *options)
     options->bytes_max = options->bytes_max != 0 ? options->bytes_max : BYTES_MAX_DEFAULT;
 }
 
+static void init_transfer(struct tn__executor *executor)
+{
+    const struct tn__executor_options *options = &executor->options;
+    struct tn__transfer_options transfer = {.place = options->checkpoints.place,
+                                            .group = options->checkpoints.key,
+                                            .bytes_per_second = options->transfer_bytes_per_second,
+                                            .post = options->post,
+                                            .next_member = options->next_member};
+    memcpy(transfer.cluster_id, options->checkpoints.cluster_id, sizeof(transfer.cluster_id));
+    for (uint32_t i = 0; i < options->machines_count; i++) {
+        if (executor->machines[i].pin_files != NULL) {
+            transfer.exporter =
+                (struct tn__exporter){.context = executor,
+                                      .block_bytes = executor->checkpoints.options.block_bytes,
+                                      .may_export = tn__executor_may_export,
+                                      .begin = tn__executor_export,
+                                      .end = tn__executor_unpin_files};
+        }
+    }
+    if (transfer.exporter.context != NULL) {
+        tn__files_remove_stale(&transfer.place, transfer.group);
+    }
+    tn__transfer_init(&executor->transfer, &transfer);
+}
+
 int tn__executor_new(struct tn__executor **executor, const struct tn__executor_options *options)
 {
     *executor = NULL;
@@ -104,13 +127,10 @@ int tn__executor_new(struct tn__executor **executor, const struct tn__executor_o
     }
     ask_covered(made);
     tn__checkpoints_init(&made->checkpoints, &options->checkpoints);
-    struct tn__transfer_options transfer = {.place = options->checkpoints.place,
-                                            .group = options->checkpoints.key,
-                                            .bytes_per_second = options->transfer_bytes_per_second,
-                                            .post = options->post,
-                                            .next_member = options->next_member};
-    memcpy(transfer.cluster_id, options->checkpoints.cluster_id, sizeof(transfer.cluster_id));
-    tn__transfer_init(&made->transfer, &transfer);
+    init_transfer(made);
+    for (uint32_t i = 0; i < options->machines_count; i++) {
+        made->run.is_possible = made->run.is_possible || made->machines[i].commit != NULL;
+    }
     made->state = *options->state;
     made->clients = made->state.once.count;
     tn__executor_show_leader(made);
@@ -125,8 +145,18 @@ struct tn__checkpoint_target tn__executor_target(struct tn__executor *executor)
     return (struct tn__checkpoint_target){.group = executor->options.group,
                                           .machines_count = executor->options.machines_count,
                                           .machines = executor->machines,
+                                          .place = &executor->checkpoints.options.place,
                                           .covered = executor->covered,
                                           .given = executor->given};
+}
+
+void tn__executor_note_foreign(struct tn__executor *executor, bool is_foreign)
+{
+    atomic_store_explicit(&executor->passed_over, is_foreign ? executor->state.slot : 0,
+                          memory_order_relaxed);
+    if (is_foreign && executor->options.waits_for_machines) {
+        tn__executor_halt(executor, TN_HALT_MACHINE);
+    }
 }
 
 int tn__executor_load(struct tn__executor *executor, struct tn_checkpoint *from, uint32_t *machine)
@@ -137,7 +167,7 @@ int tn__executor_load(struct tn__executor *executor, struct tn_checkpoint *from,
     target.memory = &executor->options.memory;
     int error = tn__checkpoints_load(from, &target);
     *machine = target.machine;
-    executor->passed_over = target.is_foreign ? executor->state.slot : 0;
+    tn__executor_note_foreign(executor, target.is_foreign);
     return error;
 }
 
@@ -164,6 +194,9 @@ void tn__executor_free(struct tn__executor *executor)
     tn__skipped_slots_free(&executor->skipped, &executor->options.memory);
     if (executor->reply.bytes != NULL) {
         (void)allocate_block(executor, executor->reply.bytes, 0);
+    }
+    if (executor->run.results.bytes != NULL) {
+        (void)allocate_block(executor, executor->run.results.bytes, 0);
     }
     (void)allocate_block(executor, executor, 0);
 }
@@ -352,12 +385,13 @@ void tn__executor_loaded(struct tn__executor *executor, const struct tn_log_entr
 
 /* ---- Checkpoints ----------------------------------------------------------------------------- */
 
-/* `truncates`: a machine with covered() need not save. */
-static bool machines_allow_checkpoints(const struct tn__executor *executor, bool truncates)
+bool tn__executor_saves_all(const struct tn__executor *executor, bool truncates)
 {
+    uint32_t level = (uint8_t)atomic_load(&executor->level);
     for (uint32_t i = 0; i < executor->options.machines_count; i++) {
         const struct tn_state_machine *machine = &executor->machines[i];
-        if (!tn__machine_saves(machine) && !(truncates && machine->covered != NULL)) {
+        if (!tn__machine_saves(machine) && !tn__machine_uses_files(machine, level) &&
+            !(truncates && machine->covered != NULL)) {
             return false;
         }
     }
@@ -366,13 +400,13 @@ static bool machines_allow_checkpoints(const struct tn__executor *executor, bool
 
 bool tn__executor_can_truncate(const struct tn__executor *executor)
 {
-    return machines_allow_checkpoints(executor, true);
+    return tn__executor_saves_all(executor, true);
 }
 
 /* Why the group makes none. */
 static enum tn_checkpoint_obstacle find_obstacle(const struct tn__executor *executor)
 {
-    if (!machines_allow_checkpoints(executor, executor->checkpoints.truncated != 0)) {
+    if (!tn__executor_saves_all(executor, executor->checkpoints.truncated != 0)) {
         return TN_CHECKPOINT_NO_SAVE;
     }
     return tn__executor_passed_over(executor) != 0 ? TN_CHECKPOINT_NO_MACHINE
@@ -412,6 +446,7 @@ void tn__executor_close(struct tn__executor *executor)
     tn__checkpoints_close(&executor->checkpoints);
     tn__transfer_close(&executor->transfer);
     executor->next = executor->last;
+    executor->run.machines = 0;
     atomic_store(&executor->taken, executor->last.position);
     tn_assert(executor->bytes == 0);
 }
@@ -539,7 +574,8 @@ void tn__executor_check(const struct tn__executor *executor)
     uint64_t taken = tn__executor_taken(executor);
     uint64_t committed = tn__executor_committed(executor);
     tn_assert(executor->oldest.position <= taken); /* invariant 1 */
-    tn_assert(taken <= executor->last.position && taken == executor->next.position);
+    tn_assert(taken <= executor->last.position && taken <= executor->next.position);
+    tn_assert((taken < executor->next.position) == (executor->run.machines != 0));
     tn_assert(atomic_load(&executor->put) == executor->last.position);
     tn_assert(executor->last.position - executor->oldest.position <= executor->options.items_max);
     tn_assert(executor->passed <= tn__executor_executed(executor));
@@ -549,7 +585,8 @@ void tn__executor_check(const struct tn__executor *executor)
     tn_assert(executor->reading <= executor->readable);
     check_items(executor);
     tn__executor_check_reads(executor);
-    tn_assert(executor->state.slot == tn__executor_executed(executor)); /* invariant 6 */
+    tn_assert(executor->state.slot - tn__executor_executed(executor) ==
+              executor->next.position - taken); /* invariant 6 */
     tn__system_state_check(&executor->state);
     tn__checkpoints_check(&executor->checkpoints, executor->state.slot);
     tn__transfer_check(&executor->transfer);

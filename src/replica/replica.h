@@ -123,6 +123,8 @@ struct tn__replica_world {
     /* K2: the group's checkpoint of this slot could not be read for another member. Slot 0: the
      * copy of another member's checkpoint could not be written. May be NULL. */
     void (*transfer_failed)(void *context, uint32_t group, uint64_t slot, int error);
+    /* K6: the files of the group's machines could not be pinned or read. May be NULL. */
+    void (*export_failed)(void *context, uint32_t group, int error);
     /* No write of the group has ended for `waits_ns`, and this follows (stall.h). `successor`: of
      * TN_STALL_HANDS_OVER. May be NULL. */
     void (*stalled)(void *context, uint32_t group, enum tn__stall_verdict verdict, tn_time waits_ns,

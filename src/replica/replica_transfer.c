@@ -101,6 +101,9 @@ static void take_transfer_faults(struct tn__replica_group *group)
     if (sender->fault != TN_OK && world->transfer_failed != NULL) {
         world->transfer_failed(world->context, group->id, sender->faulty, sender->fault);
     }
+    if (sender->export_fault != TN_OK && world->export_failed != NULL) {
+        world->export_failed(world->context, group->id, sender->export_fault);
+    }
     if (receiver->fault == TN_ERROR_VERSION) {
         tn__executor_halt(group->executor, TN_HALT_CHECKPOINT);
         tn__replica_wake_executor(group, true);
@@ -108,7 +111,7 @@ static void take_transfer_faults(struct tn__replica_group *group)
         world->transfer_failed(world->context, group->id, 0, receiver->fault);
     }
     bool replaces = sender->fault != TN_OK && sender->faulty == checkpoints->slot;
-    sender->fault = receiver->fault = TN_OK;
+    sender->fault = sender->export_fault = receiver->fault = TN_OK;
     if (replaces) {
         tn__checkpoints_ask(checkpoints, checkpoints->slot + 1);
         tn__replica_look_at_checkpoint(group);
@@ -141,13 +144,18 @@ void tn__replica_look_at_transfer(struct tn__replica_group *group)
         tn__transfer_follow(transfer, needs, status.committed, now);
     }
     transfer->sender.newest = executor->checkpoints.slot;
+    transfer->sender.random = group->replica->random;
     uint64_t held = tn__transfer_hold(transfer);
     bool works = tn__transfer_look(transfer, status.committed, now);
     if (tn__transfer_hold(transfer) > held) {
         tn__replica_shorten_log(group);
     }
     take_transfer_faults(group);
-    if (transfer->receiver.state == TN_RECEIVER_WHOLE && tn__executor_begin_load(executor)) {
+    if (transfer->receiver.state == TN_RECEIVER_WHOLE) { /* no further value would end its wait */
+        tn__checkpoints_stop_waiting(&executor->checkpoints);
+        tn__replica_look_at_checkpoint(group);
+    }
+    if (tn__transfer_may_load(transfer) && tn__executor_begin_load(executor)) {
         tn__transfer_loads(transfer);
         works = true;
     }

@@ -1,4 +1,4 @@
-/* See transfer.h. */
+/* The loop's half of a transfer. See transfer.h. */
 #include "replica/transfer.h"
 
 #include <string.h>
@@ -6,12 +6,17 @@
 #include <tenure/error.h>
 
 #include "base/assert.h"
-#include "base/bytes.h"
-#include "base/crc32c.h"
+#include "base/numbers.h"
+#include "replica/transfer_internal.h"
 
 /* The sender has not answered for so long: it is asked again, a few times, then another one. */
 #define SENDER_PATIENCE_NS TN_SECOND
 #define SILENT_MAX 3U
+
+/* A new beginning loses what was copied. So the sender is asked once more for each 1,024 pieces,
+ * which are 64 MiB. It keeps its file for a little longer than the limit. */
+#define PIECES_PER_SILENCE 1024U
+#define SILENT_MAX_OF_LONG_COPY 50U
 
 /* After an error of the own disk, or when no member has a checkpoint. */
 #define RECEIVER_PAUSE_NS (5 * TN_SECOND)
@@ -19,44 +24,11 @@
 /* No receiver has wanted anything for so long: the file is closed, and the log may go. */
 #define HOLD_NS (60 * TN_SECOND)
 
+/* A sender may use its rate of so long a time ago. So the time for reading counts as waiting. */
+#define BURST_NS (4 * TN_MILLISECOND)
+
 /* The executor may be able to load the copy then, if it could not before. */
 #define LOADS_NS (20 * TN_MILLISECOND)
-
-/* Pieces between two syncs, so that the last sync is short. */
-#define SYNC_PIECES 64U
-
-static uint32_t job_of(const _Atomic uint32_t *job)
-{
-    return atomic_load_explicit(job, memory_order_acquire);
-}
-
-static void hand_on_job(_Atomic uint32_t *job, enum tn__transfer_job next)
-{
-    atomic_store_explicit(job, next, memory_order_release);
-}
-
-static void *resize(const struct tn__transfer *transfer, void *block, size_t bytes)
-{
-    const struct tn__memory *memory = &transfer->options.place.memory;
-    return memory->allocate(memory->context, block, bytes);
-}
-
-static void drop_piece(const struct tn__transfer *transfer, struct tn__piece *piece)
-{
-    if (piece->bytes != NULL) {
-        (void)resize(transfer, piece->bytes, 0);
-    }
-    *piece = (struct tn__piece){0};
-}
-
-static void close_file(const struct tn__transfer *transfer, tn__file *file)
-{
-    const struct tn__files *files = &transfer->options.place.files;
-    if (*file != TN_FILE_NONE) {
-        files->operations->close(files->context, *file);
-        *file = TN_FILE_NONE;
-    }
-}
 
 void tn__transfer_init(struct tn__transfer *transfer, const struct tn__transfer_options *options)
 {
@@ -66,13 +38,9 @@ void tn__transfer_init(struct tn__transfer *transfer, const struct tn__transfer_
     transfer->receiver.file = TN_FILE_NONE;
     transfer->sender.file = TN_FILE_NONE;
     transfer->sender.resume_at = TN_TIME_NEVER;
-}
-
-/* A file is known in messages by the first half of its random id. */
-static uint64_t id_of(const struct tn__checkpoint_head *head)
-{
-    uint64_t id = tn__get_u64(head->id);
-    return id != 0 ? id : 1;
+    tn__files_init(&transfer->receiver.files, &transfer->options.place, 0);
+    tn__files_init(&transfer->sender.files, &transfer->options.place,
+                   options->exporter.block_bytes);
 }
 
 /* ---- The receiver's loop --------------------------------------------------------------------- */
@@ -100,8 +68,9 @@ static void discard(struct tn__transfer *transfer)
         drop_piece(transfer, &receiver->pieces[i]);
     }
     close_file(transfer, &receiver->file);
+    tn__files_clear(&receiver->files);
     hand_on_job(&receiver->job, TN_TRANSFER_FREE);
-    receiver->id = receiver->next = receiver->asked = receiver->kept = 0;
+    receiver->id = receiver->next = receiver->asked = receiver->kept = receiver->files_from = 0;
     receiver->silent = 0;
 }
 
@@ -162,6 +131,15 @@ void tn__transfer_follow(struct tn__transfer *transfer, bool is_needed, uint64_t
     }
 }
 
+bool tn__transfer_may_load(const struct tn__transfer *transfer)
+{
+    const struct tn__sender *sender = &transfer->sender;
+    bool may_be_pinned =
+        sender->exports || (transfer->options.exporter.context != NULL &&
+                            job_of(&sender->job) != TN_TRANSFER_FREE && sender->job_may_export);
+    return transfer->receiver.state == TN_RECEIVER_WHOLE && !may_be_pinned;
+}
+
 void tn__transfer_loads(struct tn__transfer *transfer)
 {
     tn_assert(transfer->receiver.state == TN_RECEIVER_WHOLE);
@@ -176,7 +154,7 @@ static void take_piece(struct tn__transfer *transfer, const struct tn_log_messag
     if (receiver->state != TN_RECEIVER_COPIES || message->from != receiver->member ||
         message->id == 0 || (receiver->id != 0 && message->id != receiver->id) ||
         message->slot != receiver->next || receiver->next - receiver->kept >= TN_TRANSFER_WINDOW ||
-        count > TN_CHECKPOINT_BLOCK_BYTES_MAX) {
+        count > TN_CHECKPOINT_BLOCK_BYTES_MAX + TN_FILES_PIECE_HEADER_BYTES) {
         return; /* late, or of another file */
     }
     struct tn__piece *piece = &receiver->pieces[receiver->next % TN_TRANSFER_WINDOW];
@@ -220,12 +198,14 @@ static void take_result(struct tn__transfer *transfer, uint64_t committed, tn_ti
 static void look_at_silence(struct tn__transfer *transfer, tn_time now)
 {
     struct tn__receiver *receiver = &transfer->receiver;
+    uint64_t silent_max =
+        tn__smaller(SILENT_MAX + receiver->kept / PIECES_PER_SILENCE, SILENT_MAX_OF_LONG_COPY);
     if (now < receiver->again_at) {
         return;
     }
     if (job_of(&receiver->job) == TN_TRANSFER_GIVEN) { /* the own disk is slow */
         ask_for_pieces(transfer, receiver->next, receiver->next);
-    } else if (receiver->member == TN_TRANSFER_NOBODY || receiver->silent == SILENT_MAX) {
+    } else if (receiver->member == TN_TRANSFER_NOBODY || receiver->silent >= silent_max) {
         begin_anew(transfer, now, 0);
         return;
     } else { /* behind the last piece that arrived */
@@ -293,8 +273,13 @@ static void send_pieces(struct tn__transfer *transfer, tn_time now)
     uint64_t rate = transfer->options.bytes_per_second;
     uint64_t bytes = 0;
     struct tn_log_message message = {.kind = TN_LOG_CHECKPOINT_PIECE, .slot = sender->job_first};
-    if (sender->job_error != TN_OK && sender->job_error != TN_ERROR_NO_MEMORY &&
-        sender->job_slot > sender->faulty) {
+    if (sender->job_exports) {
+        bool is_new = sender->job_error != TN_OK && sender->job_error != sender->export_error;
+        sender->export_fault = is_new ? sender->job_error : sender->export_fault;
+        sender->export_error =
+            is_new || sender->job_count > 0 ? sender->job_error : sender->export_error;
+    } else if (sender->job_error != TN_OK && sender->job_error != TN_ERROR_NO_MEMORY &&
+               sender->job_slot > sender->faulty) {
         sender->faulty = sender->job_slot;
         sender->fault = sender->job_error;
     }
@@ -312,8 +297,12 @@ static void send_pieces(struct tn__transfer *transfer, tn_time now)
         sender->sent += 1;
     }
     sender->id = sender->file != TN_FILE_NONE ? id_of(&sender->head) : 0;
+    sender->exports = sender->id != 0 && sender->job_exports;
     sender->slot = sender->head.slot;
-    sender->due = now + (rate != 0 ? bytes * TN_SECOND / rate : 0);
+    if (now > sender->due + BURST_NS) {
+        sender->due = now - BURST_NS;
+    }
+    sender->due += rate != 0 ? bytes * TN_SECOND / rate : 0;
     hand_on_job(&sender->job, TN_TRANSFER_FREE);
 }
 
@@ -327,6 +316,13 @@ static bool look_at_sender(struct tn__transfer *transfer, tn_time now)
     sender->resume_at = TN_TIME_NEVER;
     if (job_of(&sender->job) == TN_TRANSFER_GIVEN) {
         return false;
+    }
+    sender->job_may_export = transfer->receiver.state == TN_RECEIVER_RESTS;
+    sender->job_random = sender->random + sender->sent;
+    if (sender->exports && (!sender->job_may_export || now >= sender->heard + HOLD_NS)) {
+        sender->job_count = 0; /* only the executor may unpin */
+        hand_on_job(&sender->job, TN_TRANSFER_GIVEN);
+        return true;
     }
     for (uint32_t i = 1; i <= TN__FRAMES_MEMBERS_MAX; i++) {
         uint32_t member = (sender->turn + i) % TN__FRAMES_MEMBERS_MAX;
@@ -409,196 +405,10 @@ void tn__transfer_close(struct tn__transfer *transfer)
     for (uint32_t i = 0; i < TN_TRANSFER_READ_MAX; i++) {
         drop_piece(transfer, &sender->pieces[i]);
     }
-    close_file(transfer, &sender->file);
+    tn__transfer_close_sent(transfer);
     sender->id = 0;
+    sender->exports = false;
     sender->resume_at = TN_TIME_NEVER;
-}
-
-/* ---- The executor: writing ------------------------------------------------------------------- */
-
-/* Piece 0: which file is it, and is it any good here? */
-static int begin_received_file(struct tn__transfer *transfer, const struct tn__piece *piece)
-{
-    const struct tn__transfer_options *options = &transfer->options;
-    const struct tn__files *files = &options->place.files;
-    struct tn__receiver *receiver = &transfer->receiver;
-    struct tn__checkpoint_head *head = &receiver->head;
-    int verdict = piece->count == TN_CHECKPOINT_HEAD_BYTES
-                      ? tn__checkpoint_head_decode(head, piece->bytes)
-                      : TN_ERROR_DAMAGED;
-    if (verdict != TN_OK) {
-        return verdict;
-    }
-    if (head->group != options->group ||
-        memcmp(head->cluster_id, options->cluster_id, sizeof(head->cluster_id)) != 0 ||
-        id_of(head) != receiver->job_id || head->slot <= receiver->job_slot) { /* K2 */
-        return TN_ERROR_DAMAGED;
-    }
-    char name[TN_CHECKPOINT_NAME_BYTES];
-    tn__checkpoint_name(name, options->group, TN_CHECKPOINT_RECEIVED);
-    int error = files->operations->unlink(files->context, options->place.directory, name);
-    if (error != TN_OK && error != TN_ERROR_NOT_FOUND) {
-        return error;
-    }
-    error = files->operations->open(files->context, options->place.directory, name,
-                                    TN_FILE_WRITE | TN_FILE_CREATE | TN_FILE_EXCLUSIVE,
-                                    &receiver->file);
-    return error == TN_OK ? tn__file_write_all(files, receiver->file, 0, piece->bytes, piece->count)
-                          : error;
-}
-
-static int write_piece(struct tn__transfer *transfer, uint64_t number,
-                       const struct tn__piece *piece)
-{
-    const struct tn__files *files = &transfer->options.place.files;
-    struct tn__receiver *receiver = &transfer->receiver;
-    if (number == 0) {
-        return begin_received_file(transfer, piece);
-    }
-    int error = tn__checkpoint_block_check(&receiver->head, number - 1, piece->bytes, piece->count,
-                                           &receiver->job_whole);
-    if (error != TN_OK) {
-        return TN_ERROR_DAMAGED;
-    }
-    uint64_t offset = tn__checkpoint_block_offset(&receiver->head, number - 1);
-    error = tn__file_write_all(files, receiver->file, offset, piece->bytes, piece->count);
-    if (error == TN_OK && receiver->job_whole) {
-        return files->operations->sync(files->context, receiver->file);
-    }
-    return error == TN_OK && number % SYNC_PIECES == 0
-               ? files->operations->data_sync(files->context, receiver->file)
-               : error;
-}
-
-static void write_pieces(struct tn__transfer *transfer)
-{
-    struct tn__receiver *receiver = &transfer->receiver;
-    int error = TN_OK;
-    receiver->job_whole = false;
-    for (uint64_t i = receiver->kept; i < receiver->job_end; i++) {
-        struct tn__piece *piece = &receiver->pieces[i % TN_TRANSFER_WINDOW];
-        if (error == TN_OK && !receiver->job_whole) {
-            error = write_piece(transfer, i, piece);
-        }
-        drop_piece(transfer, piece);
-    }
-    receiver->job_error = error;
-    hand_on_job(&receiver->job, TN_TRANSFER_DONE);
-}
-
-/* ---- The executor: reading ------------------------------------------------------------------- */
-
-/* The newest checkpoint, unless one is open already: then another receiver copies that. But one
- * that does not help this receiver must not stay open for as long as it asks. */
-static int open_newest(struct tn__transfer *transfer)
-{
-    const struct tn__transfer_options *options = &transfer->options;
-    const struct tn__files *files = &options->place.files;
-    struct tn__sender *sender = &transfer->sender;
-    if (sender->file != TN_FILE_NONE &&
-        (sender->job_id != 0 || sender->head.slot > sender->job_above)) {
-        return TN_OK;
-    }
-    close_file(transfer, &sender->file);
-    char name[TN_CHECKPOINT_NAME_BYTES];
-    uint8_t bytes[TN_CHECKPOINT_HEAD_BYTES];
-    tn__checkpoint_name(name, options->group, "");
-    int error = files->operations->open(files->context, options->place.directory, name,
-                                        TN_FILE_READ, &sender->file);
-    if (error != TN_OK) {
-        sender->file = TN_FILE_NONE;
-        return error;
-    }
-    error = tn__file_read_all(files, sender->file, 0, bytes, sizeof(bytes));
-    error = error == TN_OK ? tn__checkpoint_head_decode(&sender->head, bytes) : error;
-    if (error == TN_OK) {
-        error = files->operations->size(files->context, sender->file, &sender->file_bytes);
-    }
-    if (error != TN_OK) {
-        close_file(transfer, &sender->file);
-    }
-    return error;
-}
-
-/* The head and the blocks. A file without a block lacks one. */
-static uint64_t count_pieces(const struct tn__sender *sender)
-{
-    uint64_t first = tn__checkpoint_block_offset(&sender->head, 0);
-    uint64_t bytes = sender->file_bytes > first ? sender->file_bytes - first : 1;
-    return 1 + (bytes + sender->head.block_bytes - 1) / sender->head.block_bytes;
-}
-
-/* Errors: TN_ERROR_DAMAGED, TN_ERROR_NO_MEMORY, those of the files. */
-static int read_checkpoint_piece(struct tn__transfer *transfer, uint64_t number,
-                                 struct tn__piece *piece)
-{
-    const struct tn__sender *sender = &transfer->sender;
-    uint64_t offset = number == 0 ? 0 : tn__checkpoint_block_offset(&sender->head, number - 1);
-    bool ends_file = number + 1 == count_pieces(sender);
-    if (offset >= sender->file_bytes) {
-        return TN_ERROR_DAMAGED;
-    }
-    piece->count = number == 0 ? TN_CHECKPOINT_HEAD_BYTES
-                   : ends_file ? (uint32_t)(sender->file_bytes - offset)
-                               : sender->head.block_bytes;
-    piece->bytes = resize(transfer, NULL, piece->count);
-    int error = piece->bytes == NULL
-                    ? TN_ERROR_NO_MEMORY
-                    : tn__file_read_all(&transfer->options.place.files, sender->file, offset,
-                                        piece->bytes, piece->count);
-    bool is_last = false;
-    if (error == TN_OK && number > 0) {
-        error = tn__checkpoint_block_check(&sender->head, number - 1, piece->bytes, piece->count,
-                                           &is_last);
-    }
-    error = error == TN_OK && is_last != ends_file ? TN_ERROR_DAMAGED : error;
-    if (error != TN_OK) {
-        drop_piece(transfer, piece);
-    }
-    return error;
-}
-
-static void read_pieces(struct tn__transfer *transfer)
-{
-    struct tn__sender *sender = &transfer->sender;
-    uint32_t wanted = sender->job_count;
-    int error = open_newest(transfer);
-    sender->job_count = 0;
-    sender->job_gone =
-        error != TN_OK || (sender->job_id != 0 && sender->job_id != id_of(&sender->head));
-    while (!sender->job_gone && error == TN_OK && sender->job_count < wanted &&
-           sender->job_first + sender->job_count < count_pieces(sender)) {
-        error = read_checkpoint_piece(transfer, sender->job_first + sender->job_count,
-                                      &sender->pieces[sender->job_count]);
-        sender->job_count += error == TN_OK ? 1 : 0;
-    }
-    if (!sender->job_gone && error != TN_OK && error != TN_ERROR_NO_MEMORY) {
-        while (sender->job_count > 0) { /* no member can use a part of it */
-            drop_piece(transfer, &sender->pieces[--sender->job_count]);
-        }
-        close_file(transfer, &sender->file);
-        sender->job_gone = true;
-        sender->job_slot =
-            sender->head.slot < sender->job_slot ? sender->head.slot : sender->job_slot;
-    }
-    sender->job_error = error;
-    hand_on_job(&sender->job, TN_TRANSFER_DONE);
-}
-
-bool tn__transfer_has_work(const struct tn__transfer *transfer)
-{
-    return job_of(&transfer->receiver.job) == TN_TRANSFER_GIVEN ||
-           job_of(&transfer->sender.job) == TN_TRANSFER_GIVEN;
-}
-
-void tn__transfer_work(struct tn__transfer *transfer)
-{
-    if (job_of(&transfer->receiver.job) == TN_TRANSFER_GIVEN) {
-        write_pieces(transfer);
-    }
-    if (job_of(&transfer->sender.job) == TN_TRANSFER_GIVEN) {
-        read_pieces(transfer);
-    }
 }
 
 /* ---- Invariants ------------------------------------------------------------------------------ */

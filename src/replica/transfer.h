@@ -16,6 +16,10 @@
  *                       ^  |
  *                       '--' silence, a bad piece, a file that is gone: at the next member
  *
+ * K6: for a group whose machines have files, the sender makes an export in place of opening its
+ * checkpoint. The pieces of those files follow its last block (store/machine_files.h). A member has
+ * one export at a time, and none while it receives a checkpoint itself.
+ *
  * A file has a random id. So after a cut the receiver goes on behind its last piece if the sender
  * still has that file, and begins anew at another member otherwise. Nothing is trusted: the head
  * must be of this cluster and group and ahead of this log, and each block has a checksum that
@@ -42,7 +46,7 @@
 #include <tenure/log.h>
 
 #include "replica/frames.h"
-#include "store/checkpoint.h"
+#include "store/machine_files.h"
 
 /* Pieces under way. With blocks of 64 KiB that is 4 MiB, so that the network is busy while the
  * receiver syncs what it has. */
@@ -66,6 +70,24 @@ enum tn__receiver_state {
     TN_RECEIVER_LOADS,
 };
 
+enum tn__export_verdict {
+    TN_EXPORT_NOT_NEEDED = 0, /* the group's checkpoint has the whole state */
+    TN_EXPORT_POSSIBLE,
+    TN_EXPORT_IMPOSSIBLE, /* for now */
+};
+
+/* K6: the executor's half calls these. All zero: no machine has files. */
+struct tn__exporter {
+    void *context;
+    uint32_t block_bytes;
+    /* Can it make an export of a slot above this one? */
+    enum tn__export_verdict (*may_export)(void *context, uint64_t above);
+    /* Pin the files, add them to the list, and write the checkpoint `*file`. */
+    int (*begin)(void *context, uint64_t random, struct tn_files *files, tn__file *file);
+    /* Unpin the files, also after an error. */
+    void (*end)(void *context);
+};
+
 struct tn__transfer_options {
     struct tn__checkpoint_place place;
     uint8_t cluster_id[16];
@@ -78,6 +100,7 @@ struct tn__transfer_options {
     /* A member to ask that is connected and not in `tried`; the leader only if there is no other.
      * TN_TRANSFER_NOBODY: there is none. */
     uint32_t (*next_member)(void *context, tn_member_set tried);
+    struct tn__exporter exporter;
 };
 
 struct tn__piece {
@@ -108,7 +131,9 @@ struct tn__receiver {
     int job_error;     /* TN_ERROR_DAMAGED: a piece failed its check */
     bool job_whole;    /* the last piece is written and synced */
     struct tn__checkpoint_head head;
-    tn__file file; /* open while pieces are written */
+    tn__file file;         /* open while pieces are written */
+    uint64_t files_from;   /* the piece after the last block; 0: that block has not come yet */
+    struct tn_files files; /* that follow it */
 
     /* Each step reads these two, and the first fields of the sender behind them. */
     tn_time again_at;     /* the loop's: then the member is asked again; NEVER: no */
@@ -135,17 +160,25 @@ struct tn__sender {
     uint64_t newest;   /* the replica sets it: the slot of the group's checkpoint; 0: it has none */
     uint64_t faulty;   /* the highest slot whose checkpoint could not be read; 0: none */
     int fault;         /* the error of that, until the replica takes it; 0: none */
+    uint64_t random;   /* the replica sets it: for the id of an export */
+    bool exports;      /* the file that is open is an export */
+    int export_error;  /* of the last export that has failed; 0: a later one has not */
+    int export_fault;  /* the same when it has changed, until the replica takes it */
 
     _Atomic uint32_t job; /* enum tn__transfer_job */
     uint32_t job_member;  /* for which member pieces are read */
     uint64_t job_id;      /* the file that it wants; 0: any that is above `job_above` */
     uint64_t job_above;
     uint64_t job_first; /* the first piece */
-    uint32_t job_count; /* how many; then how many were read */
+    uint32_t job_count; /* how many; then how many were read. 0 at first: end the export */
     bool job_gone;      /* there is no such file */
     int job_error;      /* why the file could not be read; 0: it could */
     uint64_t job_slot;  /* `newest`; then the slot of the file, if that is an older one */
+    uint64_t job_random;
+    bool job_may_export; /* this member receives no checkpoint itself */
+    bool job_exports;    /* the result is about an export */
     uint64_t file_bytes;
+    struct tn_files files; /* of an export; they stay pinned while `file` is open */
     struct tn__piece pieces[TN_TRANSFER_READ_MAX];
     struct tn__checkpoint_head head;
     tn__file file; /* open for reading; it may have another name by now, or none */
@@ -176,6 +209,9 @@ void tn__transfer_heard(struct tn__transfer *transfer, tn_time now);
 /* How the log machine is now. If it does not need the checkpoint any more, the copy is given up. */
 void tn__transfer_follow(struct tn__transfer *transfer, bool is_needed, uint64_t committed,
                          tn_time now);
+
+/* Is a copy WHOLE, and are no files of the machines pinned? */
+bool tn__transfer_may_load(const struct tn__transfer *transfer);
 
 /* The executor loads the copy, which is WHOLE. */
 void tn__transfer_loads(struct tn__transfer *transfer);

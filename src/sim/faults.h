@@ -129,6 +129,7 @@ struct tn__faults_options {
     tn_time sync_ns;       /* a usual write with its sync */
     tn_time apply_ns;      /* until what is committed is executed */
     tn_time episode_ns;    /* the mean time between episodes */
+    tn_time network_ns;    /* how long one of the network lasts on average; 0: a lease */
     tn_time request_ns;    /* the mean time between requests of the program; 0: there are none */
     tn_time change_ns;     /* the mean time from one change of members to the next, or nearly */
     tn_time granularity;   /* of all clocks, with COARSE */

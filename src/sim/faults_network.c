@@ -233,7 +233,8 @@ bool tn__faults_begin_network(struct tn__faults *faults, enum tn__fault fault, u
 {
     const tn_time periods[] = {faults->table->proposer_ns, faults->table->renew_ns,
                                faults->shape->log.heartbeat_ns, faults->shape->log.election_ns};
-    tn_time lasts = tn__faults_span(faults, faults->table->proposer_ns);
+    tn_time mean = faults->options.network_ns;
+    tn_time lasts = tn__faults_span(faults, mean != 0 ? mean : faults->table->proposer_ns);
     if (faults->network != TN_FAULTS_COUNT) {
         return false; /* one at a time */
     }

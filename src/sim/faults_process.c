@@ -103,8 +103,10 @@ void tn__faults_start(void *context, uint64_t whom)
         tn__sim_disk_arm(disk, &plan);
     }
     if (tn__world_start(world, process) != TN_OK) {
-        /* A canary's process may start so often that its disk is full. */
-        tn_assert(plan.crash_at != 0 || plan.fail_at != 0 || world->options.unsafe != 0);
+        /* A canary's process may start so often that its disk is full. A program's machine may
+         * fail to load. */
+        tn_assert(plan.crash_at != 0 || plan.fail_at != 0 || world->options.unsafe != 0 ||
+                  world->program.open != NULL);
         faults->hits[TN_FAULT_CRASH_IN_START] += plan.crash_at != 0 ? 1 : 0;
         faults->starts_failed[process]++;
         tn__faults_wake(faults, tn__faults_span(faults, faults->table->proposer_ns / 8),
@@ -448,6 +450,9 @@ static bool start_elsewhere(struct tn__faults *faults, uint32_t process, bool is
     faults->true_directory = (struct tn__world_directory){
         .disk = is_new ? tn__sim_disk_new(seed) : tn__sim_disk_copy(backup->disk, seed),
         .is_new = is_new};
+    if (!is_new) {
+        memcpy(faults->true_directory.databases, backup->databases, sizeof(backup->databases));
+    }
     tn__world_crash(faults->world, process, tn__faults_crash_kind(faults), 0);
     tn__world_swap_directory(faults->world, process, &faults->true_directory);
     begin_mistake(faults, process, TN_MISTAKE_DIRECTORY);

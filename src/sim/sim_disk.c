@@ -1,6 +1,7 @@
 /* The simulated disk: open files, the plan of faults, and the operations. */
 #include "sim/sim_disk.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -19,6 +20,12 @@ struct handle {
     bool writable;
     bool direct;
     bool locked;
+    char prefix[TN_DISK_NAME_SIZE]; /* of a subdirectory: its name and a slash; else "" */
+};
+
+/* A subdirectory is an empty file. The names of its files begin with its own name and a slash. */
+struct whole_name {
+    char text[TN_DISK_NAME_SIZE];
 };
 
 struct tn__sim_disk {
@@ -93,6 +100,16 @@ static struct handle *handle_of(struct tn__sim_disk *disk, tn__file id)
     return NULL;
 }
 
+static struct whole_name whole_name(struct tn__sim_disk *disk, tn__file directory, const char *name)
+{
+    const struct handle *handle = handle_of(disk, directory);
+    struct whole_name whole;
+    int length = snprintf(whole.text, sizeof(whole.text), "%s%s",
+                          handle != NULL ? handle->prefix : "", name);
+    tn_assert(length >= 0 && (size_t)length < sizeof(whole.text));
+    return whole;
+}
+
 static int open_handle(struct tn__sim_disk *disk, struct handle opened, tn__file *id)
 {
     for (uint32_t i = 0; i < OPEN_MAX; i++) {
@@ -150,9 +167,13 @@ static int sim_list(void *context, tn__file directory, tn__file_visit visit, voi
     if (error != TN_OK) {
         return error;
     }
+    const struct whole_name prefix = whole_name(disk, directory, "");
+    size_t length = strlen(prefix.text);
     for (uint32_t i = 0; i < disk->files.count; i++) {
-        const char *name = disk->files.list[i].names[TN_DISK_CACHED];
-        if (name[0] != '\0' && !visit(visitor, name)) {
+        char name[TN_DISK_NAME_SIZE]; /* a copy, as the visitor may remove the file */
+        memcpy(name, disk->files.list[i].names[TN_DISK_CACHED], sizeof(name));
+        if (name[0] != '\0' && strncmp(name, prefix.text, length) == 0 &&
+            strchr(name + length, '/') == NULL && !visit(visitor, name + length)) {
             break;
         }
     }
@@ -169,6 +190,8 @@ static int sim_open(void *context, tn__file directory, const char *name, uint32_
     if (error != TN_OK) {
         return error;
     }
+    const struct whole_name whole = whole_name(disk, directory, name);
+    name = whole.text;
     opened.file = tn__disk_find(&disk->files, TN_DISK_CACHED, name);
     if (opened.file != TN_DISK_NO_FILE && (mode & TN_FILE_EXCLUSIVE) != 0) {
         return TN_ERROR_IO;
@@ -181,6 +204,43 @@ static int sim_open(void *context, tn__file directory, const char *name, uint32_
         tn__disk_change(&disk->files, TN_DISK_NAME, opened.file, 0, name, strlen(name));
     }
     return open_handle(disk, opened, file);
+}
+
+static int sim_open_path(void *context, const char *path, tn__file *file)
+{
+    struct tn__sim_disk *disk = context;
+    int error = begin(disk, false, true);
+    struct handle opened = {.file = tn__disk_find(&disk->files, TN_DISK_CACHED, path)};
+    return error != TN_OK                   ? error
+           : opened.file == TN_DISK_NO_FILE ? TN_ERROR_NOT_FOUND
+                                            : open_handle(disk, opened, file);
+}
+
+static int sim_open_subdirectory(void *context, tn__file parent, const char *name, bool create,
+                                 tn__file *directory)
+{
+    struct tn__sim_disk *disk = context;
+    struct handle opened = {.file = TN_DISK_NAMES};
+    int error = begin(disk, create, handle_of(disk, parent) != NULL);
+    if (error != TN_OK) {
+        return error;
+    }
+    int length = snprintf(opened.prefix, sizeof(opened.prefix), "%s/", name);
+    tn_assert(length > 0 && (size_t)length < sizeof(opened.prefix));
+    if (tn__disk_find(&disk->files, TN_DISK_CACHED, name) != TN_DISK_NO_FILE) {
+        return open_handle(disk, opened, directory);
+    }
+    if (!create) {
+        return TN_ERROR_NOT_FOUND;
+    }
+    for (uint32_t i = 0; i < disk->files.count; i++) { /* a crash has taken their directory */
+        if (strncmp(disk->files.list[i].names[TN_DISK_CACHED], opened.prefix, (size_t)length) ==
+            0) {
+            tn__disk_change(&disk->files, TN_DISK_NAME, i, 0, "", 0);
+        }
+    }
+    tn__disk_change(&disk->files, TN_DISK_NAME, tn__disk_add(&disk->files), 0, name, strlen(name));
+    return open_handle(disk, opened, directory);
 }
 
 static void sim_close(void *context, tn__file file)
@@ -304,11 +364,14 @@ static int sim_rename(void *context, tn__file directory, const char *from, const
 {
     struct tn__sim_disk *disk = context;
     int error = begin(disk, true, handle_of(disk, directory) != NULL);
-    uint32_t file = tn__disk_find(&disk->files, TN_DISK_CACHED, from);
+    uint32_t file =
+        tn__disk_find(&disk->files, TN_DISK_CACHED, whole_name(disk, directory, from).text);
     if (error != TN_OK || file == TN_DISK_NO_FILE) {
         return error != TN_OK ? error : TN_ERROR_NOT_FOUND;
     }
-    tn__disk_change(&disk->files, TN_DISK_NAME, file, 0, to, strlen(to));
+    const struct whole_name whole = whole_name(disk, directory, to);
+    tn__disk_change(&disk->files, TN_DISK_NAME, file, 0, whole.text,
+                    to[0] != '\0' ? strlen(whole.text) : 0);
     return end(disk);
 }
 
@@ -361,6 +424,9 @@ static const struct tn__file_operations sim_operations = {
     .unlink = sim_unlink,
     .lock = sim_lock,
     .is_abandoned = sim_is_abandoned,
+    .open_subdirectory = sim_open_subdirectory,
+    .remove_directory = sim_unlink,
+    .open_path = sim_open_path,
 };
 
 /* ---- Life ------------------------------------------------------------------------------------ */

@@ -315,6 +315,8 @@ static void draw_programs(uint64_t *random, struct tn__swarm *swarm)
     if (is_second && world->level == TN_FEATURE_LEVEL_FIRST) {
         world->level += 1;
     }
+    world->has_files = tn__random_below(random, 3) != 0 && world->covers != 0 &&
+                       world->level >= TN_FEATURE_MACHINE_FILES;
 }
 
 /* What the run is about, and how many nodes and groups it has. */
@@ -442,8 +444,8 @@ void tn__swarm_print(const struct tn__swarm *swarm, struct tn__text *text)
     tn__text_add(text, "\nfeature level %u, upgrades %u, names in a list %u", world->level,
                  faults->upgrades, world->listed_count);
     tn__text_add(text, ", new lease times %u", faults->retimes);
-    tn__text_add(text, "\noptions vary %u, machines with covered() %u", world->varies,
-                 world->covers);
+    tn__text_add(text, "\noptions vary %u, machines with covered() %u, with files %u",
+                 world->varies, world->covers, world->has_files);
     tn__text_add(text, "\nfaults");
     for (uint32_t i = 0; i < TN_FAULTS_COUNT; i++) {
         if ((faults->faults >> i & 1U) != 0) {

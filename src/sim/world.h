@@ -89,9 +89,10 @@ struct tn__world_options {
     uint32_t unchecked;    /* 1: lease.tables are taken as they are, also if they break T2 or T3 */
     uint32_t changes;      /* 1: members come and go, and the last group is the cluster log */
     uint32_t listed_count; /* so many of the first names run with the list of just these (G1) */
-    uint32_t unopened; /* groups that programs have not yet, a bit each; tn__world_open_group() */
-    uint32_t varies;   /* 1: each opening of a group draws its own options (world_options.c) */
-    uint32_t covers;   /* 1: the registers have durable state of their own, and covered() */
+    uint32_t unopened;  /* groups that programs have not yet, a bit each; tn__world_open_group() */
+    uint32_t varies;    /* 1: each opening of a group draws its own options (world_options.c) */
+    uint32_t covers;    /* 1: the registers have durable state of their own, and covered() */
+    uint32_t has_files; /* 1: and commit(), and files that they hand over (world_files.c) */
     struct tn_log_options log;     /* what all machines have in common: window, durations */
     struct tn_lease_options lease; /* likewise: tables, drift; no tables: no leases */
     struct tn__world_service_options service; /* with `store` */
@@ -167,6 +168,16 @@ struct tn__world_hooks {
      * TN_TIME_NEVER: by tn__world_do(). */
     tn_time (*when)(void *context, uint32_t process, enum tn__world_job job, tn_time due,
                     struct tn__sim_disk_plan *faults);
+};
+
+/* A program's own machine, in place of the registers of group 0 (harness/). All zero: none. */
+struct tn__world_program {
+    void *context;
+    /* The process starts. Fill in its machine, and where that keeps files. */
+    void (*open)(void *context, uint32_t process, struct tn_state_machine *machine,
+                 struct tn__open_directory *files);
+    /* The process has ended, or its start has failed after open(). */
+    void (*close)(void *context, uint32_t process);
 };
 
 /* ---- What observers see ---------------------------------------------------------------------- */
@@ -277,6 +288,7 @@ struct tn__world_counts {
     uint64_t returns;     /* of members to their former program */
     uint64_t risen;       /* members that have stored a new feature level before the healing */
     uint64_t retimed;     /* members that have begun to use another lease time */
+    uint64_t file_loads;  /* machines that were loaded from the files of another member */
     uint64_t hits[64];    /* how often each fault has happened (enum tn__fault) */
     uint64_t changes[TN_CHANGES_COUNT];
     uint64_t served[32]; /* by enum tn__served (service_judge.h) */
@@ -331,6 +343,9 @@ struct tn__world_group {
     struct tn__executor *executor;
     struct tn__latest latest;
     struct tn__registers registers;
+    struct tn__registers staged;       /* with files: after the values that are not committed yet */
+    uint64_t committed_slot;           /* likewise: of the last value in `registers` */
+    bool is_pinned;                    /* likewise */
     struct tn__world_service *service; /* NULL: the group is no key-value store */
     struct tn_state_machine machine;   /* the registers, the members, or the store */
     struct tn__log_checked checked;
@@ -338,6 +353,7 @@ struct tn__world_group {
     uint64_t keep_slots; /* the options of this opening: of the log below a checkpoint; */
     uint32_t mode;       /* enum tn_log_mode; */
     uint8_t priority;    /* as a leader */
+    bool only_polls;     /* its executor is planned only to ask covered() again */
     bool is_stuck;       /* the registers ask for a retry of each value */
     uint64_t token;      /* of the process's tenure as its leader; 0: none */
     tn_time deadline;
@@ -421,6 +437,7 @@ struct tn__world_entry {
 struct tn__world {
     struct tn__world_options options; /* completed */
     struct tn__world_hooks hooks;
+    struct tn__world_program program;
     struct {
         void *context;
         tn__see *see;
@@ -648,6 +665,9 @@ struct tn__world_proposal {
 void tn__world_propose(struct tn__world *world, uint32_t process, uint32_t group,
                        const struct tn__log_command *commands, uint32_t count,
                        const struct tn__world_proposal *proposal);
+/* The same for one value of a program's machine. */
+void tn__world_propose_bytes(struct tn__world *world, uint32_t process, struct tn__span value,
+                             tn_time timeout_ns);
 /* Register a client: TN_SIGHT_ENDED shows the outcome with `name`, and its slot is the once-only id
  * (N4). */
 void tn__world_register(struct tn__world *world, uint32_t process, uint32_t group, uint64_t name,

@@ -32,10 +32,13 @@ static int execute(void *data, const struct tn_execution *execution)
     if (tn__log_command_read(&command, execution->bytes, execution->bytes_count)) {
         command.argument += tn__world_unsafe(world, TN_UNSAFE_WRONG_STATE) &&
                             group->process->index == 0 && tn__random_below(&world->random, 10) == 0;
-        tn__put_u64(answer, tn__registers_execute(&group->registers, &command));
+        tn__put_u64(answer, tn__registers_execute(world->options.has_files != 0 ? &group->staged
+                                                                                : &group->registers,
+                                                  &command));
         tn_assert(tn_execution_reply(execution, answer, sizeof(answer)) == TN_OK);
     }
-    if (world->options.covers != 0 && tn__random_below(&world->random, 4) == 0) {
+    if (world->options.covers != 0 && world->options.has_files == 0 &&
+        tn__random_below(&world->random, 4) == 0) {
         group->process->data.databases[group->index] =
             (struct tn__world_database){.registers = group->registers, .slot = execution->slot};
     }
@@ -122,9 +125,15 @@ void tn__sim_apply_wake(void *context, uint32_t group, bool is_awaited)
 {
     struct tn__world_process *process = context;
     (void)is_awaited;
-    if (process->jobs[TN_JOB_APPLY + group].at == 0) {
+    if (process->jobs[TN_JOB_APPLY + group].at == 0 || process->groups[group].only_polls) {
+        process->groups[group].only_polls = false;
         tn__sim_begin(process, TN_JOB_APPLY, group);
     }
+}
+
+static bool has_program(const struct tn__world_group *group)
+{
+    return group->index == 0 && group->process->world->program.open != NULL;
 }
 
 /* One entry, and reads. False: there is none, or the machine has asked for a retry, at `due`. */
@@ -168,18 +177,27 @@ void tn__sim_apply_run(struct tn__world_group *group)
 {
     struct tn__world_process *process = group->process;
     tn_time due = 0;
+    group->only_polls = false;
     if (!work_on_disk(group)) {
         return;
     }
-    for (uint32_t i = 0; i < process->world->options.apply_run && execute_next(group, &due); i++) {
+    if (has_program(group)) { /* it judges its machine itself, so a run may have several values */
+        due = tn__executor_run(group->executor, process->world->now,
+                               process->world->options.apply_run);
+    } else {
+        for (uint32_t i = 0; i < process->world->options.apply_run && execute_next(group, &due);
+             i++) {
+        }
     }
     bool waits = tn__executor_look(group->executor, 0) != NULL &&
                  tn__executor_halted(group->executor) == TN_HALT_NONE;
-    if (waits || tn__executor_has_work(group->executor)) {
+    if (waits || tn__executor_has_work(group->executor) ||
+        tn__executor_awaits_covered(group->executor)) {
         uint32_t job = TN_JOB_APPLY + group->index;
         tn__sim_apply_wake(process, group->index, false);
         if (due != TN_TIME_NEVER && due > process->jobs[job].at) { /* not before its retry */
             tn__sim_plan(process, job, due);
+            group->only_polls = !waits && !tn__executor_has_work(group->executor);
         }
     }
     if (tn__executor_tells(group->executor)) {
@@ -192,9 +210,11 @@ void tn__sim_apply_run(struct tn__world_group *group)
 
 struct tn__checkpoint_place tn__sim_checkpoint_place(struct tn__world_process *process)
 {
-    return (struct tn__checkpoint_place){.files = tn__sim_disk_files(process->data.disk),
+    const struct tn__files files = tn__sim_disk_files(process->data.disk);
+    return (struct tn__checkpoint_place){.files = files,
                                          .directory = process->directory,
-                                         .memory = tn__sim_memory};
+                                         .memory = tn__sim_memory,
+                                         .machines = {files, process->directory, "data"}};
 }
 
 void tn__sim_save(void *context, uint32_t group, struct tn__checkpoints *checkpoints)
@@ -224,18 +244,19 @@ void tn__sim_save_crash(struct tn__world_group *group)
 
 /* ---- Life ------------------------------------------------------------------------------------ */
 
-int tn__sim_apply_open(struct tn__world_group *group, const struct tn__system_state *state,
-                       struct tn_checkpoint *from, uint64_t committed)
+static void make_machine(struct tn__world_group *group, struct tn__checkpoint_place *place)
 {
     struct tn__world_process *process = group->process;
     const struct tn__world_options *options = &process->world->options;
-    uint64_t bytes = options->checkpoint_bytes;
+    const struct tn__world_program *program = &process->world->program;
     struct tn_state_machine *machine = &group->machine;
     *machine =
         (struct tn_state_machine){.id = TN_REGISTERS_MACHINE, .data = group, .execute = execute};
     if (tn__world_decides_members(options, group->index)) { /* its log is kept whole */
         machine->id = TN_CLUSTER_MACHINE;
         machine->execute = execute_members;
+    } else if (has_program(group)) {
+        program->open(program->context, process->index, machine, &place->machines);
     } else if (options->store != 0) {
         tn__sim_service_new(group);
     } else {
@@ -247,14 +268,26 @@ int tn__sim_apply_open(struct tn__world_group *group, const struct tn__system_st
         machine->covered = options->covers != 0 ? covered : NULL;
         group->registers = process->data.databases[group->index].registers;
         group->covered = process->data.databases[group->index].slot;
+        if (options->has_files != 0) {
+            tn__sim_give_files(group);
+        }
     }
+}
+
+int tn__sim_apply_open(struct tn__world_group *group, const struct tn__system_state *state,
+                       struct tn_checkpoint *from, uint64_t committed)
+{
+    struct tn__world_process *process = group->process;
+    uint64_t bytes = process->world->options.checkpoint_bytes;
+    struct tn__checkpoint_place place = tn__sim_checkpoint_place(process);
+    make_machine(group, &place);
     struct tn__executor_options executor = {
         .group = group->index,
         .node = process->id,
         .restart_word = process->restart_word,
         .committed = committed,
         .state = state,
-        .checkpoints = {.place = tn__sim_checkpoint_place(process),
+        .checkpoints = {.place = place,
                         .group = group->index,
                         .key = group->index,
                         .block_bytes = TN_CHECKPOINT_BLOCK_BYTES_MIN,
@@ -264,7 +297,7 @@ int tn__sim_apply_open(struct tn__world_group *group, const struct tn__system_st
                         .bytes = from != NULL ? tn__checkpoint_bytes(from) : 0},
         .items_max = ITEMS_MAX,
         .machines_count = 1,
-        .machines = machine,
+        .machines = &group->machine,
         .leader_changes = group->service != NULL ? tn__sim_service_on_leader : NULL,
         .leader_context = group->service,
         .held = &group->held,
@@ -284,6 +317,10 @@ void tn__sim_apply_close(struct tn__world_group *group)
         tn__executor_close(group->executor); /* calls that were cancelled may let slots commit */
     }
     tn__executor_free(group->executor);
+    tn_assert(!group->is_pinned);
+    if (group->executor != NULL && has_program(group)) {
+        process->world->program.close(process->world->program.context, process->index);
+    }
     if (group->service != NULL) {
         tn__sim_service_free(group->service);
     }

@@ -103,6 +103,22 @@ void tn__world_propose(struct tn__world *world, uint32_t process, uint32_t group
     tn__sim_turn_end(&world->processes[process]);
 }
 
+void tn__world_propose_bytes(struct tn__world *world, uint32_t process, struct tn__span value,
+                             tn_time timeout_ns)
+{
+    struct tn__world_group *group = &world->processes[process].groups[0];
+    uint8_t *bytes;
+    struct sim_call *call = (void *)tn__sim_call_new(
+        group->process, sizeof(*call), group->machine.id,
+        &(struct tn__world_proposal){.timeout_ns = timeout_ns}, (uint32_t)value.count, &bytes);
+    call->group = group;
+    call->name = 0;
+    call->call.ended = on_call_ended;
+    memcpy(bytes, value.at, value.count);
+    tn__replica_propose(group->process->replica, 0, &call->call);
+    tn__sim_turn_end(group->process);
+}
+
 void tn__world_cancel(struct tn__world *world, uint32_t index, uint32_t group, uint64_t name)
 {
     struct tn__world_process *process = &world->processes[index];

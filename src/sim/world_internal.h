@@ -7,6 +7,7 @@
  *   world_levels.c       feature levels, and programs that do not know them
  *   world_store.c        the data directory: node file, write-ahead log, recovery, loads
  *   world_apply.c        executors, and checkpoints
+ *   world_files.c        the registers as a machine with files
  *   world_calls.c        what programs and clients ask of a process; its lease machine
  *   world_service.c      the host of etcd's server
  *   world_streams.c      its form: the calls of its clients
@@ -178,6 +179,9 @@ void tn__sim_save(void *context, uint32_t group, struct tn__checkpoints *checkpo
 void tn__sim_save_finish(struct tn__world_group *group);
 /* The process crashes in the midst of it. */
 void tn__sim_save_crash(struct tn__world_group *group);
+
+/* world_files.c: add the functions for files and commit() to the group's machine. */
+void tn__sim_give_files(struct tn__world_group *group);
 
 /* world_times.c: the durations of a start, for its HELLO; tn__replica_world.lease_time. */
 void tn__sim_times_start(const struct tn__world_process *process, struct tn__hello *hello);

@@ -49,7 +49,8 @@ struct tn_checkpoint {
     enum file_state state;
     int error; /* the first one of a writer */
     tn__file file;
-    bool is_named;       /* writer: the file is the group's checkpoint */
+    bool is_named; /* writer: the file is the group's checkpoint */
+    bool is_export;
     uint64_t file_bytes; /* written, or there */
     uint64_t number;     /* of the block in `block` */
     uint32_t used;       /* bytes of it that are filled */
@@ -241,7 +242,9 @@ void tn__checkpoint_close(struct tn_checkpoint *checkpoint)
         return;
     }
     struct tn__checkpoint_place place = checkpoint->place;
-    place.files.operations->close(place.files.context, checkpoint->file);
+    if (checkpoint->file != TN_FILE_NONE) {
+        place.files.operations->close(place.files.context, checkpoint->file);
+    }
     if (checkpoint->state <= WRITTEN && !checkpoint->is_named) {
         /* If that fails, the next writer removes it. */
         (void)place.files.operations->unlink(place.files.context, place.directory,
@@ -252,21 +255,22 @@ void tn__checkpoint_close(struct tn_checkpoint *checkpoint)
 
 /* ---- Writing --------------------------------------------------------------------------------- */
 
-int tn__checkpoint_create(struct tn_checkpoint **to, const struct tn__checkpoint_place *place,
-                          const struct tn__checkpoint_head *head)
+static int create_writer(struct tn_checkpoint **to, const struct tn__checkpoint_place *place,
+                         const struct tn__checkpoint_head *head, bool is_export)
 {
     *to = NULL;
     const struct tn__file_operations *operations = place->files.operations;
     void *context = place->files.context;
     char name[TN_CHECKPOINT_NAME_BYTES] = {0};
-    tn__checkpoint_name(name, head->group, ".new");
+    tn__checkpoint_name(name, head->group, is_export ? ".export" : ".new");
     int error = operations->unlink(context, place->directory, name);
     if (error != 0 && error != TN_ERROR_NOT_FOUND) {
         return error;
     }
     tn__file file = TN_FILE_NONE;
-    error = operations->open(context, place->directory, name,
-                             TN_FILE_WRITE | TN_FILE_CREATE | TN_FILE_EXCLUSIVE, &file);
+    error =
+        operations->open(context, place->directory, name,
+                         TN_FILE_READ | TN_FILE_WRITE | TN_FILE_CREATE | TN_FILE_EXCLUSIVE, &file);
     if (error != 0) {
         return error;
     }
@@ -280,6 +284,7 @@ int tn__checkpoint_create(struct tn_checkpoint **to, const struct tn__checkpoint
         return TN_ERROR_NO_MEMORY;
     }
     made->state = WRITING;
+    made->is_export = is_export;
     made->used = BLOCK_HEADER_BYTES;
     made->file_bytes = sizeof(bytes);
     error = tn__file_write_all(&place->files, file, 0, bytes, sizeof(bytes));
@@ -289,6 +294,19 @@ int tn__checkpoint_create(struct tn_checkpoint **to, const struct tn__checkpoint
     }
     *to = made;
     return 0;
+}
+
+int tn__checkpoint_create(struct tn_checkpoint **to, const struct tn__checkpoint_place *place,
+                          const struct tn__checkpoint_head *head)
+{
+    return create_writer(to, place, head, false);
+}
+
+int tn__checkpoint_create_export(struct tn_checkpoint **to,
+                                 const struct tn__checkpoint_place *place,
+                                 const struct tn__checkpoint_head *head)
+{
+    return create_writer(to, place, head, true);
 }
 
 /* Write the block, and begin the next one. */
@@ -308,7 +326,7 @@ static int write_block(struct tn_checkpoint *to, uint32_t is_last)
     to->number += 1;
     to->used = BLOCK_HEADER_BYTES;
     bool syncs = to->number <= SINGLE_BLOCKS || to->number % SYNC_BLOCKS == 0;
-    if (to->error == 0 && !is_last && syncs) {
+    if (to->error == 0 && !is_last && syncs && !to->is_export) {
         to->error = files->operations->data_sync(files->context, to->file);
     }
     return to->error;
@@ -383,6 +401,17 @@ int tn__checkpoint_finish(struct tn_checkpoint *to)
         to->error =
             tn__checkpoint_switch(&to->place, to->head.group, to->name, to->head.block_bytes);
         to->is_named = to->error == 0;
+    }
+    return to->error;
+}
+
+int tn__checkpoint_finish_export(struct tn_checkpoint *to, tn__file *file)
+{
+    tn_assert(to->state == WRITING && to->is_export);
+    to->state = WRITTEN;
+    if (to->error == 0 && write_block(to, IS_LAST) == 0) {
+        *file = to->file;
+        to->file = TN_FILE_NONE; /* tn__checkpoint_close() removes only its name */
     }
     return to->error;
 }
@@ -647,6 +676,7 @@ int tn__checkpoint_next_part(struct tn_checkpoint *from, uint32_t *part)
     from->state = error == 0 ? READING_PART : READING;
     *part = from->part;
     bool is_known = *part < TN_MACHINE_RESERVED_MIN || *part == TN_CHECKPOINT_PART_COVERED ||
-                    *part == TN_CHECKPOINT_PART_LAST || *part == TN_CHECKPOINT_PART_SKIPPED;
+                    *part == TN_CHECKPOINT_PART_LAST || *part == TN_CHECKPOINT_PART_SKIPPED ||
+                    *part == TN_CHECKPOINT_PART_FILES;
     return error == 0 && !is_known ? TN_ERROR_VERSION : error;
 }

@@ -66,6 +66,10 @@
 #define TN_CHECKPOINT_PART_LAST (TN_MACHINE_RESERVED_MIN + 8U)
 #define TN_CHECKPOINT_PART_SKIPPED (TN_MACHINE_RESERVED_MIN + 9U)
 
+/* From feature level 3 on, as the second part of an export: the files of machines
+ * (machine_files.h). */
+#define TN_CHECKPOINT_PART_FILES (TN_MACHINE_RESERVED_MIN + 10U)
+
 struct tn__checkpoint_head {
     uint8_t cluster_id[16];
     uint8_t id[TN_CHECKPOINT_ID_BYTES]; /* random, another one for each file */
@@ -85,6 +89,9 @@ struct tn__checkpoint_place {
      * that writes. [NULL: it is always wanted] */
     bool (*is_cancelled)(void *context);
     void *context;
+    /* Where the files of state machines are read and received. For a node that is the same disk and
+     * directory. */
+    struct tn__open_directory machines;
 };
 
 /* The name of a group's checkpoint. `suffix`: "" for the whole one, ".new" for the writer's. */
@@ -99,6 +106,15 @@ bool tn__checkpoint_is_name(const char *name, uint32_t *group, const char **suff
  * the files. */
 int tn__checkpoint_create(struct tn_checkpoint **to, const struct tn__checkpoint_place *place,
                           const struct tn__checkpoint_head *head);
+
+/* The same for an *export*: a file without a name, which is never synced. */
+int tn__checkpoint_create_export(struct tn_checkpoint **to,
+                                 const struct tn__checkpoint_place *place,
+                                 const struct tn__checkpoint_head *head);
+
+/* End an export. On success the caller owns `*file`, which is open for reading. Errors: as
+ * tn__checkpoint_finish(). */
+int tn__checkpoint_finish_export(struct tn_checkpoint *to, tn__file *file);
 
 /* tn_checkpoint_write() is allowed between the two. Errors: as tn_checkpoint_write();
  * TN_ERROR_CANCELLED. */

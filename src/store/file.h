@@ -63,6 +63,9 @@ struct tn__file_operations {
     int (*sync)(void *context, tn__file file);
     /* Data, and what is needed to read it back: cheaper than sync() where the size stays. */
     int (*data_sync)(void *context, tn__file file);
+    /* Begin to write the data to the disk, without waiting. It only makes the next sync shorter,
+     * which also reports its errors. NULL: there is no such call. */
+    void (*write_back)(void *context, tn__file file);
     /* Make the file at least `bytes` long and reserve the space, so that writing there does not
      * fail for want of it (where the file system can promise that). Not durable before sync(). */
     int (*allocate)(void *context, tn__file file, uint64_t bytes);
@@ -75,12 +78,26 @@ struct tn__file_operations {
     /* True: the file has no name, and no process has it open but by this handle. So its bytes will
      * never be read. False also if that is not known. May be NULL. */
     bool (*is_abandoned)(void *context, tn__file file);
+    /* As open_directory(), by a name in `parent`. Its name is durable when `parent` is synced. */
+    int (*open_subdirectory)(void *context, tn__file parent, const char *name, bool create,
+                             tn__file *directory);
+    /* It must be empty. */
+    int (*remove_directory)(void *context, tn__file parent, const char *name);
+    /* Open a file of the program for reading. Its path may have symbolic links. */
+    int (*open_path)(void *context, const char *path, tn__file *file);
 };
 
 /* A table and what its functions are called with. */
 struct tn__files {
     const struct tn__file_operations *operations;
     void *context;
+};
+
+/* An open directory. */
+struct tn__open_directory {
+    struct tn__files files;
+    tn__file handle;
+    const char *path; /* at most 4,096 bytes */
 };
 
 /* Read exactly `length` bytes. Errors: as read(); TN_ERROR_DAMAGED if the file ends before. */

@@ -28,6 +28,7 @@ if os.environ.get("LD_LIBRARY_PATH") != LIBRARIES:  # it is read when a process 
 
 import tenure  # noqa: E402
 import tenure_node  # noqa: E402
+import tenure_sim  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="python-node-"))
 suite = tap.Suite()
@@ -35,8 +36,9 @@ suite = tap.Suite()
 
 def layouts():
     """A C program prints each size and offset, and the constants."""
-    structs = [value for value in vars(tenure_node).values()
+    structs = [value for value in (*vars(tenure_node).values(), *vars(tenure_sim).values())
                if isinstance(value, type) and issubclass(value, ctypes.Structure)]
+    structs.remove(tenure_node._NodeOptions)
     lines, expected = [], []
 
     def compare(c_text, value):
@@ -51,7 +53,17 @@ def layouts():
             place = getattr(struct, field)
             compare(f"offsetof({name}, {field})", place.offset)
             compare(f"sizeof((({name} *)0)->{field})", place.size)
-    for constant, value in (("TN_RESULT_BYTES_MAX", tenure_node._RESULT_BYTES_MAX),
+    # The module gives peer_tls more room than it has here.
+    more_room = f"{tenure_node._SIZES['tn_node_tls'][1]} - sizeof(struct tn_node_tls)"
+    compare(f"offsetof(struct tn_node_options, reporter) + {more_room}",
+            tenure_node._NodeOptions.reporter.offset)
+    for constant, value in (("TN_ROLLED_BACK", tenure_node._ROLLED_BACK),
+                            ("TN_ERROR_FULL", tenure_node._FULL),
+                            ("TN_ERROR_NO_QUORUM", tenure_node._NO_QUORUM),
+                            ("TN_ERROR_EVICTED", tenure_node._EVICTED),
+                            ("TN_ERROR_NOT_MEMBER", tenure_node._NOT_MEMBER),
+                            ("TN_ERROR_MACHINE", tenure_sim._MACHINE_FAULT),
+                            ("TN_RESULT_BYTES_MAX", tenure_node._RESULT_BYTES_MAX),
                             ("TN_EXECUTE_RETRY", tenure_node._RETRY),
                             ("TN_ERROR_BUSY", tenure_node._BUSY),
                             ("TN_ERROR_CLOSED", tenure_node._CLOSED),
@@ -66,7 +78,7 @@ def layouts():
         if name not in [struct.__name__ for struct in structs]:
             compare(f"sizeof(struct {name}) < {size}", 1)
     source = SCRATCH / "layout.c"
-    source.write_text("#include <stdio.h>\n#include <tenure/tenure.h>\n"
+    source.write_text("#include <stdio.h>\n#include <tenure/tenure.h>\n#include <tenure/sim.h>\n"
                       '#include "base/sizes.h"\nint main(void) {\n' +
                       "\n".join(lines) + "\nputs(TN_VERSION_TEXT);\nreturn 0;\n}\n")
     status, _, complaint = run(["cc", "-I", str(SOURCE / "include"), "-I", str(SOURCE / "src"),

@@ -2,7 +2,7 @@
 # The shared library shows what packaging/libtenure.map lists, what include/tenure declares, and
 # nothing else.
 # build: plain
-# needs: tenure_shared
+# needs: tenure_shared tenure_sim_shared
 cd "$TN_SOURCE_DIR" || exit 1
 scratch=$TMPDIR
 failed=0
@@ -31,5 +31,11 @@ cc -E -P -DTN_FIRST_SYMBOLS -DTENURE_EXPORT_H -Iinclude include/tenure/tenure.h 
 sed 's/@@.*//' "$scratch/listed" | LC_ALL=C sort | diff "$scratch/declared" - >"$scratch/said"
 report 2 $? are_declared_and_what_is_declared_exists
 
-echo 1..2
+# libtenure-sim has a copy of the core, which must not take the place of libtenure's.
+sed -n 's/^ *\(tn_.*\);/\1/p' packaging/libtenure-sim.map | LC_ALL=C sort >"$scratch/listed"
+nm -D --defined-only --format=posix "$TN_BUILD_DIR/lib/libtenure-sim.so" |
+    sed -n 's/^\([^T][^ @]*\).*/\1/p' | LC_ALL=C sort | diff "$scratch/listed" - >"$scratch/said"
+report 3 $? of_the_simulator_are_those_of_its_list
+
+echo 1..3
 exit $failed

@@ -3,7 +3,7 @@
 # dynamically and statically, after the whole installation was moved to another place.
 # serial
 # build: plain
-# needs: tenure_shared bin/tenure-sim
+# needs: tenure_shared tenure_sim_shared bin/tenure-sim
 set -u
 count=0
 failed=0
@@ -159,6 +159,19 @@ pkg_config_version_is_the_header_s() {
     test -n "$version" && test "$(pkg-config --modversion tenure)" = "$version"
 }
 
+simulator_by_pkg_config() {
+    # shellcheck disable=SC2046
+    cc "$TN_SOURCE_DIR/examples/sqlite/test.c" -o "$TMPDIR/test" \
+        $(pkg-config --cflags --libs tenure-sim sqlite3) &&
+        LD_LIBRARY_PATH=$prefix/$libdir "$TMPDIR/test" 2
+}
+
+cxx_by_pkg_config() {
+    # shellcheck disable=SC2046
+    g++ -std=c++17 -Wall -Wextra -Werror "$TN_SOURCE_DIR/examples/counter.cpp" -o "$TMPDIR/cxx" \
+        $(pkg-config --cflags --libs tenure) && ! readelf -d "$TMPDIR/cxx" | grep tenure-sim
+}
+
 cmake_package() {
     cmake -S "$consumer" -B "$TMPDIR/consumer" -DCMAKE_PREFIX_PATH="$prefix" &&
         cmake --build "$TMPDIR/consumer" && "$TMPDIR/consumer/consumer" &&
@@ -185,6 +198,8 @@ check links_with_its_private_libraries pkg_config_with_private_libraries
 check gives_a_program_without_shared_libraries pkg_config_without_shared_libraries
 check has_an_archive_that_fits_into_a_shared_object archive_fits_into_a_shared_object
 check tells_its_version_to_pkg_config pkg_config_version_is_the_header_s
+check gives_a_test_in_the_simulator simulator_by_pkg_config
+check gives_a_program_in_cxx_without_the_simulator cxx_by_pkg_config
 check gives_both_programs_by_cmake cmake_package
 echo "1..$count"
 exit $((failed > 0))

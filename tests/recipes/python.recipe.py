@@ -54,7 +54,8 @@ def pip_installs_the_modules(machines, scratch):
     for host in machines:
         host.path("/usr/local/lib").unlink(missing_ok=True)  # a link to the real machine's folder
         host.path("/usr/local/lib").mkdir()
-        shutil.copy(cluster.BUILD / "lib/libtenure.so.0", host.path("/usr/local/lib"))
+        for library in ("libtenure.so.0", "libtenure-sim.so.0"):
+            shutil.copy(cluster.BUILD / "lib" / library, host.path("/usr/local/lib"))
         status, out, err = host.shell(
             f"{INTERPRETER} -m {line} --isolated --no-index --no-build-isolation --no-cache-dir "
             "--break-system-packages", seconds=PATIENCE)
@@ -102,11 +103,17 @@ def three_programs_count_and_lead_in_turn(machines, _scratch):
     return "" if len(lines) == 3 and not any(statuses) else "\n".join(outputs(machines))
 
 
+@PYTHON.tests("State in files", "Test your machine")
+def the_machine_with_files_passes_its_test(machines, _scratch):
+    program = f'{PYTHON.block("class Total")}\n{PYTHON.block("def test_total")}\ntest_total()\n'
+    return outputs(machines[:1]) if start(machines[0], program).wait(2 * PATIENCE) else ""
+
+
 def main(scratch):
     network = hosts.Network()
     machines = [network.add(f"db{number}") for number in (1, 2, 3)]
     for step in (pip_installs_the_modules, three_clients_take_the_lock_in_turn,
-                 three_programs_count_and_lead_in_turn):
+                 three_programs_count_and_lead_in_turn, the_machine_with_files_passes_its_test):
         wrong = step(machines, scratch)
         if not suite.check(step.__name__, not wrong, wrong):
             break

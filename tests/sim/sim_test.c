@@ -55,6 +55,16 @@ static void No_seed_of_logs_breaks_an_invariant(void **state)
     assert_true(run_many(TN_WORKLOAD_LOG, 40, 8000) > 1000);
 }
 
+static void K6_machines_get_the_files_of_other_members(void **state)
+{
+    (void)state;
+    struct tn__simulation_result result = {0};
+    for (uint64_t seed = SEED_FIRST; result.counts.file_loads == 0; seed++) {
+        assert_in_range(seed, SEED_FIRST, SEED_FIRST + 200);
+        run(TN_WORKLOAD_LOG, seed, 0, &result);
+    }
+}
+
 static void No_seed_of_whole_nodes_breaks_an_invariant_and_every_fault_happens(void **state)
 {
     (void)state;
@@ -181,6 +191,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(No_seed_of_leases_breaks_an_invariant),
         cmocka_unit_test(No_seed_of_logs_breaks_an_invariant),
+        cmocka_unit_test(K6_machines_get_the_files_of_other_members),
         cmocka_unit_test(No_seed_of_whole_nodes_breaks_an_invariant_and_every_fault_happens),
         cmocka_unit_test(No_seed_of_key_value_stores_breaks_an_invariant),
         cmocka_unit_test(Lease_times_change_under_faults),

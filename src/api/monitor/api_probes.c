@@ -160,7 +160,8 @@ static void gather_warnings(const struct tn_node *node, tn_time now, struct tn__
     note(facts, TN_FACT_BACKUP, (own & TN_TROUBLE_BACKUP) != 0,
          "the last scheduled backup has failed: see the messages of this member");
     note(facts, TN_FACT_CERTIFICATE, (own & TN_TROUBLE_CERTIFICATE) != 0,
-         "a certificate of this member has expired, or does so within 30 days: replace it");
+         "a certificate of this member or its CA has expired, or does so within 30 days: its log "
+         "names the file");
 }
 
 json_t *tn__api_json_health(const struct tn__facts *facts)

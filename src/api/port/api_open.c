@@ -3,6 +3,7 @@
 #define _GNU_SOURCE
 #include "api/port/api.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -403,7 +404,22 @@ int tn__own_node_open(struct tn_node **node, const struct tn_node_options *optio
                       size_t why_size)
 {
     struct tn__node_opening opening = {0};
-    int error = tn__api_open(node, options, &opening, why, why_size);
+    char reason[1024] = "";
+    char logged[sizeof(reason)] = "";
+    tn_time begun_at = tn__clock_now();
+    int error;
+    /* Each try waits for the other members. The ports stay open between two tries. */
+    while ((error = tn__api_open(node, options, &opening, reason, sizeof(reason))) ==
+               TN_ERROR_NOT_MEMBER &&
+           tn__clock_now() - begun_at < options->admission_wait_ns) {
+        if (options->on_log != NULL && strcmp(reason, logged) != 0) {
+            char line[sizeof(reason) + 32];
+            snprintf(line, sizeof(line), "not started yet: %s", reason);
+            options->on_log(TN_LEVEL_INFO, line, options->data);
+            memcpy(logged, reason, sizeof(logged));
+        }
+    }
+    tn__node_why(why, why_size, reason);
     tn__ports_close(&opening.ports);
     return error;
 }

@@ -34,8 +34,9 @@ static const char *halt_name(uint32_t halt)
         [TN_HALT_VALUE] = "later_value",
         [TN_HALT_ENTRY] = "later_entry",
         [TN_HALT_CHECKPOINT] = "later_checkpoint",
+        [TN_HALT_MACHINE] = "missing_machine",
     };
-    tn_assert(halt >= TN_HALT_AHEAD && halt <= TN_HALT_CHECKPOINT);
+    tn_assert(halt >= TN_HALT_AHEAD && halt <= TN_HALT_MACHINE);
     return names[halt];
 }
 

@@ -128,10 +128,25 @@ static void report_passed_over(struct tn_group *group)
     }
 }
 
+/* Once for each run, and not for the first failure: a machine may roll back now and then. */
+static void report_failed_commit(const struct tn_group *group, uint32_t failures_before)
+{
+    const struct tn__executor_run *run = &group->executor->run;
+    if (failures_before == 1 && run->failures == 2) {
+        tn__node_log(group->node, TN_LEVEL_ERROR,
+                     "group %u: state machine %u can't commit the values after log index %llu: %s. "
+                     "This member tries again, and executes nothing more until then",
+                     group->id, run->failed_machine,
+                     (unsigned long long)tn__executor_executed(group->executor),
+                     run->error == TN_ROLLED_BACK ? "it rolls back" : tn_strerror(run->error));
+    }
+}
+
 /* Returns when to run it again, as tn__executor_run() does. */
 static tn_time run_group(struct tn_group *group, tn_time now)
 {
     uint64_t executed = tn__executor_executed(group->executor);
+    uint32_t failures = group->executor->run.failures;
     tn_time begun_at = tn__clock_now();
     tn_time due = tn__executor_run(group->executor, now, ENTRIES_AT_ONCE);
     executed = tn__executor_executed(group->executor) - executed;
@@ -141,6 +156,7 @@ static tn_time run_group(struct tn_group *group, tn_time now)
         group->is_slow = took >= SLOW_RUN_NS && took / executed >= SLOW_VALUE_NS;
     }
     report_passed_over(group);
+    report_failed_commit(group, failures);
     tn__group_report_covered(group);
     tn__group_report_halt(group);
     if (tn__executor_tells(group->executor) && !atomic_exchange(&group->told, true)) {

@@ -41,22 +41,8 @@ static int check_machines(const struct tn_group_options *options, char *why, siz
     }
     for (uint32_t i = 0; i < options->machines_count; i++) {
         const struct tn_state_machine *machine = &options->machines[i];
-        if (machine->id == TN_MACHINE_NONE || machine->id >= TN_MACHINE_RESERVED_MIN) {
-            return refuse(why, why_size, "a machine's id is 0 or reserved");
-        }
-        if (machine->execute == NULL) {
-            return refuse(why, why_size, "a machine has no execute function");
-        }
-        if ((machine->save == NULL) != (machine->load == NULL) ||
-            (machine->data_bytes > 0 && (machine->save != NULL || machine->data == NULL))) {
-            return refuse(why, why_size,
-                          "a machine needs both save() and load(), or data and data_bytes, or "
-                          "nothing of these");
-        }
-        if ((machine->pin != NULL && machine->save == NULL) ||
-            (machine->unpin != NULL && machine->pin == NULL)) {
-            return refuse(why, why_size,
-                          "pin() needs save(), and unpin() needs pin(): add what is missing");
+        if (tn__machine_fault(machine) != NULL) {
+            return refuse(why, why_size, tn__machine_fault(machine));
         }
         for (uint32_t j = 0; j < i; j++) {
             if (options->machines[j].id == machine->id) {
@@ -81,6 +67,9 @@ static int check_options(struct tn_node *node, const struct tn_group_options *op
     }
     if (options->priority > 15) {
         return refuse(why, why_size, "priority: 0 to 15");
+    }
+    if (options->wait_for_machines > 1) {
+        return refuse(why, why_size, "wait_for_machines: 0 or 1");
     }
     if (options->accept_loss > 1) {
         return refuse(why, why_size, "accept_loss: 0 or 1");
@@ -119,6 +108,7 @@ static struct tn_group *make_group(struct tn_node *node, const struct tn_group_o
     group->id = options->id;
     group->mode = options->mode != 0 ? options->mode : TN_LOG_MODE_LEASED;
     group->priority = options->priority;
+    group->waits_for_machines = options->wait_for_machines != 0;
     group->calls_max = waiting; /* as many as its machine takes */
     group->calls_bytes_max = CALLS_BYTES_DEFAULT;
     group->value_bytes_max =

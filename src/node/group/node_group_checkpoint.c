@@ -91,11 +91,13 @@ static bool is_cancelled(void *context)
 struct tn__checkpoint_place tn__group_place(struct tn_group *group)
 {
     const struct tn__node_file *node_file = &group->node->file_writer.node_file;
-    return (struct tn__checkpoint_place){.files = node_file->files,
-                                         .directory = node_file->directory,
-                                         .memory = tn__node_memory,
-                                         .is_cancelled = is_cancelled,
-                                         .context = group};
+    return (struct tn__checkpoint_place){
+        .files = node_file->files,
+        .directory = node_file->directory,
+        .memory = tn__node_memory,
+        .is_cancelled = is_cancelled,
+        .context = group,
+        .machines = {node_file->files, node_file->directory, group->node->data_path}};
 }
 
 void tn__group_save(struct tn_group *group, struct tn__checkpoints *checkpoints)

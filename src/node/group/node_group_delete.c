@@ -38,8 +38,11 @@ static bool remove_leftover(void *context, const char *name)
         leftovers->store->recovery.groups[key & TN_GROUP_ID_MAX];
     if (found != NULL && key < found->key) {
         /* What stays is removed at the next start. */
-        (void)node_file->files.operations->unlink(node_file->files.context, node_file->directory,
-                                                  name);
+        if (node_file->files.operations->unlink(node_file->files.context, node_file->directory,
+                                                name) != TN_OK) { /* an inbox is a directory */
+            const struct tn__open_directory data = {node_file->files, node_file->directory, NULL};
+            tn__files_remove_directory(&data, name);
+        }
     }
     return true;
 }

@@ -14,6 +14,14 @@ void tn__group_report_halt(struct tn_group *group)
     }
     group->halt_told = true;
     enum tn_halt halt = tn__executor_halted(group->executor);
+    if (halt == TN_HALT_MACHINE) {
+        tn__node_log(group->node, TN_LEVEL_ERROR,
+                     "%s: the log needs a state machine that this member has not registered, so it "
+                     "applies nothing from log index %llu on. Open the group with that machine",
+                     tn__group_name(group->id).text,
+                     (unsigned long long)tn__executor_executed(group->executor) + 1);
+        return;
+    }
     tn__node_log(group->node, TN_LEVEL_ERROR,
                  "%s: %s was written by a later version, so this member applies nothing from log "
                  "index %llu on. Its data is not damaged. " WHAT_TO_DO,
@@ -42,6 +50,9 @@ const char *tn__node_halt_fault(const struct tn_node *node)
     }
     if (group == NULL) {
         return NULL;
+    }
+    if (halt_of(group) == TN_HALT_MACHINE) {
+        return "a log waits for a state machine that this member has not registered";
     }
     return halt_of(group) == TN_HALT_AHEAD
                ? "a state machine is ahead of its log: see the messages of this member"

@@ -82,7 +82,10 @@ void tn__group_why_not_loaded(const struct tn_group *group, uint32_t machine, in
                               const char *checkpoint, char *why, size_t why_size)
 {
     uint32_t data_bytes = 0;
+    bool has_files = false;
     for (uint32_t i = 0; i < group->machines_count; i++) {
+        has_files =
+            group->machines[i].id == machine ? group->machines[i].load_files != NULL : has_files;
         data_bytes = group->machines[i].id == machine ? group->machines[i].data_bytes : data_bytes;
     }
     struct tn__text text;
@@ -90,6 +93,12 @@ void tn__group_why_not_loaded(const struct tn_group *group, uint32_t machine, in
     tn__text_add(&text, "state machine %u could not load its state from %s: ", machine, checkpoint);
     if (error == TN_ERROR_VERSION) {
         tn__text_add(&text, "it " TN_WRITTEN_LATER);
+    } else if (error == TN_ERROR_OUT_OF_DATE && has_files) {
+        tn__text_add(&text, "its files are older than the log. Check their path. If they are lost, "
+                            "start this member with an empty data directory");
+    } else if (error == TN_ERROR_CONFLICT && has_files) {
+        tn__text_add(&text, "after load_files(), covered() does not return the slot that the files "
+                            "had at pin_files(). Test the machine with tenure/sim.h");
     } else if (error == TN_ERROR_OUT_OF_DATE) {
         tn__text_add(&text, "the log was truncated above the slot that the machine covers. Give it "
                             "a copy of another member's state, and open the group again");
@@ -115,6 +124,7 @@ static int make_executor(struct tn_group *group, uint64_t keep_slots,
     struct tn__executor_options executor = {
         .group = group->id,
         .node = config->ids[config->self],
+        .waits_for_machines = group->waits_for_machines,
         .restart_word = config->lease.restart_word,
         .state = state,
         .checkpoints = {.place = tn__group_place(group),

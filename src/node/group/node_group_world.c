@@ -106,6 +106,19 @@ static void world_lags(void *context, uint32_t key, tn_node_id ahead)
                  (unsigned long long)tn__executor_committed(group->executor), name);
 }
 
+static void world_export_failed(void *context, uint32_t key, int error)
+{
+    tn__node_log(
+        context, TN_LEVEL_ERROR,
+        "%s: another member needs the files of a state machine, and they can't be sent: %s. "
+        "Check what pin_files() adds and returns",
+        tn__group_name(key & TN_GROUP_ID_MAX).text,
+        error == TN_ERROR_DAMAGED     ? "a file has become shorter since pin_files()"
+        : error == TN_ERROR_NOT_FOUND ? "a file does not exist"
+        : error == TN_ERROR_NO_MEMORY ? "out of memory, or too many open files"
+                                      : tn_strerror(error));
+}
+
 static void log_incident(const struct tn_group *group, const struct tn_log_notice *notice)
 {
     static const char *const sentences[] = {
@@ -276,6 +289,7 @@ void tn__groups_world(struct tn__replica_world *world)
     world->keep = world_keep;
     world->notify_log = world_notify;
     world->transfer_failed = tn__store_transfer_failed;
+    world->export_failed = world_export_failed;
     world->stalled = tn__store_stalled;
     world->lags = world_lags;
     world->differs = tn__group_differs;

@@ -295,6 +295,7 @@ struct tn_group {
     uint32_t id;
     _Atomic uint32_t mode; /* of the options, until the log shows another one */
     uint32_t priority;
+    bool waits_for_machines;
     int32_t table; /* LEASED: of the lease */
     uint32_t calls_max;
     uint64_t calls_bytes_max;

@@ -1,0 +1,35 @@
+// The counter in C++. Each process adds 1 every second, and prints the total.
+#include <iostream>
+#include <tenure/tenure.hpp>
+#include <thread>
+
+struct Counter : tenure::MemoryMachine {
+    long total = 0;
+    std::string execute(std::string_view value, const tn_execution &) override
+    {
+        return std::to_string(total += std::stol(std::string(value)));
+    }
+    std::string save() override
+    {
+        return std::to_string(total);
+    }
+    void load(std::string_view state) override
+    {
+        total = std::stol(std::string(state));
+    }
+};
+
+int main(int argc, char **argv)
+try {
+    tn_node_options options{};
+    options.admission_wait_ns = TN_TIME_NEVER;
+    tenure::Node node = *tenure::Node::open(options, argc, argv); // `*` throws at an error
+    tenure::Client client(*tenure::Group::open(node, {std::make_shared<Counter>()}));
+    for (;; std::this_thread::sleep_for(std::chrono::seconds(1))) {
+        tenure::Result<tenure::Reply> reply = client.propose("1");
+        std::cout << (reply ? "total " + reply->bytes : reply.error().message()) << std::endl;
+    }
+} catch (const std::exception &error) {
+    std::cerr << error.what() << '\n';
+    return 1;
+}

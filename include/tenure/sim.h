@@ -1,0 +1,114 @@
+/* Your state machine in tenure's simulator.
+ *
+ * tn_sim_run() replicates the machine in a simulated cluster of three to five members. The members
+ * run tenure's real code on one thread, with a simulated network and simulated clocks. They crash,
+ * restart, lose messages, make checkpoints, copy each other's state, and are replaced. After each
+ * value, load and restart, the member's digest must be the one that the others had at that slot.
+ * That finds:
+ *   - an execute() that depends on the clock, on its process or on the member;
+ *   - a save() that leaves something out, and a load() that adds to the old state;
+ *   - a covered() that is ahead of what a crash keeps;
+ *   - files that change between pin_files() and unpin_files().
+ *
+ * The same seed gives the same run, if the machine is deterministic.
+ *
+ * It does not see the machine's own system calls. A crash keeps the machine's files as kill -9
+ * would, so a missing fsync() is not found, and no crash falls within one of the machine's
+ * functions. It does not find races between threads, or a dependence on the date, the host or the
+ * environment. It finds only what the digest or a result shows, for the values that draw() makes.
+ *
+ * This is a library of its own: link with -ltenure-sim -ltenure, or `pkg-config --libs tenure-sim`.
+ * Both must have the same version. */
+#ifndef TENURE_SIM_H
+#define TENURE_SIM_H
+
+#include <tenure/error.h>
+#include <tenure/group.h>
+#include <tenure/sizes.h>
+#include <tenure/state_machine.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* The capacity that draw() gets. */
+#define TN_SIM_VALUE_BYTES_MAX 16384
+
+/* Set the struct to zero, then set the fields you need. The defaults are in brackets. */
+struct tn_sim_options {
+    /* The machine, as for tn_group_open(). Its functions get what open() has returned, in place of
+     * `data`. Several members live in one process, so the state must not be in global variables. */
+    const struct tn_state_machine *machine;
+    /* Make the state of a member that starts, as your program does. `directory` belongs to that
+     * member: it is empty at first, and keeps the files over a restart. NULL: it has failed.
+     * [only with `data_bytes`: a copy of the machine's `data`] */
+    void *(*open)(void *context, const char *directory);
+    /* Free the state. The member has crashed: what this writes to its directory is dropped.
+     * [nothing is freed] */
+    void (*close)(void *context, void *data);
+    /* Write a value to propose, and return its length. Derive it from `random` alone, such as by
+     * tn_sim_below(). Few keys are better than many, as faults show where values meet. Required. */
+    size_t (*draw)(void *context, uint64_t random, void *value, size_t capacity);
+    /* Return a hash of the whole state, also of values that are executed and not committed yet.
+     * Equal states must have equal digests, however they lie in memory. See tn_sim_hash().
+     * [only with `data_bytes`: a hash of these bytes] */
+    uint64_t (*digest)(void *data);
+    /* Check a rule of your own, whenever a digest is taken. Return NULL if it holds, else a
+     * sentence for the report. [none] */
+    const char *(*invariant)(void *data);
+    void *context; /* passed to open(), close() and draw() */
+    /* The members' directories are made below this one, and removed at the end. [/dev/shm, or else
+     * /tmp] */
+    const char *directory;
+    uint64_t seed;         /* the first one. [1] */
+    uint32_t seeds_count;  /* [100] */
+    uint32_t values_count; /* that are proposed with each seed. [200] */
+    /* 1: do not call fork(). [0: once, the values are also executed in a child process] */
+    uint64_t no_fork;
+};
+
+struct tn_sim_report {
+    uint64_t seed; /* that has shown the fault */
+    uint64_t slot; /* the first one at which the fault shows; 0: before any value */
+    /* What has happened, in all seeds together. */
+    uint64_t executions;
+    uint64_t crashes;
+    uint64_t checkpoints; /* calls of save() */
+    uint64_t loads;       /* calls of load() and load_files() */
+    uint64_t newcomers;   /* members that have joined */
+    char text[1024];      /* the result in sentences, also without a fault */
+};
+
+/* Run the seeds, and stop at the first fault. A call takes at least until the clock's next second.
+ * Several threads may call this at once if they set `no_fork`.
+ *
+ * Errors, each with `report->text`: TN_ERROR_MACHINE (a fault was found), TN_ERROR_INVALID (an
+ * option is missing), TN_ERROR_VERSION (the two libraries differ), TN_ERROR_OLD_LIBRARY,
+ * TN_ERROR_IO (the directory can't be used). */
+TN_SIZED int tn_sim_run(const struct tn_sim_options *options, struct tn_sim_report *report);
+
+/* Return a number below `bound`, which is at least 1, and advance `*random`. */
+TN_EXPORT uint64_t tn_sim_below(uint64_t *random, uint64_t bound);
+
+/* Continue a digest with these bytes. Begin with 0. For unordered items, add their hashes. */
+TN_EXPORT uint64_t tn_sim_hash(uint64_t hash, const void *bytes, size_t count);
+
+/* ---- Sizes: the structs that may grow, and the functions that take them (sizes.h) ----------- */
+
+#define TN_SIM_STRUCTS(X)                                                                          \
+    X(40, tn_sim_options)                                                                          \
+    X(41, tn_sim_report)
+
+static const struct tn_size tn_sim_sizes[] = {TN_SIM_STRUCTS(TN_SIZE) TN_GROUP_STRUCTS(TN_SIZE)
+                                                  TN_SIZES_END};
+#define TN_SIZES tn_sim_sizes
+TN_SIZED_FUNCTION(int, sim_run,
+                  (const struct tn_sim_options *options, struct tn_sim_report *report),
+                  (options, report))
+#undef TN_SIZES
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif

@@ -1,0 +1,692 @@
+/* tenure for C++17. This header needs only libtenure; simulate() also needs libtenure-sim.
+ *
+ * Node, Lease and Group own what they have opened, and close it in their destructors. Each keeps its
+ * node open. Do not let the last owner die in a callback or in a machine: closing waits for those.
+ *
+ * Errors are values: Error and Result. No exception leaves a machine or a callback into the
+ * library. It is caught, and written to standard error.
+ *
+ * The C headers describe the options, the errors and the threads. get() gives the C object for the
+ * functions that are not wrapped. */
+#ifndef TENURE_TENURE_HPP
+#define TENURE_TENURE_HPP
+
+#include <algorithm>
+#include <chrono>
+#include <cstdio>
+#include <exception>
+#include <functional>
+#include <future>
+#include <memory>
+#include <optional>
+#include <stdexcept>
+#include <string>
+#include <string_view>
+#include <type_traits>
+#include <utility>
+#include <vector>
+
+#include <tenure/sim.h>
+#include <tenure/tenure.h>
+
+namespace tenure
+{
+
+/* ---- Errors ---------------------------------------------------------------------------------- */
+
+/* TN_OK, or one of error.h with a sentence. It converts to true if it is an error. */
+class [[nodiscard]] Error
+{
+  public:
+    Error(int code = TN_OK, std::string why = "") : code_(code), why_(std::move(why))
+    {
+    }
+    explicit operator bool() const noexcept
+    {
+        return code_ != TN_OK;
+    }
+    int code() const noexcept
+    {
+        return code_;
+    }
+    const char *message() const noexcept
+    {
+        return why_.empty() ? tn_strerror(code_) : why_.c_str();
+    }
+
+  private:
+    int code_;
+    std::string why_;
+};
+
+/* A value or an error. It converts to true if it has a value. Using a value that is not there throws
+ * std::runtime_error with the error's message. */
+template <class T> class [[nodiscard]] Result
+{
+  public:
+    Result(T value) : value_(std::move(value))
+    {
+    }
+    Result(Error error) : error_(std::move(error))
+    {
+    }
+    explicit operator bool() const noexcept
+    {
+        return value_.has_value();
+    }
+    const Error &error() const noexcept
+    {
+        return error_;
+    }
+    T &operator*() &
+    {
+        return value_ ? *value_ : throw std::runtime_error(error_.message());
+    }
+    T operator*() &&
+    {
+        return std::move(**this);
+    }
+    T *operator->()
+    {
+        return &**this;
+    }
+
+  private:
+    std::optional<T> value_;
+    Error error_;
+};
+
+/* ---- Machines -------------------------------------------------------------------------------- */
+
+/* Throw this from execute() for a value of a later version of your program: TN_EXECUTE_UNKNOWN. */
+struct UnknownValue {
+};
+
+/* Throw this from commit() if the values of the run are lost: TN_ROLLED_BACK. */
+struct RolledBack {
+};
+
+/* The base of all state machines. Derive from MemoryMachine or FileMachine, or the log grows. */
+class Machine
+{
+  public:
+    /* The id must be unique within a group. */
+    explicit Machine(uint32_t id = 1) : id_(id)
+    {
+    }
+    Machine(const Machine &) = delete;
+    Machine &operator=(const Machine &) = delete;
+    virtual ~Machine() = default;
+
+    uint32_t id() const noexcept
+    {
+        return id_;
+    }
+
+    /* Execute a value, and return its result: at most TN_RESULT_BYTES_MAX bytes. After an exception
+     * the same value is tried again until it succeeds. So throw before the state is changed, and
+     * return the error of a bad value as its result. */
+    virtual std::string execute(std::string_view value, const tn_execution &execution) = 0;
+
+  private:
+    uint32_t id_;
+};
+
+/* A machine whose state is in memory, and is copied into checkpoints. */
+class MemoryMachine : public Machine
+{
+  public:
+    using Machine::Machine;
+    /* Return the whole state. No value is executed meanwhile. */
+    virtual std::string save() = 0;
+    /* Replace the whole state. After an exception it must be as it was. */
+    virtual void load(std::string_view state) = 0;
+};
+
+/* A machine whose state is in files of its own. state_machine.h has the rules for each function.
+ * An exception counts as TN_ERROR_IO. */
+class FileMachine : public Machine
+{
+  public:
+    /* A file to send, and the name under which load_files() finds it. */
+    struct File {
+        std::string name;
+        std::string path;
+    };
+    using Machine::Machine;
+    /* Store the values since the last call, and `slot` with them. */
+    virtual void commit(uint64_t slot) = 0;
+    /* The last slot that is stored durably; 0: none. */
+    virtual uint64_t covered() noexcept = 0;
+    /* The files that have the state. Their present bytes must not change until unpin_files(). */
+    virtual std::vector<File> pin_files() = 0;
+    virtual void unpin_files()
+    {
+    }
+    /* Replace the state by the files in `directory`. */
+    virtual void load_files(const std::string &directory) = 0;
+};
+
+namespace detail
+{
+
+/* Return what `function` returns, or after an exception `otherwise`. */
+template <class T, class F> T guard(const char *name, T otherwise, F &&function) noexcept
+{
+    try {
+        return function();
+    } catch (const std::exception &exception) {
+        if (name != nullptr) {
+            std::fprintf(stderr, "tenure: %s has thrown: %s\n", name, exception.what());
+        }
+    } catch (...) {
+        if (name != nullptr) {
+            std::fprintf(stderr, "tenure: %s has thrown an exception\n", name);
+        }
+    }
+    return otherwise;
+}
+
+/* The `data` of each machine is a pointer to its Machine. */
+template <class M> M &as(void *data)
+{
+    return static_cast<M &>(*static_cast<Machine *>(data));
+}
+
+inline int execute(void *data, const tn_execution *execution) noexcept
+{
+    const char *name = execution->retries == 0 ? "execute(), which is tried again," : nullptr;
+    return guard(name, TN_EXECUTE_RETRY, [&] {
+        std::string result;
+        try {
+            result = as<Machine>(data).execute(
+                {static_cast<const char *>(execution->bytes), execution->bytes_count}, *execution);
+        } catch (const UnknownValue &) {
+            return TN_EXECUTE_UNKNOWN;
+        }
+        if (int error = tn_execution_reply(execution, result.data(), result.size())) {
+            std::fprintf(stderr, "tenure: a result of %zu bytes is dropped: %s\n", result.size(),
+                         tn_strerror(error));
+        }
+        return TN_EXECUTED;
+    });
+}
+
+inline int save(void *data, void *, tn_checkpoint *to) noexcept
+{
+    return guard<int>("save()", TN_ERROR_IO, [&] {
+        std::string state = as<MemoryMachine>(data).save();
+        return tn_checkpoint_write(to, state.data(), state.size());
+    });
+}
+
+inline int load(void *data, uint32_t, tn_checkpoint *from) noexcept
+{
+    return guard<int>("load()", TN_ERROR_IO, [&]() -> int {
+        std::string state;
+        char piece[16384];
+        for (size_t count = 1; count > 0; state.append(piece, count)) {
+            if (int error = tn_checkpoint_read(from, piece, sizeof(piece), &count)) {
+                return error;
+            }
+        }
+        as<MemoryMachine>(data).load(state);
+        return TN_OK;
+    });
+}
+
+inline int commit(void *data, uint32_t, uint64_t slot) noexcept
+{
+    return guard<int>("commit()", TN_ERROR_IO, [&]() -> int {
+        try {
+            as<FileMachine>(data).commit(slot);
+        } catch (const RolledBack &) {
+            return TN_ROLLED_BACK;
+        }
+        return TN_OK;
+    });
+}
+
+inline uint64_t covered(void *data, uint32_t) noexcept
+{
+    return as<FileMachine>(data).covered();
+}
+
+/* After an error of tn_files_add() the library sends nothing, and calls unpin_files(). */
+inline int pin_files(void *data, uint32_t, tn_files *files) noexcept
+{
+    return guard<int>("pin_files()", TN_ERROR_IO, [&] {
+        for (const FileMachine::File &file : as<FileMachine>(data).pin_files()) {
+            (void)tn_files_add(files, file.name.c_str(), file.path.c_str());
+        }
+        return TN_OK;
+    });
+}
+
+inline void unpin_files(void *data, uint32_t) noexcept
+{
+    guard("unpin_files()", 0, [&] {
+        as<FileMachine>(data).unpin_files();
+        return 0;
+    });
+}
+
+inline int load_files(void *data, uint32_t, const char *directory) noexcept
+{
+    return guard<int>("load_files()", TN_ERROR_IO, [&] {
+        as<FileMachine>(data).load_files(directory);
+        return TN_OK;
+    });
+}
+
+inline tn_state_machine functions(uint32_t id, bool is_in_memory, bool has_files)
+{
+    tn_state_machine machine{};
+    machine.id = id;
+    machine.execute = execute;
+    if (is_in_memory) {
+        machine.save = save;
+        machine.load = load;
+    }
+    if (has_files) {
+        machine.commit = commit;
+        machine.covered = covered;
+        machine.pin_files = pin_files;
+        machine.unpin_files = unpin_files;
+        machine.load_files = load_files;
+    }
+    return machine;
+}
+
+/* For the library, where 0 means its default. */
+inline tn_time nanoseconds(std::chrono::nanoseconds timeout)
+{
+    return static_cast<tn_time>(std::max<std::chrono::nanoseconds::rep>(timeout.count(), 1));
+}
+
+} // namespace detail
+
+/* ---- Nodes and leases ------------------------------------------------------------------------ */
+
+/* One member of a cluster. Copies refer to the same node. */
+class Node
+{
+  public:
+    /* As tn_node_open(). */
+    static Result<Node> open(const tn_node_options &options)
+    {
+        char why[1024] = "";
+        tn_node *node = nullptr;
+        if (int error = tn_node_open(&node, &options, why, sizeof(why))) {
+            return Error(error, why);
+        }
+        return Node(node);
+    }
+    /* The same, after tn_node_options_parse() has set `options` from the command line. */
+    static Result<Node> open(tn_node_options &options, int &argc, char **argv)
+    {
+        char why[1024] = "";
+        if (int error = tn_node_options_parse(&options, &argc, argv, why, sizeof(why))) {
+            return Error(error, why);
+        }
+        return open(options);
+    }
+    tn_node *get() const noexcept
+    {
+        return node_.get();
+    }
+
+  private:
+    explicit Node(tn_node *node) : node_(node, tn_node_close)
+    {
+    }
+    std::shared_ptr<tn_node> node_;
+};
+
+/* A node's part in the election for a name. Copies refer to the same lease. */
+class Lease
+{
+  public:
+    /* As tn_node_lease_open(). */
+    static Result<Lease> open(const Node &node, const std::string &name,
+                              const std::string &table = "leader")
+    {
+        tn_node_lease *lease = nullptr;
+        if (int error =
+                tn_node_lease_open(node.get(), table.c_str(), name.c_str(), nullptr, &lease)) {
+            return Error(error);
+        }
+        return Lease(node, lease);
+    }
+    /* Wait until this node owns the name. */
+    Error wait(std::chrono::nanoseconds timeout = std::chrono::nanoseconds::max()) const
+    {
+        return tn_node_lease_wait(get(), timeout == timeout.max() ? TN_TIME_NEVER
+                                                                  : detail::nanoseconds(timeout));
+    }
+    /* The fencing token, if this node owns the name now. Call it before each action. */
+    std::optional<uint64_t> owned() const noexcept
+    {
+        uint64_t token = 0;
+        return tn_node_lease_owned(get(), &token, nullptr) ? std::optional(token) : std::nullopt;
+    }
+    tn_node_lease *get() const noexcept
+    {
+        return lease_.get();
+    }
+
+  private:
+    Lease(const Node &node, tn_node_lease *lease)
+        : lease_(lease, [node](tn_node_lease *closed) { tn_node_lease_close(closed); })
+    {
+    }
+    std::shared_ptr<tn_node_lease> lease_;
+};
+
+/* ---- Groups ---------------------------------------------------------------------------------- */
+
+/* The outcome of a value that was executed: see struct tn_proposal_result. */
+struct Reply {
+    std::string bytes;
+    uint64_t slot;
+    uint32_t repeated;
+};
+
+/* A replicated log with its machines. Copies refer to the same group. All threads may use it. */
+class Group
+{
+  public:
+    /* As tn_group_open(). The group keeps the machines until it is closed. */
+    static Result<Group> open(const Node &node, std::vector<std::shared_ptr<Machine>> machines,
+                              tn_group_options options = {})
+    {
+        char why[1024] = "";
+        std::vector<tn_state_machine> list;
+        for (const std::shared_ptr<Machine> &machine : machines) {
+            if (!machine) {
+                return Error(TN_ERROR_INVALID, "a machine is a null pointer");
+            }
+            list.push_back(detail::functions(
+                machine->id(), dynamic_cast<MemoryMachine *>(machine.get()) != nullptr,
+                dynamic_cast<FileMachine *>(machine.get()) != nullptr));
+            list.back().data = machine.get();
+        }
+        options.machines = list.data();
+        options.machines_count = static_cast<uint32_t>(list.size());
+        auto state = std::make_shared<State>(node, std::move(machines));
+        if (int error = tn_group_open(node.get(), &options, &state->group, why, sizeof(why))) {
+            return Error(error, why);
+        }
+        return Group(std::move(state));
+    }
+
+    /* Propose a value, and return at once. `done` is called exactly once with a Result<Reply>: on a
+     * thread of the library, or by this call if it refuses the value. Without a machine in
+     * `options`, the value is for the first one. */
+    template <class F, class = std::enable_if_t<std::is_invocable_v<F, Result<Reply>>>>
+    void propose(std::string_view value, F done, tn_propose_options options = {}) const
+    {
+        if (options.machine == TN_MACHINE_NONE && !options.register_client &&
+            !state_->machines.empty()) {
+            options.machine = state_->machines.front()->id();
+        }
+        tn_propose_callback call = [](void *data, const tn_proposal_result *result) noexcept {
+            std::unique_ptr<F> function(static_cast<F *>(data));
+            detail::guard("the callback of a proposal", 0, [&] {
+                (*function)(reply_of(*result));
+                return 0;
+            });
+        };
+        F *function = new F(std::move(done));
+        tn_proposal_result refusal{};
+        refusal.error =
+            tn_group_propose(get(), value.data(), value.size(), &options, call, function, nullptr);
+        if (refusal.error != TN_OK) {
+            call(function, &refusal);
+        }
+    }
+
+    /* The same with a future. Do not wait for it in a callback or a machine. */
+    std::future<Result<Reply>> propose(std::string_view value,
+                                       tn_propose_options options = {}) const
+    {
+        std::promise<Result<Reply>> promise;
+        auto future = promise.get_future();
+        propose(
+            value,
+            [promise = std::move(promise)](Result<Reply> reply) mutable {
+                promise.set_value(std::move(reply));
+            },
+            options);
+        return future;
+    }
+
+    /* Call `done` exactly once with an Error. If that is none, the machines have all values that
+     * were committed before this call, and execute none until `done` returns. */
+    template <class F>
+    void read_then(F done, std::chrono::nanoseconds timeout = std::chrono::seconds(10)) const
+    {
+        tn_read_callback call = [](void *data, const tn_read_result *result) noexcept {
+            std::unique_ptr<F> function(static_cast<F *>(data));
+            detail::guard("the callback of a read", 0, [&] {
+                (*function)(Error(result->error));
+                return 0;
+            });
+        };
+        F *function = new F(std::move(done));
+        tn_read_result refusal{};
+        refusal.error =
+            tn_group_read(get(), TN_READ_LATEST, detail::nanoseconds(timeout), call, function);
+        if (refusal.error != TN_OK) {
+            call(function, &refusal);
+        }
+    }
+
+    /* A linearizable read: a future of what `query` returns at that point, or throws. */
+    template <class F>
+    auto read(F query, std::chrono::nanoseconds timeout = std::chrono::seconds(10)) const
+    {
+        using Answer = Result<std::decay_t<std::invoke_result_t<F>>>;
+        std::packaged_task<Answer(Error)> task([query = std::move(query)](Error error) mutable {
+            return error ? Answer(std::move(error)) : Answer(query());
+        });
+        auto future = task.get_future();
+        read_then(std::move(task), timeout);
+        return future;
+    }
+
+    /* Does this member lead the group now? */
+    bool is_leader() const noexcept
+    {
+        return tn_group_is_leader(get(), nullptr, nullptr);
+    }
+    tn_group *get() const noexcept
+    {
+        return state_->group;
+    }
+
+  private:
+    struct State {
+        State(Node its_node, std::vector<std::shared_ptr<Machine>> its_machines)
+            : node(std::move(its_node)), machines(std::move(its_machines))
+        {
+        }
+        State(const State &) = delete;
+        State &operator=(const State &) = delete;
+        ~State()
+        {
+            if (tn_group_close(group) != TN_OK) { /* the library would go on with freed machines */
+                std::fputs("tenure: a Group was destroyed in a callback or in a machine\n", stderr);
+                std::terminate();
+            }
+        }
+        Node node;
+        std::vector<std::shared_ptr<Machine>> machines;
+        tn_group *group = nullptr;
+    };
+
+    explicit Group(std::shared_ptr<State> state) : state_(std::move(state))
+    {
+    }
+    static Result<Reply> reply_of(const tn_proposal_result &result)
+    {
+        if (result.error != TN_OK) {
+            return Error(result.error);
+        }
+        std::string_view bytes(static_cast<const char *>(result.bytes), result.bytes_count);
+        return Reply{std::string(bytes), result.slot, result.repeated};
+    }
+    std::shared_ptr<State> state_;
+};
+
+/* Proposes values with a once-only id, one at a time. Use one for each thread. */
+class Client
+{
+  public:
+    explicit Client(Group group) : group_(std::move(group))
+    {
+    }
+    Client(Client &&) = default;
+    Client &operator=(Client &&) = default;
+
+    /* Propose a value until its outcome is known, or `timeout` is over. It is executed at most once.
+     * TN_ERROR_UNKNOWN: it may have been executed, or may be yet. The first call registers with the
+     * group, which ends the time in which programs may choose ids (group.h). */
+    Result<Reply> propose(std::string_view value,
+                          std::chrono::nanoseconds timeout = std::chrono::seconds(10),
+                          uint32_t machine = TN_MACHINE_NONE)
+    {
+        const auto begun_at = std::chrono::steady_clock::now();
+        bool may_be_executed = false;
+        sequence_ += 1;
+        for (;;) {
+            auto left = timeout - (std::chrono::steady_clock::now() - begun_at);
+            tn_propose_options options{};
+            options.timeout_ns = detail::nanoseconds(left);
+            options.register_client = id_ == 0;
+            if (id_ != 0) {
+                options.machine = machine;
+                options.client = id_;
+                options.sequence = sequence_;
+            }
+            Result<Reply> reply = group_.propose(id_ != 0 ? value : "", options).get();
+            int error = reply.error().code();
+            if (reply && id_ != 0) {
+                return reply;
+            }
+            may_be_executed = may_be_executed || (id_ != 0 && error == TN_ERROR_UNKNOWN);
+            id_ = reply ? reply->slot : error == TN_ERROR_EVICTED ? 0 : id_;
+            bool goes_on = error == TN_ERROR_UNKNOWN || error == TN_ERROR_NO_QUORUM ||
+                           (error == TN_ERROR_EVICTED && !may_be_executed);
+            if (!reply && (!goes_on || std::chrono::steady_clock::now() - begun_at >= timeout)) {
+                return Error(may_be_executed             ? TN_ERROR_UNKNOWN
+                             : error == TN_ERROR_UNKNOWN ? TN_ERROR_NO_QUORUM
+                                                         : error);
+            }
+        }
+    }
+
+  private:
+    Group group_;
+    uint64_t id_ = 0; /* 0: not registered */
+    uint64_t sequence_ = 0;
+};
+
+/* ---- The simulator --------------------------------------------------------------------------- */
+
+/* What tn_sim_run() needs to test machines of the class M: see sim.h. */
+template <class M> struct Simulation {
+    /* Make the machine of a member that starts in this directory. */
+    std::function<std::unique_ptr<M>(const std::string &directory)> open;
+    /* Return a value. Get random numbers from tn_sim_below(&random, bound). */
+    std::function<std::string(uint64_t random)> draw;
+    /* Return the whole state as text, or a hash of it. Equal states must give equal texts. */
+    std::function<std::string(M &machine)> digest;
+    /* Return "" if the state is right, else a sentence. Optional. */
+    std::function<std::string(M &machine)> invariant;
+    /* Only the numbers and `directory` are read. */
+    tn_sim_options options{};
+};
+
+namespace detail
+{
+
+/* One call of simulate(). Its functions run on the caller's thread. */
+template <class M> struct SimulationRun {
+    const Simulation<M> &simulation;
+    std::string sentence;
+    bool has_thrown = false;
+    static inline thread_local SimulationRun *current = nullptr;
+
+    template <class T, class F> static T call(const char *name, F &&function) noexcept
+    {
+        T result{};
+        bool has_returned = guard(name, false, [&] {
+            result = function(current->simulation);
+            return true;
+        });
+        current->has_thrown = current->has_thrown || !has_returned;
+        return result;
+    }
+    static void *open(void *, const char *directory) noexcept
+    {
+        return call<Machine *>("open", [&](auto &its) { return its.open(directory).release(); });
+    }
+    static void close(void *, void *data) noexcept
+    {
+        delete static_cast<Machine *>(data);
+    }
+    static size_t draw(void *, uint64_t random, void *value, size_t capacity) noexcept
+    {
+        auto drawn = call<std::string>("draw", [&](auto &its) { return its.draw(random); });
+        drawn.copy(static_cast<char *>(value), capacity);
+        return drawn.size();
+    }
+    static uint64_t digest(void *data) noexcept
+    {
+        auto text = call<std::string>("digest", [&](auto &its) { return its.digest(as<M>(data)); });
+        return tn_sim_hash(0, text.data(), text.size());
+    }
+    static const char *invariant(void *data) noexcept
+    {
+        current->sentence = call<std::string>("invariant", [&](auto &its) {
+            return its.invariant ? its.invariant(as<M>(data)) : std::string();
+        });
+        return current->has_thrown         ? "a function of the Simulation has thrown"
+               : current->sentence.empty() ? nullptr
+                                           : current->sentence.c_str();
+    }
+};
+
+} // namespace detail
+
+/* As tn_sim_run(). After a fault, the error is TN_ERROR_MACHINE, and its message is the report. */
+template <class M> Result<tn_sim_report> simulate(const Simulation<M> &simulation)
+{
+    using Run = detail::SimulationRun<M>;
+    if (!simulation.open || !simulation.draw || !simulation.digest) {
+        return Error(TN_ERROR_INVALID, "set `open`, `draw` and `digest` of the Simulation");
+    }
+    Run run{simulation, ""};
+    const tn_state_machine machine = detail::functions(1, std::is_base_of_v<MemoryMachine, M>,
+                                                       std::is_base_of_v<FileMachine, M>);
+    tn_sim_options options = simulation.options;
+    tn_sim_report report{};
+    options.machine = &machine;
+    options.open = Run::open;
+    options.close = Run::close;
+    options.draw = Run::draw;
+    options.digest = Run::digest;
+    options.invariant = Run::invariant;
+    Run::current = &run;
+    int error = tn_sim_run(&options, &report);
+    Run::current = nullptr;
+    if (error != TN_OK) {
+        return Error(error, report.text);
+    }
+    return report;
+}
+
+} // namespace tenure
+
+#endif

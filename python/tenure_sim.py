@@ -1,0 +1,280 @@
+"""Tests a state machine of tenure_node in tenure's simulator, by libtenure-sim.so.
+
+    def test_counter():
+        tenure_sim.run(lambda directory: Counter(), lambda random: b"%d" % random.randrange(9))
+
+tenure/sim.h describes what the simulator finds, and what it can't see. docs/python.md has more.
+"""
+from __future__ import annotations
+
+import contextlib
+import ctypes
+import dataclasses
+import functools
+import hashlib
+import os
+import pickle
+import random
+import subprocess
+import sys
+import tempfile
+import traceback
+from typing import Any, Callable
+
+import tenure_node
+from tenure_node import _int, _pointer, _size, _text, _u32, _u64
+
+__all__ = ["Fault", "Report", "run"]
+
+_MACHINE_FAULT = -28
+_CHILD_SECONDS = 120
+
+_OPEN = ctypes.CFUNCTYPE(_pointer, _pointer, _text)
+_CLOSE = ctypes.CFUNCTYPE(None, _pointer, _pointer)
+_DRAW = ctypes.CFUNCTYPE(_size, _pointer, _u64, _pointer, _size)
+_DIGEST = ctypes.CFUNCTYPE(_u64, _pointer)
+_INVARIANT = ctypes.CFUNCTYPE(_pointer, _pointer)
+_Options = tenure_node._struct(
+    "tn_sim_options", machine=_pointer, open=_OPEN, close=_CLOSE, draw=_DRAW, digest=_DIGEST,
+    invariant=_INVARIANT, context=_pointer, directory=_text, seed=_u64, seeds_count=_u32,
+    values_count=_u32, no_fork=_u64)
+_Report = tenure_node._struct(
+    "tn_sim_report", seed=_u64, slot=_u64, executions=_u64, crashes=_u64, checkpoints=_u64,
+    loads=_u64, newcomers=_u64, text=ctypes.c_char * 1024)
+
+
+class Fault(AssertionError):
+    """The machine has a fault. `seed` shows it again, first at `slot`."""
+
+    def __init__(self, text: str, seed: int, slot: int) -> None:
+        super().__init__(text)
+        self.seed = seed
+        self.slot = slot
+
+
+@dataclasses.dataclass(frozen=True)
+class Report:
+    """What has happened in all seeds together."""
+    executions: int
+    crashes: int
+    checkpoints: int
+    loads: int
+    newcomers: int
+
+
+@functools.lru_cache(maxsize=None)
+def _run_seeds() -> Callable[..., int]:
+    tenure_node._library()
+    try:
+        function = ctypes.CDLL("libtenure-sim.so.0").tn_sim_run_sized
+    except OSError as error:
+        raise OSError(f"tenure_sim needs the C library libtenure-sim ({error}). Run `make install` "
+                      "in tenure's sources, or name its folder in LD_LIBRARY_PATH") from error
+    function.restype, function.argtypes = _int, [_pointer] * 3
+    sizes = [*tenure_node._SIZES.values(), (40, ctypes.sizeof(_Options)),
+             (41, ctypes.sizeof(_Report))]
+    return functools.partial(function, (tenure_node._Size * (len(sizes) + 1))(*sizes))
+
+
+def _as_text(value: Any) -> str:
+    """The same text for equal values, whatever the order of their dicts and sets."""
+    if isinstance(value, dict):
+        return repr(sorted((_as_text(key), _as_text(item)) for key, item in value.items()))
+    if isinstance(value, (set, frozenset)):
+        return repr(sorted(map(_as_text, value)))
+    if isinstance(value, (list, tuple)):
+        return repr(list(map(_as_text, value)))
+    if type(value).__repr__ is object.__repr__:  # it would show the address
+        return _as_text(vars(value))
+    return repr(value)
+
+
+def _hash(value: Any) -> int:
+    return int.from_bytes(hashlib.blake2b(_as_text(value).encode(), digest_size=8).digest(), "big")
+
+
+def _attributes(machine: Any) -> dict[str, Any]:
+    """With those of its class, which the object may replace later by an equal value."""
+    names = [name for name in dir(machine) if not name.startswith("__")]
+    return {name: value for name in names if not callable(value := getattr(machine, name))}
+
+
+def _close(machine: Any) -> None:
+    if hasattr(machine, "close"):
+        machine.close()
+
+
+@dataclasses.dataclass
+class _Program:
+    """The caller's functions that a child process needs, too."""
+    make: Callable[[str], Any]
+    digest: Callable[[Any], Any]
+
+    def outcomes(self, values: list[bytes]) -> list[int]:
+        """Executes the values in a new machine. Returns a hash of each result and state."""
+        found = []
+        with tempfile.TemporaryDirectory() as directory:
+            machine = self.make(directory)
+            for slot, value in enumerate(values, 1):
+                result = machine.execute(value)
+                if hasattr(machine, "commit"):
+                    with contextlib.suppress(tenure_node.RolledBack):
+                        machine.commit(slot)
+                is_bytes = not isinstance(result, (str, type(None)))
+                found.append(_hash((bytes(result) if is_bytes else result, self.digest(machine))))
+            _close(machine)
+        return found
+
+    def outcomes_in_new_interpreter(self, values: list[bytes]) -> list[int] | None:
+        """Its sets of strings have another order. None: it can't import the functions."""
+        try:
+            task = pickle.dumps(sys.path) + pickle.dumps((self, values))
+        except (pickle.PicklingError, AttributeError, TypeError):
+            return None
+        code = ("import pickle, sys; sys.path = pickle.load(sys.stdin.buffer); out = sys.stdout; "
+                "sys.stdout = sys.stderr; program, values = pickle.load(sys.stdin.buffer); "
+                "print(*program.outcomes(values), file=out)")
+        seed = "2" if os.environ.get("PYTHONHASHSEED") == "1" else "1"
+        child = subprocess.run([sys.executable, "-c", code], input=task, capture_output=True,
+                               env={**os.environ, "PYTHONHASHSEED": seed}, check=False,
+                               timeout=_CHILD_SECONDS)
+        hashes = child.stdout.split()[-len(values):]
+        return list(map(int, hashes)) if child.returncode == 0 else None
+
+    def outcomes_in_fork(self, values: list[bytes]) -> list[int]:
+        with tempfile.TemporaryFile("w+") as file:
+            if (child := os.fork()) == 0:
+                try:
+                    print(*self.outcomes(values), file=file, flush=True)
+                except BaseException:
+                    traceback.print_exc()
+                finally:
+                    os._exit(0)
+            os.waitpid(child, 0)
+            file.seek(0)
+            return list(map(int, file.read().split()))
+
+
+class _Member(tenure_node._Adapter):
+    """An exception of the machine ends the run."""
+
+    def __init__(self, machine: Any, simulation: _Simulation) -> None:
+        super().__init__(machine, None)
+        self._simulation = simulation
+
+    def failed(self, message: str, fault: BaseException, is_first: bool = True) -> None:
+        self._simulation.fail(message, fault)
+
+    def reply_failed(self, execution: Any, fault: Exception) -> None:
+        self._simulation.fail(f"slot {execution.slot} has a bad result", fault)
+
+
+class _Simulation:
+    """The functions of struct tn_sim_options. A member's `data` is its key in `members`."""
+
+    def __init__(self, program: _Program, draw: Callable[[random.Random], Any],
+                 invariant: Callable[[Any], Any] | None) -> None:
+        self.members: dict[int, _Member] = {}
+        self.fault: BaseException | None = None
+        self.failure = ""
+        self._program = program
+        self._draw = draw
+        self._invariant = invariant
+        self._sentence = ctypes.create_string_buffer(b"")
+
+    def fail(self, message: str, fault: BaseException) -> None:
+        if self.fault is None:
+            self.fault, self.failure = fault, f"{message}: {fault!r}"
+
+    def guarded(self, name: str, function: Callable[..., Any]) -> Callable[..., Any]:
+        def call(*arguments: Any) -> Any:
+            try:
+                return function(*arguments)
+            except BaseException as fault:
+                self.fail(f"{name} has raised an exception", fault)
+                return 0
+        return call
+
+    def value(self, seed: int) -> bytes:
+        value: bytes = tenure_node._as_bytes(self._draw(random.Random(seed)), "a drawn value")
+        return value
+
+    def open(self, _context: None, directory: bytes) -> int:
+        member = _Member(self._program.make(os.fsdecode(directory)), self)
+        self.members[id(member)] = member
+        return id(member)
+
+    def close(self, _context: None, data: int) -> None:
+        _close(self.members.pop(data).machine)
+
+    def draw(self, _context: None, seed: int, room: int, capacity: int) -> int:
+        value = self.value(seed)
+        ctypes.memmove(room, value, min(len(value), capacity))
+        return len(value)
+
+    def digest(self, data: int) -> int:
+        return _hash(self._program.digest(self.members[data].machine))
+
+    def invariant(self, data: int) -> int | None:
+        """It also ends the run after an exception of any other function."""
+        def check() -> None:
+            if self._invariant is not None and self._invariant(self.members[data].machine) is False:
+                raise AssertionError("it has returned False")
+
+        self.guarded("the invariant", check)()
+        self._sentence = ctypes.create_string_buffer(self.failure.encode(errors="replace"))
+        return ctypes.addressof(self._sentence) if self.fault is not None else None
+
+
+def _compare_processes(program: _Program, values: list[bytes], seed: int) -> None:
+    own = program.outcomes(values)
+    others = program.outcomes_in_new_interpreter(values) or program.outcomes_in_fork(values)
+    for slot, (value, outcome) in enumerate(zip(values, own), 1):
+        if others[slot - 1:slot] != [outcome]:
+            raise Fault(f"Seed {seed}: two members differ after slot {slot}, whose value is "
+                        f"{value[:100]!r}. Both had executed each value from the beginning. The "
+                        "second one ran in another process. Look for a use of os.getpid(), hash() "
+                        "or the order of a set.", seed, slot)
+
+
+def run(make: Callable[[str], Any], draw: Callable[[random.Random], Any],
+        digest: Callable[[Any], Any] | None = None, invariant: Callable[[Any], Any] | None = None,
+        *, seed: int = 1, seeds: int = 100, values: int = 200) -> Report:
+    """Replicate a machine in a simulated cluster with faults. Raises Fault at the first difference.
+
+    make(directory) returns the machine of a member that starts. The directory is that member's, and
+    keeps its files over a restart. The machine's close() is called at a crash, if it has one.
+    draw(random) returns a value as bytes. It gets a random.Random.
+    digest(machine) returns the whole state as plain data, also of values that are not committed
+    yet. Without it, all attributes of the machine are compared.
+    invariant(machine) raises an exception, or returns False, if the state is wrong.
+    """
+    __tracebackhide__ = True  # pytest shows the caller's line
+    if seed < 1 or seeds < 1 or values < 1:
+        raise ValueError("seed, seeds and values must be at least 1")
+    program = _Program(make, digest or _attributes)
+    simulation = _Simulation(program, draw, invariant)
+    with tempfile.TemporaryDirectory() as directory:
+        sample = make(directory)
+        machine = tenure_node._machine_struct(sample, simulation.members.__getitem__)
+        _close(sample)
+    if digest is None and hasattr(sample, "covered"):
+        raise TypeError("a machine with files needs a digest: its attributes have its directory")
+    options = _Options(
+        machine=ctypes.addressof(machine), invariant=_INVARIANT(simulation.invariant),
+        **{name: kind(simulation.guarded(f"{shown}()", getattr(simulation, name)))
+           for name, shown, kind in (("open", "make", _OPEN), ("close", "close", _CLOSE),
+                                     ("draw", "draw", _DRAW), ("digest", "digest", _DIGEST))},
+        seed=seed, seeds_count=seeds, values_count=values, no_fork=1)
+    report = _Report()
+    error = _run_seeds()(ctypes.byref(options), ctypes.byref(report))
+    if simulation.fault is not None and not isinstance(simulation.fault, Exception):
+        raise simulation.fault  # such as Ctrl-C
+    if simulation.fault is not None:
+        raise Fault(f"Seed {report.seed}, near slot {report.slot}: {simulation.failure}",
+                    report.seed, report.slot) from simulation.fault
+    if error == _MACHINE_FAULT:
+        raise Fault(report.text.decode(errors="replace"), report.seed, report.slot)
+    tenure_node._expect(error, report.text)
+    _compare_processes(program, [simulation.value(seed * values + i) for i in range(values)], seed)
+    return Report(*(getattr(report, field.name) for field in dataclasses.fields(Report)))

@@ -1,0 +1,450 @@
+/* The machine of one simulated member. Each function calls the program's, and judges what it has
+ * done. After the first objection the program's machine is only closed. See harness.h. */
+#define _GNU_SOURCE
+#include "harness/harness.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/assert.h"
+#include "base/random.h"
+#include "check/growing_array.h"
+#include "os/file_posix.h"
+
+/* A function that fails so often in a row will not succeed. */
+#define FAILURES_MAX 10U
+
+#define CRASH_BEFORE_COMMIT_ONE_IN 100U
+
+#define NAME(index) ((char)('a' + (index)))
+#define OBJECT(member, slot, ...) tn__harness_object((member)->cluster->harness, slot, __VA_ARGS__)
+
+static const struct tn_state_machine *program_of(const struct tn__harness_member *member)
+{
+    return &member->cluster->harness->machine;
+}
+
+static bool has_failed(const struct tn__harness_member *member)
+{
+    return member->cluster->harness->error != TN_OK;
+}
+
+/* A function of the machine may have handed on the error of a simulated disk. */
+static void expect_success(const struct tn__harness_member *member, const char *function, int error)
+{
+    const struct tn__world_process *process = &member->cluster->world->processes[member->index];
+    if (error != TN_OK && !tn__sim_disk_crashed(process->data.disk)) {
+        OBJECT(member, member->slot, "%s has failed at member %c, after slot %" PRIu64 ": %s.",
+               function, NAME(member->index), member->slot, tn_strerror(error));
+    }
+}
+
+/* ---- Digests --------------------------------------------------------------------------------- */
+
+/* The last record up to this slot. NULL: there is none. */
+static const struct tn__harness_record *record_at(const struct tn__harness_cluster *cluster,
+                                                  uint64_t slot)
+{
+    uint32_t count = cluster->records_count;
+    while (count > 0 && cluster->records[count - 1].slot > slot) {
+        count--;
+    }
+    return count > 0 ? &cluster->records[count - 1] : NULL;
+}
+
+/* For a report that names both. They may be two lives of one member. */
+static const char *earlier(const struct tn__harness_member *member,
+                           const struct tn__harness_record *record)
+{
+    return record->member == member->index ? "Earlier, member" : "Member";
+}
+
+/* The member's state was replaced by that after `slot`. `advice`: where to look if it is not. */
+static void expect_state(struct tn__harness_member *member, uint64_t slot, const char *advice)
+{
+    struct tn__harness_cluster *cluster = member->cluster;
+    const struct tn__harness_record *record = record_at(cluster, slot);
+    uint64_t digest = tn__harness_digest(cluster->harness, member->data, slot);
+    member->slot = record != NULL ? record->slot : 0;
+    if (!cluster->has_first_digest) {
+        cluster->has_first_digest = true;
+        cluster->first_digest = digest;
+    }
+    if (record == NULL && digest != cluster->first_digest) {
+        OBJECT(member, 0, "member %c differs from a new member before any value. It %s. %s",
+               NAME(member->index), member->origin, advice);
+    } else if (record != NULL && digest != record->digest) {
+        OBJECT(member, record->slot,
+               "two members differ after slot %" PRIu64
+               ". Member %c %s. %s %c %s, and had executed that slot itself. %s",
+               record->slot, NAME(member->index), member->origin, earlier(member, record),
+               NAME(record->member), record->origin, advice);
+    }
+}
+
+static void report_execution(const struct tn__harness_member *member,
+                             const struct tn_execution *execution,
+                             const struct tn__harness_record *own,
+                             const struct tn__harness_record *first)
+{
+    char shown[TN_HARNESS_SHOWN_BYTES];
+    static const char proposer[] = ", and had proposed this value";
+    tn__harness_show(shown, execution->bytes, execution->bytes_count);
+    OBJECT(member, own->slot,
+           "two members have different %s after slot %" PRIu64
+           ", whose value is %s. Member %c %s%s. %s %c %s%s. Look for a use of the clock, "
+           "random numbers, addresses, global variables or the directory's name%s%s.",
+           own->digest != first->digest ? "digests" : "results", own->slot, shown,
+           NAME(own->member), own->origin, own->was_proposer ? proposer : "",
+           earlier(member, first), NAME(first->member), first->origin,
+           first->was_proposer ? proposer : "",
+           own->was_proposer != first->was_proposer ? ", or of `proposed_here`" : "",
+           own->was_loaded || first->was_loaded
+               ? ". Or a part of the state is neither stored nor in the digest"
+               : "");
+}
+
+static void judge_execution(struct tn__harness_member *member, const struct tn_execution *execution)
+{
+    struct tn__harness_cluster *cluster = member->cluster;
+    struct tn__harness_record own = {
+        .slot = execution->slot,
+        .digest = tn__harness_digest(cluster->harness, member->data, execution->slot),
+        .result = tn__harness_result(execution),
+        .member = member->index,
+        .was_proposer = execution->proposed_here != 0,
+        .was_loaded = member->was_loaded};
+    memcpy(own.origin, member->origin, sizeof(own.origin));
+    member->slot = execution->slot;
+    const struct tn__harness_record *first = record_at(cluster, execution->slot);
+    if (first == NULL || first->slot != execution->slot) {
+        tn_assert(first == record_at(cluster, UINT64_MAX));
+        cluster->records = tn__grown(cluster->records, cluster->records_count, sizeof(own));
+        cluster->records[cluster->records_count++] = own;
+    } else if (own.digest != first->digest || own.result != first->result) {
+        report_execution(member, execution, &own, first);
+    }
+}
+
+/* ---- Files ----------------------------------------------------------------------------------- */
+
+static uint64_t hash_files(const struct tn_files *files)
+{
+    static const struct tn__checkpoint_head head;
+    uint8_t piece[TN_FILES_PIECE_HEADER_BYTES + TN_CHECKPOINT_BLOCK_BYTES_MIN];
+    uint64_t hash = 0;
+    tn_assert(files->piece_bytes == TN_CHECKPOINT_BLOCK_BYTES_MIN);
+    for (uint64_t i = 0; i < files->pieces_count; i++) {
+        uint32_t count = 0;
+        int error = tn__files_read_piece(files, &head, i, piece, &count);
+        hash = tn_sim_hash(hash, piece, error == TN_OK ? count : 0);
+    }
+    return hash;
+}
+
+static void expect_files_unchanged(const struct tn__harness_member *member, const char *function)
+{
+    if (member->pinned != NULL && hash_files(member->pinned) != member->pinned_hash) {
+        OBJECT(member, member->slot,
+               "%s of slot %" PRIu64
+               " has changed a pinned file of member %c. Until unpin_files(), only append to such "
+               "a file, or rename another one over it.",
+               function, member->slot, NAME(member->index));
+    }
+}
+
+static int pin_files(void *data, uint32_t group, struct tn_files *files)
+{
+    struct tn__harness_member *member = data;
+    if (has_failed(member)) {
+        return TN_ERROR_CANCELLED;
+    }
+    int error = program_of(member)->pin_files(member->data, group, files);
+    expect_success(member, "tn_files_add()", files->error);
+    expect_success(member, "pin_files()", error);
+    if (error == TN_OK) {
+        member->pinned = files;
+        member->pinned_hash = hash_files(files);
+    }
+    return error;
+}
+
+static void unpin_files(void *data, uint32_t group)
+{
+    struct tn__harness_member *member = data;
+    member->pinned = NULL;
+    if (program_of(member)->unpin_files != NULL) {
+        program_of(member)->unpin_files(member->data, group);
+    }
+}
+
+static uint64_t covered(void *data, uint32_t group)
+{
+    const struct tn__harness_member *member = data;
+    uint64_t slot = has_failed(member) ? 0 : program_of(member)->covered(member->data, group);
+    const struct tn__harness_record *last = record_at(member->cluster, UINT64_MAX);
+    if (slot > (last != NULL ? last->slot : 0)) {
+        OBJECT(member, slot,
+               "covered() of member %c returns slot %" PRIu64
+               ", which no member has executed. Return the slot of the last value that is stored.",
+               NAME(member->index), slot);
+        return 0;
+    }
+    return slot;
+}
+
+static int load_files(void *data, uint32_t group, const char *directory)
+{
+    struct tn__harness_member *member = data;
+    if (has_failed(member)) {
+        return TN_ERROR_CANCELLED;
+    }
+    int error = program_of(member)->load_files(member->data, group, directory);
+    expect_success(member, "load_files()", error);
+    uint64_t slot = covered(member, group);
+    if (!has_failed(member)) {
+        member->cluster->harness->report.loads += 1;
+        member->was_loaded = true;
+        snprintf(member->origin, sizeof(member->origin),
+                 "had got files by load_files(), and covered() had returned %" PRIu64, slot);
+        expect_state(
+            member, slot,
+            "pin_files() must add the whole state, and load_files() must replace the whole state.");
+    }
+    return error;
+}
+
+/* ---- Values ---------------------------------------------------------------------------------- */
+
+static int execute(void *data, const struct tn_execution *execution)
+{
+    struct tn__harness_member *member = data;
+    if (has_failed(member)) {
+        return TN_EXECUTE_RETRY;
+    }
+    struct tn__executor *executor = execution->reply_to;
+    executor->reply.count = 0; /* after a rollback it has the result of another value */
+    int result = program_of(member)->execute(member->data, execution);
+    member->cluster->harness->report.executions += 1;
+    if (result == TN_EXECUTE_UNKNOWN ||
+        (result == TN_EXECUTE_RETRY && execution->retries >= FAILURES_MAX)) {
+        char shown[TN_HARNESS_SHOWN_BYTES];
+        tn__harness_show(shown, execution->bytes, execution->bytes_count);
+        OBJECT(member, execution->slot,
+               "member %c does not get past slot %" PRIu64
+               ", whose value is %s: execute() returns %s. It %s.",
+               NAME(member->index), execution->slot, shown,
+               result == TN_EXECUTE_RETRY ? "TN_EXECUTE_RETRY" : "TN_EXECUTE_UNKNOWN",
+               member->origin);
+    } else if (result != TN_EXECUTE_RETRY) {
+        judge_execution(member, execution);
+        if (program_of(member)->commit == NULL) {
+            expect_files_unchanged(member, "execute()");
+        }
+    }
+    return result;
+}
+
+static void crash_member(void *context, uint64_t restart_word)
+{
+    const struct tn__harness_member *member = context;
+    struct tn__world *world = member->cluster->world;
+    if (world->processes[member->index].restart_word == restart_word) {
+        tn__world_crash(world, member->index, TN_SIM_DISK_PROCESS_ONLY, 0);
+    }
+}
+
+/* The world's crashes fall between two runs, so some are made here. */
+static int commit(void *data, uint32_t group, uint64_t slot)
+{
+    struct tn__harness_member *member = data;
+    struct tn__harness_cluster *cluster = member->cluster;
+    if (has_failed(member)) {
+        return TN_ERROR_CANCELLED;
+    }
+    if (!cluster->is_calm && tn__random_below(&cluster->random, CRASH_BEFORE_COMMIT_ONE_IN) == 0) {
+        tn__world_wake(cluster->world, cluster->world->now, crash_member, member,
+                       cluster->world->processes[member->index].restart_word);
+        return TN_ERROR_CANCELLED;
+    }
+    int error = program_of(member)->commit(member->data, group, slot);
+    member->failures = error == TN_OK ? 0 : member->failures + 1;
+    if (member->failures == FAILURES_MAX) {
+        OBJECT(member, slot,
+               "commit() of slot %" PRIu64 " fails again and again at member %c. It %s.", slot,
+               NAME(member->index), member->origin);
+    } else if (error == TN_OK) {
+        expect_state(member, slot,
+                     "Its digest has changed in commit(). It must not depend on where a run ends.");
+        expect_files_unchanged(member, "execute() or commit()");
+    }
+    return error;
+}
+
+/* ---- Checkpoints ----------------------------------------------------------------------------- */
+
+static void *pin(void *data, uint32_t group)
+{
+    const struct tn__harness_member *member = data;
+    void *pinned = has_failed(member) ? NULL : program_of(member)->pin(member->data, group);
+    expect_success(member, "pin()", pinned != NULL ? TN_OK : TN_ERROR_NO_MEMORY);
+    return pinned;
+}
+
+static void unpin(void *data, void *pinned)
+{
+    const struct tn__harness_member *member = data;
+    program_of(member)->unpin(member->data, pinned);
+}
+
+static int save(void *data, void *pinned, struct tn_checkpoint *to)
+{
+    const struct tn__harness_member *member = data;
+    const struct tn_state_machine *program = program_of(member);
+    if (has_failed(member)) {
+        return TN_ERROR_CANCELLED;
+    }
+    int error = program->save != NULL ? program->save(member->data, pinned, to)
+                                      : tn_checkpoint_write(to, member->data, program->data_bytes);
+    member->cluster->harness->report.checkpoints += 1;
+    expect_success(member, "save()", error);
+    return error;
+}
+
+static int load(void *data, uint32_t group, struct tn_checkpoint *from)
+{
+    struct tn__harness_member *member = data;
+    const struct tn_state_machine *program = program_of(member);
+    uint64_t slot = tn__checkpoint_head(from)->slot;
+    size_t count;
+    if (has_failed(member)) {
+        return TN_ERROR_CANCELLED;
+    }
+    int error = program->load != NULL
+                    ? program->load(member->data, group, from)
+                    : tn_checkpoint_read(from, member->data, program->data_bytes, &count);
+    expect_success(member, "load()", error);
+    if (error != TN_OK) {
+        return error;
+    }
+    if (!tn__checkpoint_part_is_read(from)) {
+        OBJECT(member, slot,
+               "load() of member %c has not read all that save() wrote at slot %" PRIu64 ".",
+               NAME(member->index), slot);
+    }
+    member->cluster->harness->report.loads += 1;
+    member->was_loaded = true;
+    bool was_new = member->slot == 0;
+    int length = snprintf(member->origin, sizeof(member->origin),
+                          "had loaded the checkpoint of slot %" PRIu64 " into a new state", slot);
+    if (!was_new) {
+        length -= (int)strlen("a new state");
+        snprintf(member->origin + length, sizeof(member->origin) - (size_t)length,
+                 "its state of slot %" PRIu64, member->slot);
+    }
+    expect_state(member, slot,
+                 !was_new ? "load() must replace the whole state, and not add to it. Or save() "
+                            "leaves something out."
+                 : program->pin != NULL ? "save() or load() leaves something out, or what pin() "
+                                          "returns changes with later values."
+                                        : "save() or load() leaves something out.");
+    return TN_OK;
+}
+
+/* ---- Starts and crashes ---------------------------------------------------------------------- */
+
+static void judge_start(struct tn__harness_member *member)
+{
+    uint64_t slot = program_of(member)->covered != NULL ? covered(member, 0) : 0;
+    member->was_loaded = slot > 0;
+    if (slot > 0) {
+        snprintf(member->origin, sizeof(member->origin),
+                 "had restarted after a crash, and covered() had returned %" PRIu64, slot);
+    } else {
+        snprintf(member->origin, sizeof(member->origin), "had %s with an empty state",
+                 member->has_run ? "restarted" : "begun");
+    }
+    if (slot < member->covered) {
+        OBJECT(member, member->covered,
+               "covered() of member %c has returned %" PRIu64 " before a crash, and %" PRIu64
+               " after it. It must return only what the files have already.",
+               NAME(member->index), member->covered, slot);
+    }
+    expect_state(member, slot,
+                 member->has_run ? "The files must have exactly the values up to covered(). Store "
+                                   "the slot and the state together."
+                                 : "All members must begin with the same state.");
+    member->has_run = true;
+}
+
+void tn__harness_member_open(void *context, uint32_t process, struct tn_state_machine *machine,
+                             struct tn__open_directory *files)
+{
+    struct tn__harness_cluster *cluster = context;
+    struct tn__harness_member *member = &cluster->members[process];
+    const struct tn_state_machine *program = program_of(member);
+    bool has_files = program->pin_files != NULL;
+    bool saves = tn__machine_saves(program);
+    *machine = (struct tn_state_machine){.id = program->id,
+                                         .data = member,
+                                         .execute = execute,
+                                         .covered = program->covered != NULL ? covered : NULL,
+                                         .pin = program->pin != NULL ? pin : NULL,
+                                         .save = saves ? save : NULL,
+                                         .unpin = program->unpin != NULL ? unpin : NULL,
+                                         .load = saves ? load : NULL,
+                                         .commit = program->commit != NULL ? commit : NULL,
+                                         .pin_files = has_files ? pin_files : NULL,
+                                         .unpin_files = has_files ? unpin_files : NULL,
+                                         .load_files = has_files ? load_files : NULL};
+    member->inboxes = open(member->inboxes_path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (member->inboxes < 0) {
+        tn__harness_io_failed(cluster->harness, member->inboxes_path);
+    }
+    *files = (struct tn__open_directory){tn__file_posix(), member->inboxes, member->inboxes_path};
+    member->data = has_failed(member) ? NULL : tn__harness_open(cluster->harness, member->path);
+    if (member->data != NULL) {
+        judge_start(member);
+    }
+}
+
+/* The directory is copied before close(), which may write what a killed process would lose. */
+void tn__harness_member_close(void *context, uint32_t process)
+{
+    struct tn__harness_cluster *cluster = context;
+    struct tn__harness_member *member = &cluster->members[process];
+    char image[TN_HARNESS_PATH_BYTES];
+    snprintf(image, sizeof(image), "%s/image", cluster->harness->root);
+    member->covered = program_of(member)->covered != NULL ? covered(member, 0) : 0;
+    bool is_copied = !has_failed(member) && tn__harness_copy_tree(member->path, image);
+    if (!is_copied) {
+        tn__harness_io_failed(cluster->harness, image);
+    }
+    tn__harness_close(cluster->harness, member->data);
+    member->data = NULL;
+    if (is_copied && (!tn__harness_remove_tree(member->path) || rename(image, member->path) != 0)) {
+        tn__harness_io_failed(cluster->harness, member->path);
+    }
+    if (member->inboxes >= 0) {
+        close((int)member->inboxes);
+    }
+    cluster->harness->report.crashes += 1;
+}
+
+void tn__harness_member_reset(struct tn__harness_cluster *cluster, uint32_t process)
+{
+    struct tn__harness_member *member = &cluster->members[process];
+    const char *root = cluster->harness->root;
+    tn_assert(member->data == NULL);
+    *member = (struct tn__harness_member){.cluster = cluster, .index = process};
+    snprintf(member->path, sizeof(member->path), "%s/%c", root, NAME(process));
+    snprintf(member->inboxes_path, sizeof(member->inboxes_path), "%s/%c.tenure", root,
+             NAME(process));
+    if (!tn__harness_empty_directory(member->path) ||
+        !tn__harness_empty_directory(member->inboxes_path)) {
+        tn__harness_io_failed(cluster->harness, member->path);
+    }
+}

@@ -1,0 +1,198 @@
+/* All simulated members share one process, and execute a slot within the same real millisecond. So
+ * a machine that reads time() or getpid() would pass. Here one list of values is executed three
+ * times: at the beginning, in a later second, and in a child process. See harness.h. */
+#define _GNU_SOURCE
+#include "harness/harness.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/assert.h"
+#include "base/random.h"
+#include "os/clock.h"
+#include "os/memory.h"
+
+/* Each value is executed so often at most, if the machine asks for a retry or rolls back. */
+#define TRIES_MAX 20U
+
+/* A child that waits for a mutex of another thread of its parent ends after so many seconds. */
+#define CHILD_SECONDS_MAX 120U
+
+struct replayed_value {
+    uint8_t *bytes; /* NULL: not drawn yet */
+    size_t count;
+    uint64_t outcome; /* a hash of the digest and the result */
+};
+
+struct tn__harness_replay {
+    uint64_t seed;
+    uint64_t ended_at; /* seconds of the calendar */
+    uint32_t count;
+    struct replayed_value values[];
+};
+
+/* `executor` only takes the reply. */
+static uint64_t execute_value(struct tn__harness *harness, void *data,
+                              struct tn__executor *executor, uint64_t slot,
+                              const struct replayed_value *value)
+{
+    const struct tn_state_machine *machine = &harness->machine;
+    struct tn_execution execution = {.machine = machine->id,
+                                     .slot = slot,
+                                     .bytes = value->bytes,
+                                     .bytes_count = value->count,
+                                     .reply_to = executor,
+                                     .feature_level = TN_FEATURE_LEVEL,
+                                     .proposer_level = TN_FEATURE_LEVEL};
+    int committed = TN_ROLLED_BACK;
+    for (; committed != TN_OK && execution.retries < TRIES_MAX; execution.retries++) {
+        if (committed == TN_ROLLED_BACK) {
+            executor->reply.count = 0;
+            if (machine->execute(data, &execution) == TN_EXECUTE_RETRY) {
+                continue;
+            }
+        }
+        committed = machine->commit != NULL ? machine->commit(data, 0, slot) : TN_OK;
+    }
+    if (committed != TN_OK) {
+        char shown[TN_HARNESS_SHOWN_BYTES];
+        tn__harness_show(shown, value->bytes, value->count);
+        tn__harness_object(harness, slot,
+                           "execute() or commit() fails again and again for the value %s. Return "
+                           "the error of a bad value as its result.",
+                           shown);
+    }
+    uint64_t digest = tn__harness_digest(harness, data, slot);
+    return tn_sim_hash(tn__harness_result(&execution), &digest, sizeof(digest));
+}
+
+static void draw_value(struct tn__harness *harness, void *data, uint64_t *random,
+                       struct replayed_value *value)
+{
+    uint8_t room[2][TN_SIM_VALUE_BYTES_MAX];
+    struct tn__span drawn = tn__harness_draw(harness, data, tn__random_next(random), room);
+    value->bytes = tn__memory_certain.allocate(NULL, NULL, drawn.count + 1);
+    value->count = drawn.count;
+    memcpy(value->bytes, drawn.at, drawn.count);
+}
+
+/* Execute all values in a new state. Returns the first slot with another outcome than at the first
+ * time; 0: there is none. */
+static uint32_t execute_all(struct tn__harness *harness, struct tn__harness_replay *replay)
+{
+    char path[TN_HARNESS_PATH_BYTES];
+    snprintf(path, sizeof(path), "%s/replay", harness->root);
+    if (!tn__harness_empty_directory(path)) {
+        tn__harness_io_failed(harness, path);
+        return 0;
+    }
+    struct tn__executor *executor = calloc(1, sizeof(*executor));
+    tn_assert(executor != NULL);
+    executor->options.memory = tn__memory_heap;
+    void *data = tn__harness_open(harness, path);
+    uint64_t random = replay->seed;
+    uint32_t differs = 0;
+    for (uint32_t i = 0; i < replay->count && differs == 0 && harness->error == TN_OK; i++) {
+        struct replayed_value *value = &replay->values[i];
+        bool is_first = value->bytes == NULL;
+        if (is_first) {
+            draw_value(harness, data, &random, value);
+        }
+        uint64_t outcome = execute_value(harness, data, executor, i + 1, value);
+        differs = !is_first && outcome != value->outcome ? i + 1 : 0;
+        value->outcome = is_first ? outcome : value->outcome;
+    }
+    tn__harness_close(harness, data);
+    free(executor->reply.bytes);
+    free(executor);
+    return differs;
+}
+
+/* As execute_all(). */
+static uint32_t execute_in_child(struct tn__harness *harness, struct tn__harness_replay *replay)
+{
+    uint32_t *shared =
+        mmap(NULL, sizeof(*shared), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    tn_assert(shared != MAP_FAILED);
+    *shared = UINT32_MAX;
+    pid_t child = fork();
+    if (child == 0) {
+        alarm(CHILD_SECONDS_MAX);
+        uint32_t differs = execute_all(harness, replay);
+        *shared = harness->error == TN_OK ? differs : UINT32_MAX;
+        _exit(0);
+    }
+    while (child > 0 && waitpid(child, NULL, 0) < 0 && errno == EINTR) {
+    }
+    uint32_t differs = *shared;
+    munmap(shared, sizeof(*shared));
+    if (differs == UINT32_MAX) {
+        tn__harness_object(harness, 0,
+                           "the values could not be executed in a child process. If your program "
+                           "can't use fork(), set the option `no_fork`.");
+    }
+    return differs == UINT32_MAX ? 0 : differs;
+}
+
+struct tn__harness_replay *tn__harness_replay_begin(struct tn__harness *harness)
+{
+    uint32_t count = harness->options.values_count;
+    struct tn__harness_replay *replay =
+        calloc(1, sizeof(*replay) + count * sizeof(replay->values[0]));
+    tn_assert(replay != NULL);
+    replay->seed = harness->seed;
+    replay->count = count;
+    tn_assert(execute_all(harness, replay) == 0);
+    replay->ended_at = tn__clock_calendar();
+    return replay;
+}
+
+bool tn__harness_replay_is_due(const struct tn__harness_replay *replay)
+{
+    return tn__clock_calendar() != replay->ended_at;
+}
+
+static void report_difference(struct tn__harness *harness, const struct tn__harness_replay *replay,
+                              uint32_t slot, const char *text)
+{
+    char shown[TN_HARNESS_SHOWN_BYTES];
+    if (slot != 0) {
+        tn__harness_show(shown, replay->values[slot - 1].bytes, replay->values[slot - 1].count);
+        tn__harness_object(
+            harness, slot,
+            "two members differ after slot %" PRIu32
+            ", whose value is %s. Both had executed each value from the beginning. %s",
+            slot, shown, text);
+    }
+}
+
+void tn__harness_replay_end(struct tn__harness *harness, struct tn__harness_replay *replay)
+{
+    harness->seed = replay->seed;
+    while (harness->error == TN_OK && !tn__harness_replay_is_due(replay)) {
+        (void)nanosleep(&(struct timespec){.tv_nsec = 10 * TN_MILLISECOND}, NULL);
+    }
+    if (harness->error == TN_OK) {
+        /* time() reads a coarse clock, which may be a tick of the kernel behind. */
+        (void)nanosleep(&(struct timespec){.tv_nsec = 20 * TN_MILLISECOND}, NULL);
+        report_difference(harness, replay, execute_all(harness, replay),
+                          "The second one did so a second later. Look for a use of the clock, and "
+                          "put the time into the value.");
+    }
+    if (harness->error == TN_OK && harness->options.no_fork == 0) {
+        report_difference(harness, replay, execute_in_child(harness, replay),
+                          "The second one ran in another process. Look for a use of getpid() or of "
+                          "another property of the process.");
+    }
+    for (uint32_t i = 0; i < replay->count; i++) {
+        free(replay->values[i].bytes);
+    }
+    free(replay);
+}
