@@ -84,8 +84,8 @@ def _as_text(value: Any) -> str:
         return repr(sorted(map(_as_text, value)))
     if isinstance(value, (list, tuple)):
         return repr(list(map(_as_text, value)))
-    if type(value).__repr__ is object.__repr__:  # it would show the address
-        return _as_text(vars(value))
+    if all("__repr__" not in vars(kind) for kind in type(value).__mro__[:-1]):
+        return _as_text(vars(value))  # repr() would show the address
     return repr(value)
 
 

@@ -25,8 +25,8 @@ import sys
 
 HERE = pathlib.Path(__file__).resolve().parent.parent
 RELEASE = "afc5a8d9"
-C_FLAGS = ["-xc", "-std=c17", "-Iinclude", "-Isrc", "-Itests", '-DTN_SOURCE_DIR="."',
-           '-DTN_BINARY_DIR="build"']
+C_FLAGS = ["-xc", "-std=c17", "-Iinclude", "-Isrc", "-Itests", "-Iexamples",
+           '-DTN_SOURCE_DIR="."', '-DTN_BINARY_DIR="build"']
 CXX_FLAGS = ["-xc++", "-std=c++17", "-Iinclude"]
 SUFFIXES = {".c": "c", ".h": "c", ".cpp": "c", ".hpp": "c",
             ".py": "python", ".sh": "shell", ".js": "js"}
@@ -122,7 +122,7 @@ def complaint_of(root: pathlib.Path, command: list[str]) -> str:
         raise Unchecked(f"{command[0]} is not installed. Run: tools/setup.sh lint")
     done = subprocess.run(command, cwd=root, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                           text=True, errors="replace", check=False,
-                          env={**os.environ, "NODE_PATH": DEBIAN_MODULES})
+                          env={**os.environ, "NODE_PATH": DEBIAN_MODULES, "MYPYPATH": "python"})
     return f"---- {command[0]}\n{done.stdout}" if done.returncode != 0 else ""
 
 

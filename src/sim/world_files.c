@@ -123,7 +123,7 @@ static int load_files(void *data, uint32_t index, const char *directory)
     expect_no_run(group);
     if (group->is_pinned || !read_database(group, directory, "first", &first) ||
         !read_database(group, directory, "second", &second) ||
-        memcmp(&first, &second, sizeof(first)) != 0) {
+        memcmp(&first.database, &second.database, sizeof(first.database)) != 0) {
         tn__world_object(group->process->world, group->process->index, "K6",
                          "a machine gets files that are not whole, or while its own are pinned");
         return TN_ERROR_DAMAGED;

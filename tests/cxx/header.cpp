@@ -165,8 +165,8 @@ void no_exception_reaches_the_library(void **)
     assert_string_equal(group.propose("a").get()->bytes.c_str(), "a");
     machine->throws = 1;
     assert_int_equal(tn_group_checkpoint(group.get(), 0), TN_ERROR_IO);
-    group.propose("b", [](tenure::Result<tenure::Reply>) { throw 1; });
-    group.read_then([](tenure::Error) { throw 2; });
+    group.propose("b", [](const tenure::Result<tenure::Reply> &) { throw 1; });
+    group.read_then([](const tenure::Error &) { throw 2; });
     int thrown = 0;
     try {
         (void)group.read([]() -> int { throw 3; }).get();
