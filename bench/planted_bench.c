@@ -7,7 +7,7 @@
 
 static bool measure(enum ledger_fault fault, bool has_files)
 {
-    const struct tn_sim_options options = {.seeds_count = 1000};
+    const struct tn_sim_options options = {.seeds_count = fault == LEDGER_SOUND ? 1000 : 0};
     struct tn_sim_report report;
     tn_time begun_at = tn__clock_now();
     int error = ledger_simulate(fault, has_files, options, &report);

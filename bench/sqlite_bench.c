@@ -120,7 +120,7 @@ int main(int argc, char **argv)
     }
     struct tn_node_options options = {.admission_wait_ns = PATIENCE_NS,
                                       .catch_up_bytes_per_second = 64ULL << 30};
-    struct tn_state_machine machine = machine_of(&db);
+    machine.data = &db;
     struct tn_group_options group = {.machines = &machine, .machines_count = 1};
     struct tn_node *node;
     char why[512];

@@ -25,7 +25,6 @@ import functools
 import itertools
 import logging
 import mmap
-import operator
 import os
 import queue
 import sys
@@ -631,7 +630,13 @@ class _Adapter:
         self.fault: BaseException | None = None  # the last exception, until the machine goes on
         self.bad_results: dict[tuple[int, int], str] = {}  # for propose(): see _key_of_result()
         self._node = node
-        self._covered = operator.index(machine.covered()) if hasattr(machine, "pin_files") else 0
+        self._covered = self._ask_covered() if hasattr(machine, "pin_files") else 0
+
+    def _ask_covered(self) -> int:
+        slot = self.machine.covered()
+        if not isinstance(slot, int) or slot < 0:
+            raise TypeError(f"covered() has returned {slot!r}: return the stored slot, or 0")
+        return slot
 
     def failed(self, message: str, fault: BaseException, is_first: bool = True) -> None:
         self.fault = fault
@@ -713,7 +718,7 @@ class _Adapter:
         """After an exception, the last slot that is known to be stored."""
         def ask() -> None:
             with self.mutex:
-                self._covered = operator.index(self.machine.covered())
+                self._covered = self._ask_covered()
 
         self._guarded("covered() has failed", ask)
         return self._covered
@@ -726,7 +731,12 @@ class _Adapter:
             if isinstance(paths, (str, bytes, os.PathLike)):
                 raise TypeError("pin_files() has returned one path: make it a list")
             for path in map(os.fsencode, paths):
-                _library().tn_files_add(files, os.path.basename(path), path)
+                if error := _library().tn_files_add(files, os.path.basename(path), path):
+                    reason = "it does not exist" if error == _NOT_FOUND else \
+                        "it is no readable file, or another one has its name"
+                    self.failed("pin_files() has named a wrong file",
+                                OSError(f"{os.fsdecode(path)}: {reason}"))
+                    break
 
         return self._guarded("the files can't be pinned", add)
 
@@ -756,6 +766,8 @@ def _machine_struct(machine: Any, adapter_of: Callable[[Any], _Adapter]) -> Any:
         return getattr(adapter_of(data), name)(*arguments)
 
     has_files = hasattr(machine, "pin_files") or hasattr(machine, "load_files")
+    if not has_files and hasattr(machine, "commit") and hasattr(machine, "covered"):
+        _log.warning("commit() and covered() are called only with pin_files() and load_files()")
     names = ["execute", *(["save", "load"] if hasattr(machine, "save") else [])]
     if has_files:
         names += ["commit", "covered", "pin_files", "load_files"]
@@ -949,13 +961,15 @@ class Group:
                                                             None)
 
     def leader(self) -> str | None:
-        """The name of the member that leads by the log so far. It may have stopped since."""
+        """The name of the member that leads by the log so far. It may have stopped since.
+        None: no leader is known yet."""
         leader = _Leader()
         self._handle.call(_library().tn_group_leader, ctypes.byref(leader))
         return leader.name.decode() or None
 
     def hand_over(self, member: str | None = None) -> None:
-        """Let the member of this name lead, or any other one. Call it at the member that leads."""
+        """Let the member of this name lead, or any other one. Call it at the member that leads.
+        It returns before the change."""
         _expect(self._handle.call(_library().tn_group_hand_over,
                                   None if member is None else _c_string(member)))
 

@@ -258,13 +258,15 @@ def run(make: Callable[[str], Any], draw: Callable[[random.Random], Any],
         sample = make(directory)
         machine = tenure_node._machine_struct(sample, simulation.members.__getitem__)
         _close(sample)
+    if hasattr(sample, "covered") and not hasattr(sample, "pin_files"):
+        raise TypeError("a machine with covered() also needs pin_files() and load_files()")
     if digest is None and hasattr(sample, "covered"):
         raise TypeError("a machine with files needs a digest: its attributes have its directory")
     options = _Options(
         machine=ctypes.addressof(machine), invariant=_INVARIANT(simulation.invariant),
-        **{name: kind(simulation.guarded(f"{shown}()", getattr(simulation, name)))
-           for name, shown, kind in (("open", "make", _OPEN), ("close", "close", _CLOSE),
-                                     ("draw", "draw", _DRAW), ("digest", "digest", _DIGEST))},
+        **{name: kind(simulation.guarded(shown, getattr(simulation, name)))
+           for name, shown, kind in (("open", "a start", _OPEN), ("close", "close()", _CLOSE),
+                                     ("draw", "draw()", _DRAW), ("digest", "digest()", _DIGEST))},
         seed=seed, seeds_count=seeds, values_count=values, no_fork=1)
     report = _Report()
     error = _run_seeds()(ctypes.byref(options), ctypes.byref(report))

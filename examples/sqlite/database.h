@@ -10,8 +10,8 @@
 #include <tenure/tenure.h>
 #include <unistd.h>
 
+static int steps_max = 200000000; /* of one statement; all members count alike */
 enum rights { ALL, WRITE, READ };
-
 struct database {
     sqlite3 *sql;
     char directory[1024], path[1040];
@@ -31,7 +31,7 @@ static int authorize(void *data, int action, const char *a, const char *b, const
                     action == SQLITE_SAVEPOINT || action == SQLITE_ATTACH ||
                     action == SQLITE_ANALYZE || action == SQLITE_CREATE_VTABLE ||
                     (action == SQLITE_INSERT && !sqlite3_stricmp(schema, "temp")) ||
-                    !sqlite3_stricmp(a, "tenure") || !sqlite3_stricmp(b, "tenure");
+                    !sqlite3_stricmp(a, "tenure_log") || !sqlite3_stricmp(b, "tenure_log");
     return rights == ALL || (!is_local && (reads || rights == WRITE)) ? SQLITE_OK : SQLITE_DENY;
 }
 
@@ -78,9 +78,10 @@ static int execute(void *data, const struct tn_execution *value)
     bool has_begun = sql != NULL && exec(db, is_first ? "BEGIN; SAVEPOINT s" : "SAVEPOINT s");
     char *rows = has_begun ? run(db, WRITE, sql, &error) : NULL;
     /* Any other error, such as a full disk, is this member's own. It must not become a result. */
-    bool is_done = (error == SQLITE_OK || error == SQLITE_ERROR || error == SQLITE_CONSTRAINT ||
-                    error == SQLITE_AUTH || error == SQLITE_MISMATCH || error == SQLITE_TOOBIG) &&
-                   !tn_execution_reply(value, rows, rows ? strnlen(rows, TN_RESULT_BYTES_MAX) : 0);
+    bool is_done =
+        (error <= SQLITE_ERROR || error == SQLITE_CONSTRAINT || error == SQLITE_AUTH ||
+         error == SQLITE_MISMATCH || error == SQLITE_TOOBIG || error == SQLITE_INTERRUPT) &&
+        !tn_execution_reply(value, rows, rows ? strnlen(rows, TN_RESULT_BYTES_MAX) : 0);
     /* OR ROLLBACK ends the transaction. Such a value is tried again as the first one of a run. */
     const char *end = error ? "ROLLBACK TO s; RELEASE s" : "RELEASE s";
     is_done = is_done &&
@@ -93,7 +94,7 @@ static int commit(void *data, uint32_t group, uint64_t slot)
 {
     struct database *db = data;
     char sql[80];
-    snprintf(sql, sizeof(sql), "UPDATE tenure SET slot = %llu; COMMIT", (unsigned long long)slot);
+    sqlite3_snprintf(sizeof(sql), sql, "UPDATE tenure_log SET slot = %llu; COMMIT", slot);
     bool is_committed = !sqlite3_get_autocommit(db->sql) && exec(db, sql);
     db->committed = is_committed ? slot : db->committed;
     return is_committed ? TN_OK : (exec(db, "ROLLBACK"), TN_ROLLED_BACK);
@@ -125,28 +126,39 @@ static void unpin_files(void *data, uint32_t group)
     sqlite3_wal_autocheckpoint(((struct database *)data)->sql, 1000);
 }
 
-/* Open the database in db->directory. Functions that would differ between members are removed. */
+static int interrupt(void *unused)
+{
+    return 1;
+}
+
+static void refuse(sqlite3_context *call, int count, sqlite3_value **arguments)
+{
+    sqlite3_result_error(call, "a function is not deterministic: write its result instead", -1);
+}
+
+/* Open the database in db->directory. Functions that would differ between members are replaced. */
 static bool open_database(struct database *db)
 {
-    static const char *const removed[] = {
-        "random",    "randomblob", "changes",      "total_changes", "last_insert_rowid",
-        "date",      "time",       "datetime",     "julianday",     "strftime",
-        "unixepoch", "timediff",   "current_date", "current_time",  "current_timestamp"};
     snprintf(db->path, sizeof(db->path), "%s/sqlite.db", db->directory);
-    (void)sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0); /* faster; only the first call counts */
-    int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX;
-    int error = sqlite3_open_v2(db->path, &db->sql, flags, NULL);
-    for (int i = 0; !error && i < 4 * (int)(sizeof(removed) / sizeof(removed[0])); i++) {
-        error =
-            sqlite3_create_function(db->sql, removed[i / 4], i % 4 - 1, SQLITE_UTF8, 0, 0, 0, 0);
+    sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0), sqlite3_config(SQLITE_CONFIG_MULTITHREAD);
+    const char *list = "SELECT narg, name FROM pragma_function_list WHERE type = 's' AND (NOT flags"
+                       " & 2048 OR name GLOB '*time*' OR name IN ('date','julianday','unixepoch'))";
+    int error = sqlite3_open(db->path, &db->sql);
+    char *rows = error ? NULL : run(db, ALL, list, &error);
+    for (char *row = rows, *name; !error && (name = strsep(&row, "\n"))[0] != '\0';) {
+        int count = (int)strtol(name, &name, 10);
+        error = sqlite3_create_function(db->sql, name + 1, count, SQLITE_UTF8, 0, refuse, 0, 0);
     }
+    sqlite3_free(rows);
+    sqlite3_drop_modules(db->sql, (const char *[]){"json_each", "json_tree", NULL});
+    sqlite3_progress_handler(db->sql, steps_max, interrupt, NULL);
     sqlite3_set_authorizer(db->sql, authorize, db);
     sqlite3_update_hook(db->sql, on_row, db);
     bool is_open = !error && exec(db, "PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;"
-                                      "CREATE TABLE IF NOT EXISTS tenure AS SELECT 0 AS slot");
-    char *slot = run(db, ALL, "SELECT slot FROM tenure", &error);
-    db->committed = slot != NULL ? strtoull(slot, NULL, 10) : 0;
-    sqlite3_free(slot);
+                                      "CREATE TABLE IF NOT EXISTS tenure_log AS SELECT 0 AS slot");
+    rows = run(db, ALL, "SELECT slot FROM tenure_log", &error);
+    db->committed = rows != NULL ? strtoull(rows, NULL, 10) : 0;
+    sqlite3_free(rows);
     return is_open && !error && covered(db, 0) == db->committed;
 }
 
@@ -163,14 +175,10 @@ static int load_files(void *data, uint32_t group, const char *directory)
     return open_database(db) && is_moved ? TN_OK : TN_ERROR_IO;
 }
 
-static struct tn_state_machine machine_of(struct database *db)
-{
-    return (struct tn_state_machine){.id = 1,
-                                     .data = db,
-                                     .execute = execute,
-                                     .commit = commit,
-                                     .covered = covered,
-                                     .pin_files = pin_files,
-                                     .unpin_files = unpin_files,
-                                     .load_files = load_files};
-}
+static struct tn_state_machine machine = {.id = 1,
+                                          .execute = execute,
+                                          .commit = commit,
+                                          .covered = covered,
+                                          .pin_files = pin_files,
+                                          .unpin_files = unpin_files,
+                                          .load_files = load_files};

@@ -34,9 +34,11 @@ static size_t draw(void *context, uint64_t random, void *value, size_t capacity)
         "INSERT INTO t VALUES (9223372036854775807, 'last')",
         "INSERT INTO d DEFAULT VALUES",
         "CREATE TEMP TABLE t (k, v)",
-        "INSERT INTO t (v) SELECT slot FROM Tenure",
-        "ALTER TABLE tenure RENAME TO other",
+        "INSERT INTO t (v) SELECT slot FROM Tenure_log",
+        "ALTER TABLE tenure_log RENAME TO other",
         "COMMIT",
+        "INSERT INTO t (v) VALUES (hex(fts3_tokenizer('simple')))",
+        "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i FROM n) DELETE FROM t WHERE k IN n",
     };
     const char *sql = statements[tn_sim_below(&random, sizeof(statements) / sizeof(statements[0]))];
     char digit = (char)('0' + tn_sim_below(&random, 10));
@@ -57,7 +59,6 @@ static uint64_t digest(void *data)
 
 int main(int argc, char **argv)
 {
-    const struct tn_state_machine machine = machine_of(NULL);
     const struct tn_sim_options options = {
         .machine = &machine,
         .open = open_member,
@@ -67,6 +68,7 @@ int main(int argc, char **argv)
         .seeds_count = argc > 1 ? (uint32_t)strtoul(argv[1], NULL, 10) : 0,
     };
     struct tn_sim_report report;
+    steps_max = 10000;
     int error = tn_sim_run(&options, &report);
     puts(report.text);
     return error != TN_OK;

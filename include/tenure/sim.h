@@ -9,6 +9,7 @@
  *   - a save() that leaves something out, and a load() that adds to the old state;
  *   - a covered() that is ahead of what a crash keeps;
  *   - files that change between pin_files() and unpin_files().
+ * It also fails if the digest never changes, or if covered() never rises.
  *
  * The same seed gives the same run, if the machine is deterministic.
  *

@@ -89,7 +89,8 @@ struct tn_state_machine {
      *
      * The slot must be one of this group's log. If the log ends before it, a single node does not
      * open the group. A member of a cluster reports an error when it learns where the log ends, and
-     * executes nothing more. Then empty the machine's state, and open the group again.
+     * executes nothing more, also after a restart. Then empty the machine's state, and open the
+     * group again. A state of another log is not noticed if this log has passed its slot before.
      *
      * Limit at feature level 1, while a member of release afc5a8d9 may run: the last results of all
      * once-only ids (group.h) must together stay within 16 MiB. Beyond that the group removes ids,
@@ -132,8 +133,9 @@ struct tn_state_machine {
     /* State in files. A machine with covered(), pin_files() and load_files() needs no save(): its
      * state is never copied into a checkpoint. The group asks covered() between runs, and deletes
      * the log only up to that slot. So covered() must reach the slot of each executed value, sooner
-     * or later. All members must begin with the same state. This needs feature level 3. Below it,
-     * the group uses save() if there is one, and else keeps its log.
+     * or later. At a start and after load_files() it must be exactly the slot of the state. All
+     * members must begin with the same state. This needs feature level 3. Below it, the group uses
+     * save() if there is one, and else keeps its log.
      *
      * The group calls the next three functions between two runs, never beside execute(). */
 
@@ -147,8 +149,8 @@ struct tn_state_machine {
      * minute after the last request of a receiver, or when the group closes. [none] */
     void (*unpin_files)(void *data, uint32_t group);
     /* Replace the state by the files of another member. They lie in `directory`, within the data
-     * directory, and are checked and synced. Move them to their place, make that durable, and
-     * return TN_OK. covered() must then return what they hold. The group deletes what is left.
+     * directory, and are checked and synced. Move them to their place, delete your other old
+     * files, make that durable, and return TN_OK. The group deletes what is left in `directory`.
      *
      * After an error or a crash, the group calls this again with the same directory, until
      * covered() shows the new state. So move the file with the slot last, and pass over files that

@@ -11,6 +11,10 @@
 #ifndef TENURE_TENURE_HPP
 #define TENURE_TENURE_HPP
 
+#if __cplusplus < 201703L
+#error "tenure.hpp needs C++17: compile with -std=c++17"
+#else
+
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
@@ -193,6 +197,9 @@ template <class M> M &as(void *data)
     return static_cast<M &>(*static_cast<Machine *>(data));
 }
 
+/* For simulate(): a result was too long. */
+inline thread_local bool has_dropped_result = false;
+
 inline int execute(void *data, const tn_execution *execution) noexcept
 {
     const char *name = execution->retries == 0 ? "execute(), which is tried again," : nullptr;
@@ -207,6 +214,7 @@ inline int execute(void *data, const tn_execution *execution) noexcept
         if (int error = tn_execution_reply(execution, result.data(), result.size())) {
             std::fprintf(stderr, "tenure: a result of %zu bytes is dropped: %s\n", result.size(),
                          tn_strerror(error));
+            has_dropped_result = true;
         }
         return TN_EXECUTED;
     });
@@ -257,7 +265,11 @@ inline int pin_files(void *data, uint32_t, tn_files *files) noexcept
 {
     return guard<int>("pin_files()", TN_ERROR_IO, [&] {
         for (const FileMachine::File &file : as<FileMachine>(data).pin_files()) {
-            (void)tn_files_add(files, file.name.c_str(), file.path.c_str());
+            if (tn_files_add(files, file.name.c_str(), file.path.c_str()) != TN_OK) {
+                std::fprintf(stderr, "tenure: the file \"%s\" can't be sent as \"%s\"\n",
+                             file.path.c_str(), file.name.c_str());
+                break;
+            }
         }
         return TN_OK;
     });
@@ -330,6 +342,13 @@ class Node
             return Error(error, why);
         }
         return open(options);
+    }
+    /* As tn_node_members(). */
+    Result<tn_members> members() const
+    {
+        tn_members list;
+        int error = tn_node_members(get(), &list);
+        return error != TN_OK ? Result<tn_members>(Error(error)) : list;
     }
     tn_node *get() const noexcept
     {
@@ -486,6 +505,8 @@ class Group
     template <class F>
     auto read(F query, std::chrono::nanoseconds timeout = std::chrono::seconds(10)) const
     {
+        static_assert(!std::is_void_v<std::invoke_result_t<F>>,
+                      "return a value, or use read_then()");
         using Answer = Result<std::decay_t<std::invoke_result_t<F>>>;
         std::packaged_task<Answer(Error)> task([query = std::move(query)](Error error) mutable {
             return error ? Answer(std::move(error)) : Answer(query());
@@ -499,6 +520,25 @@ class Group
     bool is_leader() const noexcept
     {
         return tn_group_is_leader(get(), nullptr, nullptr);
+    }
+    /* The name of the leader by the log that is executed here; "": there is none yet. */
+    std::string leader() const
+    {
+        tn_leader found;
+        tn_group_leader(get(), &found);
+        return found.name;
+    }
+    /* As tn_group_hand_over(). */
+    Error hand_over(const std::string &member = "") const
+    {
+        return tn_group_hand_over(get(), member.empty() ? nullptr : member.c_str());
+    }
+    /* As tn_group_status(). That function hides its struct, so write `struct` or `auto`. */
+    Result<struct tn_group_status> status() const
+    {
+        struct tn_group_status found;
+        int error = tn_group_status(get(), &found);
+        return error != TN_OK ? Result<struct tn_group_status>(Error(error)) : found;
     }
     tn_group *get() const noexcept
     {
@@ -653,6 +693,7 @@ template <class M> struct SimulationRun {
             return its.invariant ? its.invariant(as<M>(data)) : std::string();
         });
         return current->has_thrown         ? "a function of the Simulation has thrown"
+               : has_dropped_result        ? "a result is longer than TN_RESULT_BYTES_MAX"
                : current->sentence.empty() ? nullptr
                                            : current->sentence.c_str();
     }
@@ -679,6 +720,7 @@ template <class M> Result<tn_sim_report> simulate(const Simulation<M> &simulatio
     options.digest = Run::digest;
     options.invariant = Run::invariant;
     Run::current = &run;
+    detail::has_dropped_result = false;
     int error = tn_sim_run(&options, &report);
     Run::current = nullptr;
     if (error != TN_OK) {
@@ -689,4 +731,5 @@ template <class M> Result<tn_sim_report> simulate(const Simulation<M> &simulatio
 
 } // namespace tenure
 
+#endif
 #endif

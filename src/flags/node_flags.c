@@ -405,6 +405,7 @@ enum tn__flags_outcome tn__node_flags_read(struct tn__node_flags *read,
  * threads can open their nodes at once. A thread that ends leaves it to the next call of any. */
 struct parsed {
     struct tn__node_flags read;
+    void *arrays[2];     /* see tn__node_flags_arrays() */
     struct parsed *next; /* in `left_over` */
 };
 
@@ -432,6 +433,8 @@ static struct tn__node_flags *room_of_thread(void)
     for (struct parsed *old = atomic_exchange(&left_over, NULL), *next; old != NULL; old = next) {
         next = old->next;
         tn__flags_free(&old->read.flags);
+        free(old->arrays[0]);
+        free(old->arrays[1]);
         free(old);
     }
     if (pthread_once(&once, make_key) != 0 || !has_key) {
@@ -446,6 +449,13 @@ static struct tn__node_flags *room_of_thread(void)
         return NULL;
     }
     return &parsed->read;
+}
+
+void **tn__node_flags_arrays(void)
+{
+    struct parsed *parsed = pthread_getspecific(own_parsed);
+    tn_assert(parsed != NULL);
+    return parsed->arrays;
 }
 
 int tn__own_node_options_parse(struct tn_node_options *options, int *argc, char **argv, char *why,

@@ -36,4 +36,8 @@ enum tn__flags_outcome tn__node_flags_read(struct tn__node_flags *read,
                                            const struct tn__flags_program *program,
                                            struct tn_node_options *options, int argc, char **argv);
 
+/* Two pointers for memory of malloc(), which lives as long as the options that this thread has just
+ * parsed with tn_node_options_parse(). */
+void **tn__node_flags_arrays(void);
+
 #endif

@@ -203,6 +203,25 @@ static int take_options(struct tn__harness *harness, const struct tn_size *sizes
 
 /* ---- A run ----------------------------------------------------------------------------------- */
 
+/* A test that has compared nothing must not pass. A short one may do so by chance. */
+static void expect_evidence(struct tn__harness *harness)
+{
+    const struct tn_sim_options *options = &harness->options;
+    if (options->values_count < VALUES_DEFAULT) {
+        return;
+    }
+    if (!harness->has_changed) {
+        tn__harness_object(harness, 0,
+                           "no value has changed the digest. It must cover the state, and draw() "
+                           "must make values that change it.");
+    } else if (harness->machine.pin_files != NULL && !harness->has_covered_risen) {
+        tn__harness_object(
+            harness, 0,
+            "covered() has never risen while a member ran, so its log would grow for "
+            "ever. It must reach the slot of the last commit().");
+    }
+}
+
 static void run_seeds(struct tn__harness *harness)
 {
     harness->seed = harness->options.seed;
@@ -218,6 +237,7 @@ static void run_seeds(struct tn__harness *harness)
     if (replay != NULL) {
         tn__harness_replay_end(harness, replay);
     }
+    expect_evidence(harness);
 }
 
 static void run_in_directory(struct tn__harness *harness)

@@ -17,7 +17,7 @@
 #include "sim/world.h"
 
 #define TN_HARNESS_PATH_BYTES 4096U
-#define TN_HARNESS_ORIGIN_BYTES 128U
+#define TN_HARNESS_ORIGIN_BYTES 192U
 #define TN_HARNESS_SHOWN_BYTES 168U
 
 struct tn__harness {
@@ -26,6 +26,9 @@ struct tn__harness {
     struct tn_sim_report report;
     int error; /* the first one; the report has its text */
     uint64_t seed;
+    uint64_t last_digest;                  /* of the replay */
+    bool has_changed;                      /* a value of the replay has changed the digest */
+    bool has_covered_risen;                /* at any member, between two starts or loads */
     char root[TN_HARNESS_PATH_BYTES - 64]; /* of all directories */
 };
 
@@ -46,8 +49,10 @@ struct tn__harness_member {
     void *data;              /* of the program's machine; NULL: the member is down */
     uint64_t slot;           /* of the last value that the state has */
     uint64_t covered;        /* what covered() has returned just before the last crash */
+    uint64_t first_covered;  /* and after the last start or load_files() */
     bool has_run;            /* before, with this directory */
     bool was_loaded;         /* since its start */
+    bool has_failed_call;    /* a retry or a rollback, since its last execution */
     uint32_t failures;       /* of commit(), in a row */
     tn__file inboxes;        /* a real directory */
     struct tn_files *pinned; /* NULL: no files are */

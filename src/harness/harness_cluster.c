@@ -116,7 +116,8 @@ static void expect_loads(struct tn__harness_cluster *cluster)
             tn__harness_object(
                 cluster->harness, cluster->members[i].slot,
                 "member %c %s. That is not the slot that the sender had executed at pin_files(). "
-                "Bring the files up to date there, and read the slot from them in load_files().",
+                "pin_files() must bring the files up to date, and name all of them. load_files() "
+                "must move them out of its directory, and read them.",
                 'a' + i, cluster->members[i].origin);
         }
     }

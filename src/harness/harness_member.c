@@ -3,14 +3,17 @@
 #define _GNU_SOURCE
 #include "harness/harness.h"
 
+#include <dirent.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/assert.h"
 #include "base/random.h"
+#include "base/text.h"
 #include "check/growing_array.h"
 #include "os/file_posix.h"
 
@@ -93,6 +96,14 @@ static void report_execution(const struct tn__harness_member *member,
     char shown[TN_HARNESS_SHOWN_BYTES];
     static const char proposer[] = ", and had proposed this value";
     tn__harness_show(shown, execution->bytes, execution->bytes_count);
+    if (member->has_failed_call) {
+        OBJECT(
+            member, own->slot,
+            "two members differ after slot %" PRIu64
+            ", whose value is %s. At member %c, execute() had asked for a retry, or commit() had "
+            "rolled back. They must first undo what they have done.",
+            own->slot, shown, NAME(own->member));
+    }
     OBJECT(member, own->slot,
            "two members have different %s after slot %" PRIu64
            ", whose value is %s. Member %c %s%s. %s %c %s%s. Look for a use of the clock, "
@@ -163,7 +174,11 @@ static int pin_files(void *data, uint32_t group, struct tn_files *files)
         return TN_ERROR_CANCELLED;
     }
     int error = program_of(member)->pin_files(member->data, group, files);
-    expect_success(member, "tn_files_add()", files->error);
+    if (files->error != TN_OK) {
+        OBJECT(member, member->slot,
+               "pin_files() of member %c has named a file that can't be sent: %s.",
+               NAME(member->index), tn__files_explain(files->error));
+    }
     expect_success(member, "pin_files()", error);
     if (error == TN_OK) {
         member->pinned = files;
@@ -193,7 +208,33 @@ static uint64_t covered(void *data, uint32_t group)
                NAME(member->index), slot);
         return 0;
     }
+    member->cluster->harness->has_covered_risen |= slot > member->first_covered;
     return slot;
+}
+
+/* After a start or a load. */
+static uint64_t first_covered(struct tn__harness_member *member, uint32_t group)
+{
+    member->first_covered = UINT64_MAX;
+    member->first_covered = covered(member, group);
+    return member->first_covered;
+}
+
+/* For the report. The order is that of the names, so that a seed always gives the same text. */
+static void list_files(char *list, size_t size, const char *directory)
+{
+    struct tn__text text;
+    struct dirent **entries = NULL;
+    int count = scandir(directory, &entries, NULL, alphasort);
+    tn__text_init(&text, list, size);
+    for (int i = 0; i < count; i++) {
+        if (entries[i]->d_type != DT_DIR) {
+            tn__text_add(&text, "%s\"%s\"", text.length > 0 ? ", " : "", entries[i]->d_name);
+        }
+        free(entries[i]);
+    }
+    free((void *)entries);
+    tn__text_add(&text, "%s", text.length > 0 ? "" : "none");
 }
 
 static int load_files(void *data, uint32_t group, const char *directory)
@@ -202,14 +243,17 @@ static int load_files(void *data, uint32_t group, const char *directory)
     if (has_failed(member)) {
         return TN_ERROR_CANCELLED;
     }
+    char files[TN_HARNESS_ORIGIN_BYTES / 2];
+    list_files(files, sizeof(files), directory);
     int error = program_of(member)->load_files(member->data, group, directory);
     expect_success(member, "load_files()", error);
-    uint64_t slot = covered(member, group);
+    uint64_t slot = first_covered(member, group);
     if (!has_failed(member)) {
         member->cluster->harness->report.loads += 1;
         member->was_loaded = true;
         snprintf(member->origin, sizeof(member->origin),
-                 "had got files by load_files(), and covered() had returned %" PRIu64, slot);
+                 "had got files by load_files() (%s), and covered() had returned %" PRIu64, files,
+                 slot);
         expect_state(
             member, slot,
             "pin_files() must add the whole state, and load_files() must replace the whole state.");
@@ -229,6 +273,7 @@ static int execute(void *data, const struct tn_execution *execution)
     executor->reply.count = 0; /* after a rollback it has the result of another value */
     int result = program_of(member)->execute(member->data, execution);
     member->cluster->harness->report.executions += 1;
+    member->has_failed_call = member->has_failed_call || result == TN_EXECUTE_RETRY;
     if (result == TN_EXECUTE_UNKNOWN ||
         (result == TN_EXECUTE_RETRY && execution->retries >= FAILURES_MAX)) {
         char shown[TN_HARNESS_SHOWN_BYTES];
@@ -241,6 +286,7 @@ static int execute(void *data, const struct tn_execution *execution)
                member->origin);
     } else if (result != TN_EXECUTE_RETRY) {
         judge_execution(member, execution);
+        member->has_failed_call = false;
         if (program_of(member)->commit == NULL) {
             expect_files_unchanged(member, "execute()");
         }
@@ -271,6 +317,7 @@ static int commit(void *data, uint32_t group, uint64_t slot)
         return TN_ERROR_CANCELLED;
     }
     int error = program_of(member)->commit(member->data, group, slot);
+    member->has_failed_call = member->has_failed_call || error == TN_ROLLED_BACK;
     member->failures = error == TN_OK ? 0 : member->failures + 1;
     if (member->failures == FAILURES_MAX) {
         OBJECT(member, slot,
@@ -358,7 +405,13 @@ static int load(void *data, uint32_t group, struct tn_checkpoint *from)
 
 static void judge_start(struct tn__harness_member *member)
 {
-    uint64_t slot = program_of(member)->covered != NULL ? covered(member, 0) : 0;
+    uint64_t slot = program_of(member)->covered != NULL ? first_covered(member, 0) : 0;
+    if (slot < member->covered) {
+        OBJECT(member, member->covered,
+               "covered() of member %c has returned %" PRIu64 " before a crash, and %" PRIu64
+               " after it. It must return only what the files have already. Before, the member %s.",
+               NAME(member->index), member->covered, slot, member->origin);
+    }
     member->was_loaded = slot > 0;
     if (slot > 0) {
         snprintf(member->origin, sizeof(member->origin),
@@ -367,16 +420,11 @@ static void judge_start(struct tn__harness_member *member)
         snprintf(member->origin, sizeof(member->origin), "had %s with an empty state",
                  member->has_run ? "restarted" : "begun");
     }
-    if (slot < member->covered) {
-        OBJECT(member, member->covered,
-               "covered() of member %c has returned %" PRIu64 " before a crash, and %" PRIu64
-               " after it. It must return only what the files have already.",
-               NAME(member->index), member->covered, slot);
-    }
     expect_state(member, slot,
                  member->has_run ? "The files must have exactly the values up to covered(). Store "
                                    "the slot and the state together."
-                                 : "All members must begin with the same state.");
+                                 : "All members must begin with the same state, and the digest "
+                                   "must not depend on the directory or on addresses.");
     member->has_run = true;
 }
 

@@ -52,10 +52,12 @@ static uint64_t execute_value(struct tn__harness *harness, void *data,
                                      .feature_level = TN_FEATURE_LEVEL,
                                      .proposer_level = TN_FEATURE_LEVEL};
     int committed = TN_ROLLED_BACK;
+    bool is_executed = false;
     for (; committed != TN_OK && execution.retries < TRIES_MAX; execution.retries++) {
         if (committed == TN_ROLLED_BACK) {
             executor->reply.count = 0;
-            if (machine->execute(data, &execution) == TN_EXECUTE_RETRY) {
+            is_executed = machine->execute(data, &execution) != TN_EXECUTE_RETRY;
+            if (!is_executed) {
                 continue;
             }
         }
@@ -64,12 +66,13 @@ static uint64_t execute_value(struct tn__harness *harness, void *data,
     if (committed != TN_OK) {
         char shown[TN_HARNESS_SHOWN_BYTES];
         tn__harness_show(shown, value->bytes, value->count);
-        tn__harness_object(harness, slot,
-                           "execute() or commit() fails again and again for the value %s. Return "
-                           "the error of a bad value as its result.",
-                           shown);
+        tn__harness_object(harness, slot, "%s fails again and again for the value %s.%s",
+                           is_executed ? "commit()" : "execute()", shown,
+                           is_executed ? "" : " Return the error of a bad value as its result.");
     }
     uint64_t digest = tn__harness_digest(harness, data, slot);
+    harness->has_changed = harness->has_changed || (slot > 1 && digest != harness->last_digest);
+    harness->last_digest = digest;
     return tn_sim_hash(tn__harness_result(&execution), &digest, sizeof(digest));
 }
 

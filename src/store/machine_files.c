@@ -169,6 +169,22 @@ int tn__files_end_machine(struct tn_files *files)
     return files->error;
 }
 
+const char *tn__files_explain(int error)
+{
+    switch (error) {
+    case TN_ERROR_DAMAGED:
+        return "a file has become shorter since pin_files()";
+    case TN_ERROR_NOT_FOUND:
+        return "a file does not exist";
+    case TN_ERROR_INVALID:
+        return "a name is empty, has a slash or is used twice, or a path is no regular file";
+    case TN_ERROR_NO_MEMORY:
+        return "out of memory, or too many open files";
+    default:
+        return tn_strerror(error);
+    }
+}
+
 int tn__files_save(const struct tn_files *files, struct tn_checkpoint *to)
 {
     int error = tn__checkpoint_begin_part(to, TN_CHECKPOINT_PART_FILES);

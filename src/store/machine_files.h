@@ -53,6 +53,9 @@ void tn__files_clear(struct tn_files *files);
 void tn__files_begin_machine(struct tn_files *files, uint32_t machine);
 int tn__files_end_machine(struct tn_files *files);
 
+/* An error of tn_files_add() or of reading a piece, in words. */
+const char *tn__files_explain(int error);
+
 /* Write the list as the part TN_CHECKPOINT_PART_FILES. Errors: as tn_checkpoint_write(). */
 int tn__files_save(const struct tn_files *files, struct tn_checkpoint *to);
 

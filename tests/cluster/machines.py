@@ -109,7 +109,23 @@ class Ahead(CountsInFile):
         return [self.path]
 
 
+class WrongPath(CountsInFile):
+    def pin_files(self):
+        return [self.path.with_name("other")]
+
+
+class NoSlot(CountsInFile):
+    def covered(self):
+        pass
+
+
+class NoDigest(Counts):
+    def digest(self):
+        pass
+
+
 # Each with words of its report.
 FAULTY = [(Clock, "the clock"), (Process, "another process"), (OrderOfSet, "order of a set"),
           (Forgets, "leaves something out"), (Merges, "replace the whole state"),
-          (Raises, "KeyError"), (Ahead, "before a crash")]
+          (Raises, "KeyError"), (Ahead, "before a crash"), (WrongPath, "other: it does not exist"),
+          (NoSlot, "covered() has returned None"), (NoDigest, "no value has changed the digest")]

@@ -64,7 +64,8 @@ def statements(shells):
     suite.check("a_read_has_it_at_once", c.ask("SELECT * FROM t") == ["0|1 ä", "done"])
     for sql in ("INSERT INTO t VALUES (random(), 0)", "INSERT INTO t VALUES (datetime('now'), 0)",
                 "INSERT INTO t VALUES (7, 0); nonsense", "PRAGMA user_version = 1", "BEGIN",
-                "SELECT 1; DELETE FROM t", "DELETE FROM tenure"):
+                "SELECT 1; DELETE FROM t", "DELETE FROM tenure_log", "SELECT * FROM dbstat",
+                "INSERT INTO t VALUES (sqlite_version(), 0)"):
         answer = a.ask(sql)
         suite.check(f"refused: {sql}", answer[0].startswith("error: ") and
                     c.ask("SELECT n FROM t") == ["0", "done"], answer)

@@ -132,6 +132,7 @@ void owners_close_in_any_order_and_errors_are_values(void **)
         assert_true(std::string(second.error().message()).find(directory) != std::string::npos);
     }
     tenure::Node node = *open_node();
+    assert_int_equal(node.members()->count, 1);
     assert_int_equal(tenure::Group::open(node, {nullptr}).error().code(), TN_ERROR_INVALID);
     assert_int_equal(tenure::Lease::open(node, "x", "none").error().code(), TN_ERROR_NOT_FOUND);
     tenure::Lease lease = *tenure::Lease::open(node, "x");
@@ -153,6 +154,8 @@ void futures_and_callbacks_get_each_outcome(void **)
     assert_string_equal(called.get_future().get().c_str(), "ab");
     assert_string_equal(group.read([&] { return machine->text; }).get()->c_str(), "ab");
     assert_true(group.is_leader());
+    assert_string_equal(group.leader().c_str(), "default");
+    assert_int_equal(group.hand_over().code(), TN_ERROR_NOT_FOUND);
     std::string huge(TN_VALUE_BYTES_MAX + 1, 'x');
     assert_int_equal(group.propose(huge).get().error().code(), TN_ERROR_TOO_LARGE);
 }
@@ -176,9 +179,7 @@ void no_exception_reaches_the_library(void **)
     assert_int_equal(thrown, 3);
     assert_string_equal(group.propose("c").get()->bytes.c_str(), "abc");
     assert_false(static_cast<bool>(tenure::Client(group).propose("later", 2s)));
-    struct tn_group_status status;
-    assert_int_equal(tn_group_status(group.get(), &status), TN_OK);
-    assert_int_equal(status.halt, TN_HALT_VALUE);
+    assert_int_equal(group.status()->halt, TN_HALT_VALUE);
 }
 
 void a_machine_with_files_rolls_back_and_restarts(void **)
@@ -220,6 +221,9 @@ void the_simulator_judges_both_kinds_of_machines(void **)
     merging.digest = [](Text &machine) { return machine.text; };
     std::string report = tenure::simulate(merging).error().message();
     assert_true(report.find("load() must replace") != std::string::npos);
+    merging.draw = [](uint64_t) { return std::string(TN_SIM_VALUE_BYTES_MAX, 'x'); };
+    report = tenure::simulate(merging).error().message();
+    assert_true(report.find("TN_RESULT_BYTES_MAX") != std::string::npos);
 }
 
 } // namespace

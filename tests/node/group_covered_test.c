@@ -177,6 +177,28 @@ static void a_member_that_is_ahead_stops_though_it_proposes_nothing(void **state
     cluster_end(&cluster);
 }
 
+static void a_state_that_was_ahead_stays_refused_when_the_log_has_passed_it(void **state)
+{
+    (void)state;
+    make(MEMBERS);
+    databases[0].slot = MANY;
+    start_all();
+    cluster_await_log(&cluster, 0, "Its state is of another log");
+    cluster_stop(&cluster, 0);
+    while (databases[1].slot <= MANY) {
+        assert_int_equal(add(1), TN_OK);
+    }
+    cluster_start(&cluster, 0);
+    assert_int_equal(try_open(0), TN_ERROR_DAMAGED);
+    assert_non_null(strstr(why, "Empty the machine's state"));
+    databases[0].slot = 0;
+    assert_int_equal(try_open(0), TN_OK);
+    assert_int_equal(tn_group_close(databases[0].group), TN_OK);
+    databases[0].slot = MANY; /* now it is of this log */
+    assert_int_equal(try_open(0), TN_OK);
+    cluster_end(&cluster);
+}
+
 /* The third member has an empty log, and a machine with the state of the first one. */
 static void join_with_state(void)
 {
@@ -372,6 +394,7 @@ int main(void)
         cmocka_unit_test(a_single_node_refuses_a_machine_that_is_ahead_of_its_log),
         cmocka_unit_test(no_value_is_acknowledged_where_all_machines_are_ahead),
         cmocka_unit_test(a_member_that_is_ahead_stops_though_it_proposes_nothing),
+        cmocka_unit_test(a_state_that_was_ahead_stays_refused_when_the_log_has_passed_it),
         cmocka_unit_test(N4_a_restart_does_not_change_which_ids_a_member_knows),
         cmocka_unit_test(N4_a_chosen_id_is_refused_with_a_reason_until_all_founders_have_met),
         cmocka_unit_test(K1_a_truncation_deletes_only_what_the_machine_covers),

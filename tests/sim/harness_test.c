@@ -53,6 +53,7 @@ static void a_machine_that_is_not_deterministic_is_found(void **state)
     assert_found(LEDGER_PROPOSER, "`proposed_here`");
     assert_found(LEDGER_ADDRESS, "addresses");
     assert_found(LEDGER_GLOBAL, "global variables");
+    assert_found(LEDGER_RETRY_AFTER_CHANGE, "must first undo");
 }
 
 static void a_wrong_checkpoint_is_found(void **state)
@@ -70,6 +71,18 @@ static void wrong_files_are_found(void **state)
     assert_found(LEDGER_SLOT_APART, "Store the slot and the state together");
     assert_found(LEDGER_PINNED_CHANGES, "has changed a pinned file");
     assert_found(LEDGER_LOAD_FILES_MERGES, "load_files() must replace the whole state");
+}
+
+static void a_test_that_compares_nothing_fails(void **state)
+{
+    (void)state;
+    const struct tn_sim_options options = {.seeds_count = 20};
+    assert_int_equal(ledger_simulate(LEDGER_DIGEST_CONSTANT, false, options, &report),
+                     TN_ERROR_MACHINE);
+    assert_says("no value has changed the digest");
+    assert_int_equal(ledger_simulate(LEDGER_COVERED_STUCK, true, options, &report),
+                     TN_ERROR_MACHINE);
+    assert_says("covered() has never risen");
 }
 
 static void a_broken_invariant_is_reported_in_its_own_words(void **state)
@@ -132,6 +145,7 @@ int main(void)
         cmocka_unit_test(a_machine_that_is_not_deterministic_is_found),
         cmocka_unit_test(a_wrong_checkpoint_is_found),
         cmocka_unit_test(wrong_files_are_found),
+        cmocka_unit_test(a_test_that_compares_nothing_fails),
         cmocka_unit_test(a_broken_invariant_is_reported_in_its_own_words),
         cmocka_unit_test(the_seed_of_a_report_shows_the_same_again),
         cmocka_unit_test(a_plain_struct_needs_only_draw_and_bad_options_are_explained),

@@ -51,7 +51,9 @@ bool ledger_open(struct ledger *ledger, enum ledger_fault fault, const char *dir
 {
     *ledger = (struct ledger){.fault = fault};
     snprintf(ledger->directory, sizeof(ledger->directory), "%s", directory);
-    return read_state(directory, &ledger->state);
+    bool is_read = read_state(directory, &ledger->state);
+    ledger->first_slot = ledger->state.slot;
+    return is_read;
 }
 
 /* ---- The machine ----------------------------------------------------------------------------- */
@@ -92,6 +94,10 @@ static int execute(void *data, const struct tn_execution *execution)
         return TN_EXECUTE_RETRY;
     }
     *balance = next;
+    if (ledger->fault == LEDGER_RETRY_AFTER_CHANGE && execution->proposed_here &&
+        execution->retries == 0) {
+        return TN_EXECUTE_RETRY;
+    }
     state->closings += value[1] == 0;
     state->balances[0] += value[1] == 0 && state->closings % 10 == 0;
     bool is_written = ledger->fault != LEDGER_SLOT_APART || write_state(ledger) == TN_OK;
@@ -116,6 +122,7 @@ static void take_state(struct ledger *ledger, struct ledger_state state)
         state.balances[i] = state.balances[i] != 0 ? state.balances[i] : ledger->state.balances[i];
     }
     ledger->state = state;
+    ledger->first_slot = state.slot;
 }
 
 static int load(void *data, uint32_t group, struct tn_checkpoint *from)
@@ -143,7 +150,8 @@ static int commit(void *data, uint32_t group, uint64_t slot)
 static uint64_t covered(void *data, uint32_t group)
 {
     (void)group;
-    return ((const struct ledger *)data)->state.slot;
+    const struct ledger *ledger = data;
+    return ledger->fault == LEDGER_COVERED_STUCK ? ledger->first_slot : ledger->state.slot;
 }
 
 static int pin_files(void *data, uint32_t group, struct tn_files *files)
@@ -212,7 +220,9 @@ static uint64_t digest(void *data)
 {
     const struct ledger *ledger = data;
     uint64_t closings = ledger->fault == LEDGER_SAVE_FORGETS_UNSEEN ? 0 : ledger->state.closings;
-    return tn_sim_hash(closings, ledger->state.balances, sizeof(ledger->state.balances));
+    return ledger->fault == LEDGER_DIGEST_CONSTANT
+               ? 0
+               : tn_sim_hash(closings, ledger->state.balances, sizeof(ledger->state.balances));
 }
 
 static const char *invariant(void *data)

@@ -20,8 +20,11 @@ enum ledger_fault {
     LEDGER_SAVE_FORGETS,
     LEDGER_SAVE_FORGETS_UNSEEN, /* the digest forgets the field too */
     LEDGER_LOAD_MERGES,
+    LEDGER_RETRY_AFTER_CHANGE,
     LEDGER_INVARIANT,
+    LEDGER_DIGEST_CONSTANT,
     LEDGER_COVERED_AHEAD, /* from here on the machine has files */
+    LEDGER_COVERED_STUCK,
     LEDGER_SLOT_APART,
     LEDGER_PINNED_CHANGES,
     LEDGER_LOAD_FILES_MERGES,
@@ -38,6 +41,7 @@ struct ledger {
     enum ledger_fault fault;
     struct ledger_state state;
     uint64_t commits;
+    uint64_t first_slot; /* in the file, when it was opened or loaded */
     char directory[512];
 };
 

@@ -6,6 +6,7 @@
 
 #include "base/sizes.h"
 #include "base/text.h"
+#include "flags/node_flags.h"
 
 #define IS_LONGER(sizes, name) (tn__sizes_bytes(sizes, TN__STRUCT_##name) > sizeof(struct name))
 
@@ -78,11 +79,11 @@ static int give_array(struct tn__sized *array, const void *parsed, uint32_t coun
 
 static int give_node_options(struct node_options *taken)
 {
-    static void *members, *tables;
+    void **kept = tn__node_flags_arrays();
     struct tn_node_options *own = &taken->own;
-    int error = give_array(&taken->members, own->members, own->members_count, &members);
+    int error = give_array(&taken->members, own->members, own->members_count, &kept[0]);
     if (error == TN_OK) {
-        error = give_array(&taken->tables, own->tables, own->tables_count, &tables);
+        error = give_array(&taken->tables, own->tables, own->tables_count, &kept[1]);
     }
     own->members = taken->members.given;
     own->tables = taken->tables.given;

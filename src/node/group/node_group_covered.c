@@ -2,6 +2,9 @@
 #define _GNU_SOURCE
 #include "node/group/node_group_covered.h"
 
+#include <stdio.h>
+
+#include "base/bytes.h"
 #include "base/text.h"
 
 /* A state machine may store its own state on disk, up to some log slot. Return the id of the state
@@ -15,9 +18,80 @@ static uint32_t furthest_machine(const struct tn__executor *executor)
     return executor->machines[place].id;
 }
 
+static bool has_covered(const struct tn__executor *executor)
+{
+    for (uint32_t i = 0; i < executor->options.machines_count; i++) {
+        if (executor->machines[i].covered != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The log will reach the slot of a machine that is ahead, and then nothing shows that its state is
+ * of another log. So the file GROUP.ahead keeps that slot, until a start finds another one. */
+#define AHEAD_NAME_BYTES 16U
+
+static const struct tn__checkpoint_place *place_of_mark(const struct tn_group *group,
+                                                        char name[AHEAD_NAME_BYTES])
+{
+    snprintf(name, AHEAD_NAME_BYTES, "%08x.ahead", group->id);
+    return &group->executor->checkpoints.options.place;
+}
+
+static int mark_ahead(const struct tn_group *group)
+{
+    char name[AHEAD_NAME_BYTES];
+    uint8_t slot[8];
+    const struct tn__checkpoint_place *place = place_of_mark(group, name);
+    const struct tn__files *files = &place->files;
+    tn__file file;
+    tn__put_u64(slot, group->executor->covered_most);
+    int error = files->operations->open(files->context, place->directory, name,
+                                        TN_FILE_WRITE | TN_FILE_CREATE, &file);
+    if (error != TN_OK) {
+        return error;
+    }
+    error = tn__file_write_all(files, file, 0, slot, sizeof(slot));
+    error = error == TN_OK ? files->operations->sync(files->context, file) : error;
+    files->operations->close(files->context, file);
+    return error == TN_OK ? files->operations->sync_directory(files->context, place->directory)
+                          : error;
+}
+
+/* Does a machine still have the state that was found ahead? If not, the mark is removed. */
+static bool is_marked_ahead(const struct tn_group *group)
+{
+    char name[AHEAD_NAME_BYTES];
+    uint8_t slot[8];
+    const struct tn__checkpoint_place *place = place_of_mark(group, name);
+    const struct tn__files *files = &place->files;
+    tn__file file;
+    if (files->operations->open(files->context, place->directory, name, TN_FILE_READ, &file) !=
+        TN_OK) {
+        return false;
+    }
+    bool is_same = tn__file_read_all(files, file, 0, slot, sizeof(slot)) == TN_OK &&
+                   tn__get_u64(slot) == group->executor->covered_most;
+    files->operations->close(files->context, file);
+    if (!is_same) {
+        (void)files->operations->unlink(files->context, place->directory, name);
+    }
+    return is_same;
+}
+
 int tn__group_check_covered(const struct tn_group *group, char *why, size_t why_size)
 {
     const struct tn__executor *executor = group->executor;
+    if (has_covered(executor) && is_marked_ahead(group)) {
+        struct tn__text text;
+        tn__text_init(&text, why, why_size);
+        tn__text_add(&text,
+                     "state machine %u has covered slot %llu before the cluster's log had reached "
+                     "it. Its state is of another log. Empty the machine's state",
+                     furthest_machine(executor), (unsigned long long)executor->covered_most);
+        return TN_ERROR_DAMAGED;
+    }
     uint64_t committed = tn__executor_committed(executor);
     uint64_t end = group->groups->store.recovery.groups[group->id]->highest;
     end = end > committed ? end : committed;
@@ -50,21 +124,18 @@ int tn__group_ask_for_end(struct tn_group *group)
                : TN_OK;
 }
 
-static bool has_covered(const struct tn__executor *executor)
-{
-    for (uint32_t i = 0; i < executor->options.machines_count; i++) {
-        if (executor->machines[i].covered != NULL) {
-            return true;
-        }
-    }
-    return false;
-}
-
 void tn__group_report_covered(struct tn_group *group)
 {
     const struct tn__executor *executor = group->executor;
     if (!group->halt_told && tn__executor_halted(executor) == TN_HALT_AHEAD) {
         group->halt_told = true;
+        int error = mark_ahead(group);
+        if (error != TN_OK) {
+            tn__node_log(group->node, TN_LEVEL_ERROR,
+                         "group %u: the data directory can't be written: %s. The next start will "
+                         "not notice the following fault",
+                         group->id, tn_strerror(error));
+        }
         tn__node_log(group->node, TN_LEVEL_ERROR,
                      "group %u: state machine %u has covered slot %llu, which the cluster's log "
                      "has not reached. Its state is of another log, so this member executes "

@@ -112,11 +112,7 @@ static void world_export_failed(void *context, uint32_t key, int error)
         context, TN_LEVEL_ERROR,
         "%s: another member needs the files of a state machine, and they can't be sent: %s. "
         "Check what pin_files() adds and returns",
-        tn__group_name(key & TN_GROUP_ID_MAX).text,
-        error == TN_ERROR_DAMAGED     ? "a file has become shorter since pin_files()"
-        : error == TN_ERROR_NOT_FOUND ? "a file does not exist"
-        : error == TN_ERROR_NO_MEMORY ? "out of memory, or too many open files"
-                                      : tn_strerror(error));
+        tn__group_name(key & TN_GROUP_ID_MAX).text, tn__files_explain(error));
 }
 
 static void log_incident(const struct tn_group *group, const struct tn_log_notice *notice)

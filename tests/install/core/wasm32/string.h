@@ -10,3 +10,6 @@ int strcmp(const char *a, const char *b);
 size_t strlen(const char *text);
 int strncmp(const char *a, const char *b, size_t count);
 char *strrchr(const char *text, int wanted);
+size_t strcspn(const char *text, const char *rejected);
+size_t strspn(const char *text, const char *accepted);
+char *strstr(const char *text, const char *wanted);
