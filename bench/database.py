@@ -93,12 +93,12 @@ def idle_writes(table: Table, member: Member) -> None:
     member.ask("checkpoint")
     checkpoint = member.written() - before
     member.stop()
-    old = set(member.directory.glob("*.wal"))
     member.start()
     member.ask("read")
-    segments = sum(path.stat().st_size for path in set(member.directory.glob("*.wal")) - old)
-    restart = member.written() - segments
-    for what, count in (("a checkpoint", checkpoint), ("a restart, beside new segments", restart)):
+    restart = member.written() - max(member.directory.glob("*.wal")).stat().st_size
+    if restart < 0:
+        raise RuntimeError("the start has not written a new segment")
+    for what, count in (("a checkpoint", checkpoint), ("a restart, beside its new segment", restart)):
         table.add(f"bytes written by {what}", f"{count / 1024:,.0f} KiB", "1 MiB", count < MIB)
 
 

@@ -154,11 +154,11 @@ static bool open_database(struct database *db)
     sqlite3_progress_handler(db->sql, steps_max, interrupt, NULL);
     sqlite3_set_authorizer(db->sql, authorize, db);
     sqlite3_update_hook(db->sql, on_row, db);
-    bool is_open = !error && exec(db, "PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;"
+    bool is_open = !error && exec(db, "PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL;"
+                                      "PRAGMA synchronous = NORMAL;"
                                       "CREATE TABLE IF NOT EXISTS tenure_log AS SELECT 0 AS slot");
     rows = run(db, ALL, "SELECT slot FROM tenure_log", &error);
-    db->committed = rows != NULL ? strtoull(rows, NULL, 10) : 0;
-    sqlite3_free(rows);
+    db->committed = rows != NULL ? strtoull(rows, NULL, 10) : 0, sqlite3_free(rows);
     return is_open && !error && covered(db, 0) == db->committed;
 }
 

@@ -326,7 +326,7 @@ static void K2_an_open_file_that_does_not_help_gives_way_to_the_newest(void **st
 static void K2_no_damaged_piece_is_kept(void **state)
 {
     (void)state;
-    save(0, 100, 20 * BLOCK_BYTES, GROUP);
+    save(0, 100, 100 * BLOCK_BYTES, GROUP);
     save(1, 90, 20 * BLOCK_BYTES, GROUP);
     begin(2);
     uint64_t random = 3;
@@ -340,6 +340,7 @@ static void K2_no_damaged_piece_is_kept(void **state)
     }
     must_have(2, 90, 20 * BLOCK_BYTES);
     assert_int_equal(members[2].transfer.receiver.discarded, 1);
+    assert_true(members[0].transfer.sender.sent <= 12 + TN_TRANSFER_WINDOW); /* it ends at once */
 }
 
 static void a_head_of_a_later_version_is_no_damaged_piece(void **state)
