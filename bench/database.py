@@ -98,7 +98,7 @@ def idle_writes(table: Table, member: Member) -> None:
     restart = member.written() - max(member.directory.glob("*.wal")).stat().st_size
     if restart < 0:
         raise RuntimeError("the start has not written a new segment")
-    for what, count in (("a checkpoint", checkpoint), ("a restart, beside its new segment", restart)):
+    for what, count in (("a checkpoint", checkpoint), ("a restart, less its segment", restart)):
         table.add(f"bytes written by {what}", f"{count / 1024:,.0f} KiB", "1 MiB", count < MIB)
 
 
