@@ -157,6 +157,9 @@ static void hear_leader(struct tn__log_turn *turn, const struct tn_log_message *
     log->leader = message->from;
     log->leader_until = tn__log_later(turn->now, log->options.election_ns);
     tn__log_said(log, message->ballot, message->committed);
+    if (tn__log_is_witness(log)) {
+        tn__log_witness_hears(turn, message);
+    }
     tn_assert(log->leader < log->options.nodes_count);
 }
 
@@ -190,6 +193,7 @@ void tn__log_on_heartbeat(struct tn__log_turn *turn, const struct tn_log_message
         return;
     }
     note_age(turn, message);
+    tn__log_name_committed(turn);
     tn__log_stored_take(log, message);
     struct tn_log_message *answer =
         tn__log_send(turn, TN_LOG_HEARTBEAT_ANSWER, tn__log_bit(message->from));

@@ -147,7 +147,7 @@ void tn__log_on_connected(struct tn__log_turn *turn)
         log->prepare_at = turn->now;
     }
     if (log->proposer.phase != TN__LOG_LEADING && log->fetch_from == TN__LOG_NOBODY &&
-        log->full == 0) {
+        log->full == 0 && !tn__log_rests(log)) {
         ask_member(turn, member); /* C2: at once; the answer tells how far it is */
     }
 }
@@ -344,7 +344,9 @@ static void ask_somebody(struct tn__log_turn *turn, uint32_t silent)
     }
     put_off_fetch(turn);
     log->fetch_polls = 0;
-    if (is_dropped && log->checkpoint_asked == 0 && tn__log_notices_room(turn)) {
+    if (is_dropped && tn__log_is_witness(log)) {
+        log->checkpoint_asked = 1; /* X5: it skips to the next position that it is sent */
+    } else if (is_dropped && log->checkpoint_asked == 0 && tn__log_notices_room(turn)) {
         tn__log_step_down(turn); /* a member that has the slots can lead at once (E14) */
         log->checkpoint_asked = 1;
         tn__log_notify(turn, TN_LOG_NOTICE_CHECKPOINT_NEEDED, TN_LOG_REASON_NONE)->slot =
@@ -358,7 +360,7 @@ void tn__log_catch_up_poll(struct tn__log_turn *turn)
     struct tn_log *log = turn->log;
     tn_assert(log->fetch_turn < log->options.nodes_count);
     if (log->fetch_at != TN_TIME_NEVER || log->full != 0 || tn__log_is_alone(log) ||
-        log->proposer.phase == TN__LOG_LEADING) {
+        log->proposer.phase == TN__LOG_LEADING || tn__log_rests(log)) {
         return;
     }
     uint32_t next = log->fetch_turn;
@@ -373,7 +375,8 @@ void tn__log_catch_up_due(struct tn__log_turn *turn)
 {
     struct tn_log *log = turn->log;
     uint64_t target = committed_by_others(log);
-    if (log->proposer.phase == TN__LOG_LEADING || log->full != 0 || target <= known_upto(log)) {
+    if (log->proposer.phase == TN__LOG_LEADING || log->full != 0 || target <= known_upto(log) ||
+        tn__log_rests(log)) {
         bool overdue = log->fetch_at <= turn->now || log->proposer.phase == TN__LOG_LEADING;
         if (overdue) {
             log->fetch_from = TN__LOG_NOBODY;
@@ -414,7 +417,8 @@ static tn_time poll_time(const struct tn_log *log)
 {
     tn_assert(log->options.election_ns > 0);
     if (tn__log_is_alone(log) || log->proposer.phase != TN__LOG_IDLE || log->full != 0 ||
-        log->fetch_at != TN_TIME_NEVER || log->behind_since != TN_TIME_NEVER) {
+        log->fetch_at != TN_TIME_NEVER || log->behind_since != TN_TIME_NEVER ||
+        tn__log_rests(log)) {
         return TN_TIME_NEVER;
     }
     tn_time missed = tn__log_later(log->leader_until, SILENCE * log->options.election_ns);

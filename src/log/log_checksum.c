@@ -57,7 +57,8 @@ void tn__log_checksum_compare(struct tn__log_turn *turn, const struct tn_log_mes
     struct tn__log_peer *peer = &log->peers[message->from];
     uint64_t slot = message->checksum_slot;
     uint64_t own = 0;
-    if (slot == 0 || message->from == tn__log_self(log) ||
+    bool is_copy = (log->witnesses & tn__log_bit(message->from)) != 0; /* X10: of this chain */
+    if (slot == 0 || is_copy || message->from == tn__log_self(log) ||
         !tn__log_learner_checksum_at(&log->learner, &log->acceptor, tn__log_slots(log), slot,
                                      &own)) {
         return; /* not known here, or not any more */

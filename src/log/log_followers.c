@@ -35,6 +35,7 @@ void tn__log_followers_begin(struct tn__log_turn *turn)
     log->proposed_sum = log->committed_sum;
     *tn__log_sum(log, tn__log_committed(log)) = log->committed_sum;
     log->heartbeat_last = 0; /* all are told at once */
+    tn__log_witnesses_begin(turn);
 }
 
 void tn__log_peer_reset(struct tn__log_turn *turn, uint32_t member)
@@ -193,7 +194,7 @@ static tn_member_set send_run(struct tn__log_turn *turn, uint32_t first)
     tn_assert(count >= 1 && count <= TN_LOG_RUN_MAX);
     uint64_t end = entries[0].slot + count;
     uint64_t bytes = *tn__log_sum(log, end - 1) - *tn__log_sum(log, entries[0].slot - 1);
-    tn_member_set others = tn__log_others(log);
+    tn_member_set others = tn__log_others(log) & ~log->resting; /* X4 */
     tn_member_set to = 0;
     for (uint32_t i = 0; i < log->options.nodes_count; i++) {
         struct tn__log_peer *peer = &log->peers[i];
@@ -318,8 +319,12 @@ static void heartbeat(struct tn__log_turn *turn, uint32_t member)
     message->accepted = log->proposer.next - 1;
     message->stamp = peer->stamp; /* Reads 4 */
     message->id = turn->now;
-    message->flags = tn__log_checksum_is_odd(log, member) ? TN_LOG_FLAG_DIVERGED : 0;
-    tn__log_checksum_put(log, message);
+    if ((log->witnesses & tn__log_bit(member)) != 0) {
+        tn__log_position_put(turn, member, message);
+    } else {
+        message->flags = tn__log_checksum_is_odd(log, member) ? TN_LOG_FLAG_DIVERGED : 0;
+        tn__log_checksum_put(log, message);
+    }
     tn__log_stored_put(log, message);
     peer->told = tn__log_committed(log);
     tn_assert(message->after == 0);
@@ -372,6 +377,9 @@ static void heartbeats_due(struct tn__log_turn *turn)
     tn_member_set others = tn__log_others(log);
     bool all = heartbeat_time(log) <= turn->now;
     tn_assert(tn__log_leads(log));
+    if (all && log->witnesses != 0) {
+        tn__log_offers_due(turn);
+    }
     for (uint32_t i = 0; i < log->options.nodes_count; i++) {
         if ((others & tn__log_bit(i)) != 0 && (all || is_awaited(log, &log->peers[i]))) {
             heartbeat(turn, i);
@@ -392,7 +400,7 @@ void tn__log_followers_due(struct tn__log_turn *turn)
         return;
     }
     tn__log_holders_due(turn);
-    tn_member_set others = tn__log_others(log);
+    tn_member_set others = tn__log_others(log) & ~log->resting;
     for (uint32_t i = 0; i < log->options.nodes_count; i++) {
         if (log->peers[i].acknowledged + 1 == log->peers[i].next) {
             log->peers[i].resend_at = TN_TIME_NEVER;
@@ -402,6 +410,9 @@ void tn__log_followers_due(struct tn__log_turn *turn)
         if ((others & tn__log_bit(i)) != 0) {
             serve_lagging(turn, i);
         }
+    }
+    if (log->witnesses != 0) {
+        tn__log_witnesses_due(turn);
     }
     heartbeats_due(turn);
     tn_assert(log->peers[tn__log_self(log)].next == log->proposer.next);

@@ -99,8 +99,10 @@ void tn__log_on_lease_ask(struct tn__log_turn *turn, const struct tn_log_message
     struct tn__log_leadership leadership = leadership_of(log, turn->now);
     struct tn__log_read_grant grant;
     tn_time length = LENGTH_HEARTBEATS * log->options.heartbeat_ns;
-    if (message->id == 0 || message->from == tn__log_self(log) || !keeps_up(log, message->from) ||
-        turn->now < log->peers[message->from].barred_until || !tn__log_messages_room(turn, 1) ||
+    bool is_witness = (log->witnesses & tn__log_bit(message->from)) != 0; /* X1 */
+    if (message->id == 0 || is_witness || message->from == tn__log_self(log) ||
+        !keeps_up(log, message->from) || turn->now < log->peers[message->from].barred_until ||
+        !tn__log_messages_room(turn, 1) ||
         !tn__log_read_grants_give(&log->grants, &leadership, message->from, message->id, length,
                                   log->options.drift_ppm, &grant)) {
         return; /* the replica asks a majority instead */

@@ -16,6 +16,7 @@
  *   log_holders.c     read leases: granted as a leader, held as a replica         R1-R7
  *   log_checksum.c    comparing chains                                            C3
  *   log_stored.c      how far a majority has the log on its disks                 G3
+ *   log_witness.c     witnesses: when they get values, and their positions         X1-X6
  *   log_prefetch.c    memory of the next step, for a node with many groups
  *   log_view.c        status, counters, values
  *   log_check.c       the check of everything, and of what a step may have changed
@@ -40,6 +41,7 @@
 #include "log/log_learner.h"
 #include "log/log_proposer.h"
 #include "log/log_read_lease.h"
+#include "log/log_witness.h"
 
 #define TN__LOG_NOBODY TN_LOG_NODES_MAX
 
@@ -176,6 +178,8 @@ struct tn_log {
     uint32_t was_read;     /* the latest state, since the last request for a read lease */
     tn_time renew_at;      /* the read lease is half over; NEVER: that was looked at */
     tn_time holders_until; /* leader: a read lease ends; NEVER: none is out */
+    tn_member_set witnesses;
+    tn_member_set resting; /* X4: witnesses that get no values; at a witness only itself */
     struct tn__log_read_lease read_lease;
     struct tn__log_acceptor acceptor;
     struct tn__log_learner learner;
@@ -245,6 +249,7 @@ struct tn_log {
     uint32_t fetch_turn;    /* C2: whom to ask next */
     uint32_t resolve_polls; /* Reads 3: RESOLVE was sent so often for one slot */
     tn_time incident_at[16];
+    struct tn__log_witnessing witnessing;
 };
 
 /* One step's context. */
@@ -307,11 +312,23 @@ static inline bool tn__log_is_leased(const struct tn_log *log)
     return tn__log_now(log)->mode == TN_LOG_MODE_LEASED;
 }
 
+static inline bool tn__log_is_witness(const struct tn_log *log)
+{
+    return (log->witnesses & tn__log_bit(log->options.self)) != 0;
+}
+
+/* X4: this node is a witness that fetches nothing now. */
+static inline bool tn__log_rests(const struct tn_log *log)
+{
+    return (log->resting & tn__log_bit(log->options.self)) != 0;
+}
+
+/* A full voter, which may lead (X1). */
 static inline bool tn__log_is_voter(const struct tn_log *log)
 {
     const struct tn_log_configuration *now = tn__log_now(log);
     return now->version >= log->options.since &&
-           (now->voters & tn__log_bit(log->options.self)) != 0;
+           (now->voters & ~log->witnesses & tn__log_bit(log->options.self)) != 0;
 }
 
 /* Leads and proposes. */
@@ -536,6 +553,25 @@ void tn__log_stored_put(const struct tn_log *log, struct tn_log_message *message
 void tn__log_stored_take(struct tn_log *log, const struct tn_log_message *message);
 /* A majority of the voters has every slot up to here on its disks, as far as this node knows. */
 uint64_t tn__log_stored(const struct tn_log *log);
+
+/* ---- log_witness.c --------------------------------------------------------------------------- */
+
+/* Leader: it has begun to lead. */
+void tn__log_witnesses_begin(struct tn__log_turn *turn);
+/* Leader, X4: let the witnesses rest, or wake them. */
+void tn__log_witnesses_due(struct tn__log_turn *turn);
+/* Leader, before heartbeats: see which positions are stored. */
+void tn__log_offers_due(struct tn__log_turn *turn);
+/* X3: a position needs a record that calls its slot committed, also if no value follows. */
+void tn__log_name_committed(struct tn__log_turn *turn);
+/* Leader: complete its heartbeat to a witness. */
+void tn__log_position_put(struct tn__log_turn *turn, uint32_t member,
+                          struct tn_log_message *message);
+/* Of a heartbeat with entries. */
+bool tn__log_position_is_sound(const struct tn_log_message *message,
+                               const struct tn_log_entry *entries);
+/* Witness: an ACCEPT or a HEARTBEAT of the leader. */
+void tn__log_witness_hears(struct tn__log_turn *turn, const struct tn_log_message *message);
 
 /* ---- log_view.c ------------------------------------------------------------------------------ */
 

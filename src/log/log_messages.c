@@ -79,6 +79,8 @@ static bool entries_are_sound(const struct tn_log_message *message,
         return is_run(entries, count);
     case TN_LOG_PROMISE:
         return true; /* the rule object looks at its slots */
+    case TN_LOG_HEARTBEAT:
+        return count == 0 || tn__log_position_is_sound(message, entries);
     case TN_LOG_FORWARD:
         for (uint32_t i = 0; i < count; i++) {
             if (entries[i].value.kind == TN_LOG_VALUE_NOOP) {

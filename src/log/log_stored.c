@@ -13,15 +13,16 @@
 #include "log/log_machine.h"
 
 /* What a majority of the newest voters has stored: of their slots in falling order, the one at the
- * end of the majority. */
+ * end of the majority. X6: only full voters count, and all of them if they are fewer. */
 static uint64_t stored_by_majority(const struct tn_log *log)
 {
     const struct tn_log_configurations *configurations = &log->configurations;
     tn_member_set voters = configurations->list[configurations->count - 1].voters;
     uint64_t falling[TN_LOG_NODES_MAX];
     uint32_t count = 0;
+    uint32_t majority = tn__log_members_in(voters) / 2 + 1;
     tn_assert(voters != 0);
-    for (; voters != 0; voters &= voters - 1) {
+    for (voters &= ~log->witnesses; voters != 0; voters &= voters - 1) {
         uint32_t member = (uint32_t)__builtin_ctz(voters);
         uint64_t stored =
             member == tn__log_self(log) ? log->named_durably : log->peers[member].stored;
@@ -31,7 +32,7 @@ static uint64_t stored_by_majority(const struct tn_log *log)
         }
         falling[at] = stored;
     }
-    return falling[count / 2];
+    return count > 0 ? falling[(majority < count ? majority : count) - 1] : 0;
 }
 
 void tn__log_stored_put(const struct tn_log *log, struct tn_log_message *message)

@@ -11,6 +11,7 @@
 
 #include "base/numbers.h"
 #include "base/random.h"
+#include "log/log_witness.h"
 #include "replica/recovery.h"
 
 #define PAYLOADS_MAX 65536U
@@ -187,6 +188,7 @@ static void write_disk(struct cluster_node *node, const struct cluster_write *wr
         assert_true(disk->slots[slot].entry.slot == slot); /* it says what is durable here */
     }
     disk->committed = record->committed;
+    node->stored_most = tn__larger(node->stored_most, record->committed);
     disk->checksum = record->checksum;
     disk->passed = tn__larger(record->passed, disk->passed);
 }
@@ -269,6 +271,9 @@ static void note(struct cluster_node *node, const struct tn_log_notice *notice)
         assert_true(read->failed || read->slot >= read->floor); /* Q1 */
         break;
     }
+    case TN_LOG_NOTICE_CHECKPOINT_NEEDED:
+        node->has_position = (node->cluster->witnesses >> node->index & 1U) != 0;
+        break;
     default:
         break;
     }
@@ -350,6 +355,9 @@ void cluster_step(struct log_cluster *cluster, uint32_t index, struct tn_log_eve
         while (node->log != NULL && node->writes_count > 0) {
             cluster_write_done(cluster, index);
         }
+    }
+    if (node->log != NULL && node->has_position && node->writes_count == 0) {
+        cluster_store_position(cluster, index);
     }
 }
 
@@ -576,6 +584,8 @@ void log_cluster_start(struct log_cluster *cluster, uint32_t index)
     memset(node->proposals, 0, CLUSTER_NUMBERS_MAX * sizeof(node->proposals[0]));
     memset(node->reads, 0, READS_MAX * sizeof(node->reads[0]));
     node->log = tn_log_init(memory, &node->options, &recovered, cluster->now);
+    node->has_position = false;
+    tn__log_set_roles(node->log, cluster->witnesses, cluster->leaving);
     restore(node, &recovered);
     tn_log_check(node->log, cluster->now);
     cluster_fire(cluster, index);
@@ -615,7 +625,14 @@ static void node_new(struct log_cluster *cluster, uint32_t index, const struct t
 
 struct log_cluster *cluster_new(uint32_t count, const struct tn_log_options *base)
 {
+    return cluster_new_with_witnesses(count, base, 0);
+}
+
+struct log_cluster *cluster_new_with_witnesses(uint32_t count, const struct tn_log_options *base,
+                                               uint32_t witnesses)
+{
     struct log_cluster *cluster = calloc(1, sizeof(*cluster));
+    cluster->witnesses = witnesses;
     cluster->nodes_count = count;
     cluster->now = TN_SECOND;
     cluster->value_bytes = 100;

@@ -101,6 +101,8 @@ struct cluster_node {
     uint64_t reads_count;
     struct cluster_read *reads;
     uint64_t loads;
+    uint64_t stored_most; /* the highest slot that its disk has ever called committed */
+    bool has_position;    /* witness: CHECKPOINT_NEEDED has come, and nothing is stored yet */
 };
 
 struct log_cluster {
@@ -112,6 +114,8 @@ struct log_cluster {
     bool slow_appliers;   /* APPLIED only by cluster_apply() */
     bool twins;           /* each step is made by a copy too, which looks at everything */
     uint32_t cut;         /* members that neither send nor receive */
+    uint32_t witnesses;   /* of cluster_new_with_witnesses() */
+    uint32_t leaving;     /* of cluster_set_leaving() */
     uint32_t value_bytes; /* of each proposal. [100] */
     uint64_t contents;    /* given out so far */
     struct cluster_mail *mail;
@@ -130,6 +134,12 @@ struct log_cluster {
 
 /* `base` NULL: defaults with a window of 16 slots. Nodes 1 .. count, all up and connected. */
 struct log_cluster *cluster_new(uint32_t count, const struct tn_log_options *base);
+/* A witness stores its positions when its writes are done. X3 and X5 are judged then. */
+struct log_cluster *cluster_new_with_witnesses(uint32_t count, const struct tn_log_options *base,
+                                               uint32_t witnesses);
+void cluster_set_leaving(struct log_cluster *cluster, uint32_t leaving);
+/* The witness stores the newest position that it was sent, and drops its slots up to there. */
+void cluster_store_position(struct log_cluster *cluster, uint32_t node);
 /* Everything is taken down; every payload's references must come to nothing. */
 void cluster_free(struct log_cluster *cluster);
 

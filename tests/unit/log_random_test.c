@@ -30,6 +30,13 @@ struct weather {
     uint32_t loads;   /* checkpoints, also where none is needed; and logs are truncated */
 };
 
+static uint32_t witnesses; /* of the next clusters */
+
+static bool is_witness(uint32_t node)
+{
+    return (witnesses >> node & 1U) != 0;
+}
+
 static bool chance(struct log_cluster *cluster, uint32_t thousandth)
 {
     return cluster_random(cluster, 1000) < thousandth;
@@ -95,7 +102,8 @@ static void change_configuration(struct log_cluster *cluster, uint32_t node)
     tn_member_set voters = (tn_member_set)cluster_random(cluster, all) + 1;
     struct tn_log_value change = {
         .voters = voters, .learners = all & ~voters, .version = status.configuration + 1};
-    if (__builtin_popcount(voters) >= 3) {
+    int count = __builtin_popcount(voters);
+    if (count >= 3 && __builtin_popcount(voters & witnesses) <= count / 2) { /* X2 */
         cluster_propose_configuration(cluster, node, &change);
     }
 }
@@ -107,7 +115,11 @@ static void load_or_truncate(struct log_cluster *cluster, uint32_t node)
     if (one->log == NULL) {
         return;
     }
-    if (cluster_random(cluster, 2) == 0) {
+    if (is_witness(node)) { /* X5: it is at its bound */
+        if (one->writes_count == 0) {
+            cluster_store_position(cluster, node);
+        }
+    } else if (cluster_random(cluster, 2) == 0) {
         cluster_event(cluster, node, TN_LOG_EVENT_RETAIN,
                       1 + cluster_random(cluster, one->applied + 1));
     } else if (cluster->committed > one->applied) {
@@ -121,7 +133,7 @@ static bool load_needy(struct log_cluster *cluster)
 {
     bool any = false;
     for (uint32_t i = 0; i < cluster->nodes_count; i++) {
-        if (cluster_count(cluster, i, TN_LOG_NOTICE_CHECKPOINT_NEEDED) > 0 &&
+        if (!is_witness(i) && cluster_count(cluster, i, TN_LOG_NOTICE_CHECKPOINT_NEEDED) > 0 &&
             cluster->nodes[i].committed < cluster->committed) {
             cluster_load(cluster, i, cluster->committed);
             any = true;
@@ -156,10 +168,10 @@ static void shake(struct log_cluster *cluster, const struct weather *weather, ui
     if (chance(cluster, 5)) {
         log_cluster_connect(cluster, node, (node + 1) % cluster->nodes_count);
     }
-    if (chance(cluster, 150)) {
+    if (chance(cluster, 150) && !is_witness(node)) {
         cluster_propose(cluster, node, 1 + (uint32_t)cluster_random(cluster, 6));
     }
-    if (chance(cluster, 60)) {
+    if (chance(cluster, 60) && !is_witness(node)) {
         cluster_read(cluster, node);
     }
     if (chance(cluster, 300)) {
@@ -185,7 +197,7 @@ static void give_lease(struct log_cluster *cluster, uint64_t token)
     for (uint32_t i = 0; i < cluster->nodes_count; i++) {
         best = cluster->nodes[i].committed > cluster->nodes[best].committed ? i : best;
     }
-    tn_member_set voters = log_cluster_status(cluster, best).voters;
+    tn_member_set voters = log_cluster_status(cluster, best).voters & ~witnesses;
     uint32_t owner = (uint32_t)cluster_random(cluster, cluster->nodes_count);
     while ((voters >> owner & 1U) == 0 || is_damaged(cluster, owner)) {
         owner = (owner + 1) % cluster->nodes_count;
@@ -226,7 +238,7 @@ static void play(const struct weather *weather, uint64_t seed)
 {
     struct tn_log_options base = {
         .mode = weather->mode, .window_slots = weather->window, .retain_slots = weather->retain};
-    struct log_cluster *cluster = cluster_new(weather->nodes, &base);
+    struct log_cluster *cluster = cluster_new_with_witnesses(weather->nodes, &base, witnesses);
     cluster->twins = seed % 4 == 0;
     uint64_t token = 0;
     cluster->random = seed;
@@ -349,6 +361,22 @@ static void members_that_get_checkpoints_agree(void **state)
     play_many("checkpoints, free", &free, 40);
 }
 
+static void members_with_witnesses_agree(void **state)
+{
+    (void)state;
+    witnesses = 4;
+    struct weather leased = {3, TN_LOG_MODE_LEASED, 3000, 20, 20, 100, 4, 15, 8, 16, 0, 0, 10, 20};
+    play_many("a witness, leased", &leased, 20);
+    struct weather free = {3, TN_LOG_MODE_FREE, 3000, 20, 20, 100, 4, 0, 8, 16, 0, 0, 10, 20};
+    play_many("a witness, free", &free, 20);
+    struct weather quiet = {3, TN_LOG_MODE_FREE, 3000, 1, 1, 10, 1, 0, 8, 16, 300, 0, 0, 0};
+    play_many("a witness that often rests", &quiet, 20);
+    witnesses = 8 | 16;
+    struct weather five = {5, TN_LOG_MODE_LEASED, 3000, 20, 20, 100, 4, 15, 8, 32, 300, 20, 0, 20};
+    play_many("two witnesses, changing", &five, 20);
+    witnesses = 0;
+}
+
 static void a_member_alone_agrees_with_itself(void **state)
 {
     (void)state;
@@ -367,6 +395,7 @@ int main(void)
         cmocka_unit_test(members_whose_configuration_changes_agree),
         cmocka_unit_test(members_whose_disks_fill_up_agree),
         cmocka_unit_test(members_that_get_checkpoints_agree),
+        cmocka_unit_test(members_with_witnesses_agree),
         cmocka_unit_test(a_member_alone_agrees_with_itself),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,289 @@
+/* See log_witness.h. */
+#include "log/log_witness.h"
+
+#include "base/assert.h"
+#include "log/log_machine.h"
+
+/* Witnesses rest again when the full voters have kept up for so many heartbeats. */
+#define AWAKE_HEARTBEATS 20U
+
+/* A member keeps up while it lacks at most so many windows. One of them may be in flight. */
+#define LAG_WINDOWS 2U
+
+/* ---- The rules ------------------------------------------------------------------------------- */
+
+tn_member_set tn__log_copies_of(const struct tn__log_copies *copies, uint64_t slot)
+{
+    tn_member_set holders = 0;
+    for (uint32_t i = 0; i < TN_LOG_NODES_MAX; i++) {
+        holders |= copies->stored[i] >= slot ? tn__log_bit(i) : 0;
+    }
+    return holders & copies->members & ~copies->witnesses;
+}
+
+uint64_t tn__log_copies_safe(const struct tn__log_copies *copies)
+{
+    tn_member_set full_voters = copies->voters & ~copies->witnesses;
+    uint64_t safe = 0;
+    for (uint32_t i = 0; i < TN_LOG_NODES_MAX; i++) {
+        tn_member_set holders = tn__log_copies_of(copies, copies->stored[i]);
+        if ((full_voters & ~holders) == 0 && tn__log_members_in(holders & ~copies->leaving) >= 2) {
+            safe = tn__larger(safe, copies->stored[i]);
+        }
+    }
+    return safe;
+}
+
+uint64_t tn__log_copies_last(const struct tn__log_copies *copies)
+{
+    tn_member_set full_voters = copies->voters & ~copies->witnesses;
+    uint64_t last = 0;
+    for (uint32_t i = 0; i < TN_LOG_NODES_MAX; i++) {
+        last = (full_voters & tn__log_bit(i)) != 0 ? tn__larger(last, copies->stored[i]) : last;
+    }
+    return last;
+}
+
+bool tn__log_witnesses_may_rest(tn_member_set voters, tn_member_set witnesses,
+                                tn_member_set keeping_up)
+{
+    tn_member_set full = voters & ~witnesses;
+    return (full & ~keeping_up) == 0 && tn__log_members_in(full) > tn__log_members_in(voters) / 2;
+}
+
+/* ---- The caller ------------------------------------------------------------------------------ */
+
+void tn__log_set_roles(struct tn_log *log, tn_member_set witnesses, tn_member_set leaving)
+{
+    bool was_witness = tn__log_is_witness(log);
+    log->witnesses = witnesses;
+    log->witnessing.leaving = leaving;
+    log->resting &= witnesses;
+    if (!was_witness && tn__log_is_witness(log)) {
+        tn_assert(log->proposer.phase == TN__LOG_IDLE);
+        log->resting = tn__log_bit(tn__log_self(log)); /* until a leader needs it */
+    }
+    tn_assert(!was_witness || tn__log_is_witness(log));
+    log->deadline = 0;
+}
+
+const struct tn__log_position *tn__log_position(const struct tn_log *log)
+{
+    tn_assert(tn__log_is_witness(log));
+    return &log->witnessing.given;
+}
+
+/* ---- The leader ------------------------------------------------------------------------------ */
+
+static tn_member_set keeping_up(const struct tn_log *log)
+{
+    uint64_t lag = (uint64_t)LAG_WINDOWS * tn__log_now(log)->window_slots;
+    tn_member_set members = tn__log_bit(tn__log_self(log));
+    for (uint32_t i = 0; i < log->options.nodes_count; i++) {
+        const struct tn__log_peer *peer = &log->peers[i];
+        bool answers = peer->votes != 0 && peer->probing == 0 && peer->silent_at == 0;
+        members |= answers && peer->committed + lag >= tn__log_committed(log) ? tn__log_bit(i) : 0;
+    }
+    return members;
+}
+
+/* X4, in each configuration that is known. */
+static bool may_rest(const struct tn_log *log)
+{
+    const struct tn_log_configuration *end = &log->configurations.list[log->configurations.count];
+    tn_member_set members = keeping_up(log);
+    for (const struct tn_log_configuration *one = tn__log_now(log); one < end; one++) {
+        if (!tn__log_witnesses_may_rest(one->voters, log->witnesses, members)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void tn__log_witnesses_begin(struct tn__log_turn *turn)
+{
+    struct tn_log *log = turn->log;
+    log->resting = 0;
+    if (log->witnesses != 0) { /* a new leader does not know yet who keeps up */
+        log->witnessing.rest_at = turn->now;
+    }
+}
+
+void tn__log_witnesses_due(struct tn__log_turn *turn)
+{
+    struct tn_log *log = turn->log;
+    struct tn__log_witnessing *witnessing = &log->witnessing;
+    bool are_needed = !may_rest(log);
+    if (are_needed) {
+        witnessing->rest_at =
+            tn__log_later(turn->now, AWAKE_HEARTBEATS * log->options.heartbeat_ns);
+    }
+    tn_member_set resting = witnessing->rest_at <= turn->now ? log->witnesses : 0;
+    for (uint32_t i = 0; i < log->options.nodes_count; i++) {
+        struct tn__log_peer *peer = &log->peers[i];
+        if (((resting ^ log->resting) & tn__log_bit(i)) != 0) {
+            /* It fetches what is committed (C2), and gets the rest by ACCEPT. */
+            peer->acknowledged = tn__larger(peer->acknowledged, tn__log_committed(log));
+            peer->next = peer->acknowledged + 1;
+            peer->resend_at = TN_TIME_NEVER;
+            log->heartbeat_last = 0;
+            turn->left = true;
+        }
+    }
+    log->resting = resting;
+}
+
+static struct tn__log_copies copies_of(const struct tn_log *log)
+{
+    const struct tn_log_configuration *end = &log->configurations.list[log->configurations.count];
+    struct tn__log_copies copies = {.witnesses = log->witnesses,
+                                    .leaving = log->witnessing.leaving};
+    for (const struct tn_log_configuration *one = tn__log_now(log); one < end; one++) {
+        copies.voters |= one->voters;
+        copies.members |= one->voters | one->learners;
+    }
+    for (uint32_t i = 0; i < log->options.nodes_count; i++) {
+        copies.stored[i] = log->peers[i].votes != 0 ? log->peers[i].stored : 0; /* X6 */
+    }
+    copies.stored[tn__log_self(log)] = log->named_durably;
+    return copies;
+}
+
+/* The slots up to `stored` may be dropped by the offer's rule. */
+static void renew_offer(const struct tn_log *log, struct tn__log_offer *offer,
+                        const struct tn__log_copies *copies, uint64_t stored)
+{
+    if (offer->next.slot > stored) {
+        return;
+    }
+    offer->ready = offer->next;
+    offer->ready.holders = tn__log_copies_of(copies, offer->ready.slot);
+    offer->next = (struct tn__log_position){.slot = tn__log_committed(log),
+                                            .checksum = log->learner.checksum,
+                                            .configurations = log->configurations};
+}
+
+void tn__log_name_committed(struct tn__log_turn *turn)
+{
+    const struct tn_log *log = turn->log;
+    if (log->witnesses != 0 && !tn__log_is_witness(log) && log->named < tn__log_committed(log) &&
+        turn->effects->records_count == 0) {
+        tn__log_record_committed(turn);
+    }
+}
+
+void tn__log_offers_due(struct tn__log_turn *turn)
+{
+    struct tn_log *log = turn->log;
+    struct tn__log_witnessing *witnessing = &log->witnessing;
+    if (turn->now < witnessing->offer_at) {
+        return;
+    }
+    const struct tn__log_copies copies = copies_of(log);
+    renew_offer(log, &witnessing->safe, &copies, tn__log_copies_safe(&copies));
+    renew_offer(log, &witnessing->last, &copies, tn__log_copies_last(&copies));
+    witnessing->offer_at = tn__log_later(turn->now, log->options.resend_ns);
+    tn__log_name_committed(turn);
+}
+
+void tn__log_position_put(struct tn__log_turn *turn, uint32_t member,
+                          struct tn_log_message *message)
+{
+    const struct tn_log *log = turn->log;
+    uint64_t retained = tn__larger(log->peers[member].retained, 1);
+    bool rests = (log->resting & tn__log_bit(member)) != 0;
+    bool is_safe = log->witnessing.safe.ready.slot >= retained || rests;
+    const struct tn__log_position *position =
+        is_safe ? &log->witnessing.safe.ready : &log->witnessing.last.ready;
+    message->flags = rests ? TN_LOG_FLAG_MUTE : 0;
+    if (position->slot < retained || tn__log_entries_room(turn) < TN_LOG_CONFIGURATIONS_MAX) {
+        return;
+    }
+    uint32_t first = turn->effects->entries_count;
+    for (uint32_t i = 0; i < position->configurations.count; i++) {
+        const struct tn_log_configuration *one = &position->configurations.list[i];
+        const struct tn_log_value value = {.kind = TN_LOG_VALUE_CONFIGURATION,
+                                           .voters = one->voters,
+                                           .learners = one->learners,
+                                           .version = one->version,
+                                           .window_slots = one->window_slots,
+                                           .mode = (uint8_t)one->mode};
+        struct tn_log_ballot ballot = message->ballot;
+        ballot.mode_number = one->mode_number;
+        tn__log_entry(turn, one->first_slot, ballot, &value);
+    }
+    tn__log_attach(turn, message, first);
+    message->flags |= is_safe ? 0 : TN_LOG_FLAG_BELOW_RETAINED;
+    message->checksum_slot = position->slot;
+    message->checksum = position->checksum;
+    message->count = position->configurations.recorded;
+    message->slot_end = position->holders;
+}
+
+/* ---- The witness ----------------------------------------------------------------------------- */
+
+bool tn__log_position_is_sound(const struct tn_log_message *message,
+                               const struct tn_log_entry *entries)
+{
+    uint64_t next = message->checksum_slot + 1;
+    bool is_sound = message->entries_count <= TN_LOG_CONFIGURATIONS_MAX && next > 1 &&
+                    message->count <= 1 && message->slot_end >> TN_LOG_NODES_MAX == 0;
+    for (uint32_t i = 0; is_sound && i < message->entries_count; i++) {
+        const struct tn_log_entry *one = &entries[i];
+        const struct tn_log_value *value = &one->value;
+        bool is_in_order = i == 0 ? one->slot >= 1 && one->slot <= next
+                                  : one->slot > next && one->slot > one[-1].slot &&
+                                        one->slot < TN__LOG_SLOT_MAX &&
+                                        value->version > one[-1].value.version &&
+                                        one->ballot.mode_number >= one[-1].ballot.mode_number;
+        is_sound = is_in_order && value->kind == TN_LOG_VALUE_CONFIGURATION && value->voters != 0 &&
+                   (value->voters & value->learners) == 0 &&
+                   (value->voters | value->learners) >> TN_LOG_NODES_MAX == 0 && value->mode != 0 &&
+                   value->window_slots >= 1 && value->window_slots <= TN_LOG_WINDOW_MAX;
+    }
+    return is_sound;
+}
+
+static void read_position(struct tn__log_position *position, const struct tn_log_message *message,
+                          const struct tn_log_entry *entries)
+{
+    *position = (struct tn__log_position){
+        .slot = message->checksum_slot,
+        .checksum = message->checksum,
+        .configurations = {.count = message->entries_count, .recorded = message->count},
+        .holders = (tn_member_set)message->slot_end,
+        .is_safe = (message->flags & TN_LOG_FLAG_BELOW_RETAINED) == 0};
+    for (uint32_t i = 0; i < message->entries_count; i++) {
+        const struct tn_log_value *value = &entries[i].value;
+        position->configurations.list[i] =
+            (struct tn_log_configuration){.first_slot = entries[i].slot,
+                                          .voters = value->voters,
+                                          .learners = value->learners,
+                                          .version = value->version,
+                                          .window_slots = value->window_slots,
+                                          .mode = value->mode,
+                                          .mode_number = entries[i].ballot.mode_number};
+    }
+    tn__log_configurations_check(&position->configurations);
+}
+
+void tn__log_witness_hears(struct tn__log_turn *turn, const struct tn_log_message *message)
+{
+    struct tn_log *log = turn->log;
+    struct tn__log_position *given = &log->witnessing.given;
+    bool rests = message->kind == TN_LOG_HEARTBEAT && (message->flags & TN_LOG_FLAG_MUTE) != 0;
+    if (log->resting != 0 && !rests) {
+        log->fetching = 1; /* X4: all slots after its position, at once */
+    }
+    log->resting = rests ? tn__log_bit(tn__log_self(log)) : 0;
+    if (message->kind != TN_LOG_HEARTBEAT || message->entries_count == 0 ||
+        message->checksum_slot < log->retained) {
+        return;
+    }
+    read_position(given, message, tn__log_entries_of(turn));
+    bool must_skip = log->checkpoint_asked != 0 && given->slot > tn__log_committed(log); /* X5 */
+    if ((given->is_safe != 0 || must_skip) && tn__log_notices_room(turn)) {
+        tn__log_notify(turn, TN_LOG_NOTICE_CHECKPOINT_NEEDED, TN_LOG_REASON_NONE)->slot =
+            given->slot;
+    }
+}

@@ -1,0 +1,84 @@
+/* Witnesses: voters that hold none of a group's state (X1 to X6, X10). A *full* member has all.
+ *
+ *                     a full voter is silent, behind or damaged, or they are no majority
+ *   the witnesses rest ----------------------------------------------------------> they get values
+ *   and get positions  <---------------------------------------------------------- and keep them
+ *                                    all full voters have kept up for a second
+ *
+ * A witness's *position* is the last slot that it has dropped or skipped. It takes the place of a
+ * checkpoint: the slot, the chain of checksums there, and the configurations after it. The leader
+ * notes such a point, waits until the full members have stored it, and sends it in a heartbeat:
+ *
+ *   leader: HEARTBEAT --> witness: CHECKPOINT_NEEDED --> the caller stores tn__log_position()
+ *                                                    --> CHECKPOINT, RETAIN --> its next answer
+ *
+ * So a witness answers Prepare and reads as any member that has copied a checkpoint (K2). Paxos
+ * does not depend on the rules here. They keep two copies of each slot, and let the group go on.
+ *
+ * In such a heartbeat, checksum_slot and checksum are the position, the entries its configurations,
+ * count their `recorded`, and slot_end the members that have it. The flag MUTE lets the witness
+ * rest, and BELOW_RETAINED marks a position that is not safe. */
+#ifndef TN_LOG_LOG_WITNESS_H
+#define TN_LOG_LOG_WITNESS_H
+
+#include <tenure/log.h>
+
+/* ---- The rules ------------------------------------------------------------------------------- */
+
+/* The members of a group, as its leader knows them. */
+struct tn__log_copies {
+    tn_member_set voters; /* of any configuration that is known */
+    tn_member_set members;
+    tn_member_set witnesses;
+    tn_member_set leaving;
+    uint64_t stored[TN_LOG_NODES_MAX]; /* on its disk as committed; 0: unknown, or it is damaged */
+};
+
+/* X3: the last slot that each full voter has, and two full members that stay. */
+uint64_t tn__log_copies_safe(const struct tn__log_copies *copies);
+
+/* X5: the last slot that any full voter has. */
+uint64_t tn__log_copies_last(const struct tn__log_copies *copies);
+
+/* The full members that have this slot. */
+tn_member_set tn__log_copies_of(const struct tn__log_copies *copies, uint64_t slot);
+
+/* X4: can these voters do without their witnesses? */
+bool tn__log_witnesses_may_rest(tn_member_set voters, tn_member_set witnesses,
+                                tn_member_set keeping_up);
+
+/* ---- In the log machine ---------------------------------------------------------------------- */
+
+struct tn__log_position {
+    uint64_t slot; /* 0: none */
+    uint64_t checksum;
+    struct tn_log_configurations configurations;
+    tn_member_set holders; /* the full members that have it */
+    uint32_t is_safe;      /* 1: by X3; 0: only by X5 */
+};
+
+/* Leader: `ready` may be sent, and `next` waits until it is stored. */
+struct tn__log_offer {
+    struct tn__log_position ready;
+    struct tn__log_position next;
+};
+
+struct tn__log_witnessing {
+    tn_member_set leaving;
+    uint32_t reserved;
+    tn_time rest_at;               /* leader: the witnesses get values at least until then */
+    tn_time offer_at;              /* leader: the offers are not renewed before */
+    struct tn__log_offer safe;     /* leader: X3 */
+    struct tn__log_offer last;     /* leader: X5 */
+    struct tn__log_position given; /* witness: the newest that it was sent */
+};
+
+/* Which members are witnesses, perhaps this one, and which are about to leave. Call this before the
+ * first step, and when the roster changes. A member's role never changes (X9). */
+void tn__log_set_roles(struct tn_log *log, tn_member_set witnesses, tn_member_set leaving);
+
+/* Witness: the newest position that it was sent. After CHECKPOINT_NEEDED the caller stores it. At
+ * the bound of its disk it may also drop the slots up to one that is not safe (X5). */
+const struct tn__log_position *tn__log_position(const struct tn_log *log);
+
+#endif

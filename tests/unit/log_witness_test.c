@@ -1,0 +1,292 @@
+/* Witnesses in the log machine (log_witness.h). A leads, B is the other full member. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "log/log_witness.h"
+#include "support/log_cluster.h"
+
+enum { A, B, W };
+
+#define BIT(member) (1U << (member))
+#define RING 16U
+#define MANY (10 * RING)
+
+static uint32_t values_to_witness;
+
+static bool count_values(struct log_cluster *cluster, uint32_t from, uint32_t to,
+                         const struct tn_log_message *message)
+{
+    (void)cluster;
+    (void)from;
+    bool has_values = message->kind == TN_LOG_ACCEPT || message->kind == TN_LOG_FETCHED;
+    values_to_witness += to == W && has_values ? message->entries_count : 0;
+    return true;
+}
+
+static void pass(struct log_cluster *cluster, tn_time span)
+{
+    cluster_run(cluster, cluster->now + span);
+}
+
+static void lead(struct log_cluster *cluster, uint32_t member, uint64_t token)
+{
+    cluster_tenure(cluster, member, token, cluster->now + 3600 * TN_SECOND);
+    pass(cluster, 5 * TN_SECOND);
+}
+
+static struct log_cluster *led(tn_member_set voters)
+{
+    const struct tn_log_options options = {
+        .window_slots = RING / 2, .retain_slots = RING, .voters = voters, .learners = 7 & ~voters};
+    struct log_cluster *cluster = cluster_new_with_witnesses(3, &options, BIT(W));
+    cluster->filter = count_values;
+    lead(cluster, A, 1);
+    values_to_witness = 0;
+    return cluster;
+}
+
+static void propose(struct log_cluster *cluster, uint32_t member, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        cluster_propose(cluster, member, 1);
+        pass(cluster, 50 * TN_MILLISECOND);
+    }
+}
+
+static uint64_t position_of(struct log_cluster *cluster)
+{
+    return log_cluster_status(cluster, W).retained - 1;
+}
+
+/* Its connections end. */
+static void kill_member(struct log_cluster *cluster, uint32_t member)
+{
+    cluster_crash(cluster, member);
+    for (uint32_t i = 0; i < cluster->nodes_count; i++) {
+        cluster_step(cluster, i, &(struct tn_log_event){.kind = TN_LOG_EVENT_LEFT, .from = member});
+    }
+}
+
+static void X4_it_gets_positions_and_no_values_while_the_full_members_work(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(7);
+    propose(cluster, A, MANY);
+    assert_in_range(position_of(cluster), MANY - RING, MANY);
+    pass(cluster, 5 * TN_SECOND);
+    assert_int_equal(position_of(cluster), MANY);
+    cluster_crash(cluster, W);
+    propose(cluster, A, MANY);
+    log_cluster_start(cluster, W);
+    pass(cluster, 5 * TN_SECOND);
+    assert_true(cluster_agrees(cluster, 2ULL * MANY));
+    assert_int_equal(values_to_witness, 0);
+    cluster_free(cluster);
+}
+
+static void X4_it_votes_at_once_when_a_full_member_is_killed(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(7);
+    propose(cluster, A, MANY);
+    kill_member(cluster, B);
+    cluster_propose(cluster, A, 1);
+    pass(cluster, TN_MILLISECOND);
+    assert_int_equal(cluster->committed, MANY + 1);
+    cluster_free(cluster);
+}
+
+static void X4_it_keeps_the_log_for_a_member_that_is_lost_and_serves_it(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(7);
+    propose(cluster, A, RING);
+    cluster->cut = BIT(B);
+    propose(cluster, A, MANY);
+    pass(cluster, 5 * TN_SECOND);
+    assert_int_equal(cluster->committed, RING + MANY);
+    assert_true(position_of(cluster) <= RING); /* X3 */
+    cluster_crash(cluster, A);
+    cluster->cut = 0;
+    lead(cluster, B, 2); /* X10 */
+    propose(cluster, B, 1);
+    assert_int_equal(cluster->nodes[B].committed, RING + MANY + 1);
+    log_cluster_start(cluster, A);
+    pass(cluster, 10 * TN_SECOND);
+    assert_int_equal(position_of(cluster), cluster->committed);
+    values_to_witness = 0;
+    propose(cluster, B, RING);
+    assert_int_equal(values_to_witness, 0);
+    cluster_free(cluster);
+}
+
+static void X4_beside_one_full_voter_it_never_rests(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(BIT(A) | BIT(W));
+    propose(cluster, A, MANY);
+    assert_int_equal(cluster->committed, MANY);
+    cluster_free(cluster);
+}
+
+static void X3_a_member_that_leaves_is_no_copy(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(BIT(A) | BIT(W));
+    propose(cluster, A, RING);
+    pass(cluster, 5 * TN_SECOND);
+    assert_int_equal(position_of(cluster), RING); /* the learner B has them */
+    cluster_set_leaving(cluster, BIT(B));
+    propose(cluster, A, RING);
+    pass(cluster, 5 * TN_SECOND);
+    assert_int_equal(position_of(cluster), RING);
+    cluster_free(cluster);
+}
+
+static void X3_each_full_voter_must_have_the_slot(void **state)
+{
+    (void)state;
+    struct tn__log_copies copies = {
+        .voters = 31, .members = 31, .witnesses = 8 | 16, .stored = {9, 8, 7, 99, 99}};
+    assert_int_equal(tn__log_copies_safe(&copies), 7);
+    assert_int_equal(tn__log_copies_last(&copies), 9);
+    assert_int_equal(tn__log_copies_of(&copies, 8), 3);
+    copies.voters &= ~4U;
+    assert_int_equal(tn__log_copies_safe(&copies), 8);
+}
+
+static void X5_it_skips_what_no_log_has_any_more(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(7);
+    cluster_crash(cluster, W);
+    propose(cluster, A, MANY);
+    kill_member(cluster, B);
+    cluster_event(cluster, A, TN_LOG_EVENT_RETAIN, MANY);
+    cluster_crash(cluster, A); /* it does not know any more what B had */
+    cluster_drop_all(cluster);
+    log_cluster_start(cluster, A);
+    cluster_event(cluster, A, TN_LOG_EVENT_RETAIN, MANY);
+    log_cluster_start(cluster, W);
+    lead(cluster, A, 2);
+    propose(cluster, A, 1);
+    pass(cluster, 20 * TN_SECOND);
+    assert_int_equal(cluster->committed, MANY + 1);
+    assert_in_range(position_of(cluster), MANY - 1, MANY);
+    assert_int_equal(tn__log_position(cluster->nodes[W].log)->is_safe, 0);
+    assert_int_equal(tn__log_position(cluster->nodes[W].log)->holders, BIT(A));
+    cluster_free(cluster);
+}
+
+static void X5_without_the_only_copy_the_group_waits(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(7);
+    kill_member(cluster, B);
+    propose(cluster, A, MANY);
+    pass(cluster, 5 * TN_SECOND);
+    cluster_store_position(cluster, W); /* it is at its bound */
+    assert_int_equal(position_of(cluster), MANY);
+    cluster_crash(cluster, A);
+    log_cluster_start(cluster, B);
+    lead(cluster, B, 2);
+    uint64_t read = cluster_read(cluster, B);
+    pass(cluster, 20 * TN_SECOND);
+    assert_int_equal(cluster->nodes[B].reads[read].done, 0);
+    assert_int_equal(log_cluster_status(cluster, B).ready, 0);
+    log_cluster_start(cluster, A);
+    pass(cluster, 20 * TN_SECOND);
+    assert_int_equal(cluster->nodes[B].reads[read].done, 1);
+    cluster_free(cluster);
+}
+
+static void X5_a_slot_that_is_committed_only_in_memory_is_not_offered(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(7);
+    kill_member(cluster, B);
+    propose(cluster, A, 1);
+    pass(cluster, 5 * TN_SECOND);
+    cluster_propose(cluster, A, 1);
+    cluster_deliver_all(cluster);
+    assert_int_equal(cluster->committed, 2);
+    cluster->slow_disks = true;
+    for (uint32_t i = 0; i < 10; i++) { /* no write ends */
+        cluster->now += TN_SECOND;
+        cluster_fire(cluster, A);
+        cluster_deliver_all(cluster);
+    }
+    assert_int_equal(tn__log_position(cluster->nodes[W].log)->slot, 1);
+    cluster_free(cluster);
+}
+
+static void X6_only_full_voters_count_as_having_stored(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(7);
+    propose(cluster, A, RING);
+    pass(cluster, 5 * TN_SECOND);
+    kill_member(cluster, B);
+    propose(cluster, A, RING);
+    pass(cluster, 5 * TN_SECOND);
+    assert_int_equal(log_cluster_status(cluster, A).stored, RING);
+    cluster_free(cluster);
+}
+
+static void X1_it_does_not_lead_even_with_the_lease(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(7);
+    lead(cluster, W, 2);
+    assert_int_equal(cluster_counters(cluster, W).prepares, 0);
+    cluster_free(cluster);
+}
+
+static void a_position_with_wrong_configurations_is_refused(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(7);
+    const struct tn_log_message message = {.kind = TN_LOG_HEARTBEAT,
+                                           .ballot = log_cluster_status(cluster, A).ballot,
+                                           .committed = 9,
+                                           .checksum_slot = 9,
+                                           .entries_count = 1};
+    const struct tn_log_entry right = {
+        .slot = 1,
+        .value = {.kind = TN_LOG_VALUE_CONFIGURATION, .voters = 7, .window_slots = 8, .mode = 1}};
+    struct tn_log_entry wrong[] = {right, right, right, right, right};
+    wrong[0].slot = 11;
+    wrong[1].value.voters = 0;
+    wrong[2].value.learners = 1;
+    wrong[3].value.window_slots = 0;
+    wrong[4].value.kind = TN_LOG_VALUE_NOOP;
+    for (uint32_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
+        cluster_forge_entries(cluster, A, W, &message, &wrong[i]);
+        assert_int_equal(cluster_counters(cluster, W).malformed, i + 1);
+    }
+    assert_int_equal(position_of(cluster), 0);
+    cluster_free(cluster);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(X4_it_gets_positions_and_no_values_while_the_full_members_work),
+        cmocka_unit_test(X4_it_votes_at_once_when_a_full_member_is_killed),
+        cmocka_unit_test(X4_it_keeps_the_log_for_a_member_that_is_lost_and_serves_it),
+        cmocka_unit_test(X4_beside_one_full_voter_it_never_rests),
+        cmocka_unit_test(X3_a_member_that_leaves_is_no_copy),
+        cmocka_unit_test(X3_each_full_voter_must_have_the_slot),
+        cmocka_unit_test(X5_it_skips_what_no_log_has_any_more),
+        cmocka_unit_test(X5_without_the_only_copy_the_group_waits),
+        cmocka_unit_test(X5_a_slot_that_is_committed_only_in_memory_is_not_offered),
+        cmocka_unit_test(X6_only_full_voters_count_as_having_stored),
+        cmocka_unit_test(X1_it_does_not_lead_even_with_the_lease),
+        cmocka_unit_test(a_position_with_wrong_configurations_is_refused),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
