@@ -59,6 +59,10 @@ class Monitor:
         self.suite.check("each_server_knows_a_leader", wait_for(lambda: all(
             ask(f"http://{host}/v3/kv/range", {"key": "eA=="})[0] == 200
             for host in self.store.hosts)))
+        # rate() extrapolates each bucket back to zero on its own. So the slow first request would
+        # count after the first scrape, too, unless it is less than a hundredth of all by then.
+        for host in 200 * self.store.hosts:
+            ask(f"http://{host}/v3/kv/range", {"key": "eA=="})
         folder = self.store.folder
         rules = [{"alert": name, "expr": text} for name, text in ETCD_CONDITIONS.items()]
         (folder / "etcd.rules").write_text(json.dumps({"groups": [{"name": "e", "rules": rules}]}))
