@@ -35,9 +35,10 @@ struct held {
 
 /* To another node. */
 struct grant {
-    struct tn_ballot ballot; /* none: nothing is granted, or it may be gone */
-    tn_time until;           /* local */
-    bool is_misreleased;     /* a Release of something else came since */
+    struct tn_ballot ballot;  /* none: nothing is granted, or it may be gone */
+    struct tn_ballot renewal; /* of its owner, in this turn: the acceptor may have that by now */
+    tn_time until;            /* local */
+    bool is_misreleased;      /* a Release of something else came since */
 };
 
 struct named {
@@ -558,8 +559,13 @@ static void on_item(struct tn__lease_judge *judge, const struct tn__sight *sight
         attempt->sources[item->from] = judge->last_source;
     } else if (item->kind == TN_MESSAGE_ACCEPT) {
         note_heir(grant, item->lease);
+        if (tn_ballot_same_owner(item->ballot, grant->ballot) &&
+            item->ballot.counter > grant->ballot.counter) {
+            grant->renewal = item->ballot;
+        }
     } else if (item->kind == TN_MESSAGE_RELEASE) {
-        grant->is_misreleased = !tn_ballot_equal(item->ballot, grant->ballot);
+        grant->is_misreleased = !tn_ballot_equal(item->ballot, grant->ballot) &&
+                                !tn_ballot_equal(item->ballot, grant->renewal);
         grant->ballot = grant->is_misreleased ? grant->ballot : no_ballot;
     }
 }

@@ -412,6 +412,22 @@ static void L7_sees_a_live_lease_replaced_and_L8_a_release_of_another(void **sta
     script_end(&script);
 }
 
+/* One frame has the Accept of a renewal, and a release. */
+static void L8_allows_only_the_release_of_that_renewal(void **state)
+{
+    (void)state;
+    for (uint64_t released = 7; released <= 8; released++) {
+        struct world_script script;
+        begin(&script);
+        grant(&script, 0, ballot_of(&script, 0, 5));
+        see_received(&script, 1, 0, TN_MESSAGE_ACCEPT, ballot_of(&script, 0, 7));
+        see_received(&script, 1, 0, TN_MESSAGE_RELEASE, ballot_of(&script, 0, released));
+        grant(&script, 2, ballot_of(&script, 2, 9));
+        assert_int_equal(script_violations(&script, "inv.L8"), released - 7);
+        script_end(&script);
+    }
+}
+
 static void L9_sees_a_lease_that_changed_by_itself(void **state)
 {
     (void)state;
@@ -606,6 +622,7 @@ int main(void)
         cmocka_unit_test(L6_sees_a_ballot_used_twice),
         cmocka_unit_test(L6_sees_a_counter_used_by_two_incarnations),
         cmocka_unit_test(L7_sees_a_live_lease_replaced_and_L8_a_release_of_another),
+        cmocka_unit_test(L8_allows_only_the_release_of_that_renewal),
         cmocka_unit_test(L9_sees_a_lease_that_changed_by_itself),
         cmocka_unit_test(P6_sees_a_release_before_the_time_that_was_told),
         cmocka_unit_test(L10_sees_a_hint_that_lasts_too_long),
