@@ -492,6 +492,15 @@ void tn__lease_give_up(struct tn__lease_turn *turn, uint32_t table,
 
 /* ---- What is due ---------------------------------------------------------------------------- */
 
+/* Would a repeated Prepare win a lease that may be over before it can be renewed? */
+static bool is_too_late(const struct tn__lease_turn *turn, uint32_t table,
+                        const struct tn__lease_proposer *proposer)
+{
+    tn_time whole = tn__lease_table_attempt_ns(tn__lease_table_at(turn->lease, table), turn->now);
+    return proposer->phase == TN__LEASE_PREPARING &&
+           proposer->attempt_deadline - turn->now < whole / 4;
+}
+
 /* P3: repeat to the silent. P5: give up at t_d, or sooner where that is wiser. */
 static void work_due(struct tn__lease_turn *turn, uint32_t table,
                      struct tn__lease_contender *contender)
@@ -509,6 +518,12 @@ static void work_due(struct tn__lease_turn *turn, uint32_t table,
         enum tn_reason reason = proposer->hint == 0 ? TN_REASON_OUTBID : TN_REASON_HELD;
         tn__lease_proposer_abandon(proposer);
         attempt_failed(turn, table, contender, reason, (struct tn_ballot){0});
+        return;
+    }
+    if (is_too_late(turn, table, proposer)) {
+        tn__lease_proposer_abandon(proposer); /* P5: nobody has refused, so there is no duel */
+        attempt_failed(turn, table, contender, TN_REASON_NO_QUORUM, (struct tn_ballot){0});
+        tn__lease_attempt_wait(turn, table, contender, turn->now);
         return;
     }
     if (proposer->version < turn->lease->change.newest.version) {

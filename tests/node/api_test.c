@@ -276,7 +276,7 @@ static void status_and_health_tell_of_the_members(void **state)
     assert_string_equal(json_text_of(status.json, "name"), "a");
     const json_t *table = json_array_get(json_object_get(status.json, "tables"), 0);
     assert_string_equal(json_text_of(table, "name"), "fast");
-    assert_int_equal(json_number_of(table, "proposer_ms"), CLUSTER_PROPOSER_NS / TN_MILLISECOND);
+    assert_int_equal(json_number_of(table, "proposer_ms"), CLUSTER_LASTING_NS / TN_MILLISECOND);
     http_answer_free(&status);
     tn_time since = 0;
     for (int healthy = 0; healthy != 200; assert_true(cluster_patience(&since))) {
@@ -447,7 +447,7 @@ static void H1_a_programs_own_name_is_reserved_and_can_be_handed_over(void **sta
 
 #define WITH_ONE(name) cmocka_unit_test_setup_teardown(name, client_port_start_one, client_port_end)
 #define WITH_THREE(name)                                                                           \
-    cmocka_unit_test_setup_teardown(name, client_port_start_three, client_port_end)
+    cmocka_unit_test_setup_teardown(name, client_port_start_three_lasting, client_port_end)
 
 int main(void)
 {

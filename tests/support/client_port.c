@@ -19,9 +19,12 @@ uint16_t client_port_of(uint32_t index)
     return tn__node_client_port(client_port_cluster.nodes[index].node);
 }
 
-static void start(uint32_t count, bool store)
+static void start(uint32_t count, bool store, bool lasting)
 {
     cluster_make(&client_port_cluster, count, "127.0.0.1");
+    if (lasting) {
+        cluster_lengthen_leases(&client_port_cluster);
+    }
     for (uint32_t i = 0; i < count; i++) {
         client_port_cluster.nodes[i].options.listen_client = "127.0.0.1:0";
         client_port_cluster.nodes[i].options.store = store;
@@ -33,14 +36,21 @@ static void start(uint32_t count, bool store)
 int client_port_start_one(void **state)
 {
     (void)state;
-    start(1, false);
+    start(1, false, false);
     return 0;
 }
 
 int client_port_start_three(void **state)
 {
     (void)state;
-    start(3, false);
+    start(3, false, false);
+    return 0;
+}
+
+int client_port_start_three_lasting(void **state)
+{
+    (void)state;
+    start(3, false, true);
     return 0;
 }
 
@@ -59,7 +69,7 @@ void client_port_await_store(uint32_t node)
 int client_port_start_store(void **state)
 {
     (void)state;
-    start(1, true);
+    start(1, true, false);
     client_port_await_store(0);
     return 0;
 }
@@ -67,7 +77,7 @@ int client_port_start_store(void **state)
 int client_port_start_three_stores(void **state)
 {
     (void)state;
-    start(3, true);
+    start(3, true, false);
     for (uint32_t i = 0; i < 3; i++) {
         client_port_await_store(i);
     }

@@ -14,6 +14,7 @@ extern struct cluster client_port_cluster;
 /* Set-up and tear-down: one node, or three that are connected. */
 int client_port_start_one(void **state);
 int client_port_start_three(void **state);
+int client_port_start_three_lasting(void **state); /* see cluster_lengthen_leases() */
 /* The same with key-value stores, which can be used when this returns. */
 int client_port_start_store(void **state);
 int client_port_start_three_stores(void **state);

@@ -670,6 +670,37 @@ static void P3_what_is_not_answered_is_repeated_to_the_silent_until_the_deadline
     end(bench);
 }
 
+/* The others may come back at any time. A lease that they grant then must last for a renewal. */
+static void P5_no_prepare_is_repeated_for_a_lease_that_is_nearly_over(void **state)
+{
+    (void)state;
+    struct bench *bench = settled(8, TN_OBSERVE_ONLINE);
+    struct tn_request acquire = {.kind = TN_REQUEST_ACQUIRE, .name_bytes = 1, .name = "x"};
+    step(bench, (struct tn_event){.kind = TN_EVENT_REQUEST, .request = &acquire});
+    struct tn_ballot mine = bench->effects.messages[0].ballot;
+    tn_time begun = bench->now;
+    tn_time sent = bench->now;
+    uint32_t failures = 0;
+    for (uint32_t i = 0; i < 4 * 64; i++) {
+        bench->now += D_P / 64;
+        step(bench, (struct tn_event){.kind = TN_EVENT_TIMER});
+        if (bench->effects.notices_count > 0) {
+            assert_int_equal(bench->effects.notices[0].reason, TN_REASON_NO_QUORUM);
+            failures++;
+        }
+        if (bench->effects.messages_count > 0) {
+            assert_int_equal(bench->effects.messages[0].kind, TN_MESSAGE_PREPARE);
+            begun = tn_ballot_equal(bench->effects.messages[0].ballot, mine) ? begun : bench->now;
+            mine = bench->effects.messages[0].ballot;
+            sent = bench->now;
+            assert_true(begun + D_P - sent >= D_P / 4);
+        }
+        assert_true(bench->now - sent <= D_P / 2);
+    }
+    assert_int_equal(failures, 4);
+    end(bench);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -683,6 +714,7 @@ int main(void)
             F4_a_diskless_acceptor_answers_without_a_write_and_says_that_it_keeps_no_ceiling),
         cmocka_unit_test(J2_J4_a_node_votes_in_its_old_version_until_the_write_is_durable),
         cmocka_unit_test(E12_an_answer_of_a_new_member_does_not_count_for_the_former_one),
+        cmocka_unit_test(P5_no_prepare_is_repeated_for_a_lease_that_is_nearly_over),
         cmocka_unit_test(a_full_table_is_told_to_the_asker),
         cmocka_unit_test(what_cannot_be_is_refused_and_counted),
         cmocka_unit_test(L1_hints_come_and_go_as_their_owner_says),
