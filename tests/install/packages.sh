@@ -87,8 +87,8 @@ upgrades() {
             rm -r "$folder/next/tree" || return 1
     done
     write_settings && apart -i "$folder"/next/*.deb && dpkg-query --admindir="$root/var/lib/dpkg" \
-        -W -f '${Version} ${db:Status-Status}\n' tenure libtenure0 libtenure-dev |
-        grep -c '+next installed$' | grep -x 3
+        -W -f '${Version} ${db:Status-Status}\n' tenure libtenure{0,-sim0,-dev} |
+        grep -c '+next installed$' | grep -x 4
 }
 
 # README.md, "Try it", without the ports of this machine.
@@ -113,7 +113,7 @@ library_links() {
 }
 
 removes() {
-    apart --purge tenure libtenure0 libtenure-dev &&
+    apart --purge tenure libtenure{0,-sim0,-dev} &&
         ! find "$root" -not -type d -path '*tenure*' | grep .
 }
 
