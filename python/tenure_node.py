@@ -111,7 +111,7 @@ _ProposalResult = _struct("tn_proposal_result", error=_int, repeated=_u32, slot=
 _Member = _struct("tn_member", id=_u16, role=_u16, connected=_u8, may_stop=_u8, leaving=_u8,
                   reserved=_u8, name=ctypes.c_char * 64, address=ctypes.c_char * 262)
 _Members = _struct("tn_members", cluster_id=_u8 * 16, version=_u32, count=_u32, list=_Member * 15,
-                   closed_group=ctypes.c_int32)
+                   closed_group=ctypes.c_int32, witnesses=_u32, copies=_u32)
 _Leader = _struct("tn_leader", node=_u16, reserved=_u16 * 3, version=_u64, name=ctypes.c_char * 64)
 
 _Size = _struct("tn_size", id=_u32, bytes=_u32)
@@ -358,6 +358,7 @@ class Member(NamedTuple):
     connected: bool
     may_stop: bool
     leaving: bool
+    witness: bool = False
 
 
 class Node:
@@ -430,8 +431,9 @@ class Node:
         members = _Members()
         _expect(self._handle.call(_library().tn_node_members, ctypes.byref(members)))
         return [Member(one.id, one.name.decode(), one.address.decode(), _ROLES[one.role],
-                       bool(one.connected), bool(one.may_stop), bool(one.leaving))
-                for one in members.list[:members.count]]
+                       bool(one.connected), bool(one.may_stop), bool(one.leaving),
+                       bool(members.witnesses >> index & 1))
+                for index, one in enumerate(members.list[:members.count])]
 
     def remove_member(self, name: str, timeout: float = 10.0) -> None:
         """Have a member leave the cluster for good. To add one, start it with `join`."""

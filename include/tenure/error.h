@@ -54,7 +54,10 @@ extern "C" {
     X(-40, NO_ADDRESS, "the host name or address is not known to this machine")                    \
     X(-41, KEY, "the cluster key cannot be used, or differs from the other member's")              \
     X(-42, REMOVED, "this node has left the cluster")                                              \
-    X(-43, NOT_MEMBER, "no cluster has admitted this node yet")
+    X(-43, NOT_MEMBER, "no cluster has admitted this node yet")                                    \
+    X(-44, WITNESS, "this node is a witness, which holds no data: use another member")             \
+    X(-45, ONLY_COPY, "the member has the only copy of a group's data")                            \
+    X(-46, NOT_IN_GROUP, "this node is no member of the group")
 
 enum tn_error {
     TN_OK = 0,

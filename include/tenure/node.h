@@ -131,6 +131,10 @@ struct tn_members {
      * members ends until the program opens or deletes it. After a start the node knows of such a
      * group only when it has read its log: for another group, or for a change of the members. */
     int32_t closed_group;
+    uint32_t witnesses; /* bit i is set if list[i] is a witness */
+    /* Of the group that has the fewest: how many members have its state now, and stay. 0: none has,
+     * or this node has no group. */
+    uint32_t copies;
 };
 
 /* Set the struct to zero, then set the fields you need. Zero and NULL mean the default, in
@@ -289,6 +293,14 @@ struct tn_node_options {
     /* How long tn_node_open() waits at least for the other members to admit a node with an empty
      * data directory, or TN_TIME_NEVER. The reason of the wait goes to `on_log`. [about 5 s] */
     tn_time admission_wait_ns;
+    /* While a full member is missing, a witness keeps the log for it, up to about so many bytes for
+     * all groups. Beyond that the older half is dropped, and has one copy. At least 1 MiB. [1 GiB]
+     */
+    uint64_t witness_log_bytes;
+    /* 1: this member is a witness (docs/witness.md). It votes, but holds no state: it owns no
+     * names, its program opens no groups, and it serves no store. The first start of a data
+     * directory decides this for good. It needs feature level 3. [0] */
+    uint64_t witness;
 };
 
 /* Set options from the command line of your program, with the flags of tenured(8): --name, --peers,
@@ -438,8 +450,8 @@ TN_EXPORT int tn_node_lease_drop(struct tn_node_lease *lease);
 
 /* Release the name for another member, and do not try to own it again [any]. The other nodes wait a
  * short time, so that `member` can own it first (H1). Errors: TN_ERROR_NOT_FOUND (no such member);
- * TN_ERROR_NOT_OWNER (this node does not own the name, and nothing has changed; not reported inside
- * a callback); those of tn_node_lease_release(). */
+ * TN_ERROR_WITNESS; TN_ERROR_NOT_OWNER (this node does not own the name, and nothing has changed;
+ * not reported inside a callback); those of tn_node_lease_release(). */
 TN_EXPORT int tn_node_lease_hand_over(struct tn_node_lease *lease, const char *member);
 
 /* Release the name if this node owns it, and free `lease` [any]. No callback of the lease runs
@@ -462,7 +474,8 @@ TN_EXPORT uint32_t tn_node_feature_level(const struct tn_node *node);
  * members have another version; 0: any. `timeout_ns`: the longest wait.
  *
  * Errors: TN_ERROR_NOT_FOUND (no such member); TN_ERROR_CONFLICT (another version);
- * TN_ERROR_LAST_VOTER; TN_ERROR_NO_QUORUM (too many of the voters that stay are not connected);
+ * TN_ERROR_LAST_VOTER (also: witnesses would be a majority); TN_ERROR_ONLY_COPY;
+ * TN_ERROR_NO_QUORUM (too many of the voters that stay are not connected);
  * TN_ERROR_WRONG_CONFIGURATION (the members of a cluster without data directories are fixed);
  * TN_ERROR_TIMEOUT (it may still happen); TN_ERROR_INVALID; TN_ERROR_BUSY; TN_ERROR_CLOSED;
  * TN_ERROR_WRONG_THREAD. */

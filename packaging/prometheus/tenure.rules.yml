@@ -27,6 +27,14 @@ groups:
           summary: "member {{ $labels.name }} is not connected to all others"
           description: "tenure status has the reason. A member that has lost its disk joins again with an empty data directory."
 
+      - alert: TenureOneCopy
+        expr: tenure_copies < 2 and tenure_witnesses > 0
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} counts {{ $value }} copies of the newest writes"
+          description: "A witness votes in the place of a full member. If the remaining one loses its disk now, writes may be lost. Start or replace the missing member: see witness.md."
+
       - alert: TenureScrapeFails
         expr: up == 0 and on (job, instance) max_over_time(tenure_up_seconds[1d])
         for: 3m

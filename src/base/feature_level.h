@@ -108,4 +108,8 @@
  * (replica/health.h). */
 #define TN_FEATURE_HEALTH 3U
 
+/* From this feature level on, a member may be a witness (log/log_witness.h), and a group may have
+ * members of its own (replica/placement.h). */
+#define TN_FEATURE_HOLDINGS 3U
+
 #endif

@@ -107,8 +107,16 @@ static bool has_second_part(const struct tn__roster *roster)
     return (roster->held | roster->wanted | roster->pinned) != 0 || urls_bytes(roster) > 0;
 }
 
+static bool has_third_part(const struct tn__roster *roster)
+{
+    return roster->witnesses != 0 || roster->placed != 0;
+}
+
 uint32_t tn__roster_level(const struct tn__roster *roster)
 {
+    if (has_third_part(roster)) {
+        return TN_FEATURE_HOLDINGS;
+    }
     for (uint32_t i = 0; i < roster->count; i++) {
         if (strchr(roster->addresses[i], ',') != NULL) {
             return TN_FEATURE_ADDRESS_LISTS;
@@ -232,6 +240,13 @@ static bool second_part_valid(const struct tn__roster *roster)
            urls_bytes(roster) <= TN_ROSTER_URLS_BYTES_MAX;
 }
 
+static bool third_part_valid(const struct tn__roster *roster)
+{
+    return (roster->witnesses & (~tn__roster_members(roster) | roster->followers)) == 0 &&
+           tn__has_full_majorities(roster->voters, roster->witnesses) &&
+           roster->placed <= roster->version;
+}
+
 bool tn__roster_valid(const struct tn__roster *roster)
 {
     if (roster->count < 1 || roster->count > TN_MEMBERS_MAX) {
@@ -243,7 +258,7 @@ bool tn__roster_valid(const struct tn__roster *roster)
             return false;
         }
     }
-    return second_part_valid(roster) &&
+    return second_part_valid(roster) && third_part_valid(roster) &&
            (roster->version == 0 ? fixed_valid(roster) : changeable_valid(roster));
 }
 
@@ -312,11 +327,21 @@ uint32_t tn__roster_write_second(uint8_t *bytes, const struct tn__roster *roster
     return (uint32_t)(at - bytes);
 }
 
+uint32_t tn__roster_write_third(uint8_t *bytes, const struct tn__roster *roster)
+{
+    tn__put_u32(bytes, roster->witnesses);
+    tn__put_u32(bytes + 4, roster->placed);
+    return TN_ROSTER_THIRD_BYTES;
+}
+
 uint32_t tn__roster_write(uint8_t *bytes, const struct tn__roster *roster)
 {
     uint32_t length = tn__roster_write_first(bytes, roster);
-    if (has_second_part(roster)) {
+    if (has_second_part(roster) || has_third_part(roster)) {
         length += tn__roster_write_second(bytes + length, roster);
+    }
+    if (has_third_part(roster)) {
+        length += tn__roster_write_third(bytes + length, roster);
     }
     tn_assert(length <= TN_ROSTER_BYTES_MAX);
     return length;
@@ -382,6 +407,16 @@ uint32_t tn__roster_read_second(const uint8_t *bytes, size_t count, struct tn__r
     return at != NULL && second_part_valid(roster) ? (uint32_t)(at - bytes) : 0;
 }
 
+uint32_t tn__roster_read_third(const uint8_t *bytes, size_t count, struct tn__roster *roster)
+{
+    if (count < TN_ROSTER_THIRD_BYTES) {
+        return 0;
+    }
+    roster->witnesses = tn__get_u32(bytes);
+    roster->placed = tn__get_u32(bytes + 4);
+    return third_part_valid(roster) ? TN_ROSTER_THIRD_BYTES : 0;
+}
+
 uint32_t tn__roster_read(const uint8_t *bytes, size_t count, struct tn__roster *roster)
 {
     uint32_t first = tn__roster_read_first(bytes, count, roster);
@@ -389,5 +424,10 @@ uint32_t tn__roster_read(const uint8_t *bytes, size_t count, struct tn__roster *
         return first;
     }
     uint32_t second = tn__roster_read_second(bytes + first, count - first, roster);
-    return second != 0 && has_second_part(roster) ? first + second : 0;
+    uint32_t length = first + second;
+    if (second == 0 || length == count) {
+        return second != 0 && has_second_part(roster) ? length : 0;
+    }
+    uint32_t third = tn__roster_read_third(bytes + length, count - length, roster);
+    return third != 0 && has_third_part(roster) ? length + third : 0;
 }

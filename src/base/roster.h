@@ -44,6 +44,10 @@ struct tn__roster {
     tn_member_set wanted; /* they are to vote, also as the second voter; set until that is over */
     tn_member_set pinned; /* an operator has given the address: the member's own does not count */
     char client_urls[TN_MEMBERS_MAX][TN_CLIENT_URL_BYTES_MAX + 1]; /* "": not known */
+
+    /* The third part. All of it is zero below TN_FEATURE_HOLDINGS. */
+    tn_member_set witnesses; /* they hold no state; a member's role never changes (X9) */
+    uint32_t placed;         /* the last version that has changed the members of a group */
 };
 
 /* Of all client URLs together, so that the longest roster fits a node file and a HELLO. */
@@ -95,6 +99,23 @@ tn_member_set tn__roster_members(const struct tn__roster *roster);
 /* The places whose members vote. */
 tn_member_set tn__roster_voters(const struct tn__roster *roster);
 
+static inline bool tn__roster_is_witness(const struct tn__roster *roster, uint32_t place)
+{
+    return (roster->witnesses >> place & 1U) != 0;
+}
+
+static inline bool tn__roster_names_witness(const struct tn__roster *roster, tn_node_id id)
+{
+    int32_t place = tn__roster_find(roster, id);
+    return place >= 0 && tn__roster_is_witness(roster, (uint32_t)place);
+}
+
+/* X2: does each majority of these voters have a member that is no witness? */
+static inline bool tn__has_full_majorities(tn_member_set voters, tn_member_set witnesses)
+{
+    return 2 * __builtin_popcount(voters & witnesses) <= __builtin_popcount(voters);
+}
+
 /* The lowest feature level that has all of this roster. */
 uint32_t tn__roster_level(const struct tn__roster *roster);
 
@@ -125,10 +146,14 @@ void tn__roster_add(struct tn__text *text, const struct tn__roster *roster, size
  * The second part follows, unless all of it is zero: held, wanted, pinned, 4 bytes each; for each
  * place the client URL, behind a number of 2 bytes with its length.
  *
+ * The third part follows, unless all of it is zero: witnesses 4, placed 4. Then the second part is
+ * there in any case.
+ *
  * Each roster has one encoding. */
 
+#define TN_ROSTER_THIRD_BYTES 8U
 #define TN_ROSTER_BYTES_MAX                                                                        \
-    (72U + TN_MEMBERS_MAX * (28U + TN_MEMBER_NAME_BYTES_MAX + TN_ADDRESS_BYTES_MAX) +              \
+    (80U + TN_MEMBERS_MAX * (28U + TN_MEMBER_NAME_BYTES_MAX + TN_ADDRESS_BYTES_MAX) +              \
      TN_ROSTER_URLS_BYTES_MAX)
 
 /* Write at most TN_ROSTER_BYTES_MAX; returns the length. Precondition: tn__roster_valid(). */
@@ -137,12 +162,14 @@ uint32_t tn__roster_write(uint8_t *bytes, const struct tn__roster *roster);
 /* Read a roster from `count` bytes. Returns its length; 0: these bytes are no valid roster. */
 uint32_t tn__roster_read(const uint8_t *bytes, size_t count, struct tn__roster *roster);
 
-/* The same of each part, which other bytes may follow. Here the second part may be all zero. A
- * HELLO has the parts apart, so that release afc5a8d9 can read it. */
+/* The same of each part, which other bytes may follow. Here a part may be all zero. A HELLO has
+ * the parts apart, so that earlier releases can read it. */
 uint32_t tn__roster_write_first(uint8_t *bytes, const struct tn__roster *roster);
 uint32_t tn__roster_write_second(uint8_t *bytes, const struct tn__roster *roster);
+uint32_t tn__roster_write_third(uint8_t *bytes, const struct tn__roster *roster);
 uint32_t tn__roster_read_first(const uint8_t *bytes, size_t count, struct tn__roster *roster);
 uint32_t tn__roster_read_second(const uint8_t *bytes, size_t count, struct tn__roster *roster);
+uint32_t tn__roster_read_third(const uint8_t *bytes, size_t count, struct tn__roster *roster);
 
 /* Printable ASCII without blanks, from 1 byte to `bytes_max`, and terminated? What may be shown in
  * a terminal or a message as it came. */

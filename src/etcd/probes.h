@@ -63,6 +63,8 @@ enum tn__fact {
     TN_FACT_OTHER_CLUSTER,   /* a member of another cluster keeps connecting */
     /* The program that links libtenure has a replicated log of its own without a leader. */
     TN_FACT_LEADERLESS_LOG,
+    TN_FACT_NO_COPY,        /* X5: a group waits for a member that has its only copy */
+    TN_FACT_ONE_COPY,       /* beside a witness, one member has the newest writes */
     TN_FACT_MEMBER_AWAY,    /* another member is not connected */
     TN_FACT_MEMBER_TROUBLE, /* another member has reported a problem (replica/health.h) */
     TN_FACT_BACKUP,         /* this member's last scheduled backup has failed */
@@ -73,7 +75,8 @@ enum tn__fact {
 /* A human-readable reason for each condition; NULL: the condition is absent. */
 struct tn__facts {
     const char *reasons[TN_FACTS_END];
-    char away[256]; /* `away` and `troubled` hold the reason texts that name other members */
+    char away[256]; /* these hold the reason texts that name other members */
+    char copies[256];
     char troubled[512];
 };
 

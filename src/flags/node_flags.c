@@ -275,6 +275,10 @@ static bool take_join(struct tn__node_flags *read, struct tn_node_options *optio
         options->join_count = count;
     }
     options->follower |= tn__flag_switch(&read->flags, "follower");
+    options->witness |= tn__flag_switch(&read->flags, "witness");
+    if (tn__flag_given(&read->flags, "witness-log-bytes")) {
+        options->witness_log_bytes = tn__flag_number(&read->flags, "witness-log-bytes");
+    }
     return true;
 }
 

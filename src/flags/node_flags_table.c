@@ -44,6 +44,10 @@ static const struct tn__flag option_table[] = {
             "may be repeated",
             .argument = "HOST:PORT,...", .repeats = true),
     TN_FLAG(SWITCH, "follower", "with --join: have all data, and never vote"),
+    TN_FLAG(SWITCH, "witness", "with --join or --peers: vote, and hold no data"),
+    TN_FLAG(NUMBER, "witness-log-bytes",
+            "how much of the log a witness keeps for a missing\nmember", .argument = "BYTES",
+            .fallback = "1073741824", .least = 1, .most = INT64_MAX),
     TN_FLAG(SWITCH, "bootstrap",
             "with --peers: found a new cluster at once, without\nasking the others. For scripts "
             "that begin "
@@ -328,7 +332,7 @@ static const struct tn__flag option_table[] = {
 #define FLAGS_COUNT (sizeof(option_table) / sizeof(option_table[0]))
 
 /* Number of options before --want in option_table. Programs that embed a node have these, too. */
-#define SHARED_COUNT 30
+#define SHARED_COUNT 32
 
 const struct tn__flags_program tn__daemon_program = {
     .name = "tenured",

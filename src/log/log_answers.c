@@ -194,6 +194,7 @@ void tn__log_on_heartbeat(struct tn__log_turn *turn, const struct tn_log_message
     }
     note_age(turn, message);
     tn__log_name_committed(turn);
+    log->witnessing.holders = message->count >> 1;
     tn__log_stored_take(log, message);
     struct tn_log_message *answer =
         tn__log_send(turn, TN_LOG_HEARTBEAT_ANSWER, tn__log_bit(message->from));

@@ -320,6 +320,16 @@ static bool is_urgent(const struct tn_log *log, uint64_t target)
            tn__log_reads_wait(log) || target - known_upto(log) > tn__log_now(log)->window_slots;
 }
 
+/* Not nodes_count: that includes the free places. */
+static uint32_t count_members(const struct tn_log *log)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < log->options.nodes_count; i++) {
+        count += log->options.nodes[i] != 0 ? 1 : 0;
+    }
+    return count;
+}
+
 /* `silent`: the member whose answer is overdue just now, or NOBODY. */
 static void ask_somebody(struct tn__log_turn *turn, uint32_t silent)
 {
@@ -328,7 +338,7 @@ static void ask_somebody(struct tn__log_turn *turn, uint32_t silent)
     uint32_t below_too;
     uint32_t member = choose_member(log, false, &below);
     bool is_dropped = member == TN__LOG_NOBODY && below != TN__LOG_NOBODY;
-    if (is_dropped && log->fetch_polls < log->options.nodes_count) {
+    if (is_dropped && log->fetch_polls < count_members(log)) {
         log->fetch_polls++;
         member = choose_member(log, true, &below_too);
     }

@@ -325,6 +325,7 @@ static void heartbeat(struct tn__log_turn *turn, uint32_t member)
         message->flags = tn__log_checksum_is_odd(log, member) ? TN_LOG_FLAG_DIVERGED : 0;
         tn__log_checksum_put(log, message);
     }
+    message->count |= log->witnesses != 0 ? tn__log_holders(log) << 1 : 0;
     tn__log_stored_put(log, message);
     peer->told = tn__log_committed(log);
     tn_assert(message->after == 0);

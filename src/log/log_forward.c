@@ -293,7 +293,7 @@ uint32_t tn__log_forward_target(const struct tn_log *log, tn_time now)
     }
     for (uint32_t i = 0; i < count; i++) { /* it cannot lead: round about */
         uint32_t member = (uint32_t)((log->stamps + i) % count);
-        if ((tn__log_now(log)->voters & ~log->witnesses & tn__log_bit(member)) != 0 &&
+        if ((tn__log_now(log)->voters & ~log->witnessing.never_lead & tn__log_bit(member)) != 0 &&
             member != tn__log_self(log) && log->peers[member].restart_word != 0 &&
             log->peers[member].silent_at == 0) {
             return member;

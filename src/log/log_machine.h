@@ -317,10 +317,20 @@ static inline bool tn__log_is_witness(const struct tn_log *log)
     return (log->witnesses & tn__log_bit(log->options.self)) != 0;
 }
 
+/* It knows no configuration that names it. It does not fetch the log from its beginning, where it
+ * would not know the window, but skips to a position. */
+static inline bool tn__log_is_new_witness(const struct tn_log *log)
+{
+    const struct tn_log_configuration *now = tn__log_now(log);
+    return tn__log_is_witness(log) &&
+           (now->version < log->options.since ||
+            ((now->voters | now->learners) & tn__log_bit(log->options.self)) == 0);
+}
+
 /* X4: this node is a witness that fetches nothing now. */
 static inline bool tn__log_rests(const struct tn_log *log)
 {
-    return (log->resting & tn__log_bit(log->options.self)) != 0;
+    return (log->resting & tn__log_bit(log->options.self)) != 0 || tn__log_is_new_witness(log);
 }
 
 /* A full voter, which may lead (X1). */
@@ -328,7 +338,7 @@ static inline bool tn__log_is_voter(const struct tn_log *log)
 {
     const struct tn_log_configuration *now = tn__log_now(log);
     return now->version >= log->options.since &&
-           (now->voters & ~log->witnesses & tn__log_bit(log->options.self)) != 0;
+           (now->voters & ~log->witnessing.never_lead & tn__log_bit(log->options.self)) != 0;
 }
 
 /* Leads and proposes. */

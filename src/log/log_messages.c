@@ -117,7 +117,8 @@ static bool is_sound_message(const struct tn__log_turn *turn, const struct tn_lo
         }
     }
     if (!ballot_is_sound(message->ballot) || !ballot_is_sound(message->promised) ||
-        message->count > TN_LOG_RUN_MAX || message->checksum_slot > message->committed) {
+        (message->count > TN_LOG_RUN_MAX && message->kind != TN_LOG_HEARTBEAT) ||
+        message->checksum_slot > message->committed) {
         return false;
     }
     switch (message->kind) {

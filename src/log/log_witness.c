@@ -53,18 +53,43 @@ bool tn__log_witnesses_may_rest(tn_member_set voters, tn_member_set witnesses,
 
 /* ---- The caller ------------------------------------------------------------------------------ */
 
-void tn__log_set_roles(struct tn_log *log, tn_member_set witnesses, tn_member_set leaving)
+void tn__log_set_roles(struct tn_log *log, const struct tn__log_roles *roles)
 {
     bool was_witness = tn__log_is_witness(log);
-    log->witnesses = witnesses;
-    log->witnessing.leaving = leaving;
-    log->resting &= witnesses;
+    log->witnesses = roles->keep_all ? 0 : roles->witnesses;
+    log->witnessing.never_lead = roles->witnesses;
+    log->witnessing.leaving = roles->leaving;
+    log->resting &= log->witnesses;
     if (!was_witness && tn__log_is_witness(log)) {
         tn_assert(log->proposer.phase == TN__LOG_IDLE);
         log->resting = tn__log_bit(tn__log_self(log)); /* until a leader needs it */
     }
     tn_assert(!was_witness || tn__log_is_witness(log));
     log->deadline = 0;
+}
+
+tn_member_set tn__log_witnesses_ahead(const struct tn_log *log, tn_member_set *unheard)
+{
+    tn_member_set ahead = 0;
+    *unheard = 0;
+    for (tn_member_set left = log->witnesses & tn__log_others(log); left != 0; left &= left - 1) {
+        uint32_t member = (uint32_t)__builtin_ctz(left);
+        uint64_t retained = log->peers[member].retained;
+        ahead |= retained > tn__log_committed(log) + 1 ? tn__log_bit(member) : 0;
+        *unheard |= retained == 0 ? tn__log_bit(member) : 0;
+    }
+    return tn__log_is_witness(log) ? 0 : ahead;
+}
+
+bool tn__log_hears_leader(const struct tn_log *log, tn_time now)
+{
+    return log->leader < log->options.nodes_count &&
+           now < tn__log_later(log->leader_until, 2 * log->options.idle_heartbeat_ns);
+}
+
+tn_member_set tn__log_resting(const struct tn_log *log)
+{
+    return log->resting;
 }
 
 const struct tn__log_position *tn__log_position(const struct tn_log *log)
@@ -83,6 +108,26 @@ static tn_member_set keeping_up(const struct tn_log *log)
         const struct tn__log_peer *peer = &log->peers[i];
         bool answers = peer->votes != 0 && peer->probing == 0 && peer->silent_at == 0;
         members |= answers && peer->committed + lag >= tn__log_committed(log) ? tn__log_bit(i) : 0;
+    }
+    return members;
+}
+
+tn_member_set tn__log_holders(const struct tn_log *log)
+{
+    if (!tn__log_leads(log)) {
+        return log->witnessing.holders;
+    }
+    tn_member_set members = tn__log_others(log) | tn__log_bit(tn__log_self(log));
+    return keeping_up(log) & members & ~log->witnesses;
+}
+
+tn_member_set tn__log_may_get_vote(const struct tn_log *log)
+{
+    tn_member_set members = log->witnesses | tn__log_bit(tn__log_self(log));
+    for (uint32_t i = 0; i < log->options.nodes_count; i++) {
+        const struct tn__log_peer *peer = &log->peers[i];
+        bool has_all = peer->votes != 0 && peer->stored + 1 >= tn__log_now(log)->first_slot;
+        members |= has_all ? tn__log_bit(i) : 0;
     }
     return members;
 }
@@ -192,7 +237,9 @@ void tn__log_position_put(struct tn__log_turn *turn, uint32_t member,
     const struct tn_log *log = turn->log;
     uint64_t retained = tn__larger(log->peers[member].retained, 1);
     bool rests = (log->resting & tn__log_bit(member)) != 0;
-    bool is_safe = log->witnessing.safe.ready.slot >= retained || rests;
+    /* A learner beside a single full member needs a position, though none is safe. */
+    bool is_safe = log->witnessing.safe.ready.slot >= retained ||
+                   (rests && (tn__log_now(log)->voters & tn__log_bit(member)) != 0);
     const struct tn__log_position *position =
         is_safe ? &log->witnessing.safe.ready : &log->witnessing.last.ready;
     message->flags = rests ? TN_LOG_FLAG_MUTE : 0;
@@ -227,7 +274,7 @@ bool tn__log_position_is_sound(const struct tn_log_message *message,
 {
     uint64_t next = message->checksum_slot + 1;
     bool is_sound = message->entries_count <= TN_LOG_CONFIGURATIONS_MAX && next > 1 &&
-                    message->count <= 1 && message->slot_end >> TN_LOG_NODES_MAX == 0;
+                    message->slot_end >> TN_LOG_NODES_MAX == 0;
     for (uint32_t i = 0; is_sound && i < message->entries_count; i++) {
         const struct tn_log_entry *one = &entries[i];
         const struct tn_log_value *value = &one->value;
@@ -250,7 +297,7 @@ static void read_position(struct tn__log_position *position, const struct tn_log
     *position = (struct tn__log_position){
         .slot = message->checksum_slot,
         .checksum = message->checksum,
-        .configurations = {.count = message->entries_count, .recorded = message->count},
+        .configurations = {.count = message->entries_count, .recorded = message->count & 1U},
         .holders = (tn_member_set)message->slot_end,
         .is_safe = (message->flags & TN_LOG_FLAG_BELOW_RETAINED) == 0};
     for (uint32_t i = 0; i < message->entries_count; i++) {
@@ -281,7 +328,8 @@ void tn__log_witness_hears(struct tn__log_turn *turn, const struct tn_log_messag
         return;
     }
     read_position(given, message, tn__log_entries_of(turn));
-    bool must_skip = log->checkpoint_asked != 0 && given->slot > tn__log_committed(log); /* X5 */
+    bool must_skip = (log->checkpoint_asked != 0 || tn__log_is_new_witness(log)) && /* X5 */
+                     given->slot > tn__log_committed(log);
     if ((given->is_safe != 0 || must_skip) && tn__log_notices_room(turn)) {
         tn__log_notify(turn, TN_LOG_NOTICE_CHECKPOINT_NEEDED, TN_LOG_REASON_NONE)->slot =
             given->slot;

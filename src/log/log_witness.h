@@ -16,8 +16,9 @@
  * does not depend on the rules here. They keep two copies of each slot, and let the group go on.
  *
  * In such a heartbeat, checksum_slot and checksum are the position, the entries its configurations,
- * count their `recorded`, and slot_end the members that have it. The flag MUTE lets the witness
- * rest, and BELOW_RETAINED marks a position that is not safe. */
+ * bit 0 of count their `recorded`, and slot_end the members that have it. The flag MUTE lets the
+ * witness rest, and BELOW_RETAINED marks a position that is not safe. In each heartbeat of a group
+ * with witnesses, the higher bits of count are the full members that keep up. */
 #ifndef TN_LOG_LOG_WITNESS_H
 #define TN_LOG_LOG_WITNESS_H
 
@@ -65,6 +66,8 @@ struct tn__log_offer {
 
 struct tn__log_witnessing {
     tn_member_set leaving;
+    tn_member_set never_lead;
+    tn_member_set holders; /* the full members that keep up, as the leader has last seen them */
     uint32_t reserved;
     tn_time rest_at;               /* leader: the witnesses get values at least until then */
     tn_time offer_at;              /* leader: the offers are not renewed before */
@@ -73,9 +76,32 @@ struct tn__log_witnessing {
     struct tn__log_position given; /* witness: the newest that it was sent */
 };
 
-/* Which members are witnesses, perhaps this one, and which are about to leave. Call this before the
- * first step, and when the roster changes. A member's role never changes (X9). */
-void tn__log_set_roles(struct tn_log *log, tn_member_set witnesses, tn_member_set leaving);
+struct tn__log_roles {
+    tn_member_set witnesses; /* perhaps this member */
+    tn_member_set leaving;
+    bool keep_all; /* X9: the witnesses keep this log as any member does, and only never lead */
+};
+
+/* Call this before the first step, and when the roster changes. A member's role never changes. */
+void tn__log_set_roles(struct tn_log *log, const struct tn__log_roles *roles);
+
+/* X5: the full members that keep up. Valid while the log has witnesses and a leader, and at each
+ * leader. 0: the leader has not said yet. */
+tn_member_set tn__log_holders(const struct tn_log *log);
+
+/* The witnesses that get no values now (X4). A witness knows it only of itself. */
+tn_member_set tn__log_resting(const struct tn_log *log);
+
+/* Leader, X8: the members that have on disk, as committed, all slots before the present
+ * configuration. */
+tn_member_set tn__log_may_get_vote(const struct tn_log *log);
+
+/* X6: the witnesses that have dropped slots which this member lacks. `unheard` gets those that have
+ * not sent their position yet. */
+tn_member_set tn__log_witnesses_ahead(const struct tn_log *log, tn_member_set *unheard);
+
+/* Has a leader's message come of late, also if the group is idle? */
+bool tn__log_hears_leader(const struct tn_log *log, tn_time now);
 
 /* Witness: the newest position that it was sent. After CHECKPOINT_NEEDED the caller stores it. At
  * the bound of its disk it may also drop the slots up to one that is not safe (X5). */

@@ -277,6 +277,29 @@ static int take_join(const struct context *context)
     return 0;
 }
 
+static int take_witness(const struct context *context)
+{
+    const struct tn_node_options *options = context->options;
+    const char *fault =
+        options->witness > 1        ? "witness: 0 or 1"
+        : context->config->diskless ? "--witness: needs a data directory for its votes"
+        : options->follower != 0    ? "--witness: leave out --follower, as a witness votes"
+        : options->bootstrap != 0 ? "--witness: leave out --bootstrap at all members, so that they "
+                                    "learn of the witness before they found the cluster"
+        : options->backup_dir != NULL
+            ? "--witness: a witness has no data to back up. Give --backup-to to a full member"
+            : NULL;
+    if (options->witness != 0 && fault != NULL) {
+        return refuse(context, "%s", fault);
+    }
+    if (options->witness_log_bytes != 0 && options->witness_log_bytes < (1U << 20)) {
+        return refuse(context, "witness_log_bytes (--witness-log-bytes): at least 1 MiB");
+    }
+    context->config->is_witness = options->witness != 0;
+    context->config->witness_log_bytes = options->witness_log_bytes;
+    return 0;
+}
+
 static int take_own_address(const struct context *context, const char *text)
 {
     struct tn__node_config *config = context->config;
@@ -616,7 +639,7 @@ static int take_store(const struct context *context)
                       "store_etcd_version (--etcd-version): write a version of etcd 3 with "
                       "three numbers, such as 3.5.24");
     }
-    config->store = options->store != 0;
+    config->store = options->store != 0 && !config->is_witness;
     config->store_request_bytes_max =
         (uint32_t)given_or(options->store_request_bytes_max, STORE_REQUEST_BYTES_DEFAULT);
     config->store_txn_ops_max =
@@ -654,6 +677,9 @@ int tn__node_config_take(struct tn__node_config *config, const struct tn_node_op
     }
     if (error == 0) {
         error = take_join(&context);
+    }
+    if (error == 0) {
+        error = take_witness(&context);
     }
     if (error == 0) {
         error = take_tables(&context);

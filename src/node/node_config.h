@@ -37,6 +37,8 @@ struct tn__node_config {
     /* The peers of --join: addresses only, no names. */
     struct tn__peers_member join[TN_MEMBERS_MAX];
     uint32_t join_count;
+    bool is_witness;
+    uint64_t witness_log_bytes;
     bool follows;
     /* The address at which other members reach this one; "": it has none. */
     char peer_address[TN_ADDRESS_BYTES_MAX + 1];

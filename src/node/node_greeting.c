@@ -92,6 +92,13 @@ static const char *admission_refused(int error)
         return "the members that are not in the founders' list (--peers, --initial-cluster) would "
                "be a majority. Restart one member of that list with --initial-cluster-state "
                "existing, or without the list";
+    case TN_ERROR_VERSION:
+        return "a witness needs feature level 3: upgrade all members first";
+    case TN_ERROR_LAST_VOTER:
+        return "with this witness, the witnesses would be a majority. Add a full member first";
+    case TN_ERROR_ONLY_COPY:
+        return "the member of this name has the only copy of some writes. Start it with its data "
+               "directory. If that is lost, see tenure recover";
     case TN_ERROR_FULL:
         return "the cluster has 15 members already";
     case TN_ERROR_INVALID:
@@ -177,6 +184,7 @@ static void admit(struct tn_node *node, const struct tn__hello_arrival *arrival,
         .address = theirs->members.addresses[place],
         .disk_id = theirs->disk_id,
         .list = theirs->listed,
+        .is_witness = tn__roster_is_witness(&theirs->members, (uint32_t)place),
         .follows = (theirs->members.followers >> place & 1U) != 0};
     answer->error = tn__replica_admit(node->replica, &newcomer, tn__node_enter(node),
                                       tn__random_next(&node->random));

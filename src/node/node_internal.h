@@ -20,6 +20,7 @@
 #define TN_NODE_NODE_INTERNAL_H
 
 /* First: it defines _GNU_SOURCE. */
+#include "node/group/node_witness.h"
 #include "node/node_front.h"
 
 #include "base/pause.h"
@@ -312,6 +313,7 @@ struct tn_node {
     _Atomic uint32_t level; /* the feature level in use */
     struct tn__node_members members;
     struct tn__node_opener opener;
+    struct tn__node_witness witness;
     struct tn__node_reporter reporter;
     struct tn__node_failure failure;
     struct tn__node_health health;

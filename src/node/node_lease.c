@@ -356,6 +356,11 @@ int tn_node_lease_hand_over(struct tn_node_lease *lease, const char *member)
     if (place < 0 || (uint32_t)place == lease->node->config.self) {
         return TN_ERROR_NOT_FOUND;
     }
+    struct tn__roster roster;
+    tn__node_members_copy(lease->node, &roster);
+    if (tn__roster_names_witness(&roster, successor)) { /* X10 */
+        return TN_ERROR_WITNESS;
+    }
     return request_about(lease, TN_REQUEST_HAND_OVER, successor);
 }
 
@@ -408,6 +413,10 @@ int tn__own_node_lease_open(struct tn_node *node, const char *table, const char 
     if (name != NULL && tn__node_lease_is_reserved(name, strlen(name))) {
         *lease = NULL;
         return TN_ERROR_RESERVED;
+    }
+    if (node->config.is_witness) {
+        *lease = NULL;
+        return TN_ERROR_WITNESS;
     }
     return tn__node_lease_open(node, table, name, options, lease);
 }

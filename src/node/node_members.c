@@ -21,7 +21,7 @@
 #include "base/numbers.h"
 #include "base/random.h"
 #include "os/clock.h"
-#include "replica/membership.h"
+#include "replica/replica_copies.h"
 
 static bool open_log(void *context);
 
@@ -136,8 +136,9 @@ static void log_change(struct tn_node *node, const struct tn__roster *former,
         }
         if (before != now && now != 0) {
             tn__node_log_event(node, TN_NODE_EVENT_MEMBER, TN_LEVEL_INFO,
-                               "member %s (id %u) has joined the cluster", roster->names[i],
-                               (unsigned)now);
+                               "member %s (id %u) has joined the cluster%s", roster->names[i],
+                               (unsigned)now,
+                               tn__roster_is_witness(roster, i) ? " as a witness" : "");
         }
         tn_member_set changed = (former->voters ^ roster->voters) & 1U << i;
         if (changed != 0 && i == self && (roster->voters & changed) != 0) {
@@ -211,6 +212,8 @@ void tn__node_members_fill(const struct tn_node *node, struct tn_members *member
     memset(members, 0, sizeof(*members));
     memcpy(members->cluster_id, roster->cluster_id, sizeof(members->cluster_id));
     members->version = roster->version;
+    members->copies =
+        (uint32_t)__builtin_popcount(tn__replica_fewest_copies(node->replica).holders);
     uint32_t closed = tn__replica_closed_group(node->replica);
     bool is_known = closed != TN_NO_GROUP && closed != TN_CLUSTER_GROUP; /* the node opens that */
     members->closed_group = is_known ? (int32_t)(closed & TN_GROUP_ID_MAX) : -1;
@@ -219,6 +222,7 @@ void tn__node_members_fill(const struct tn_node *node, struct tn_members *member
         if (config->ids[i] == 0) {
             continue;
         }
+        members->witnesses |= (roster->witnesses & bit) != 0 ? 1U << members->count : 0;
         struct tn_member *member = &members->list[members->count++];
         member->id = config->ids[i];
         enum tn__member_part part = tn__roster_part(roster, i);

@@ -232,6 +232,7 @@ static int start_with_directory(struct host *host, struct tn__text *why)
         .name = host->options->name != NULL ? host->options->name : "default",
         .wal_dir = host->opening->wal_dir,
         .takes_over = host->opening->take_over != NULL,
+        .is_witness = host->options->witness != 0,
         .recalls_name = host->opening->recalls_name,
         .learns_name = host->opening->learns_name,
         .learned_name = host->opening->cluster,

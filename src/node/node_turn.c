@@ -204,7 +204,10 @@ static void world_notify(void *context, const struct tn_notice *notice)
 
 static bool world_note(void *context, tn_node_id from, struct tn__span bytes)
 {
-    const struct tn_node *node = context;
+    struct tn_node *node = context;
+    if (node->config.is_witness && tn__node_witness_note(node, from, bytes)) {
+        return true;
+    }
     return node->front.context == NULL || node->front.on_note(node->front.context, from, bytes);
 }
 
@@ -225,6 +228,8 @@ int tn__node_replica_open(struct tn_node *node)
                   .notify_lease = world_notify,
                   .members = tn__node_members_change,
                   .open_cluster_log = tn__node_members_want_log,
+                  .open_witnessed = tn__node_witness_open,
+                  .position_failed = tn__node_witness_failed,
                   .calling = tn__node_members_calling,
                   .lists = node->greeting.listed,
                   .levels = tn__node_level_change,
@@ -233,7 +238,9 @@ int tn__node_replica_open(struct tn_node *node)
         .level = tn_node_feature_level(node),
         .lease = node->lease,
         .groups_max = TN_GROUPS_MAX,
+        .witness_bytes_max = config->witness_log_bytes,
     };
+    tn__node_witness_init(node);
     tn__node_times_at_start(node, options.lease_ns);
     memcpy(options.frames.members, config->ids, sizeof(config->ids));
     tn__groups_world(&options.world);

@@ -454,6 +454,23 @@ int tn__checkpoints_export(const struct tn__checkpoints_options *options, uint64
     return error;
 }
 
+int tn__checkpoints_write_position(const struct tn__checkpoints_options *options, uint64_t random,
+                                   const struct tn__system_state *state, tn_member_set holders,
+                                   uint64_t *bytes)
+{
+    struct tn__checkpoints job = {.options = *options};
+    const uint64_t pair[2] = {holders, state->slot};
+    choose_id(&job, random);
+    int error = begin_written_file(&job, state, NULL);
+    if (error == TN_OK) {
+        error = save_pairs(job.to, TN_CHECKPOINT_PART_HOLDERS, pair, holders != 0 ? 1 : 0);
+    }
+    error = error == TN_OK ? tn__checkpoint_finish(job.to) : error;
+    *bytes = error == TN_OK ? tn__checkpoint_bytes(job.to) : 0;
+    tn__checkpoint_close(job.to);
+    return error;
+}
+
 void tn__checkpoints_refuse(struct tn__checkpoints *checkpoints, int error)
 {
     tn_assert(state_of(checkpoints) == TN_CHECKPOINTS_WANTED && checkpoints->to == NULL);

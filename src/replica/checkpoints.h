@@ -231,6 +231,12 @@ int tn__checkpoints_export(const struct tn__checkpoints_options *options, uint64
                            const struct tn_state_machine *machines, uint32_t machines_count,
                            const uint64_t *given, const struct tn_files *files, tn__file *file);
 
+/* Make a witness's position durable as its checkpoint, and return its length in *bytes. `holders`:
+ * see positions.h. Blocks. Errors: those of the files. */
+int tn__checkpoints_write_position(const struct tn__checkpoints_options *options, uint64_t random,
+                                   const struct tn__system_state *state, tn_member_set holders,
+                                   uint64_t *bytes);
+
 /* There can be none now: the try ends with this error. */
 void tn__checkpoints_refuse(struct tn__checkpoints *checkpoints, int error);
 
@@ -288,6 +294,7 @@ struct tn__checkpoint_target {
     /* Results. */
     bool is_foreign;  /* the checkpoint has the state of a machine that is not registered here */
     uint32_t machine; /* the id of the machine that has failed, or 0 */
+    tn_member_set holders; /* of a witness's position */
 };
 
 /* Load the machines from the rest of the checkpoint. One with covered() that has all its values

@@ -225,6 +225,15 @@ static int load_part(struct tn_checkpoint *from, struct tn__checkpoint_target *t
     return error;
 }
 
+static int load_holders(struct tn_checkpoint *from, struct tn__checkpoint_target *target)
+{
+    uint64_t pair[2] = {0};
+    size_t bytes = 0;
+    int error = tn_checkpoint_read(from, pair, sizeof(pair), &bytes);
+    target->holders = (tn_member_set)pair[0];
+    return error == TN_OK && bytes != sizeof(pair) ? TN_ERROR_MALFORMED : error;
+}
+
 int tn__checkpoints_load(struct tn_checkpoint *from, struct tn__checkpoint_target *target)
 {
     uint64_t last[TN_MACHINES_MAX];
@@ -240,6 +249,8 @@ int tn__checkpoints_load(struct tn_checkpoint *from, struct tn__checkpoint_targe
             error = load_covered(from, target);
         } else if (part == TN_CHECKPOINT_PART_LAST) {
             error = load_pairs(from, target, last);
+        } else if (part == TN_CHECKPOINT_PART_HOLDERS) {
+            error = load_holders(from, target);
         } else if (part < TN_MACHINE_RESERVED_MIN) {
             error = load_part(from, target, part, last);
         } else if (part == TN_CHECKPOINT_PART_SKIPPED && target->skipped != NULL) {

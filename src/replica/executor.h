@@ -38,7 +38,7 @@
  * before it.
  *
  * A machine with commit() has its values answered in runs (executor_commit.c). A machine with files
- * is left out of checkpoints (executor_files.c).
+ * is left out of checkpoints (executor_files.c). A witness executes nothing (executor_position.c).
  *
  * Reads have a queue of their own (executor_reads.c). A read is answered between two executions, as
  * soon as its slot is executed.
@@ -72,6 +72,7 @@
 #include "replica/checkpoints.h"
 #include "replica/log_envelope.h"
 #include "replica/payload.h"
+#include "replica/positions.h"
 #include "replica/system_state.h"
 #include "replica/transfer.h"
 
@@ -95,6 +96,7 @@ struct tn__executor_options {
     uint32_t group;
     tn_node_id node;
     bool waits_for_machines; /* halt at what is for a machine that is not here */
+    bool is_witness;         /* it has no machines, and gets no entries */
     uint64_t restart_word;
     /* The executor begins behind its slot, and takes its contents over if tn__executor_new()
      * succeeds. Above slot 0 it is that of a checkpoint: call tn__executor_load() next. */
@@ -263,6 +265,7 @@ struct tn__executor {
     struct tn__checkpoints checkpoints; /* of its owner at the time */
     struct tn__transfer transfer;       /* likewise */
     struct tn__executor_files files;
+    struct tn__positions positions;
 };
 
 /* Of the last configuration that is executed. */
@@ -349,6 +352,9 @@ bool tn__executor_end_load(struct tn__executor *executor, struct tn_log_recovere
 /* Why the machines can't be loaded now; 0: they can, or need not. *machine: the one that has
  * failed, or 0 [any]. */
 int tn__executor_load_error(const struct tn__executor *executor, uint32_t *machine);
+
+/* Witness. True: the job of `positions` has ended. The log has the slots up to `committed`. */
+bool tn__executor_end_position(struct tn__executor *executor, uint64_t committed, tn_time now);
 
 /* Set `tells`, then look. The executor executes, then clears `tells`. So either the loop sees what
  * was executed, or the executor sees `tells`. */
@@ -501,6 +507,10 @@ tn_time tn__executor_poll_covered(struct tn__executor *executor, tn_time now);
 enum tn__export_verdict tn__executor_may_export(void *context, uint64_t above);
 int tn__executor_export(void *context, uint64_t random, struct tn_files *files, tn__file *file);
 void tn__executor_unpin_files(void *context);
+
+/* executor_position.c: is one to be stored [any]? Store it [executor]. */
+bool tn__executor_has_position(const struct tn__executor *executor);
+void tn__executor_store_position(struct tn__executor *executor);
 
 /* Pass the reads that are answered [loop]. */
 void tn__executor_release_reads(struct tn__executor *executor);

@@ -140,13 +140,17 @@ static bool is_to_load(const struct tn__executor *executor)
 
 bool tn__executor_has_work(const struct tn__executor *executor)
 {
-    return tn__transfer_has_work(&executor->transfer) || is_to_load(executor);
+    return tn__transfer_has_work(&executor->transfer) || is_to_load(executor) ||
+           tn__executor_has_position(executor);
 }
 
 tn_time tn__executor_work(struct tn__executor *executor, tn_time now)
 {
     struct tn__executor_loading *loading = &executor->loading;
     tn__transfer_work(&executor->transfer);
+    if (tn__executor_has_position(executor)) {
+        tn__executor_store_position(executor);
+    }
     if (!is_to_load(executor)) {
         return 0;
     }

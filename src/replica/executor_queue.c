@@ -117,7 +117,8 @@ int tn__executor_new(struct tn__executor **executor, const struct tn__executor_o
                options->machines_count * sizeof(options->machines[0]));
     }
     made->options.machines = made->machines;
-    made->committed = made->readable = made->noted_slot = options->committed;
+    made->options.committed = options->is_witness ? options->state->slot : options->committed;
+    made->committed = made->readable = made->noted_slot = made->options.committed;
     made->executed = made->queued = made->passed = options->state->slot;
     struct tn__executor_block *block = make_block(made, 0);
     made->last.block = made->oldest.block = made->next.block = block;
@@ -167,6 +168,7 @@ int tn__executor_load(struct tn__executor *executor, struct tn_checkpoint *from,
     target.memory = &executor->options.memory;
     int error = tn__checkpoints_load(from, &target);
     *machine = target.machine;
+    executor->positions.holders = target.holders;
     tn__executor_note_foreign(executor, target.is_foreign);
     return error;
 }
@@ -585,8 +587,9 @@ void tn__executor_check(const struct tn__executor *executor)
     tn_assert(executor->reading <= executor->readable);
     check_items(executor);
     tn__executor_check_reads(executor);
-    tn_assert(executor->state.slot - tn__executor_executed(executor) ==
-              executor->next.position - taken); /* invariant 6 */
+    tn_assert(executor->options.is_witness || /* invariant 6 */
+              executor->state.slot - tn__executor_executed(executor) ==
+                  executor->next.position - taken);
     tn__system_state_check(&executor->state);
     tn__checkpoints_check(&executor->checkpoints, executor->state.slot);
     tn__transfer_check(&executor->transfer);

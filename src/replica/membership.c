@@ -41,6 +41,29 @@ static void mark_leaving(struct tn__roster *roster, uint32_t place)
     roster->wanted &= ~tn__member_bit(place);
 }
 
+/* X2, for all who are to vote. */
+static bool keeps_full_majorities(const struct tn__roster *roster)
+{
+    tn_member_set stay = tn__roster_members(roster) & ~roster->leaving & ~roster->followers;
+    return tn__has_full_majorities(stay, roster->witnesses);
+}
+
+/* X2: those of `members` who may get or lose their vote in the next change. A witness gets none
+ * that would keep a full voter from leaving. */
+static tn_member_set keeping_full_majorities(const struct tn__roster *roster, tn_member_set members)
+{
+    tn_member_set allowed = 0;
+    for (; members != 0; members &= members - 1) {
+        tn_member_set voters = roster->voters ^ lowest(members);
+        bool adds_witness = (voters & ~roster->voters & roster->witnesses) != 0;
+        bool keeps = tn__has_full_majorities(voters, roster->witnesses) &&
+                     (!adds_witness ||
+                      tn__has_full_majorities(voters & ~roster->leaving, roster->witnesses));
+        allowed |= keeps ? lowest(members) : 0;
+    }
+    return allowed;
+}
+
 /* ---- Coming ---------------------------------------------------------------------------------- */
 
 static int32_t find_disk(const struct tn__roster *roster, const uint8_t *disk_id)
@@ -111,7 +134,8 @@ int tn__members_admit(const struct tn__roster *from, const struct tn__newcomer *
                       const struct tn__members_view *view, struct tn__roster *to)
 {
     if (!tn__name_valid(newcomer->name, TN_MEMBER_NAME_BYTES_MAX) ||
-        !tn__name_valid(newcomer->address, TN_ADDRESS_BYTES_MAX)) {
+        !tn__name_valid(newcomer->address, TN_ADDRESS_BYTES_MAX) ||
+        (newcomer->follows && newcomer->is_witness)) {
         return TN_ERROR_INVALID;
     }
     if (find_disk(from, newcomer->disk_id) >= 0) {
@@ -122,6 +146,9 @@ int tn__members_admit(const struct tn__roster *from, const struct tn__newcomer *
     bool replaces = former >= 0 && (from->leaving >> former & 1U) == 0;
     if (replaces && !may_replace(from, (uint32_t)former, newcomer, view)) {
         return TN_ERROR_HELD;
+    }
+    if (replaces && (view->needed >> former & 1U) != 0) {
+        return TN_ERROR_ONLY_COPY;
     }
     uint32_t place = find_place(from, view->places);
     if (place == TN_MEMBERS_MAX || from->last_id + 1 >= TN_NODE_ID_MAX /* TN_HELLO_NEWCOMER */) {
@@ -135,6 +162,7 @@ int tn__members_admit(const struct tn__roster *from, const struct tn__newcomer *
     to->ids[place] = ++to->last_id;
     to->since[place] = to->version;
     to->followers |= newcomer->follows ? tn__member_bit(place) : 0;
+    to->witnesses |= newcomer->is_witness ? tn__member_bit(place) : 0;
     memcpy(to->disk_ids[place], newcomer->disk_id, sizeof(to->disk_ids[place]));
     memset(to->names[place], 0, sizeof(to->names[place]));
     memset(to->addresses[place], 0, sizeof(to->addresses[place]));
@@ -142,6 +170,9 @@ int tn__members_admit(const struct tn__roster *from, const struct tn__newcomer *
     memcpy(to->addresses[place], newcomer->address, strlen(newcomer->address));
     tn__roster_set_url(to, place, newcomer->client_url != NULL ? newcomer->client_url : "");
     tn_assert(tn__roster_valid(to));
+    if (newcomer->is_witness && !keeps_full_majorities(to)) {
+        return TN_ERROR_LAST_VOTER;
+    }
     return newcomer_keeps_lists(from, view, to, place, &newcomer->list) ? TN_OK : TN_ERROR_CONFLICT;
 }
 
@@ -198,19 +229,20 @@ int tn__members_leave(const struct tn__roster *from, uint32_t place,
         *to = *from;
         return TN_OK;
     }
-    tn_member_set stay = from->voters & ~from->leaving & ~tn__member_bit(place);
-    if ((from->voters & tn__member_bit(place)) != 0) {
-        if (stay == 0) {
-            return TN_ERROR_LAST_VOTER;
-        }
-        if (!is_majority(view->connected, stay)) {
-            return TN_ERROR_NO_QUORUM;
-        }
-    }
     begin_roster(from, to);
     mark_leaving(to, place);
     tn_assert(tn__roster_valid(to));
-    return TN_OK;
+    tn_member_set stay = to->voters & ~to->leaving;
+    bool votes = (from->voters & tn__member_bit(place)) != 0;
+    bool is_outvoted =
+        !tn__roster_is_witness(to, place) && !tn__has_full_majorities(stay, to->witnesses);
+    if (votes && (stay == 0 || is_outvoted)) {
+        return TN_ERROR_LAST_VOTER;
+    }
+    if (votes && !is_majority(view->connected, stay)) {
+        return TN_ERROR_NO_QUORUM;
+    }
+    return (view->needed & tn__member_bit(place)) != 0 ? TN_ERROR_ONLY_COPY : TN_OK;
 }
 
 static void clear_place(struct tn__roster *roster, uint32_t place)
@@ -222,6 +254,7 @@ static void clear_place(struct tn__roster *roster, uint32_t place)
     memset(roster->addresses[place], 0, sizeof(roster->addresses[place]));
     memset(roster->client_urls[place], 0, sizeof(roster->client_urls[place]));
     roster->pinned &= ~tn__member_bit(place);
+    roster->witnesses &= ~tn__member_bit(place);
 }
 
 void tn__members_dismiss(const struct tn__roster *from, uint32_t place, struct tn__roster *to)
@@ -257,21 +290,27 @@ static tn_member_set ready_to_vote(const struct tn__roster *from,
          left &= left - 1) {
         ready |= keeps_lists(from, view, from->voters | lowest(left)) ? lowest(left) : 0;
     }
-    return ready;
+    return keeping_full_majorities(from, ready);
+}
+
+/* A full member gets its vote before a witness, which would else have to keep the log. */
+static tn_member_set next_to_vote(const struct tn__roster *from, tn_member_set ready)
+{
+    ready = (ready & from->wanted) != 0 ? ready & from->wanted : ready;
+    return lowest((ready & ~from->witnesses) != 0 ? ready & ~from->witnesses : ready);
 }
 
 /* Replace a dead member by removing it first, a living one by adding the new one first. */
 bool tn__members_next_voters(const struct tn__roster *from, const struct tn__members_view *view,
                              tn_member_set *voters)
 {
-    tn_member_set leavers = from->voters & from->leaving;
+    tn_member_set leavers = keeping_full_majorities(from, from->voters & from->leaving);
     tn_member_set dead = leavers & ~view->connected;
     tn_member_set ready = ready_to_vote(from, view);
-    tn_member_set wanted = ready & from->wanted;
     tn_member_set gone = lowest(dead != 0 ? dead : leavers);
     tn_member_set rest = from->voters & ~gone;
     tn_assert(from->voters != 0 && (from->ready & from->voters) == 0);
-    *voters = from->voters | lowest(wanted != 0 ? wanted : ready);
+    *voters = from->voters | next_to_vote(from, ready);
     bool may_shrink = keeps_lists(from, view, rest); /* else its successor votes first */
     if ((dead == 0 || !may_shrink) && may_grow(from, ready)) {
         return true;
@@ -294,7 +333,8 @@ void tn__members_vote(const struct tn__roster *from, tn_member_set voters, uint6
 
 int32_t tn__members_successor(const struct tn__roster *roster, uint32_t self, tn_member_set open)
 {
-    tn_member_set voters = tn__roster_voters(roster) & open & ~tn__member_bit(self);
+    tn_member_set voters =
+        tn__roster_voters(roster) & ~roster->witnesses & open & ~tn__member_bit(self);
     tn_member_set stay = voters & ~roster->leaving;
     voters = stay != 0 ? stay : voters;
     return voters != 0 ? __builtin_ctz(voters) : -1;
@@ -408,7 +448,9 @@ void tn__members_recover(const struct tn__roster *from, uint32_t place, uint64_t
                          const uint8_t cluster_id[16], struct tn__roster *to)
 {
     tn_assert(from->version >= 1 && from->ids[place] != 0);
+    tn_assert(!tn__roster_is_witness(from, place)); /* X11 */
     *to = *from;
+    to->placed = 0;
     to->version += RECOVERY_VERSIONS;
     to->founded = to->version;
     to->voter_version += 1;

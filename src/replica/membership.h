@@ -57,6 +57,7 @@ struct tn__newcomer {
     const char *address;
     const uint8_t *disk_id; /* 16 bytes: its directory, by which it is known when it asks again */
     bool follows;           /* it never votes */
+    bool is_witness;
     const char *client_url; /* NULL: none, or the feature level has none */
     struct tn__listed list; /* that its start has named */
 };
@@ -65,6 +66,7 @@ struct tn__newcomer {
 struct tn__members_view {
     tn_member_set connected;        /* the node itself included */
     tn_member_set lost;             /* not connected for TN_MEMBER_LOST_NS */
+    tn_member_set needed;           /* X6: each has the only copy of a part of some group */
     uint32_t places;                /* that members can have: up to TN_MEMBERS_MAX */
     const struct tn__listed *lists; /* by place (old_lists.h); NULL: none counts */
 };
@@ -77,13 +79,14 @@ struct tn__members_view {
 /* Admit a newcomer. If it is a member already, `to` has the version of `from`. If its name belongs
  * to a member that is lost, that one leaves. Errors: TN_ERROR_HELD (the name is in use),
  * TN_ERROR_FULL (no place or no id is free), TN_ERROR_INVALID (no valid name or address),
- * TN_ERROR_CONFLICT (with it a list of members would be outvoted). */
+ * TN_ERROR_CONFLICT (with it a list of members would be outvoted), TN_ERROR_LAST_VOTER (witnesses
+ * would be a majority), TN_ERROR_ONLY_COPY (the member of its name is needed). */
 int tn__members_admit(const struct tn__roster *from, const struct tn__newcomer *newcomer,
                       const struct tn__members_view *view, struct tn__roster *to);
 
 /* The member in this place is to leave. If it leaves already, `to` has the version of `from`.
- * Errors: TN_ERROR_LAST_VOTER; TN_ERROR_NO_QUORUM (the voters that stay could decide nothing, as
- * too many of them are not connected). */
+ * Errors: TN_ERROR_LAST_VOTER (also: witnesses would be a majority); TN_ERROR_NO_QUORUM (the voters
+ * that stay could decide nothing, as too many of them are not connected); TN_ERROR_ONLY_COPY. */
 int tn__members_leave(const struct tn__roster *from, uint32_t place,
                       const struct tn__members_view *view, struct tn__roster *to);
 

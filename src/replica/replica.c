@@ -121,6 +121,8 @@ struct tn__replica *tn__replica_init(void *memory, const struct tn__replica_opti
     memset(replica->frames.versions, tn__protocol_of_level(replica->levels.known),
            sizeof(replica->frames.versions));
     memcpy(replica->lease_ns, options->lease_ns, sizeof(replica->lease_ns));
+    replica->witness_bytes_max =
+        options->witness_bytes_max != 0 ? options->witness_bytes_max : TN_WITNESS_BYTES_DEFAULT;
     replica->groups_max = groups_max;
     replica->groups = carve(&rest, groups_max * sizeof(struct tn__replica_group));
     replica->order = carve(&rest, groups_max * sizeof(uint32_t));

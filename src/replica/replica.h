@@ -138,6 +138,11 @@ struct tn__replica_world {
     struct tn_log *(*enlarge)(void *context, uint32_t group, size_t bytes);
     /* A member has sent a message for a group that is not here. May be NULL. */
     void (*stray)(void *context, uint32_t member, uint32_t group);
+    /* X9: have the group of this key open as a witnessed one. Delete one of its id with a lower key
+     * first. This is called until it is open. NULL: the world opens all groups at the start. */
+    void (*open_witnessed)(void *context, uint32_t key);
+    /* X3: a position of the group could not be stored. It is tried again. May be NULL. */
+    void (*position_failed)(void *context, uint32_t group, int error);
     /* The group has no record yet, and has the key `to` from now on (replica_foundings.c). NULL: a
      * deleted group is never opened again in this world. */
     void (*rekey)(void *context, uint32_t group, uint32_t to);
@@ -188,6 +193,7 @@ struct tn__replica_options {
     uint32_t places;                 /* that members can have; 0: TN_MEMBERS_MAX */
     uint32_t level;                  /* the feature level of the node file; 0: the first */
     uint32_t level_known;            /* the highest that this program knows; 0: TN_FEATURE_LEVEL */
+    uint64_t witness_bytes_max;      /* X5; 0: TN_WITNESS_BYTES_DEFAULT */
 };
 
 /* ---- The struct: only replica*.c look into it ------------------------------------------------ */
@@ -229,6 +235,7 @@ struct tn__replica_group {
     tn_time release_at; /* when to look at the executor; TN_TIME_NEVER: it reports */
     bool moves;         /* it had executed more at the last look */
     bool is_awaited;    /* somebody waits for each commit here */
+    bool is_witnessed;  /* replica_witness.h */
     bool has_gathered;  /* calls: the group is in replica->gathered */
     struct tn__replica_group *gathered_next;
     struct tn__outbox_line line;
@@ -300,6 +307,7 @@ struct tn__replica {
     tn_member_set left; /* their connections have ended; the groups get that when the turn ends */
     struct tn__latencies latencies; /* the world adds what only it can measure */
 
+    uint64_t witness_bytes_max;
     uint32_t groups_max;
     uint32_t groups_count; /* here or leaving */
     uint32_t heap_count;
@@ -396,7 +404,8 @@ struct tn__members_view tn__replica_view(const struct tn__replica *replica);
 
 /* A node asks to become a member. 0: it is one. TN_ERROR_BUSY: the cluster decides it just now, so
  * ask again. Errors: those of tn__members_admit(); TN_ERROR_NO_QUORUM (no majority of the voters is
- * connected); TN_ERROR_WRONG_CONFIGURATION (the members of this cluster are fixed). */
+ * connected); TN_ERROR_WRONG_CONFIGURATION (the members of this cluster are fixed);
+ * TN_ERROR_VERSION (the feature level has no witnesses). */
 int tn__replica_admit(struct tn__replica *replica, const struct tn__newcomer *newcomer, tn_time now,
                       uint64_t random);
 

@@ -27,6 +27,7 @@
 
 #include "base/assert.h"
 #include "replica/replica_status.h"
+#include "replica/replica_witness.h"
 
 /* ---- The executor ---------------------------------------------------------------------------- */
 
@@ -73,6 +74,10 @@ void tn__replica_look_executed(struct tn__replica_group *group)
 {
     struct tn__executor *executor = group->executor;
     tn_time now = group->replica->now;
+    if (group->is_witnessed) {
+        tn__replica_end_position(group);
+        return;
+    }
     bool asks = !group->moves || is_hurried(group) || tn__executor_is_behind(executor);
     if (asks) {
         tn__executor_ask(executor);
@@ -274,7 +279,9 @@ void tn__replica_calls_close(struct tn__replica_group *group)
 void tn__replica_calls_commit(struct tn__replica_group *group, const struct tn_log_entry *entries,
                               uint32_t count)
 {
-    if (group->executor != NULL) {
+    if (group->is_witnessed) {
+        tn__replica_witness_commit(group, entries, count);
+    } else if (group->executor != NULL) {
         tn__executor_commit(group->executor, entries, count, group->line.appended);
         tn__reads_queue(&group->reads);
         tn__replica_wake_executor(group, group->proposals->lists[TN_CALL_QUEUED].count > 0);

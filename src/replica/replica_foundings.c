@@ -147,7 +147,7 @@ bool tn__replica_found_groups(struct tn__replica *replica)
         const struct tn__founding *founding = tn__founding_of(members->foundings, group->id);
         if (founding != NULL && !is_founded(group) && is_founder(replica, founding)) {
             found_group(group, founding);
-        } else if (founding == NULL) {
+        } else if (founding == NULL && !group->is_witnessed) {
             add_unnamed(&unnamed, group, is_former);
         }
         all = all && is_founded(group);

@@ -1,6 +1,6 @@
 /* The replica's part of health.h: it finds this member's health problems, tracks those of the other
  * members, and decides which member may be stopped safely. */
-#include "replica/replica.h"
+#include "replica/replica_copies.h"
 
 #include "base/assert.h"
 #include "base/feature_level.h"
@@ -12,8 +12,10 @@ static uint32_t find_troubles_of_logs(const struct tn__replica *replica)
     for (uint32_t i = 0; i < replica->groups_count; i++) {
         const struct tn__replica_group *group = &replica->groups[replica->order[i]];
         struct tn_log_status status = {0};
+        tn_member_set unheard;
         if (group->presence == TN__GROUP_HERE) {
             tn_log_status(group->log, replica->now, &status);
+            troubles |= tn__log_witnesses_ahead(group->log, &unheard) != 0 ? TN_TROUBLE_BEHIND : 0;
         }
         bool is_damaged =
             status.state == TN_LOG_STATE_DAMAGED || status.state == TN_LOG_STATE_STOPPED;
@@ -101,7 +103,7 @@ static bool has_possible_leader(const struct tn__replica *replica, uint32_t memb
     for (uint32_t i = 0; i < roster->count && !has; i++) {
         struct tn__members_view reached = fit;
         reached.connected &= (health->have_reported >> i & 1U) != 0 ? ~health->unreached[i] : ~0U;
-        has = i != member && ((fit.connected & voters) >> i & 1U) != 0 &&
+        has = i != member && ((fit.connected & voters & ~roster->witnesses) >> i & 1U) != 0 &&
               tn__members_may_stop(roster, member, &reached);
     }
     return has;
@@ -118,5 +120,6 @@ bool tn__replica_may_stop(const struct tn__replica *replica, uint32_t member)
         }
     }
     bool votes = (tn__roster_voters(roster) >> member & 1U) != 0;
-    return has_possible_leader(replica, member, view) && (!votes || replica->members.is_followed);
+    return has_possible_leader(replica, member, view) && (!votes || replica->members.is_followed) &&
+           tn__replica_only_copy(replica, member) == TN_NO_GROUP;
 }

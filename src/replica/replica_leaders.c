@@ -151,6 +151,7 @@ static tn_node_id find_ahead(const struct tn__replica *replica,
     tn_log_status(group->log, replica->now, &status);
     for (uint32_t i = 0; i < frames->options.members_count; i++) {
         if (frames->options.members[i] == status.ahead_member &&
+            !tn__roster_is_witness(&replica->members.roster, i) && /* X10: it fetches from that */
             status.ahead > status.committed + status.window_slots &&
             (frames->connected[TN_CHANNEL_CONTROL] >> i & 1U) != 0) {
             return status.ahead_member;
@@ -188,8 +189,9 @@ static enum tn__stall_verdict look_at_stall(struct tn__replica_group *group, boo
     tn_log_status(group->log, replica->now, &status);
     bool is_only_voter = status.voters == 1U << replica->frames.options.self;
     bool leads = is_only_voter || (owns && status.able != 0);
-    tn_node_id other =
-        owns ? tn__log_outrunner(group->log, replica->frames.connected[TN_CHANNEL_CONTROL]) : 0;
+    tn_member_set able =
+        replica->frames.connected[TN_CHANNEL_CONTROL] & ~replica->members.roster.witnesses;
+    tn_node_id other = owns ? tn__log_outrunner(group->log, able) : 0;
     enum tn__stall_verdict verdict =
         tn__stall_look(stall, replica->now, one_lease(replica, group), leads, leads && other != 0);
     *successor = verdict == TN_STALL_HANDS_OVER ? other : 0;
@@ -358,14 +360,14 @@ int tn__replica_hand_over(const struct tn__replica *replica, uint32_t group, tn_
     }
     struct tn_log_status status;
     tn_log_status(led->log, now, &status);
-    if (successor == 0 && __builtin_popcount(status.voters) == 1) {
+    const struct tn__roster *roster = &replica->members.roster;
+    if (successor == 0 && __builtin_popcount(status.voters & ~roster->witnesses) == 1) {
         return TN_ERROR_NOT_FOUND; /* no other member can lead */
     }
-    const struct tn__roster *roster = &replica->members.roster;
     bool has_roles = successor != 0 && roster->version != 0;
     int32_t place = has_roles ? tn__roster_find(roster, successor) : -1;
-    if (place >= 0 && (roster->voters >> place & 1U) == 0) {
-        return TN_ERROR_NOT_FOUND; /* a follower or a learner can't lead */
+    if (place >= 0 && ((roster->voters & ~roster->witnesses) >> place & 1U) == 0) {
+        return TN_ERROR_NOT_FOUND; /* a follower, a learner or a witness can't lead */
     }
     request->kind = TN_REQUEST_DROP; /* this node stays a candidate */
     request->successor = successor;

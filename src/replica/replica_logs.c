@@ -13,6 +13,7 @@
 #include "base/assert.h"
 #include "base/random.h"
 #include "replica/replica_status.h"
+#include "replica/replica_witness.h"
 
 /* ---- Groups ---------------------------------------------------------------------------------- */
 
@@ -111,6 +112,7 @@ static void tell_disk(struct tn__replica *replica, struct tn__replica_group *gro
 static void begin_group(struct tn__replica *replica, struct tn__replica_group *group)
 {
     const struct tn__frames *frames = &replica->frames;
+    tn__replica_show_roles(group);
     tn__replica_look(replica, group, 0);
     if (replica->disk != TN_LOG_DISK_SOUND) {
         tell_disk(replica, group);
@@ -163,6 +165,7 @@ int tn__replica_add(struct tn__replica *replica, const struct tn__replica_group_
     }
     tn_assert(slot < replica->groups_max);
     struct tn__replica_group *group = &replica->groups[slot];
+    bool is_witnessed = options->executor != NULL && options->executor->options.is_witness;
     *group = (struct tn__replica_group){
         .replica = replica,
         .log = options->log,
@@ -170,8 +173,9 @@ int tn__replica_add(struct tn__replica *replica, const struct tn__replica_group_
         .executor = options->executor,
         .latest = options->latest,
         .id = options->id,
-        .table = options->table,
+        .table = is_witnessed ? -1 : options->table,
         .priority = options->priority,
+        .is_witnessed = is_witnessed,
         .look_at = TN_TIME_NEVER,
         .holders_before = replica->notes->holders_until, /* this group's, or later */
     };
@@ -187,6 +191,12 @@ int tn__replica_add(struct tn__replica *replica, const struct tn__replica_group_
     group->presence = TN__GROUP_HERE;
     enter_order(replica, group);
     replica->recovery = options->recovery;
+    tn_assert(group->is_witnessed ==
+              (tn__replica_is_witness(replica) && !options->decides_members));
+    if (group->is_witnessed) {
+        group->executor->positions.kept_bytes =
+            tn__recovery_bytes(options->recovery, group->id, status.committed - group->applied);
+    }
     if (options->decides_members) {
         replica->members.group = options->id;
     }
@@ -380,6 +390,10 @@ static void notify(struct tn__replica *replica, struct tn__replica_group *group,
         tn__replica_look(replica, group, 0); /* R6: now the lease can be released */
         return;
     }
+    if (group->is_witnessed && notice->kind == TN_LOG_NOTICE_CHECKPOINT_NEEDED) {
+        tn__replica_allow_position(group);
+        return;
+    }
     tn__replica_calls_notice(group, notice);
     if (notice->kind == TN_LOG_NOTICE_STATE) {
         measure_failover(replica, group);
@@ -430,6 +444,9 @@ static void carry_out(struct tn__replica *replica, struct tn__replica_group *gro
         if (effects->forgets[i] != 0) {
             tn__payload_let_go(effects->forgets[i]);
         }
+    }
+    if (group->is_witnessed) {
+        tn__replica_begin_position(group);
     }
 }
 

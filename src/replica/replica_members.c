@@ -13,9 +13,10 @@
  *                 a former voter  that nobody needs any more: it is gone
  *                 a wanted voter  whose vote each group has: its promotion is over
  *
- * The coordinator is the voter with the lowest place that this node sees connected. The next one
- * helps it when the roster has not changed for a while. If two nodes propose, one of the proposals
- * is void.
+ * The coordinator is the full voter with the lowest place that this node sees connected. The next
+ * one helps it when the roster has not changed for a while. If two nodes propose, one of the
+ * proposals is void. A witness may lack a group, so the coordinator decides when one is gone or
+ * promoted.
  *
  * A change is proposed without a caller. So this file looks at the roster again a little later, and
  * proposes what is still to be done.
@@ -31,6 +32,7 @@
 #include "lease/lease_voters.h"
 #include "lease/quorum.h"
 #include "replica/replica_status.h"
+#include "replica/replica_witness.h"
 
 /* Between two looks while something is to be done. */
 #define LOOK_NS (100 * TN_MILLISECOND)
@@ -208,6 +210,12 @@ static void learn(struct tn__replica *replica, const struct tn__roster *roster)
             change_place(replica, i, now);
         }
     }
+    for (uint32_t i = 0; i < replica->groups_count && !members->is_gone; i++) {
+        struct tn__replica_group *group = &replica->groups[replica->order[i]];
+        if (group->presence == TN__GROUP_HERE) {
+            tn__replica_show_roles(group);
+        }
+    }
     if (!members->is_gone) { /* J10: a member that has left writes nothing */
         change_voters(replica);
         tn__replica_follow_times(replica);
@@ -248,8 +256,9 @@ void tn__replica_begin_members(struct tn__replica *replica, const struct tn__ros
                          replica->levels.known);
     change_voters(replica); /* J7, J8 */
     bool may_rise = tn__replica_is_alone(replica) && tn__levels_next(&replica->levels, 0) != 0;
-    members->look_at = roster->version > 1 || may_rise ? now : TN_TIME_NEVER;
-    if (roster->version > 1 && replica->world.open_cluster_log != NULL) {
+    bool has_cluster_log = roster->version > 1 || tn__replica_is_witness(replica);
+    members->look_at = has_cluster_log || may_rise ? now : TN_TIME_NEVER;
+    if (has_cluster_log && replica->world.open_cluster_log != NULL) {
         replica->world.open_cluster_log(replica->world.context);
     }
 }
@@ -337,8 +346,9 @@ static bool is_coordinator(const struct tn__replica *replica, const struct tn__m
 {
     const struct tn__replica_members *members = &replica->members;
     tn_member_set own = tn__member_bit(self_of(replica));
-    tn_member_set before = members->roster.voters & view->connected & (own - 1);
-    return (members->roster.voters & own) != 0 &&
+    tn_member_set full = members->roster.voters & ~members->roster.witnesses; /* X9 */
+    tn_member_set before = full & view->connected & (own - 1);
+    return (full & own) != 0 &&
            replica->now >= members->learned_at + (uint32_t)__builtin_popcount(before) * TURN_NS;
 }
 
@@ -429,6 +439,9 @@ static bool follow_roster(struct tn__replica_group *group, bool is_coordinator_n
     /* A damaged voter comes back with the help of the present voters only (W3). */
     bool may_change =
         may_lead || (agree && tn__quorum_reached(status.able & value.voters, value.voters));
+    tn_member_set promoted = value.voters & ~newest.voters & ~roster->leaving;
+    may_change = may_change && (roster->witnesses == 0 || /* X8 */
+                                (promoted & ~tn__log_may_get_vote(group->log)) == 0);
     /* What waits for a leader need not be proposed again. At a leader, proposals of programs may
      * wait all the time. */
     if (in_force && may_change && (leads || (may_lead && status.waiting == 0))) {
@@ -438,6 +451,13 @@ static bool follow_roster(struct tn__replica_group *group, bool is_coordinator_n
 }
 
 /* ---- What is to be done ---------------------------------------------------------------------- */
+
+/* A witness does not know which of its groups the programs have deleted, and needs nothing of a
+ * group that nobody leads. */
+static bool is_dormant(const struct tn__replica_group *group)
+{
+    return group->is_witnessed && !tn__log_hears_leader(group->log, group->replica->now);
+}
 
 /* G3: does this learner have what the voters have, in each group? The configuration of a group that
  * names it comes after its admission. */
@@ -451,13 +471,14 @@ static bool has_caught_up(const struct tn__replica *replica)
     for (uint32_t i = 0; i < replica->groups_count; i++) {
         const struct tn__replica_group *group = &replica->groups[replica->order[i]];
         struct tn_log_status status;
-        if (group->presence != TN__GROUP_HERE) {
+        if (group->presence != TN__GROUP_HERE || is_dormant(group)) {
             continue;
         }
         tn_log_status(group->log, replica->now, &status);
         bool named = ((status.learners | status.voters) & tn__member_bit(self)) != 0 &&
                      status.configuration >= roster->since[self];
-        if (!named || status.committed + status.window_slots < status.ahead) {
+        bool rests = group->is_witnessed && tn__log_resting(group->log) != 0;
+        if (!named || (!rests && status.committed + status.window_slots < status.ahead)) {
             return false;
         }
     }
@@ -516,13 +537,15 @@ static bool has_changed(const struct tn__replica *replica, uint32_t place)
 static int32_t find_gone(const struct tn__replica *replica, const struct tn__members_view *view)
 {
     const struct tn__roster *roster = &replica->members.roster;
-    tn_member_set away = roster->leaving & ~roster->voters & ~view->connected;
+    tn_member_set away = roster->leaving & ~roster->voters & (~view->connected | roster->witnesses);
     for (; away != 0; away &= away - 1) {
         uint32_t place = (uint32_t)__builtin_ctz(away);
+        bool is_lost = (view->connected >> place & 1U) == 0 &&
+                       replica->now >= replica->members.seen_at[place] + FAREWELL_NS;
         if (tn__roster_is_replaced(roster, place) ||
             (tn__replica_level(replica) >= TN_FEATURE_MEMBER_ORDERS &&
              has_changed(replica, place)) ||
-            replica->now >= replica->members.seen_at[place] + FAREWELL_NS) {
+            is_lost) {
             return (int32_t)place;
         }
     }
@@ -583,8 +606,8 @@ static int32_t find_promoted(const struct tn__replica *replica, const struct tn_
     tn_lease_status(replica->lease, replica->now, &lease);
     tn_member_set own =
         lease.configuration == roster->voter_version ? tn__member_bit(self_of(replica)) : 0;
-    tn_member_set away = is_coordinator(replica, view) ? ~view->connected : 0;
-    tn_member_set promoted = roster->wanted & roster->voters & (own | away);
+    tn_member_set away = is_coordinator(replica, view) ? ~view->connected | roster->witnesses : 0;
+    tn_member_set promoted = roster->wanted & roster->voters & ((own & ~roster->witnesses) | away);
     int32_t place = promoted != 0 ? __builtin_ctz(promoted) : -1;
     return place >= 0 && has_changed(replica, (uint32_t)place) ? place : -1;
 }
@@ -607,7 +630,7 @@ static bool next_roster(struct tn__replica *replica, const struct tn__members_vi
     if (next_of_learner(replica, next)) {
         return true;
     }
-    if ((roster->leaving & ~roster->voters & tn__member_bit(self)) != 0 &&
+    if ((roster->leaving & ~roster->voters & ~roster->witnesses & tn__member_bit(self)) != 0 &&
         has_changed(replica, self)) {
         tn__members_dismiss(roster, self, next);
         return true;
@@ -663,13 +686,14 @@ void tn__replica_do_members(struct tn__replica *replica)
     tn__replica_do_levels(replica, coordinates);
     tn_maybe(tn__replica_found_groups(replica)); /* else the group does not follow the roster */
     bool follow = tn__replica_closed_group(replica) == TN_NO_GROUP;
+    tn__replica_want_group(replica, tn__replica_closed_group(replica));
     bool all_agree = true;
     for (uint32_t i = 0; i < replica->groups_count; i++) {
         struct tn__replica_group *group = &replica->groups[replica->order[i]];
         if (group->presence == TN__GROUP_HERE && group->proposals != NULL) {
             bool agree = tn__replica_follow_settings(group, coordinates);
             all_agree = all_agree && agree;
-            follow = follow_roster(group, coordinates, agree) && follow;
+            follow = (is_dormant(group) || follow_roster(group, coordinates, agree)) && follow;
             tn__replica_look(replica, group, replica->now); /* who has a vote now may lead */
         }
     }

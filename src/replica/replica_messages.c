@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "replica/replica_status.h"
+#include "replica/replica_witness.h"
 #include "wire/log_codec.h"
 
 /* The payloads of the message that was read go into one block, which the group's list holds, and
@@ -66,6 +67,9 @@ enum tn__frame_fault tn__replica_take_messages(struct tn__replica *replica, uint
         struct tn__replica_group *group = tn__replica_here(replica, message.group);
         if (group == NULL && replica->world.stray != NULL) {
             replica->world.stray(replica->world.context, member, message.group);
+        }
+        if (group == NULL) {
+            tn__replica_want_group(replica, message.group);
         }
         message.from = (uint8_t)member;
         if (group != NULL && message.kind >= TN_LOG_STATUS_QUERY) {

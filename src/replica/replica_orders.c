@@ -14,7 +14,7 @@
 #include "base/assert.h"
 #include "lease/lease_voters.h"
 #include "lease/quorum.h"
-#include "replica/replica.h"
+#include "replica/replica_copies.h"
 
 /* After a change of the voters, the next one must wait for some time. If at most this much of the
  * wait is left, a request gets TN_ERROR_BUSY (retry) instead of a refusal. */
@@ -37,9 +37,12 @@ int tn__replica_admit(struct tn__replica *replica, const struct tn__newcomer *ne
                       uint64_t random)
 {
     tn__replica_enter(replica, now, random);
-    const struct tn__members_view view = tn__replica_view(replica);
+    const struct tn__members_view view = tn__replica_view_with_copies(replica);
     const struct tn__roster *roster = &replica->members.roster;
     struct tn__roster next;
+    if (newcomer->is_witness && tn__replica_level(replica) < TN_FEATURE_HOLDINGS) {
+        return TN_ERROR_VERSION;
+    }
     return roster->version == 0 || replica->members.is_gone
                ? TN_ERROR_WRONG_CONFIGURATION
                : have(replica, tn__members_admit(roster, newcomer, &view, &next), &next);
@@ -49,7 +52,7 @@ int tn__replica_remove_member(struct tn__replica *replica, tn_node_id id, uint32
                               tn_time now, uint64_t random)
 {
     tn__replica_enter(replica, now, random);
-    const struct tn__members_view view = tn__replica_view(replica);
+    const struct tn__members_view view = tn__replica_view_with_copies(replica);
     const struct tn__roster *roster = &replica->members.roster;
     int32_t place = tn__roster_find(roster, id);
     struct tn__roster next;
@@ -83,7 +86,7 @@ int tn__replica_obey(struct tn__replica *replica, struct tn__members_order *orde
 {
     tn__replica_enter(replica, now, random);
     const struct tn__replica_members *members = &replica->members;
-    const struct tn__members_view view = tn__replica_view(replica);
+    const struct tn__members_view view = tn__replica_view_with_copies(replica);
     struct tn__roster next;
     tn_assert(tn__replica_level(replica) >= TN_FEATURE_MEMBER_ORDERS);
     if (members->roster.version == 0 || members->is_gone) {

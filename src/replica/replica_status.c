@@ -19,7 +19,7 @@ static tn_member_set find_other_members(const struct tn__replica *replica)
     for (uint32_t i = 0; i < options->members_count && i < TN_MEMBERS_MAX; i++) {
         others |= options->members[i] != 0 && i != options->self ? tn__member_bit(i) : 0;
     }
-    return others;
+    return others & ~replica->members.roster.witnesses; /* they have no settings, and never lead */
 }
 
 static void send_status(const struct tn__replica_group *group, enum tn_log_message_kind kind,
@@ -47,7 +47,7 @@ static bool record_peer_settings(struct tn__replica_group *group,
 {
     struct tn__replica *replica = group->replica;
     struct tn__settings stated;
-    if (group->executor == NULL || message->from >= TN_MEMBERS_MAX ||
+    if (group->executor == NULL || group->is_witnessed || message->from >= TN_MEMBERS_MAX ||
         tn__replica_level(replica) < TN_FEATURE_GROUP_SETTINGS ||
         !tn__settings_read(message->count, &stated)) {
         return false;
@@ -86,7 +86,7 @@ void tn__replica_stamp_prepare(const struct tn__replica_group *group,
 bool tn__replica_admits(struct tn__replica_group *group, struct tn_log_message *message)
 {
     if (message->kind == TN_LOG_PREPARE && message->count != 0 &&
-        record_peer_settings(group, message)) {
+        (group->is_witnessed || record_peer_settings(group, message))) {
         message->count = 0;
     }
     return (message->kind != TN_LOG_PREPARE && message->kind != TN_LOG_ABORT) ||
@@ -170,7 +170,7 @@ static void adopt_settings(struct tn__replica_group *group, const struct tn_log_
     if (!tn__settings_are_equal(own, &found)) {
         report_difference(group, 0, &found);
         *own = found;
-        if (found.mode == TN_LOG_MODE_LEASED && replica->lease != NULL) {
+        if (found.mode == TN_LOG_MODE_LEASED && replica->lease != NULL && !group->is_witnessed) {
             group->table = found.table;
         }
     }
@@ -216,6 +216,7 @@ bool tn__replica_follow_settings(struct tn__replica_group *group, bool coordinat
     tn__replica_watch_lag(group);
     tn__replica_follow(replica, group);
     if (tn__replica_level(replica) < TN_FEATURE_GROUP_SETTINGS || status.voters == 0 ||
+        group->is_witnessed ||
         group->id == replica->members.group) { /* the membership log is not configurable */
         return true;
     }

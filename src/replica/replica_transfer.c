@@ -32,7 +32,7 @@ uint32_t tn__replica_transfer_next(void *context, tn_member_set tried)
     const struct tn__frames *frames = &group->replica->frames;
     const struct tn__frames_options *options = &frames->options;
     tn_member_set others = ((tn_member_set)1 << options->members_count) - 1;
-    others &= ~((tn_member_set)1 << options->self);
+    others &= ~((tn_member_set)1 << options->self) & ~group->replica->members.roster.witnesses;
     tn_member_set members = frames->connected[TN_CHANNEL_BULK] & others & ~tried;
     struct tn_log_status status;
     uint32_t leader = TN_TRANSFER_NOBODY;
@@ -190,6 +190,9 @@ void tn__replica_transfer_message(struct tn__replica_group *group,
 {
     struct tn_log_status status;
     tn_log_status(group->log, group->replica->now, &status);
+    if (group->is_witnessed) {
+        return; /* X6: its checkpoint has no state */
+    }
     if (group->executor == NULL || status.state == TN_LOG_STATE_STOPPED) {
         return; /* C3: what a member has that differs from a majority must not spread */
     }

@@ -26,6 +26,7 @@ static void read_standing(const struct tn__replica_group *group, tn_time now,
                           struct tn__standing *standing)
 {
     standing->version = tn__replica_version(group, now);
+    standing->resting = tn__log_resting(group->log);
     tn__replica_known_tenure(group, now, standing);
     const struct tn__executed_voters voters = tn__executor_standing(group->executor, standing);
     standing->voters = name_voters(group->replica, &voters);

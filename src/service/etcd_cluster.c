@@ -364,6 +364,7 @@ static enum tn__etcd_error error_of_order(const struct order *order, int error)
         return order->change.order.proposed_in != 0 ? TN_ETCD_ERROR_TIMEOUT
                                                     : TN_ETCD_ERROR_UNHEALTHY;
     case TN_ERROR_LAST_VOTER:
+    case TN_ERROR_ONLY_COPY:
         return TN_ETCD_ERROR_NOT_STARTED;
     case TN_ERROR_NOT_FOUND:
         return TN_ETCD_ERROR_MEMBER_NOT_FOUND;

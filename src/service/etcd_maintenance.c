@@ -211,6 +211,7 @@ void tn__etcd_move_leader(struct tn__etcd_call *call)
     const struct tn__etcd_move_leader_request *request = call->request;
     struct leader_move *move = tn__arena_take(&call->arena, sizeof(*move));
     tn_node_id target = tn__etcd_find_voter(call, request->target_id);
+    target = tn__roster_names_witness(tn__etcd_view(call->service).roster, target) ? 0 : target;
     if (tn__etcd_view(call->service).owner != call->service->options.self) {
         tn__etcd_fail(call, TN_ETCD_ERROR_NOT_LEADER);
     } else if (move == NULL || target == 0) {

@@ -9,7 +9,9 @@
  *   HOLDS  the leader waits until a majority has acknowledged HOLD, then replies RENEWED
  *
  * HOLD goes first to the voters that acknowledged the last round, and to the others only if those
- * are late. With three voters, that saves a sixth of a renewal's CPU time.
+ * are late. With three voters, that saves a sixth of a renewal's CPU time. A witness that
+ * rests gets it only when the member repeats its RENEW, because each HOLD makes all leases look
+ * renewed to it (X7).
  *
  * All rounds are dropped when the term or the voters change.
  *
@@ -104,7 +106,7 @@ static void begin_holding(struct tn__service *service, struct tn__etcd_round *ro
         tn__note_set_value(&round->answer, i, value);
     }
     if (!end_if_held(service, round)) {
-        round->spared = service->renewals.spared;
+        round->spared = service->renewals.spared | service->renewals.standing.resting;
         tn__etcd_send_to_voters(service, round->held | round->spared, &round->hold);
     }
 }
@@ -117,7 +119,8 @@ static tn_time spread(struct tn__service *service, struct tn__etcd_round *round)
 {
     tn_time spreads_at = round->came_at + SPREAD_NS;
     if (round->spared != 0 && spreads_at <= service->now) {
-        tn__etcd_send_to_voters(service, round->held | ~round->spared, &round->hold);
+        tn_member_set late = round->spared & ~service->renewals.standing.resting;
+        tn__etcd_send_to_voters(service, round->held | ~late, &round->hold);
         round->spared = 0;
     }
     return round->spared != 0 ? spreads_at : TN_TIME_NEVER;

@@ -99,11 +99,15 @@ static bool are_same_voters(const struct tn__standing_voters *one,
  * without a leader must not use up the lease's TTL. So if this member has lost its leader
  * (`outage_at`), subtract the time since that loss (Y13).
  */
-static tn_time reported_age(const struct tn__service *service, int64_t lease)
+static tn_time without_outage(const struct tn__service *service, tn_time age)
 {
     tn_time outage = service->now - tn__smaller(service->now, service->renewals.survey.outage_at);
-    tn_time age = tn__kv_age(service->kv, lease);
     return age - tn__smaller(age, outage);
+}
+
+static tn_time reported_age(const struct tn__service *service, int64_t lease)
+{
+    return without_outage(service, tn__kv_age(service->kv, lease));
 }
 
 /* ---- Replying to queries --------------------------------------------------------------------- */
@@ -297,17 +301,21 @@ void tn__etcd_age_query_init(struct tn__service *service)
 /*
  * Merge a member's reply into survey->page. For each lease in the pending request, that buffer
  * holds the lowest age (time since the last renewal) reported so far. The stored ages date from
- * `told_at`, so add the time elapsed since then before comparing.
+ * `told_at`, so add the time elapsed since then before comparing. A witness does not know when
+ * the group had no leader, so this member's own outage is taken from its ages (X7, Y13).
  */
-static void note_ages(struct tn__service *service, const struct tn__note *ages)
+static void note_ages(struct tn__service *service, tn_node_id from, const struct tn__note *ages)
 {
+    bool is_witness = tn__roster_names_witness(tn__etcd_view(service).roster, from);
     struct tn__etcd_survey *survey = &service->renewals.survey;
     const struct tn__note page = tn__note_of(&survey->page);
     tn_assert(service->now >= survey->told_at);
     for (uint32_t i = 0; i < page.count; i++) {
         const struct tn__note_item kept = tn__note_item(&page, i);
         tn_time lowest = tn__time_after(kept.value, service->now - survey->told_at);
-        tn__note_set_value(&survey->page, i, tn__smaller(lowest, tn__note_item(ages, i).value));
+        tn_time age = tn__note_item(ages, i).value;
+        age = is_witness ? without_outage(service, age) : age;
+        tn__note_set_value(&survey->page, i, tn__smaller(lowest, age));
     }
     survey->told_at = service->now;
 }
@@ -440,7 +448,7 @@ void tn__etcd_take_ages(struct tn__service *service, tn_node_id from, const stru
         return;
     }
     if (has_ages) {
-        note_ages(service, note);
+        note_ages(service, from, note);
     }
     if (survey->state == TN_ETCD_SURVEY_ASKS_VOTERS) {
         *(has_ages ? &survey->told : &survey->unsure) |= tn__etcd_voter_bit(service, from);

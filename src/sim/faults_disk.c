@@ -47,7 +47,8 @@ bool tn__faults_may_hurt(struct tn__faults *faults, uint32_t process)
     tn_member_set voters = faults->shape->log.voters;
     tn_maybe(tn__faults_all_sound(faults));
     if (faults->shape->changes != 0) {
-        return (faults->hurt & ~(1U << process)) == 0 && tn__faults_cluster_may_lose(faults);
+        tn_member_set down = faults->shape->has_witnesses != 0 ? 1U << process : 0;
+        return (faults->hurt & ~(1U << process)) == 0 && tn__faults_cluster_may_lose(faults, down);
     }
     tn_member_set hurt = (faults->hurt | faults->deleters | 1U << process) & voters;
     uint32_t may = ((uint32_t)__builtin_popcount(voters) - 1) / 2;

@@ -37,9 +37,10 @@ struct tn__cluster_call {
 
 /* What is asked of a cluster that changes. */
 struct tn__cluster_changes {
-    bool asks;    /* a newcomer for admission */
-    bool moves;   /* the leaver was the only member, and each refusal of its removal must pass */
-    char name[2]; /* of the newcomer */
+    bool is_witness; /* the newcomer */
+    bool asks;       /* a newcomer for admission */
+    bool moves;      /* the leaver was the only member, and each refusal of its removal must pass */
+    char name[2];    /* of the newcomer */
     char address[4];
     enum tn__calling calling; /* what the operator wants it to become */
     bool reserves;            /* MemberAdd comes before its admission */
@@ -199,7 +200,7 @@ void tn__faults_voters_begin(struct tn__faults *faults);
 tn__happening tn__faults_voters_wake;
 
 /* May one member lose data now? */
-bool tn__faults_cluster_may_lose(const struct tn__faults *faults);
+bool tn__faults_cluster_may_lose(const struct tn__faults *faults, tn_member_set down);
 
 /* ---- faults_levels.c ------------------------------------------------------------------------- */
 

@@ -59,7 +59,8 @@ static bool follows(const struct tn__faults *faults, uint32_t process, uint32_t 
            ((voters >> process & 1U) == 0 || status.configuration == version);
 }
 
-static bool is_settled(const struct tn__faults *faults)
+/* `down`: members that need not run. */
+static bool is_settled(const struct tn__faults *faults, tn_member_set down)
 {
     const struct tn__roster *roster = newest(faults);
     if (roster == NULL || faults->cluster.asks || faults->cluster.leaver[0] != 0 ||
@@ -71,7 +72,10 @@ static bool is_settled(const struct tn__faults *faults)
      * added it. */
     tn_member_set members = tn__roster_members(roster);
     tn_member_set learners = members & ~roster->voters;
-    if (learners != 0 &&
+    tn_member_set one_more = roster->voters | (learners & ~(learners - 1));
+    bool are_surplus = (learners & ~(roster->witnesses & roster->ready)) == 0 &&
+                       !tn__has_full_majorities(one_more, roster->witnesses); /* X2 */
+    if (learners != 0 && !are_surplus &&
         (__builtin_popcount(members) != 2 ||
          faults->world->processes[__builtin_ctz(learners)].calling != TN_CALLING_OWN)) {
         return false;
@@ -80,7 +84,7 @@ static bool is_settled(const struct tn__faults *faults)
         bool is_member = (tn__roster_members(roster) >> i & 1U) != 0;
         bool follows_it = follows(faults, i, roster->voter_version, roster->voters) &&
                           tn__world_roster(faults->world, i)->version == roster->version;
-        if (is_member ? !follows_it : tn__world_is_up(faults->world, i)) {
+        if (is_member ? !follows_it && (down >> i & 1U) == 0 : tn__world_is_up(faults->world, i)) {
             return false;
         }
     }
@@ -121,11 +125,28 @@ static bool have_caught_up(const struct tn__faults *faults, const struct tn__ros
     return true;
 }
 
-bool tn__faults_cluster_may_lose(const struct tn__faults *faults)
+/* X5: has each full voter that runs what a witness may have dropped without being safe? */
+static bool have_two_copies(const struct tn__faults *faults, const struct tn__roster *roster,
+                            tn_member_set down)
+{
+    const struct tn__world *world = faults->world;
+    tn_member_set full = roster->voters & ~roster->witnesses;
+    bool have = __builtin_popcount(full) >= 2;
+    for (full &= ~down; full != 0; full &= full - 1) {
+        for (uint32_t g = 0; g < faults->shape->groups_count; g++) {
+            struct tn_log_recovered found;
+            (void)tn__wal_found(world->processes[__builtin_ctz(full)].wal, g, &found);
+            have = have && found.committed >= world->exposed[g];
+        }
+    }
+    return have;
+}
+
+bool tn__faults_cluster_may_lose(const struct tn__faults *faults, tn_member_set down)
 {
     const struct tn__roster *roster = newest(faults);
-    return roster != NULL && __builtin_popcount(roster->voters) >= 3 && is_settled(faults) &&
-           have_caught_up(faults, roster);
+    return roster != NULL && __builtin_popcount(roster->voters) >= 3 && is_settled(faults, down) &&
+           have_caught_up(faults, roster) && have_two_copies(faults, roster, down);
 }
 
 static bool has_operator(const struct tn__faults *faults)
@@ -138,6 +159,7 @@ static void introduce(struct tn__faults *faults, char name, const char *address)
 {
     struct tn__cluster_changes *cluster = &faults->cluster;
     cluster->asks = true;
+    cluster->is_witness = faults->shape->has_witnesses != 0 && tn__faults_below(faults, 3) == 0;
     cluster->newcomers++;
     cluster->name[0] = name;
     for (uint32_t i = 0; i < sizeof(cluster->disk_id); i++) {
@@ -151,6 +173,7 @@ static void introduce(struct tn__faults *faults, char name, const char *address)
         tn__text_add(&text, "%c%s", name, has_operator(faults) ? ":1" : "");
     }
     bool joins_alone = has_operator(faults) && address != NULL; /* its address is taken */
+    joins_alone = joins_alone || cluster->is_witness;
     cluster->calling = joins_alone ? TN_CALLING_OWN : cluster->disk_id[0] % TN_CALLING_UNKNOWN;
     cluster->reserves = has_operator(faults) && cluster->calling != TN_CALLING_OWN;
     cluster->reservation = (struct tn__cluster_call){0};
@@ -177,7 +200,7 @@ static void begin_change(struct tn__faults *faults)
             call_for(TN_ORDER_REMOVE, roster->version % 3 != 0 ? roster->ids[place] : 0);
         faults->hits[TN_FAULT_MEMBERS]++;
     } else if (kind == 1 && has_room && cluster->newcomers < NEWCOMERS_MAX &&
-               tn__faults_cluster_may_lose(faults) && tn__faults_all_sound(faults) &&
+               tn__faults_cluster_may_lose(faults, 0) && tn__faults_all_sound(faults) &&
                tn__faults_has(faults, TN_FAULT_NEW_DIRECTORY)) {
         introduce(faults, roster->names[place][0], roster->addresses[place]);
         tn__world_lose(faults->world, place);
@@ -202,10 +225,16 @@ static void remove_useless(struct tn__faults *faults)
         bool stays = roster->ids[i] != 0 && (roster->leaving >> i & 1U) == 0;
         bool is_orphan = faults->world->processes[i].id != roster->ids[i] ||
                          !tn__world_is_member(faults->world, i);
-        bool is_mute =
-            roster->leaving != 0 && tn__faults_has_state(faults, i, TN_LOG_STATE_DAMAGED);
+        bool is_mute = (roster->leaving | roster->ready) != 0 &&
+                       tn__faults_has_state(faults, i, TN_LOG_STATE_DAMAGED);
         cluster->mute_looks += stays && is_mute;
-        if (stays && (is_orphan || (is_mute && cluster->mute_looks > MUTE_LOOKS))) {
+        bool is_surplus = /* X2: a full voter can't leave, and has no successor */
+            (roster->voters & roster->witnesses) >> i & 1U &&
+            !tn__has_full_majorities(
+                (roster->voters | (tn__roster_members(roster) & ~roster->witnesses)) &
+                    ~roster->leaving,
+                roster->witnesses);
+        if (stays && (is_orphan || is_surplus || (is_mute && cluster->mute_looks > MUTE_LOOKS))) {
             cluster->leaver[0] = roster->names[i][0];
             cluster->mute_looks = 0;
         }
@@ -293,13 +322,17 @@ static void admit(struct tn__faults *faults, uint32_t process)
     const struct tn__newcomer newcomer = {.name = cluster->name,
                                           .address = cluster->address,
                                           .disk_id = cluster->disk_id,
+                                          .is_witness = cluster->is_witness,
                                           .list = tn__world_list_of(faults->world, cluster->name)};
     uint32_t place;
     int error = tn__world_admit(faults->world, process, &newcomer, &place);
     bool drops = error == TN_ERROR_CONFLICT && !faults->is_calm && cluster->disk_id[1] % 2 == 0;
     faults->world->counts.changes[TN_CHANGE_AGAINST_LIST] += error == TN_ERROR_CONFLICT;
-    cluster->asks =
-        drops || error == TN_ERROR_BUSY || error == TN_ERROR_NO_QUORUM || error == TN_ERROR_HELD;
+    bool is_no_witness = cluster->is_witness && /* it comes as a full member instead */
+                         (error == TN_ERROR_LAST_VOTER || error == TN_ERROR_VERSION);
+    cluster->is_witness = cluster->is_witness && !is_no_witness;
+    cluster->asks = is_no_witness || error == TN_ERROR_ONLY_COPY || drops ||
+                    error == TN_ERROR_BUSY || error == TN_ERROR_NO_QUORUM || error == TN_ERROR_HELD;
     if (error == TN_OK) {
         start_newcomer(faults, place);
     } else if (drops && !faults->world->is_list_dropped) {
@@ -330,6 +363,9 @@ static void wake_cluster(void *context, uint64_t whom)
         }
     }
     uint32_t process = tn__world_someone(faults->world, &faults->random);
+    if (process != TN_WORLD_NONE && tn__world_is_witness(faults->world, process)) {
+        process = TN_WORLD_NONE; /* it sends clients elsewhere */
+    }
     if (process != TN_WORLD_NONE) {
         promote(faults, process);
         process = tn__world_runs(faults->world, process) ? process : TN_WORLD_NONE;
@@ -414,7 +450,7 @@ void tn__faults_voters_begin(struct tn__faults *faults)
 bool tn__faults_settled(const struct tn__faults *faults)
 {
     if (faults->shape->changes != 0) {
-        return is_settled(faults) &&
+        return is_settled(faults, 0) &&
                (faults->options.upgrades == 0 || tn__faults_are_upgraded(faults));
     }
     const struct tn_request *record = newest_record(faults);

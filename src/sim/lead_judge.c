@@ -57,7 +57,7 @@ static tn_member_set find_sound_voters(const struct trial *trial, uint32_t leade
             return 0;
         }
     }
-    return voters;
+    return voters & ~tn__world_roster(world, leader)->witnesses;
 }
 
 static void set_stuck(const struct trial *trial, tn_member_set processes)

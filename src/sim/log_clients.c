@@ -186,8 +186,8 @@ static void call(struct tn__log_clients *clients, struct client *client)
     /* A client with an id keeps to its group: its sequence is one there. */
     uint32_t group = client->is_once ? (uint32_t)((uint64_t)(client - clients->clients) % groups)
                                      : (uint32_t)below(clients, groups);
-    if (process == TN_WORLD_NONE || clients->world->processes[process].groups[group].log == NULL) {
-        finish(clients, client); /* no member is up, or this one has closed or deleted the group */
+    if (process == TN_WORLD_NONE || !tn__world_serves(clients->world, process, group)) {
+        finish(clients, client); /* no member is up, or this one lacks the group */
         return;
     }
     client->process = process;
@@ -224,7 +224,7 @@ static void call_again(struct tn__log_clients *clients, struct client *client)
     uint32_t process = tn__world_someone(clients->world, &clients->random);
     client->generation++;
     wake_in(clients, client, clients->options.timeout_ns);
-    if (process == TN_WORLD_NONE) {
+    if (process == TN_WORLD_NONE || tn__world_is_witness(clients->world, process)) {
         return;
     }
     client->tries++;

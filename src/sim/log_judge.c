@@ -232,6 +232,14 @@ static void judge_state(struct tn__log_judge *judge, const struct tn__sight *sig
     const struct tn__world_group *own = &judge->world->processes[sight->process].groups[group];
     const struct tn__system_state *system = tn__executor_state(own->executor);
     uint64_t number = judge->groups[group].nodes[sight->process].executed;
+    if (own->executor->options.is_witness) {
+        uint64_t checksum = tn__judged_slot_at(judge, group, number)->checksum;
+        if (number > judge->groups[group].replayed || system->slot != number ||
+            (checksum != 0 && checksum != system->checksum)) {
+            BROKEN(rule, "the position at slot %" PRIu64 " is not of the others' log", number);
+        }
+        return;
+    }
     uint64_t ahead = number > own->covered ? number : own->covered;
     const struct tn__registers expected = tn__judged_slot_at(judge, group, ahead)->state;
     struct tn__judged_slot *slot = tn__judged_slot_at(judge, group, number);
@@ -442,7 +450,8 @@ static void see_event(struct tn__log_judge *judge, const struct tn__sight *sight
     }
     if (sight->word == TN_LOG_EVENT_CHECKPOINT) { /* K2 */
         uint64_t slot = sight->event->recovered->committed;
-        if (slot <= node->executed) {
+        bool is_again = tn__world_is_witness(judge->world, sight->process); /* after a start */
+        if (slot < node->executed + (is_again ? 0 : 1)) {
             BROKEN("K2", SLOT " is loaded after slot %" PRIu64, slot, node->executed);
         }
         node->executed = slot;
@@ -509,7 +518,8 @@ void tn__log_judge_readers(struct tn__log_judge *judge)
         uint32_t process = i % world->nodes_count;
         uint32_t g = i / world->nodes_count;
         const struct tn__replica *replica = world->processes[process].replica;
-        bool is_open = replica != NULL && tn__replica_here(replica, g) != NULL;
+        bool is_open = replica != NULL && tn__replica_here(replica, g) != NULL &&
+                       tn__world_serves(world, process, g);
         for (uint64_t slot = 1; is_open && slot <= judge->groups[g].replayed; slot++) {
             enum tn__slot_effect effect = tn__replica_slot_effect(replica, g, slot);
             bool was_skipped = judge->groups[g].slots[slot].told != TN__LOG_ANSWER_EXECUTED;

@@ -16,6 +16,9 @@ const char *const tn__change_words[TN_CHANGES_COUNT] = {
     [TN_CHANGE_MOVED] = "the only member moves to another machine",
     [TN_CHANGE_BESIDE_LIST] = "a member votes that an old list does not name",
     [TN_CHANGE_AGAINST_LIST] = "a newcomer is refused, as an old list would be outvoted",
+    [TN_CHANGE_POSITION] = "a witness stores a safe position",
+    [TN_CHANGE_ONE_COPY] = "a witness drops slots that have one copy",
+    [TN_CHANGE_WITNESS_SERVES] = "a full member fetches slots from a witness",
 };
 
 /* The operator's requests of one kind: removals or promotions. */

@@ -66,7 +66,7 @@ static void pick_member(struct tn__service_client *client)
 {
     const struct tn__world *world = client->all->world;
     client->process = tn__client_below(client, world->nodes_count);
-    for (uint32_t i = 0; i < world->nodes_count && !tn__world_is_member(world, client->process);
+    for (uint32_t i = 0; i < world->nodes_count && !tn__world_is_full(world, client->process);
          i++) {
         client->process = (client->process + 1) % world->nodes_count;
     }

@@ -145,7 +145,8 @@ static bool has_long_command(const struct tn__service_judge *judge)
 {
     bool has = false;
     for (uint32_t i = 0; i < judge->world->nodes_count && !has; i++) {
-        has = tn__world_is_up(judge->world, i) && tn__world_service(judge->world, i)->takes_steps;
+        const struct tn__world_service *host = tn__world_service(judge->world, i);
+        has = host != NULL && host->takes_steps;
     }
     return has;
 }
@@ -374,7 +375,7 @@ static void check_members(struct tn__service_judge *judge)
     for (uint32_t i = 0; i < world->nodes_count; i++) {
         const struct tn__executor *executor = world->processes[i].groups[0].executor;
         struct tn__judged_member *member = &judge->members[i];
-        if (!tn__world_runs(world, i)) {
+        if (!tn__world_runs(world, i) || tn__world_is_witness(world, i)) {
             member->stuck = 0;
             continue;
         }

@@ -13,6 +13,7 @@
 #include "sim/lead_judge.h"
 #include "sim/lock_trials.h"
 #include "sim/members_judge.h"
+#include "sim/witness_judge.h"
 
 #define EVENTS_MAX_DEFAULT 20000U
 #define STORE_EVENTS_MAX_DEFAULT 4000U
@@ -27,6 +28,7 @@ struct tn__simulation {
     struct tn__lease_judge *leases;
     struct tn__log_judge *logs;
     struct tn__members_judge *members;
+    struct tn__witness_judge *witnesses;
     struct tn__faults *faults;
     struct tn__lock_clients *locks;
     struct tn__lock_trials *lock_trials;
@@ -251,6 +253,30 @@ static bool is_led(const struct tn__simulation *simulation, uint32_t group)
     return is_led;
 }
 
+/* The slot that a process has reached in a group. A witness beside two sound full voters has
+ * dropped all before it (X3), if a leader has stayed to say so. */
+static uint64_t reached_by(const struct tn__world *world, uint32_t process, uint32_t group)
+{
+    const struct tn__executor *executor = world->processes[process].groups[group].executor;
+    const struct tn__roster *roster = tn__world_roster(world, process);
+    if (executor->options.is_witness && world->options.modes[group] != TN_LOG_MODE_LEASED) {
+        return UINT64_MAX;
+    }
+    tn_member_set full = roster->voters & ~roster->witnesses;
+    bool has_copies = __builtin_popcount(full) >= 2;
+    for (; executor->options.is_witness && full != 0; full &= full - 1) { /* V4: some stay so */
+        uint32_t voter = (uint32_t)__builtin_ctz(full);
+        has_copies =
+            has_copies && tn__world_log_status(world, voter, group).state != TN_LOG_STATE_DAMAGED;
+    }
+    if (executor->options.is_witness && !has_copies) {
+        return (roster->voters >> process & 1U) != 0
+                   ? tn__world_log_status(world, process, group).committed
+                   : UINT64_MAX;
+    }
+    return tn__executor_executed(executor);
+}
+
 /* Each member has executed all of each group, unless it has deleted the group, and each group has a
  * leader. So all have the same state: inv.P6 sees to that. */
 static bool are_equal(const struct tn__simulation *simulation)
@@ -264,8 +290,8 @@ static bool are_equal(const struct tn__simulation *simulation)
                 (tn__world_is_up(world, i) && group->log == NULL)) {
                 continue;
             }
-            if (!tn__world_is_up(world, i) || tn__executor_executed(group->executor) <
-                                                  tn__log_judge_committed(simulation->logs, g)) {
+            if (!tn__world_is_up(world, i) ||
+                reached_by(world, i, g) < tn__log_judge_committed(simulation->logs, g)) {
                 return false;
             }
             other = group;
@@ -299,7 +325,9 @@ static void await_equality(struct tn__simulation *simulation, is_so *is_equal, c
     struct tn__world *world = simulation->world;
     for (uint32_t i = 0; i < world->nodes_count && !has_failed(simulation); i++) {
         for (uint32_t g = 0; g < world->options.groups_count && tn__world_is_up(world, i); g++) {
-            tn__world_read(world, i, g, TN_READ_LATEST, PATIENCE_NS, 0);
+            if (world->processes[i].groups[g].log == NULL || tn__world_serves(world, i, g)) {
+                tn__world_read(world, i, g, TN_READ_LATEST, PATIENCE_NS, 0);
+            }
         }
     }
     await(simulation, PATIENCE_NS, is_equal, rule, "members do not become equal");
@@ -342,7 +370,7 @@ static bool is_whole(const struct tn__simulation *simulation)
         for (uint32_t job = TN_JOB_WRITE; job < TN_JOBS_END; job++) {
             is = is && (job == TN_JOB_SERVE || process->jobs[job].at <= soon);
         }
-        is = is && (!tn__world_is_member(world, i) ||
+        is = is && (!tn__world_is_full(world, i) ||
                     (tn__world_service(world, i)->service.is_open &&
                      tn__service_is_sure(&tn__world_service(world, i)->service)));
     }
@@ -416,8 +444,8 @@ static void hinder(struct tn__simulation *simulation, uint32_t process)
 
 static void set_stepping(struct tn__world *world, uint32_t process, bool takes_steps)
 {
-    if (tn__world_is_up(world, process)) {
-        struct tn__world_service *host = tn__world_service(world, process);
+    struct tn__world_service *host = tn__world_service(world, process);
+    if (host != NULL) {
         host->is_stalled = host->takes_steps = takes_steps;
     }
 }
@@ -472,6 +500,9 @@ static void run_trial(struct tn__simulation *simulation)
     uint32_t process = tn__world_someone(world, &world->random);
     if (has_failed(simulation)) {
         return;
+    }
+    while (tn__world_service(world, process) == NULL) {
+        process = (process + 1) % world->nodes_count;
     }
     if (simulation->swarm.trial == TN_TRIAL_LONG) {
         execute_slowly(simulation, process);
@@ -577,6 +608,7 @@ void tn__simulation_run(const struct tn__simulation_request *request,
     simulation.leases = tn__lease_judge_new(world);
     simulation.logs = tn__log_judge_new(world);
     simulation.members = tn__members_judge_new(world, simulation.logs);
+    simulation.witnesses = tn__witness_judge_new(world, simulation.logs);
     simulation.service = tn__service_judge_new(world, command_ns(&simulation.swarm));
     simulation.callers = tn__service_clients_new(world, &simulation.swarm.callers);
     simulation.locks = tn__lock_clients_new(world, &simulation.swarm.locks);
@@ -599,6 +631,7 @@ void tn__simulation_run(const struct tn__simulation_request *request,
     tn__world_free(world);
     free(simulation.leases);
     free(simulation.members);
+    free(simulation.witnesses);
     tn__log_judge_free(simulation.logs);
     tn__faults_free(simulation.faults);
     tn__lock_clients_free(simulation.locks);

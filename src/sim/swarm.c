@@ -199,7 +199,7 @@ static void draw_changes(uint64_t *random, const struct tn__swarm_request *reque
                          struct tn__swarm *swarm)
 {
     struct tn__world_options *world = &swarm->world;
-    bool changes = tn__random_below(random, 3) == 0;
+    bool changes = tn__random_below(random, 3) == 0 || request->workload == TN_WORKLOAD_MEMBERS;
     uint32_t standby = 1 + (uint32_t)tn__random_below(random, 3);
     uint32_t room =
         world->nodes_count < TN_WORLD_NODES_MAX ? TN_WORLD_NODES_MAX - world->nodes_count : 0;
@@ -319,6 +319,20 @@ static void draw_programs(uint64_t *random, struct tn__swarm *swarm)
                        world->level >= TN_FEATURE_MACHINE_FILES;
 }
 
+/* Witnesses need feature level 3. A cluster that begins below it is that of release 0.2.0, and gets
+ * them after its upgrade. */
+static void draw_witnesses(uint64_t *random, struct tn__swarm *swarm)
+{
+    struct tn__world_options *world = &swarm->world;
+    bool is_upgraded = tn__random_below(random, 4) == 0;
+    uint32_t most = world->nodes_count / 2;
+    world->level = is_upgraded ? TN_FEATURE_HOLDINGS - 1 : TN_FEATURE_LEVEL;
+    swarm->faults.upgrades = is_upgraded;
+    world->has_witnesses = 1;
+    world->witnesses_count = is_upgraded ? 0 : (uint32_t)PICK(random, most, most, most > 0, 0);
+    world->witness_bytes = PICK(random, 0, 0, 2000, 20000);
+}
+
 /* What the run is about, and how many nodes and groups it has. */
 static enum tn__workload draw_shape(uint64_t *random, const struct tn__swarm_request *request,
                                     struct tn__world_options *world)
@@ -327,6 +341,9 @@ static enum tn__workload draw_shape(uint64_t *random, const struct tn__swarm_req
     uint64_t about = PICK(random, TN_WORKLOAD_LEASE, TN_WORKLOAD_LOG, TN_WORKLOAD_NODE);
     about = world->seed % 4 == 0 ? TN_WORKLOAD_STORE : about;
     about = request->workload == TN_WORKLOAD_NODE ? about : request->workload;
+    if (about == TN_WORKLOAD_MEMBERS) {
+        about = world->seed % 4 == 0 ? TN_WORKLOAD_STORE : TN_WORKLOAD_NODE;
+    }
     about = request->nodes > TN_WORLD_NODES_MAX ? TN_WORKLOAD_LEASE : about;
     world->store = about == TN_WORKLOAD_STORE;
     uint64_t nodes = PICK(random, 1, 2, 3, 3, 3, 3, 3, 4, 5, 5, 7);
@@ -334,7 +351,8 @@ static enum tn__workload draw_shape(uint64_t *random, const struct tn__swarm_req
     uint64_t drift = PICK(random, 1, 500, 500, 10000, 100000, 333333);
     bool diskless = tn__random_below(random, 8) == 0;
     nodes = world->store != 0 && nodes > 3 && world->seed / 4 % 3 != 0 ? 3 : nodes;
-    nodes = world->store != 0 && nodes > 5 ? 5 : nodes;
+    nodes =
+        (world->store != 0 || request->workload == TN_WORKLOAD_MEMBERS) && nodes > 5 ? 5 : nodes;
     world->nodes_count = request->nodes != 0 ? request->nodes : (uint32_t)nodes;
     world->groups_count = about == TN_WORKLOAD_LEASE ? 0 : world->store != 0 ? 1 : (uint32_t)groups;
     world->single_message = tn__random_below(random, 4) == 0;
@@ -373,6 +391,9 @@ void tn__swarm_draw(const struct tn__swarm_request *request, struct tn__swarm *s
     draw_changes(&random, request, swarm);
     draw_once(&random, swarm);
     swarm->faults.upgrades = world->changes != 0 && world->level == TN_FEATURE_LEVEL_FIRST;
+    if (request->workload == TN_WORKLOAD_MEMBERS && world->changes != 0) {
+        draw_witnesses(&random, swarm);
+    }
     draw_list(&random, world);
     swarm->faults.retimes = world->level >= TN_FEATURE_LEASE_TIMES && world->lease.diskless == 0 &&
                             (swarm->faults.faults & TN_OPERATOR_FAULTS) == 0 &&
@@ -446,6 +467,10 @@ void tn__swarm_print(const struct tn__swarm *swarm, struct tn__text *text)
     tn__text_add(text, ", new lease times %u", faults->retimes);
     tn__text_add(text, "\noptions vary %u, machines with covered() %u, with files %u",
                  world->varies, world->covers, world->has_files);
+    if (world->has_witnesses != 0) {
+        tn__text_add(text, "\nwitnesses at first %u, bytes of their logs %" PRIu64,
+                     world->witnesses_count, world->witness_bytes);
+    }
     tn__text_add(text, "\nfaults");
     for (uint32_t i = 0; i < TN_FAULTS_COUNT; i++) {
         if ((faults->faults >> i & 1U) != 0) {

@@ -16,7 +16,8 @@ enum tn__workload {
     TN_WORKLOAD_NODE = 0, /* one of the others, or leases beside logs: drawn from the seed */
     TN_WORKLOAD_LEASE,
     TN_WORKLOAD_LOG,
-    TN_WORKLOAD_STORE, /* etcd's server, on a key-value store */
+    TN_WORKLOAD_STORE,   /* etcd's server, on a key-value store */
+    TN_WORKLOAD_MEMBERS, /* logs or that server, with members that change, and witnesses */
 };
 
 /* What happens to a cluster with etcd's server after the faults, one thing alone. */

@@ -38,6 +38,7 @@
 #include "log/log_check.h"
 #include "replica/greeting.h"
 #include "replica/replica.h"
+#include "service/etcd_witness.h"
 #include "sim/machines.h"
 #include "sim/sim_disk.h"
 #include "store/node_file.h"
@@ -51,7 +52,7 @@
 #define TN_WORLD_GROUPS_MAX 3U
 #define TN_WORLD_FRAMES_MAX 4096U /* in flight: what is sent beyond is lost */
 #define TN_WORLD_LOADS_MAX 16U
-#define TN_WORLD_OBSERVERS_MAX 8U
+#define TN_WORLD_OBSERVERS_MAX 12U
 #define TN_WORLD_NONE UINT32_MAX
 #define TN_WORLD_SOON_NS TN_MICROSECOND
 
@@ -93,6 +94,9 @@ struct tn__world_options {
     uint32_t varies;    /* 1: each opening of a group draws its own options (world_options.c) */
     uint32_t covers;    /* 1: the registers have durable state of their own, and covered() */
     uint32_t has_files; /* 1: and commit(), and files that they hand over (world_files.c) */
+    uint32_t has_witnesses;        /* 1: with `changes`; newcomers may be witnesses */
+    uint32_t witnesses_count;      /* so many of the first members are, the last ones */
+    uint64_t witness_bytes;        /* X5: the bound of their logs; 0: it is never reached */
     struct tn_log_options log;     /* what all machines have in common: window, durations */
     struct tn_lease_options lease; /* likewise: tables, drift; no tables: no leases */
     struct tn__world_service_options service; /* with `store` */
@@ -276,6 +280,9 @@ enum tn__change {
     TN_CHANGE_MOVED,
     TN_CHANGE_BESIDE_LIST,
     TN_CHANGE_AGAINST_LIST,
+    TN_CHANGE_POSITION, /* from here on only with TN_WORKLOAD_MEMBERS */
+    TN_CHANGE_ONE_COPY,
+    TN_CHANGE_WITNESS_SERVES,
     TN_CHANGES_COUNT,
 };
 
@@ -391,11 +398,12 @@ struct tn__world_process {
     struct tn__replica *replica; /* NULL: down */
     struct tn_lease *lease;      /* NULL: down, or there are no leases */
     struct tn__world_group groups[TN_WORLD_GROUPS_MAX];
-    struct tn__crash_notes notes; /* for its reporter, which outlives it (replica/crash.h) */
-    struct tn__memory memory;     /* of payloads */
-    uint32_t blocks;              /* of it, not freed yet */
-    uint32_t lease_event;         /* of this turn: enum tn_event_kind; 0: none */
-    uint32_t crash_in;            /* effects until a crash; 0: none is armed */
+    struct tn__etcd_witness witness; /* X7 */
+    struct tn__crash_notes notes;    /* for its reporter, which outlives it (replica/crash.h) */
+    struct tn__memory memory;        /* of payloads */
+    uint32_t blocks;                 /* of it, not freed yet */
+    uint32_t lease_event;            /* of this turn: enum tn_event_kind; 0: none */
+    uint32_t crash_in;               /* effects until a crash; 0: none is armed */
     enum tn__sim_disk_crash crash_disk;
 
     struct tn__world_clock clock;
@@ -451,6 +459,8 @@ struct tn__world {
     uint64_t numbers;
     uint64_t random;
     uint64_t cluster_tag;
+    /* X5: a witness may drop the slots up to here, though only one full member has them. */
+    uint64_t exposed[TN_WORLD_GROUPS_MAX];
     bool were_upgraded;     /* all members of a roster have run the newest program at one instant */
     bool is_list_dropped;   /* the first name starts without its list from now on */
     struct tn__hello hello; /* what all members have in common */
@@ -503,6 +513,20 @@ static inline bool tn__world_is_member(const struct tn__world *world, uint32_t p
 {
     return world->processes[process].id != 0 && !world->processes[process].has_left;
 }
+
+static inline bool tn__world_is_witness(const struct tn__world *world, uint32_t process)
+{
+    const struct tn__world_process *asked = &world->processes[process];
+    return tn__roster_is_witness(&asked->roster, asked->member);
+}
+
+static inline bool tn__world_is_full(const struct tn__world *world, uint32_t process)
+{
+    return tn__world_is_member(world, process) && !tn__world_is_witness(world, process);
+}
+
+/* Has the process this group open, with its state? Then it takes calls. */
+bool tn__world_serves(const struct tn__world *world, uint32_t process, uint32_t group);
 
 /* Start a process that is down. Errors: those of tn__node_file_open() and tn__wal_open(),
  * TN_ERROR_IO after a planned crash of the disk. It stays down then. */

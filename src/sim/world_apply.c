@@ -280,7 +280,11 @@ int tn__sim_apply_open(struct tn__world_group *group, const struct tn__system_st
     struct tn__world_process *process = group->process;
     uint64_t bytes = process->world->options.checkpoint_bytes;
     struct tn__checkpoint_place place = tn__sim_checkpoint_place(process);
-    make_machine(group, &place);
+    bool is_witness = tn__world_is_witness(process->world, process->index) &&
+                      !tn__world_decides_members(&process->world->options, group->index);
+    if (!is_witness) {
+        make_machine(group, &place);
+    }
     struct tn__executor_options executor = {
         .group = group->index,
         .node = process->id,
@@ -296,7 +300,8 @@ int tn__sim_apply_open(struct tn__world_group *group, const struct tn__system_st
                         .slot = state->slot,
                         .bytes = from != NULL ? tn__checkpoint_bytes(from) : 0},
         .items_max = ITEMS_MAX,
-        .machines_count = 1,
+        .is_witness = is_witness,
+        .machines_count = is_witness ? 0 : 1,
         .machines = &group->machine,
         .leader_changes = group->service != NULL ? tn__sim_service_on_leader : NULL,
         .leader_context = group->service,

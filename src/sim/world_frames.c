@@ -425,6 +425,7 @@ void tn__sim_greetings_init(struct tn__world *world)
     if (options->changes != 0) { /* the first nodes have founded the cluster */
         roster->version = roster->voter_version = roster->founded = 1;
         roster->founders = roster->voters = (1U << roster->count) - 1;
+        roster->witnesses = roster->voters & ~(roster->voters >> options->witnesses_count);
         roster->last_id = roster->ids[roster->count - 1];
         memcpy(roster->cluster_id, hello->cluster_id, sizeof(roster->cluster_id));
         for (uint32_t i = 0; i < roster->count; i++) {

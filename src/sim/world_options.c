@@ -51,6 +51,9 @@ void tn__sim_choose_options(struct tn__world_group *group, bool has_checkpoint,
         bool is_recorded = world->level >= TN_FEATURE_GROUP_SETTINGS || has_record(found, state);
         draw_options(group, world->changes != 0 && is_recorded, options);
     }
+    if (is_program && tn__world_is_witness(process->world, process->index)) {
+        draw_options(group, true, options); /* it knows nothing of the programs */
+    }
     tn__settings_recover(found, has_checkpoint, state, options);
     group->mode = options->mode;
 }

@@ -261,10 +261,27 @@ static void watch_item(void *context, tn_member_set to, const struct tn_message 
     TN__TELL(context, .kind = TN_SIGHT_ITEM, .item = message, .word = to);
 }
 
+/* A witness takes a position that is not safe at its bound, or if it has to skip. */
+static void note_exposed(struct tn__world *world, tn_member_set to,
+                         const struct tn_log_message *message)
+{
+    if (message->kind != TN_LOG_HEARTBEAT || (message->flags & TN_LOG_FLAG_BELOW_RETAINED) == 0) {
+        return;
+    }
+    const struct tn_log_status status =
+        tn__world_log_status(world, (uint32_t)__builtin_ctz(to), message->group);
+    if (world->options.witness_bytes != 0 || status.state != TN_LOG_STATE_FOLLOWER ||
+        status.voters == 0 || status.committed + status.window_slots < message->committed) {
+        uint64_t *exposed = &world->exposed[message->group];
+        *exposed = message->checksum_slot > *exposed ? message->checksum_slot : *exposed;
+    }
+}
+
 static void watch_message(void *context, tn_member_set to, const struct tn_log_message *message,
                           const struct tn_log_entry *entries)
 {
     if (tn__sim_effect(context)) {
+        note_exposed(((struct tn__world_process *)context)->world, to, message);
         TN__TELL(context, .kind = TN_SIGHT_SENT, .group = message->group, .word = to,
                  .message = message, .entries = entries, .entries_count = message->entries_count);
     }
@@ -333,9 +350,41 @@ void tn__sim_add_group(struct tn__world_group *group)
 static enum tn__calling on_calling(void *context)
 {
     const struct tn__world_process *process = context;
-    return process->world->options.service.has_operator != 0
+    return process->world->options.service.has_operator != 0 && process->groups[0].service != NULL
                ? tn__sim_service_calling(process->groups[0].service)
                : (enum tn__calling)process->calling;
+}
+
+static bool on_witness_note(void *context, tn_node_id from, struct tn__span bytes)
+{
+    struct tn__world_process *process = context;
+    struct tn__buffer reply = {0};
+    bool is_note = tn__etcd_witness_note(&process->witness, bytes, tn__sim_now(process),
+                                         &tn__sim_memory, &reply);
+    if (reply.length > 0) {
+        tn__replica_send_note(process->replica, from, reply.bytes, reply.length);
+    }
+    tn__note_drop(&reply, &tn__sim_memory);
+    return is_note;
+}
+
+/* The options of a replica whose members change. */
+static void add_changes(struct tn__world_process *process, struct tn__replica_options *options)
+{
+    const struct tn__world *world = process->world;
+    const struct tn__roster *roster = &process->node_file.record.members;
+    options->places = world->nodes_count;
+    options->frames.connected = 0;
+    memcpy(options->frames.members, roster->ids, sizeof(roster->ids));
+    options->world.members = tn__sim_on_members;
+    options->world.levels = tn__sim_on_levels;
+    options->world.calling = on_calling;
+    options->world.lists = process->greeting.listed;
+    if (tn__world_is_witness(world, process->index)) {
+        options->world.note = on_witness_note;
+        options->witness_bytes_max = world->options.witness_bytes;
+        process->witness = (struct tn__etcd_witness){.held_at = tn__sim_now(process)};
+    }
 }
 
 static void open_replica(struct tn__world_process *process)
@@ -383,13 +432,7 @@ static void open_replica(struct tn__world_process *process)
     memcpy(options.frames.members, wanted->log.nodes, sizeof(wanted->log.nodes));
     const struct tn__roster *roster = &process->node_file.record.members;
     if (wanted->changes != 0) {
-        options.places = world->nodes_count;
-        options.frames.connected = 0;
-        memcpy(options.frames.members, roster->ids, sizeof(roster->ids));
-        options.world.members = tn__sim_on_members;
-        options.world.levels = tn__sim_on_levels;
-        options.world.calling = on_calling;
-        options.world.lists = process->greeting.listed;
+        add_changes(process, &options);
     }
     process->notes = (struct tn__crash_notes){0};
     process->replica =
@@ -551,6 +594,12 @@ void tn__world_resume(struct tn__world *world, uint32_t index, bool frames_first
         process->jobs[TN_JOB_TIMER] = (struct tn__world_plan){0}; /* it may have passed meanwhile */
         plan_timer(process);
     }
+}
+
+bool tn__world_serves(const struct tn__world *world, uint32_t process, uint32_t group)
+{
+    const struct tn__world_group *own = &world->processes[process].groups[group];
+    return own->log != NULL && !own->executor->options.is_witness;
 }
 
 uint32_t tn__world_someone(const struct tn__world *world, uint64_t *random)

@@ -128,6 +128,8 @@ bool tn__census_hear(struct tn__census *census, uint32_t place, const struct tn_
     census->empty |= 1U << place;
     int32_t there = tn__roster_find_name(theirs, census->roster.names[place]);
     tn__roster_set_url(&census->roster, place, theirs->client_urls[there]);
+    census->roster.witnesses &= ~(1U << place);
+    census->roster.witnesses |= tn__roster_is_witness(theirs, (uint32_t)there) ? 1U << place : 0;
     return true;
 }
 
@@ -163,13 +165,18 @@ int tn__census_offer(const struct tn__census *census, const struct tn__roster *a
     memcpy(offer->addresses[own], list->addresses[census->self], sizeof(offer->addresses[own]));
     tn__roster_set_url(offer, own, list->client_urls[census->self]);
     int error = TN_OK;
-    for (uint32_t i = 0; i < list->count && error == TN_OK; i++) {
+    for (uint32_t turn = 0; turn < 2 * list->count && error == TN_OK; turn++) {
+        uint32_t i = turn % list->count;
+        bool is_due =
+            tn__roster_is_witness(list, i) == (turn >= list->count); /* X2: they go last */
         const struct tn__newcomer newcomer = {.name = list->names[i],
+                                              .is_witness = tn__roster_is_witness(list, i),
                                               .address = list->addresses[i],
                                               .disk_id = list->disk_ids[i],
                                               .client_url = list->client_urls[i]};
         const struct tn__roster before = *offer;
-        error = i != census->self ? tn__members_admit(&before, &newcomer, &view, offer) : TN_OK;
+        error = is_due && i != census->self ? tn__members_admit(&before, &newcomer, &view, offer)
+                                            : TN_OK;
     }
     return error;
 }

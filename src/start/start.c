@@ -123,6 +123,25 @@ static bool has_etcd_log(const struct tn__start_options *options)
                : tn__directory_exists(&options->files, options->path, "member/wal");
 }
 
+static bool is_of_witness(const struct tn__node_record *record)
+{
+    return tn__roster_names_witness(&record->members, (tn_node_id)record->node);
+}
+
+/* X9: a directory's role never changes. */
+static int check_role(const struct tn__start *start, bool is_witness, struct tn__text *why)
+{
+    if (is_witness == start->options.is_witness) {
+        return TN_OK;
+    }
+    tn__text_add(why,
+                 "data directory %s belongs to %s: start it %s --witness. To change its role, "
+                 "replace the member: start it with an empty directory",
+                 start->options.path, is_witness ? "a witness" : "a full member",
+                 is_witness ? "with" : "without");
+    return TN_ERROR_WRONG_CONFIGURATION;
+}
+
 /* Refuse to start if the directory has files of both etcd and tenured, or if the member's data is
  * in a subdirectory instead (inv.B2). Also refuse if `tenure init` made the directory for a new
  * cluster, but it is marked as a duplicate of an existing cluster with the same name (inv.B1). */
@@ -154,7 +173,10 @@ static int check_contents(const struct tn__start *start, struct tn__text *why)
         tn__start_add_duplicate_advice(why);
         return TN_ERROR_CONFLICT;
     }
-    return TN_OK;
+    if (found->is_readable) {
+        return check_role(start, is_of_witness(&found->record), why);
+    }
+    return found->has_etcd ? check_role(start, false, why) : TN_OK;
 }
 
 int tn__start_inspect(struct tn__start *start, struct tn__text *why)
@@ -331,7 +353,8 @@ static struct tn__node_file_options make_file_options(const struct tn__start *st
         .table_names = hello->table_names,
         .tables_count = hello->tables_count,
         .level = is_admitted ? start->level : own_level,
-        .bootstrap = is_admitted ? !start->directory.is_readable : settings->founds,
+        .bootstrap = is_admitted ? !start->directory.is_readable
+                                 : settings->founds && !start->options.is_witness,
         .asks_first = settings->targets_count > 0 && start->question != TN_QUESTION_SETTLED,
         .random = start->options.entropy.restart_word,
     };
@@ -372,7 +395,11 @@ int tn__start_open(struct tn__start *start, struct tn__node_file *node_file, str
     char reason[1024] = "";
     /* The cluster's name is stored only after that cluster has admitted this node. */
     bool stores_name = is_admitted && !start->directory.is_readable && start->cluster[0] != '\0';
-    int error = stores_name ? use_name_file(start, true, why) : TN_OK;
+    int error =
+        is_admitted
+            ? check_role(start, tn__roster_names_witness(&start->admitted, start->node), why)
+            : TN_OK;
+    error = error == TN_OK && stores_name ? use_name_file(start, true, why) : error;
     if (error != TN_OK) {
         return error;
     }
@@ -381,10 +408,21 @@ int tn__start_open(struct tn__start *start, struct tn__node_file *node_file, str
         error =
             tn__convert_open(node_file, &options, memory, &is_converted, reason, sizeof(reason));
     }
-    if (error == TN_OK) {
+    if (error == TN_OK) { /* the inspection can't read a node file of a former format */
+        error = check_role(start, is_of_witness(&node_file->record), why);
+        if (error != TN_OK) {
+            tn__node_file_close(node_file);
+            return error;
+        }
         log_opening(start, is_converted);
         start->state = TN_START_DONE;
         return TN_OK;
+    }
+    if (error == TN_ERROR_NOT_FOUND && start->options.is_witness &&
+        start->settings.targets_count == 0) {
+        tn__text_add(why, "--witness: a witness can't found a cluster alone. Name the full members "
+                          "with --join or --peers");
+        return TN_ERROR_INVALID;
     }
     if (error == TN_ERROR_NOT_FOUND && !options.bootstrap && !is_admitted) {
         return ask_as_empty(start, why);

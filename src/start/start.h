@@ -35,6 +35,7 @@
  *   inv.B2  No directory opens as an empty one while it has data of etcd or of a member.
  *   inv.B3  Only OPEN increments the restart counter in the node file. An attempt that ends before
  *           that does not count as a run of the member, so a startup can be aborted at any time.
+ *   X9      A directory opens as a witness if and only if it was admitted as one.
  *
  * The module makes no system calls itself: all file access goes through store/file.h.
  */
@@ -81,6 +82,7 @@ struct tn__start_options {
     const char *name;    /* the name of this member */
     const char *wal_dir; /* etcd's WAL directory; NULL: member/wal */
     bool takes_over;     /* the caller can convert a data directory of etcd (TN_START_TAKE_OVER) */
+    bool is_witness;
     /* No cluster name was configured, so use the name stored in the data directory. */
     bool recalls_name;
     /* No cluster name was configured, so a node with an empty directory adopts the name of the

@@ -50,7 +50,8 @@ static void list_targets(struct tn__start *start)
     struct tn__roster *roster = &start->hello.members;
     uint32_t self = settings->targets_count;
     *roster = (struct tn__roster){.count = (uint16_t)(self + 1),
-                                  .followers = settings->follows ? 1U << self : 0};
+                                  .followers = settings->follows ? 1U << self : 0,
+                                  .witnesses = start->options.is_witness ? 1U << self : 0};
     for (uint32_t i = 0; i < self; i++) {
         struct tn__text name;
         tn__text_init(&name, roster->names[i], sizeof(roster->names[i]));
@@ -82,6 +83,10 @@ void tn__start_begin_asking(struct tn__start *start, const uint8_t disk_id[TN_DI
     tn__roster_set_url(&start->census.roster, self, own->client_address);
     start->question = TN_QUESTION_ADMISSION;
     start->state = TN_START_ASK;
+    if (start->options.is_witness) { /* an earlier release would admit it as a full member */
+        start->census.roster.witnesses = 1U << self;
+        hello->version_min = tn__protocol_of_level(TN_FEATURE_HOLDINGS);
+    }
     if (start->directory.is_readable) {
         hello->restored = record->restored;
         if (tn__node_record_is_founded(record)) {
@@ -301,10 +306,9 @@ static int hear_newcomer(struct tn__start *start, const struct tn__hello_arrival
             return TN_ERROR_WRONG_MEMBER;
         }
         if (theirs->version_max < start->hello.version_min) {
-            tn__text_add(why,
-                         "%s runs tenure %s, which is too old for the restored cluster: "
-                         "upgrade it",
-                         theirs->name, tn__hello_program(theirs).release);
+            tn__text_add(why, "%s runs tenure %s, which is too old for %s: upgrade it",
+                         theirs->name, tn__hello_program(theirs).release,
+                         start->options.is_witness ? "a witness" : "the restored cluster");
             return TN_ERROR_VERSION;
         }
         if (!tn__census_hear(census, (uint32_t)place, list, theirs->disk_id,
@@ -400,10 +404,19 @@ static void log_start(const struct tn__start *start, const char *text, const cha
  * connection, no message from an earlier attempt to create the cluster can still reach it. If this
  * node was restored from a backup, it does not start yet, but offers its member list to the
  * others. */
-static int end_census(struct tn__start *start)
+static int end_census(struct tn__start *start, struct tn__text *why)
 {
     struct tn__census *census = &start->census;
     const uint8_t *cluster_id = start->options.entropy.cluster_id;
+    if (!tn__has_full_majorities(census->roster.voters, census->roster.witnesses)) { /* X2 */
+        tn__text_add(why, "the witnesses are a majority of --peers: at least half of the members "
+                          "must start without --witness");
+        return TN_ERROR_WRONG_CONFIGURATION;
+    }
+    if (census->roster.witnesses != 0 && census->level < TN_FEATURE_HOLDINGS) {
+        tn__text_add(why, "a member of --peers is too old for a witness: upgrade it");
+        return TN_ERROR_VERSION;
+    }
     if (!start->directory.is_readable) {
         log_start(start,
                   "founds the cluster, as all members of --peers have empty data "
@@ -453,7 +466,7 @@ int tn__start_end_round(struct tn__start *start, struct tn__text *why)
     bool is_final;
     int error = TN_OK;
     if (start->admitted.count == 0 && start->census.round != start->round) {
-        error = start->census.round > 2 ? end_census(start) : TN_OK;
+        error = start->census.round > 2 ? end_census(start, why) : TN_OK;
         start->state = start->census.round > 2 ? start->state : TN_START_ASK;
     } else if (start->admitted.count == 0 && start->question == TN_QUESTION_OTHER_CLUSTER) {
         return end_search(start, why);

@@ -677,6 +677,6 @@ int tn__checkpoint_next_part(struct tn_checkpoint *from, uint32_t *part)
     *part = from->part;
     bool is_known = *part < TN_MACHINE_RESERVED_MIN || *part == TN_CHECKPOINT_PART_COVERED ||
                     *part == TN_CHECKPOINT_PART_LAST || *part == TN_CHECKPOINT_PART_SKIPPED ||
-                    *part == TN_CHECKPOINT_PART_FILES;
+                    *part == TN_CHECKPOINT_PART_FILES || *part == TN_CHECKPOINT_PART_HOLDERS;
     return error == 0 && !is_known ? TN_ERROR_VERSION : error;
 }

@@ -70,6 +70,9 @@
  * (machine_files.h). */
 #define TN_CHECKPOINT_PART_FILES (TN_MACHINE_RESERVED_MIN + 10U)
 
+/* In a witness's position that is not safe: the places of the members that have its slots (X5). */
+#define TN_CHECKPOINT_PART_HOLDERS (TN_MACHINE_RESERVED_MIN + 11U)
+
 struct tn__checkpoint_head {
     uint8_t cluster_id[16];
     uint8_t id[TN_CHECKPOINT_ID_BYTES]; /* random, another one for each file */

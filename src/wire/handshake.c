@@ -160,6 +160,11 @@ bool tn__hello_has_last_write(const struct tn__hello *hello)
            hello->version_max >= tn__protocol_of_level(TN_FEATURE_HEALTH);
 }
 
+static bool states_third_part(const struct tn__hello *hello)
+{
+    return hello->version_max >= tn__protocol_of_level(TN_FEATURE_HOLDINGS);
+}
+
 uint32_t tn__hello_write(uint8_t *bytes, const struct tn__hello *hello, tn_node_id receiver,
                          uint64_t counter)
 {
@@ -209,6 +214,7 @@ uint32_t tn__hello_write(uint8_t *bytes, const struct tn__hello *hello, tn_node_
         tn__put_u64(at + 8, hello->last_write.revision);
         at += LAST_WRITE_BYTES;
     }
+    at += states_third_part(hello) ? tn__roster_write_third(at, &hello->members) : 0;
     struct tn__frame_header header = {
         .cluster_tag = tn__frame_cluster_tag(hello->cluster_id),
         .restart_word = hello->restart_word,
@@ -267,7 +273,7 @@ static const uint8_t *hello_lists_read(const uint8_t *body, const uint8_t *end,
     return roster_bytes != 0 ? at + roster_bytes : NULL;
 }
 
-/* The last field. Returns the end; NULL: the bytes are too few. */
+/* The last fields. Returns the end; NULL: they are not well formed. */
 static const uint8_t *hello_end_read(const uint8_t *at, const uint8_t *end, struct tn__hello *hello)
 {
     size_t bytes = has_restored(hello)               ? TN_RESTORED_BYTES
@@ -281,7 +287,12 @@ static const uint8_t *hello_end_read(const uint8_t *at, const uint8_t *end, stru
     } else if (bytes > 0) {
         hello->last_write = (struct tn__last_write){tn__get_u64(at), tn__get_u64(at + 8)};
     }
-    return at + bytes;
+    at += bytes;
+    if (!states_third_part(hello)) {
+        return at;
+    }
+    bytes = tn__roster_read_third(at, (size_t)(end - at), &hello->members);
+    return bytes != 0 ? at + bytes : NULL;
 }
 
 int tn__hello_read(const uint8_t *bytes, const struct tn__frame_header *header,

@@ -26,7 +26,8 @@
  *                  members 1, and the CRC-32C of each 4; if the highest version is 5 or more: the
  *                  version of the program, behind a byte with its length; the roster's second part
  * From version 5 on, a newcomer ends with what its directory was restored from (base/restored.h).
- * From version 6 on, a member ends with its last write: slot 8, revision 8.
+ * From version 6 on, a member goes on with its last write: slot 8, revision 8. Both end with the
+ * roster's third part.
  * A sender whose highest version is above ours may append; what it appends is not looked at. So
  * members of different versions can read enough of each other to refuse in a sentence.
  *

@@ -585,7 +585,8 @@ void log_cluster_start(struct log_cluster *cluster, uint32_t index)
     memset(node->reads, 0, READS_MAX * sizeof(node->reads[0]));
     node->log = tn_log_init(memory, &node->options, &recovered, cluster->now);
     node->has_position = false;
-    tn__log_set_roles(node->log, cluster->witnesses, cluster->leaving);
+    tn__log_set_roles(node->log,
+                      &(struct tn__log_roles){cluster->witnesses, cluster->leaving, false});
     restore(node, &recovered);
     tn_log_check(node->log, cluster->now);
     cluster_fire(cluster, index);

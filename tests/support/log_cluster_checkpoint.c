@@ -56,7 +56,8 @@ void cluster_set_leaving(struct log_cluster *cluster, uint32_t leaving)
     cluster->leaving = leaving;
     for (uint32_t i = 0; i < cluster->nodes_count; i++) {
         if (cluster->nodes[i].log != NULL) {
-            tn__log_set_roles(cluster->nodes[i].log, cluster->witnesses, leaving);
+            tn__log_set_roles(cluster->nodes[i].log,
+                              &(struct tn__log_roles){cluster->witnesses, leaving, false});
         }
     }
 }

@@ -16,6 +16,7 @@ static const uint32_t columns[] = {
 };
 
 #define OTHERS "warning: another member is away, or has a trouble"
+#define COPIES "warning: with a witness, a group has one copy, or waits for it"
 #define SOON "warning: the last backup failed, or a certificate expires within 30 days"
 #define READS "serializable_read linearizable_read"
 
@@ -54,6 +55,8 @@ static const struct {
     [TN_FACT_NO_VOTER] = {"follower, or learner that is to stay one", ".......", "non_learner"},
     [TN_FACT_OTHER_CLUSTER] = {"warning: a member of another cluster connects", ".......", ""},
     [TN_FACT_LEADERLESS_LOG] = {"warning: a group of the program has no leader", ".......", ""},
+    [TN_FACT_NO_COPY] = {COPIES, ".......", ""},
+    [TN_FACT_ONE_COPY] = {COPIES, ".......", ""},
     [TN_FACT_MEMBER_AWAY] = {OTHERS, ".......", ""},
     [TN_FACT_MEMBER_TROUBLE] = {OTHERS, ".......", ""},
     [TN_FACT_BACKUP] = {SOON, ".......", ""},

@@ -97,7 +97,8 @@ static struct tn__roster changed(void)
     return roster;
 }
 
-/* The second part follows the bytes of the first level, and its URLs are bounded together. */
+/* The second and the third part follow the bytes of the first level, and its URLs are bounded
+ * together. */
 static void check_second_part(struct tn__roster *longest)
 {
     uint8_t first[TN_ROSTER_BYTES_MAX];
@@ -114,12 +115,17 @@ static void check_second_part(struct tn__roster *longest)
     }
     longest->pinned = 2;
     assert_int_equal(tn__roster_level(longest), 2);
+    uint32_t second_length = tn__roster_write(bytes, longest);
+    memset(bytes + second_length, 0, TN_ROSTER_THIRD_BYTES);
+    assert_int_equal(tn__roster_read(bytes, sizeof(bytes), &read), 0);
+    longest->placed = 1;
+    assert_int_equal(tn__roster_level(longest), 3);
     assert_int_equal(tn__roster_write(bytes, longest), TN_ROSTER_BYTES_MAX);
     assert_memory_equal(bytes, first, first_length);
     assert_int_equal(tn__roster_read(bytes, sizeof(bytes), &read), sizeof(bytes));
     assert_memory_equal(&read, longest, sizeof(read));
     for (uint32_t cut = first_length + 1; cut < sizeof(bytes); cut++) {
-        assert_int_equal(tn__roster_read(bytes, cut, &read), 0);
+        assert_int_equal(tn__roster_read(bytes, cut, &read), cut == second_length ? cut : 0);
     }
     url[strlen(url)] = 'u';
     tn__roster_set_url(longest, 0, url);

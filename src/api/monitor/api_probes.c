@@ -11,7 +11,9 @@
 #include "lease/lease_view.h"
 #include "node/group/node_group_halt.h"
 #include "node/disk/node_store_fault.h"
+#include "node/group/group_name.h"
 #include "os/clock.h"
+#include "replica/replica_copies.h"
 
 #define LOOK_NS (50 * TN_MILLISECOND)
 
@@ -40,7 +42,8 @@ static void gather_waits(const struct tn__api *api, const struct tn_lease_status
     enum tn__fact idle = tn__replica_is_alone(tn__node_replica_of(node)) ? TN_FACT_LONE_IDLE_WAIT
                                                                          : TN_FACT_IDLE_WAIT;
     for (uint32_t i = 0; i < count; i++) {
-        bool is_used = api->store == NULL || i + 1 == count || lease->table_names[i] > 0;
+        bool has_store = api->store != NULL || tn__node_config_of(node)->is_witness;
+        bool is_used = !has_store || i + 1 == count || lease->table_names[i] > 0;
         note(facts, is_used ? TN_FACT_RESTART_WAIT : idle,
              now < tn__lease_restart_wait_end(tn__node_leases_of(node), i),
              "this node started a moment ago and does not vote yet (restart wait)");
@@ -164,6 +167,29 @@ static void gather_warnings(const struct tn_node *node, tn_time now, struct tn__
          "names the file");
 }
 
+/* X5. Without witnesses each majority has the state, and a missing member is warning enough. */
+static void gather_copies(const struct tn_node *node, struct tn__facts *facts)
+{
+    const struct tn__roster *roster = &tn__node_config_of(node)->roster;
+    if (roster->witnesses == 0) {
+        return;
+    }
+    const struct tn__copies copies = tn__replica_fewest_copies(tn__node_replica_of(node));
+    tn_member_set named = copies.awaited != 0 ? copies.awaited : copies.holders;
+    struct tn__text text;
+    tn__text_init(&text, facts->copies, sizeof(facts->copies));
+    tn__text_add(&text, "%s %s ", tn__group_name(copies.group & TN_GROUP_ID_MAX).text,
+                 copies.awaited != 0 ? "waits for" : "has one copy, at");
+    for (; named != 0; named &= named - 1) {
+        tn__text_add(&text, "%s%s", roster->names[__builtin_ctz(named)],
+                     (named & (named - 1)) != 0 ? " or " : "");
+    }
+    tn__text_add(&text, "%s",
+                 copies.awaited != 0 ? ": no connected member has its newest writes" : "");
+    note(facts, TN_FACT_NO_COPY, copies.awaited != 0, facts->copies);
+    note(facts, TN_FACT_ONE_COPY, __builtin_popcount(copies.holders) == 1, facts->copies);
+}
+
 json_t *tn__api_json_health(const struct tn__facts *facts)
 {
     json_t *conditions = json_array();
@@ -191,6 +217,7 @@ void tn__api_facts(struct tn__api *api, struct tn__facts *facts)
     gather_node(api, now, facts);
     gather_vote(api, facts);
     gather_warnings(api->node, now, facts);
+    gather_copies(api->node, facts);
     if (api->store != NULL) {
         gather_store(api, now, facts);
     }

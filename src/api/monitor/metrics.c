@@ -10,6 +10,8 @@
 #include "api/monitor/metrics_text.h"
 #include "base/assert.h"
 #include "node/disk/node_store_fault.h"
+#include "replica/replica_copies.h"
+#include "replica/replica_witness.h"
 
 /* By its name the metric is a counter or a gauge. */
 static const char *kind_of(const char *name)
@@ -200,6 +202,13 @@ void tn__metrics_groups_gather(struct tn__metrics_groups *groups, const struct t
     struct tn_group_status statuses[LOOK_MAX];
     memset(groups, 0, sizeof(*groups));
     groups->disk_fault = tn__node_disk_fault(node) != NULL;
+    const struct tn__replica *replica = tn__node_replica_of(node);
+    const struct tn__copies copies = tn__replica_fewest_copies(replica);
+    groups->witnesses = (uint32_t)__builtin_popcount(replica->members.roster.witnesses);
+    groups->is_witness = tn__replica_is_witness(replica);
+    groups->has_copies = copies.group != TN_NO_GROUP;
+    groups->copies = (uint32_t)__builtin_popcount(copies.holders);
+    groups->witnessed_bytes = tn__replica_witnessed_bytes(replica);
     uint32_t first = 0;
     uint32_t count;
     do {
@@ -211,8 +220,21 @@ void tn__metrics_groups_gather(struct tn__metrics_groups *groups, const struct t
     } while (count == LOOK_MAX);
 }
 
+static void write_copies(struct tn__text *text, const struct tn__metrics_groups *groups)
+{
+    value(text, "tenure_witnesses", "members that are witnesses", groups->witnesses);
+    value(text, "tenure_is_witness", "1 if this member is a witness", groups->is_witness);
+    value(text, "tenure_witness_log_bytes", "of the log that this witness keeps for others",
+          groups->witnessed_bytes);
+    if (groups->has_copies != 0) {
+        value(text, "tenure_copies", "members with the newest writes, of the group with the fewest",
+              groups->copies);
+    }
+}
+
 static void write_groups(struct tn__text *text, const struct tn__metrics_groups *groups)
 {
+    write_copies(text, groups);
     value(text, "tenure_groups", "groups open at this node", groups->count);
     head(text, "tenure_groups_state", "groups in that state at this node");
     for (uint32_t state = TN_LOG_STATE_FOLLOWER; state <= TN_LOG_STATE_BEHIND; state++) {

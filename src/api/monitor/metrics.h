@@ -26,6 +26,11 @@ struct tn__metrics_groups {
     uint32_t ready;
     uint32_t stalled;
     uint32_t disk_fault; /* 1: tn__node_disk_fault() has a reason */
+    uint32_t witnesses;  /* members that are */
+    uint32_t is_witness;
+    uint32_t has_copies; /* 1: this member has a group, so `copies` is valid */
+    uint32_t copies;
+    uint64_t witnessed_bytes;
     uint64_t waiting;
     uint64_t calls;
     uint64_t retries;

@@ -158,6 +158,7 @@
     X(UNDECIDED, "undecided", 503)                                                                 \
     X(STOPPING, "stopping", 503)                                                                   \
     X(JOINING, "joining", 503)                                                                     \
+    X(WITNESS, "witness", 503)                                                                     \
     X(TIMEOUT, "timeout", 504)                                                                     \
     X(NOT_OFFERED, "not_offered", 501)
 

@@ -481,6 +481,36 @@ static enum tn__right right_of(const struct tn__api_call *call, const struct rou
     return call->connection->monitors ? PUBLIC : route->right;
 }
 
+/* X1. A witness has no store, so it can't check a login either. */
+static bool is_for_full_members(const struct tn__api_call *call)
+{
+    const struct route *other;
+    const struct route *route = find_route(call, call->connection->request.method, &other);
+    if (route == NULL) {
+        return other == NULL;
+    }
+    return route->method == TN__HTTP_POST ||
+           (tn__node_config_of(call->api->node)->login_required && right_of(call, route) != PUBLIC);
+}
+
+static void send_elsewhere(struct tn__api_call *call)
+{
+    const struct tn__roster *roster = &tn__node_config_of(call->api->node)->roster;
+    tn_member_set full = tn__roster_members(roster) & ~roster->witnesses & ~roster->leaving;
+    json_t *urls = json_array();
+    for (; full != 0; full &= full - 1) {
+        const char *url = roster->client_urls[__builtin_ctz(full)];
+        if (url[0] != '\0') {
+            json_array_append_new(urls, json_string(url));
+        }
+    }
+    const char *first = json_string_value(json_array_get(urls, 0));
+    tn__api_fail(call->connection, TN_API_ERROR_WITNESS, json_pack("{s:O}", "members", urls),
+                 "this member is a witness, and serves no clients: use a full member%s%s",
+                 first != NULL ? ", such as " : "", first != NULL ? first : "");
+    json_decref(urls);
+}
+
 void tn__api_serve(struct tn__connection *connection, tn_time now)
 {
     struct tn__api_call call = {.connection = connection, .api = connection->api, .now = now};
@@ -498,6 +528,11 @@ void tn__api_serve(struct tn__connection *connection, tn_time now)
     }
     if (!connection->monitors && tn__etcd_is_asked(connection->api, &call.target)) {
         tn__etcd_serve(&call);
+        return;
+    }
+    if (tn__node_config_of(call.api->node)->is_witness && !connection->monitors &&
+        is_for_full_members(&call)) {
+        send_elsewhere(&call);
         return;
     }
     const struct route *route = take_route(&call);

@@ -169,6 +169,9 @@ void tn__api_leader(struct tn__api_call *call)
     } else if (length > 0 && member < 0) {
         tn__api_fail(call->connection, TN_API_ERROR_NOT_FOUND, NULL,
                      "\"%s\" is not a member: see tenure status, or GET /v1/status", to);
+    } else if (member >= 0 && tn__roster_is_witness(&config->roster, (uint32_t)member)) {
+        tn__api_fail(call->connection, TN_API_ERROR_CONFLICT, NULL,
+                     "\"%s\" is a witness, and can't lead. Name a full member", to);
     } else if (tn__node_groups_look(node, (uint32_t)group, &status, 1) == 0 ||
                status.log.group != group || status.log.mode != TN_LOG_MODE_LEASED) {
         tn__api_fail(call->connection, TN_API_ERROR_NOT_FOUND, NULL,

@@ -538,6 +538,11 @@ static bool take_successor(struct tn__api_call *call, tn_node_id *successor)
                      "\"%s\" is not a member: see tenure status, or GET /v1/status", to);
         return false;
     }
+    if (tn__roster_names_witness(&config->roster, *successor)) { /* X10 */
+        tn__api_fail(call->connection, TN_API_ERROR_BAD_REQUEST, NULL,
+                     "%s is a witness, and holds no locks: name a full member", to);
+        return false;
+    }
     if (*successor == config->ids[config->self]) {
         tn__api_fail(call->connection, TN_API_ERROR_BAD_REQUEST, NULL,
                      "%s has the lock already: name another member", to);

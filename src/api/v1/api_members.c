@@ -2,9 +2,13 @@
 #define _GNU_SOURCE
 #include "api/port/api.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include <tenure/error.h>
+
+#include "node/group/group_name.h"
+#include "replica/replica_copies.h"
 
 /* A call that waits for a removal is answered "busy" if that is not decided for so long. */
 #define DECIDE_NS (500 * TN_MILLISECOND)
@@ -45,21 +49,25 @@ void tn__api_members(struct tn__api_call *call)
     for (uint32_t i = 0; i < members.count; i++) {
         json_t *member = member_of(call->api->node, &members.list[i]);
         uint64_t lag;
+        json_object_set_new(member, "witness", json_boolean(members.witnesses >> i & 1U));
         if (asks != 0 && tn__hints_ask_lag(call->api, members.list[i].id, call->now, &lag)) {
             json_object_set_new(member, "lag", json_integer((json_int_t)(lag & INT64_MAX)));
         }
         json_array_append_new(list, member);
     }
+    bool has_copies =
+        tn__replica_fewest_copies(tn__node_replica_of(call->api->node)).group != TN_NO_GROUP;
     char id[2 * sizeof(members.cluster_id) + 1];
     struct tn__text text;
     tn__text_init(&text, id, sizeof(id));
     tn__text_add_hex(&text, members.cluster_id, sizeof(members.cluster_id));
     tn__api_answer(call->connection, 200,
-                   json_pack("{s:s, s:I, s:i, s:o, s:o*}", "cluster_id", id, "version",
+                   json_pack("{s:s, s:I, s:i, s:o, s:o*, s:o*}", "cluster_id", id, "version",
                              (json_int_t)members.version, "level",
                              (int)tn_node_feature_level(call->api->node), "members", list,
                              "closed_group",
-                             members.closed_group < 0 ? NULL : json_integer(members.closed_group)));
+                             members.closed_group < 0 ? NULL : json_integer(members.closed_group),
+                             "copies", has_copies ? json_integer(members.copies) : NULL));
 }
 
 /* Why a member can't leave, with the way out. */
@@ -94,7 +102,21 @@ static enum tn__api_error refusal_of(int error, const char **reason)
 static void refuse(struct tn__connection *connection, int error, tn_node_id id, const char *name)
 {
     const char *reason;
+    char text[256];
+    const struct tn__replica *replica = tn__node_replica_of(connection->api->node);
+    int32_t place = tn__roster_find(&replica->members.roster, id);
     enum tn__api_error kind = refusal_of(error, &reason);
+    if (error == TN_ERROR_LAST_VOTER && replica->members.roster.witnesses != 0) {
+        reason = "without it the witnesses would be a majority. Add a full member first, or remove "
+                 "a witness";
+    } else if (error == TN_ERROR_ONLY_COPY && place >= 0) {
+        uint32_t key = tn__replica_only_copy(replica, (uint32_t)place);
+        snprintf(text, sizeof(text),
+                 "it has the only copy of %s. Start it, and wait until another full member has "
+                 "caught up",
+                 tn__group_name(key & TN_GROUP_ID_MAX).text);
+        reason = text;
+    }
     tn__api_fail(connection, kind, id != 0 ? json_pack("{s:i}", "node", (int)id) : NULL,
                  "member %s: %s", name, reason);
 }

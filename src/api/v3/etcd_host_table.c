@@ -249,7 +249,8 @@ static void contact_of(void *context, uint32_t place, struct tn__service_contact
         bool is_known = status.client_url[0] != '\0' || contact->is_connected;
         url = is_known ? status.client_url : config->roster.client_urls[place];
     }
-    snprintf(contact->client_url, sizeof(contact->client_url), "%s", url);
+    snprintf(contact->client_url, sizeof(contact->client_url), "%s",
+             tn__roster_is_witness(&config->roster, place) ? "" : url);
 }
 
 static void begin_change(void *context, struct tn__member_change *change)

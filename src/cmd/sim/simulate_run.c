@@ -24,8 +24,9 @@ static const struct tn__flag option_table[] = {
     TN_FLAG(TEXT, "without", "faults to leave out, by name, separated by commas",
             .argument = "LIST"),
     TN_FLAG(CHOICE, "workload",
-            "what is run: leases, logs, any of all, or\netcd's server on a key-value store",
-            .fallback = "node", .choices = "node|lease|log|store"),
+            "what is run: leases, logs, any of all,\netcd's server on a key-value store, or\n"
+            "members with witnesses and moving groups",
+            .fallback = "node", .choices = "node|lease|log|store|members"),
     TN_FLAG(SWITCH, "trace", "print all that happens; one seed, one thread"),
     TN_FLAG(SWITCH, "quiet", "no table of faults"),
     TN_FLAG(SWITCH, "json", "end with one JSON object"),
@@ -66,10 +67,11 @@ static bool fill(struct tn__run_campaign *campaign, struct tn__flags *flags)
     const char *without = tn__flag_text(flags, "without");
     request->swarm.seed = tn__flag_number(flags, "seed");
     request->swarm.nodes = (uint32_t)tn__flag_number(flags, "nodes");
-    request->swarm.workload = strcmp(workload, "lease") == 0   ? TN_WORKLOAD_LEASE
-                              : strcmp(workload, "log") == 0   ? TN_WORKLOAD_LOG
-                              : strcmp(workload, "store") == 0 ? TN_WORKLOAD_STORE
-                                                               : TN_WORKLOAD_NODE;
+    request->swarm.workload = strcmp(workload, "lease") == 0     ? TN_WORKLOAD_LEASE
+                              : strcmp(workload, "log") == 0     ? TN_WORKLOAD_LOG
+                              : strcmp(workload, "members") == 0 ? TN_WORKLOAD_MEMBERS
+                              : strcmp(workload, "store") == 0   ? TN_WORKLOAD_STORE
+                                                                 : TN_WORKLOAD_NODE;
     request->span_ns = tn__flag_number(flags, "seconds") * TN_SECOND;
     request->events_max = tn__flag_number(flags, "events");
     if (request->span_ns != 0 && request->events_max == 0) {

@@ -228,7 +228,8 @@ static uint32_t faults_missed(const struct totals *totals)
     /* With a given number of nodes some changes can't happen. */
     bool is_long =
         totals->changing_seeds >= CHANGING_SEEDS_MIN && totals->campaign->request.swarm.nodes == 0;
-    for (uint32_t i = 0; is_long && i < TN_CHANGES_COUNT; i++) {
+    bool has_roles = totals->campaign->request.swarm.workload == TN_WORKLOAD_MEMBERS;
+    for (uint32_t i = 0; is_long && i < (has_roles ? TN_CHANGES_COUNT : TN_CHANGE_POSITION); i++) {
         if (totals->changes[i] == 0) {
             printf("this never happened: %s\n", tn__change_words[i]);
             missed++;
@@ -266,6 +267,7 @@ static void print_command(const struct tn__run_campaign *campaign, uint64_t seed
         [TN_WORKLOAD_LEASE] = " --workload lease",
         [TN_WORKLOAD_LOG] = " --workload log",
         [TN_WORKLOAD_STORE] = " --workload store",
+        [TN_WORKLOAD_MEMBERS] = " --workload members",
     };
     const struct tn__simulation_request *request = &campaign->request;
     printf("again: tenure-sim run%s --seed %" PRIu64, workloads[request->swarm.workload], seed);

@@ -229,6 +229,29 @@ static bool is_voter(const json_t *member)
     return strcmp(tn__tool_text(member, "role", ""), "voter") == 0;
 }
 
+static const char *role_of(const json_t *member)
+{
+    return is_voter(member) && tn__tool_flag(member, "witness")
+               ? "witness"
+               : tn__tool_text(member, "role", "?");
+}
+
+/* Without a witness, each voter that is connected is a copy. */
+static void show_copies(const json_t *answer)
+{
+    const json_t *member;
+    size_t i;
+    bool has_witness = false;
+    json_array_foreach(json_object_get(answer, "members"), i, member)
+    {
+        has_witness = has_witness || tn__tool_flag(member, "witness");
+    }
+    if (has_witness && json_object_get(answer, "copies") != NULL) {
+        tn__cmd_print(stdout, "copies of the newest writes: %lld\n",
+                      (long long)tn__tool_number(answer, "copies", 0));
+    }
+}
+
 static bool can_vote(const json_t *member)
 {
     return is_voter(member) && tn__tool_flag(member, "connected") &&
@@ -320,12 +343,12 @@ static int show(struct tn__tool *tool)
     {
         tn__cmd_print(stdout, "%-16s %5lld  %-8s %-13s %-8s %-21s %-8s %lld\n",
                       tn__tool_text(member, "name", "?"),
-                      (long long)tn__tool_number(member, "node", 0),
-                      tn__tool_text(member, "role", "?"), state_of(member),
-                      tn__tool_flag(member, "may_stop") ? "yes" : "no",
+                      (long long)tn__tool_number(member, "node", 0), role_of(member),
+                      state_of(member), tn__tool_flag(member, "may_stop") ? "yes" : "no",
                       tn__tool_text(member, "address", ""), tn__tool_text(member, "version", "?"),
                       (long long)tn__tool_number(answer.json, "level", 0));
     }
+    show_copies(answer.json);
     warn_of_unasked(members);
     json_decref(answer.json);
     return TN_CMD_DONE;

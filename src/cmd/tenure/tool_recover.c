@@ -96,7 +96,8 @@ static void show(const struct tn__node_record *record, const struct recover_grou
                   own);
     for (uint32_t i = 0; i < members->count; i++) {
         if (members->ids[i] != 0) {
-            tn__cmd_print(stdout, "  %s%s\n", members->names[i],
+            tn__cmd_print(stdout, "  %s%s%s\n", members->names[i],
+                          tn__roster_is_witness(members, i) ? ", a witness" : "",
                           (members->voters >> i & 1U) != 0 ? ", votes" : "");
         }
     }
@@ -117,6 +118,14 @@ static void show(const struct tn__node_record *record, const struct recover_grou
             "the\nkey-value store. Do this instead: tenure backup FILE --data-dir DIR, then "
             "tenure\nrestore FILE.\n",
             own);
+    }
+    if (members->witnesses != 0) { /* X11 */
+        tn__cmd_print(stdout,
+                      "\nA witness may have later writes than %s, and they will be lost. So first "
+                      "start\nthis member and the witness: recover only if they can't go on "
+                      "together. Then\nstop the witness and empty its data directory, before you "
+                      "start this member.\n",
+                      own);
     }
     tn__cmd_print(
         stdout,
@@ -145,8 +154,9 @@ static json_t *json_of(const struct tn__node_record *record, const struct recove
         }
     }
     int32_t own = tn__roster_find(members, (tn_node_id)record->node);
-    return json_pack("{s:s, s:o, s:o, s:b, s:b}", "name", members->names[own], "members", names,
-                     "groups", logs, "damaged", (int)groups->is_damaged, "recovered", (int)is_done);
+    return json_pack("{s:s, s:o, s:o, s:b, s:b, s:b}", "name", members->names[own], "members",
+                     names, "groups", logs, "damaged", (int)groups->is_damaged, "recovered",
+                     (int)is_done, "has_witness", (int)(members->witnesses != 0));
 }
 
 bool tn__tool_is_sure(const char *question)
@@ -167,6 +177,11 @@ static int recover(struct tn__tool *tool, struct tn__node_file *file,
     if (found.state == TN_DIRECTORY_LEFT) {
         return tn__tool_fail(tool, TN_CMD_FAILED, "removed",
                              "this directory's member has left the cluster: choose another one");
+    }
+    if (tn__roster_names_witness(&found.members, (tn_node_id)found.node)) { /* X11 */
+        return tn__tool_fail(tool, TN_CMD_FAILED, "witness",
+                             "this directory belongs to a witness, which has no data: recover a "
+                             "full member, or restore a backup");
     }
     if (!tool->json) {
         show(&found, groups);

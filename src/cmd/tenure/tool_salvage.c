@@ -287,7 +287,15 @@ int tn__salvage_read(struct tn__salvage *salvage, const char *path, struct tn__k
     int error = tn__node_refuse_later(path, why, why_size);
     error = error == TN_OK ? tn__node_file_look(&reader->file, &files, path, why, why_size) : error;
     if (error == TN_OK) {
-        error = read_all(reader, salvage, kv, why, why_size);
+        const struct tn__node_record *record = &reader->file.record;
+        bool is_witness = tn__roster_names_witness(&record->members, (tn_node_id)record->node);
+        if (is_witness) { /* X6 */
+            snprintf(why, why_size,
+                     "%s belongs to a witness, which has no data. Use the directory "
+                     "of a full member",
+                     path);
+        }
+        error = is_witness ? TN_ERROR_WITNESS : read_all(reader, salvage, kv, why, why_size);
         tn__node_file_close(&reader->file);
     }
     if (reader->executor != NULL) {

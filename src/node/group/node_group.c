@@ -108,6 +108,7 @@ static struct tn_group *make_group(struct tn_node *node, const struct tn_group_o
     group->id = options->id;
     group->mode = options->mode != 0 ? options->mode : TN_LOG_MODE_LEASED;
     group->priority = options->priority;
+    group->is_witnessed = node->config.is_witness && options->id != TN_CLUSTER_GROUP;
     group->waits_for_machines = options->wait_for_machines != 0;
     group->calls_max = waiting; /* as many as its machine takes */
     group->calls_bytes_max = CALLS_BYTES_DEFAULT;
@@ -279,6 +280,13 @@ int tn__own_group_open(struct tn_node *node, const struct tn_group_options *opti
     if (options->id >= TN_STORE_GROUP) {
         *group = NULL;
         return refuse(why, why_size, "id: at most 65533");
+    }
+    if (node->config.is_witness) {
+        *group = NULL;
+        tn__node_why(why, why_size,
+                     "this node is a witness, and votes in all groups by itself: "
+                     "open none there");
+        return TN_ERROR_WITNESS;
     }
     return tn__node_group_open(node, options, NULL, group, why, why_size);
 }

@@ -16,13 +16,13 @@ static const char *mode_name(const struct tn__settings *settings)
 void tn__group_use_settings(struct tn_group *group, const struct tn__settings *wanted,
                             const struct tn__settings *kept)
 {
-    if (wanted->window_slots != kept->window_slots) {
+    if (wanted->window_slots != kept->window_slots && !group->is_witnessed) {
         tn__node_log(group->node, TN_LEVEL_WARNING,
                      "group %u: window_slots is %u, but the group has %u, and keeps that. Give all "
                      "members the group's value",
                      group->id, wanted->window_slots, kept->window_slots);
     }
-    if (wanted->mode != kept->mode) {
+    if (wanted->mode != kept->mode && !group->is_witnessed) {
         tn__node_log(group->node, TN_LEVEL_WARNING,
                      "group %u: mode is %s, but the group is %s, and stays so. Give all members "
                      "the group's mode",

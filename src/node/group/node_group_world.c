@@ -71,7 +71,7 @@ static void world_stray(void *context, uint32_t member, uint32_t id)
         tn__node_members_want_log(node);
     } else if (id == TN_STORE_GROUP && node->config.store) {
         node->front.on_store_missing(node->front.context);
-    } else if (node->groups != NULL && !node->groups->stopped) {
+    } else if (node->groups != NULL && !node->groups->stopped && !node->config.is_witness) {
         tn__group_hear_other_key(node->groups, member, id, node->now);
     }
 }

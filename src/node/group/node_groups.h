@@ -296,6 +296,7 @@ struct tn_group {
     _Atomic uint32_t mode; /* of the options, until the log shows another one */
     uint32_t priority;
     bool waits_for_machines;
+    bool is_witnessed;
     int32_t table; /* LEASED: of the lease */
     uint32_t calls_max;
     uint64_t calls_bytes_max;

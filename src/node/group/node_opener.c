@@ -32,11 +32,12 @@ static void *run_jobs(void *argument)
             tn__worker_sleep(worker, due);
             continue;
         }
+        job->is_repeated = false;
         pthread_mutex_unlock(&worker->mutex);
         bool is_done = job->run(job->context);
         pthread_mutex_lock(&worker->mutex);
-        job->state = is_done ? TN_JOB_DONE : TN_JOB_QUEUED;
-        job->due = tn__clock_awake() + TN_OPENER_RETRY_NS;
+        job->state = is_done && !job->is_repeated ? TN_JOB_DONE : TN_JOB_QUEUED;
+        job->due = tn__clock_awake() + (is_done ? 0 : TN_OPENER_RETRY_NS);
     }
     pthread_mutex_unlock(&worker->mutex);
     return NULL;
@@ -58,6 +59,17 @@ void tn__node_opener_add(struct tn_node *node, struct tn__opener_job *job)
         pthread_cond_signal(&opener->worker.wanted);
     }
     pthread_mutex_unlock(&opener->worker.mutex);
+}
+
+void tn__node_opener_repeat(struct tn_node *node, struct tn__opener_job *job)
+{
+    struct tn__worker *worker = &node->opener.worker;
+    tn__node_opener_add(node, job);
+    pthread_mutex_lock(&worker->mutex);
+    job->state = TN_JOB_QUEUED;
+    job->is_repeated = true;
+    pthread_cond_signal(&worker->wanted);
+    pthread_mutex_unlock(&worker->mutex);
 }
 
 void tn__node_opener_stop(struct tn_node *node)

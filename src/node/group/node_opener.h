@@ -5,6 +5,8 @@
  *
  *   IDLE --tn__node_opener_add()--> QUEUED --run() succeeds--> DONE
  *                                    '--' if run() fails, retry after TN_OPENER_RETRY_NS
+ *
+ * tn__node_opener_repeat() queues a job that is DONE once more.
  */
 #ifndef TN_NODE_GROUP_NODE_OPENER_H
 #define TN_NODE_GROUP_NODE_OPENER_H
@@ -26,7 +28,8 @@ struct tn__opener_job {
     bool (*run)(void *context); /* false: the job failed, logged why, and will be retried */
     void *context;
     enum { TN_JOB_IDLE = 0, TN_JOB_QUEUED, TN_JOB_DONE } state;
-    tn_time due; /* time of the next try, by tn__clock_awake(); 0: not tried yet */
+    bool is_repeated; /* since its last run began */
+    tn_time due;      /* time of the next try, by tn__clock_awake(); 0: not tried yet */
     struct tn__opener_job *next;
 };
 
@@ -42,6 +45,9 @@ int tn__node_opener_start(struct tn_node *node);
 /* Queue `job` for the background thread that opens consensus groups. Adding the same job a second
  * time does nothing. Any thread may call this. */
 void tn__node_opener_add(struct tn_node *node, struct tn__opener_job *job);
+
+/* Have `job` run once more after this call. A job that has failed keeps its pause. */
+void tn__node_opener_repeat(struct tn_node *node, struct tn__opener_job *job);
 
 /* Stop the background thread that opens consensus groups. The thread first runs each queued job
  * that has never run. It does not retry jobs that have failed. */

@@ -9,11 +9,18 @@
 
 #include "base/assert.h"
 #include "base/sizes.h"
+#include "flags/node_flags.h"
 
 void tn__assert_failed(const char *expression, const char *file, int line)
 {
     fprintf(stderr, "%s:%d: %s\n", file, line, expression);
     abort();
+}
+
+void **tn__node_flags_arrays(void)
+{
+    static void *arrays[2];
+    return arrays;
 }
 
 /* The real library would refuse a group whose callbacks expect longer structs. */

@@ -171,13 +171,14 @@ function tell([mood, text]) {
 async function readCluster() {
     const status = await getJson("/v1/status");
     if (status.members) {
-        const {members} = await getJson("/v1/members?ask=1");
+        const {members, copies} = await getJson("/v1/members?ask=1");
         const {groups, next} = await getJson("/v1/groups");
         /** @type {Json[]} */
         const all = next ? [...groups, ...(await getJson(`/v1/groups?after=${STORE}`)).groups
             .filter((/** @type {Json} */ group) => group.group >= Number(next))] : groups;
         addToCharts(readMetrics(await (await get("/metrics")).text()));
-        Object.assign(cluster, {members, groups: all, store: all.find(one => one.group === STORE)});
+        Object.assign(cluster,
+            {members, copies, groups: all, store: all.find(one => one.group === STORE)});
         say($("about"), `tenured ${status.version}, up ${span(status.up_ms)}`);
     }
     cluster.status = status;

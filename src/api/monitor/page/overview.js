@@ -6,6 +6,7 @@ const STORE = 65534, ROWS_IN_OVERVIEW = 5;
 const cluster = {
     /** @type {Json} */ status: {},
     /** @type {Json[]} */ members: [],
+    /** @type {number | undefined} */ copies: undefined,
     /** @type {Json[]} */ groups: [],
     /** @type {Json | undefined} the store's group, once the store is in use */ store: undefined,
 };
@@ -66,6 +67,19 @@ function nameOfMember(member) {
 /** @type {Record<string, string>} */
 const ROLES = {voter: "votes", learner: "copies data, votes soon", follower: "never votes"};
 
+/** @param {Json} member */
+function roleOf(member) {
+    if (member.witness) {
+        return member.role === "voter" ? "witness: votes, has no data" : "witness, votes soon";
+    }
+    return ROLES[member.role] ?? member.role;
+}
+
+function copiesLine() {
+    const isShown = cluster.copies !== undefined && cluster.members.some(one => one.witness);
+    return isShown ? element("p", `Copies of the newest writes: ${cluster.copies}`) : "";
+}
+
 const MEMBER_COLUMNS = [["Name", "name"], ["State"], ["Role"], ["Version", "wide"],
     ["May stop", "wide"], ["Address", "wide"], ["Lag", "number"]];
 
@@ -81,7 +95,7 @@ function memberRow(member) {
     const version = shownName(member.version ?? NONE), isUp = member.connected || member.self;
     return [[nameOfMember({...member, url: detail.url}), small(version.cloneNode(true), "narrow")],
         [element("span", state, mood), detail.why ? small(detail.why) : ""],
-        leads ? "leads the store" : ROLES[member.role] ?? member.role, version,
+        leads ? "leads the store" : roleOf(member), version,
         member.may_stop ? "yes" : "no", shownName(member.address),
         member.lag === undefined || !isUp ? NONE : plural(member.lag, "slot")];
 }
@@ -129,7 +143,7 @@ const overview = {
         const lastLeader = events.find(event => event.kind === "leader");
         const latest = events.filter((event, i) => i < ROWS_IN_OVERVIEW || event === lastLeader);
         visit.show(section("members", "Members",
-            table(MEMBER_COLUMNS, cluster.members.map(memberRow))), [
+            table(MEMBER_COLUMNS, cluster.members.map(memberRow)), copiesLine()), [
             chartsSection(),
             section("latest", "What has happened", eventsTable(latest),
                 events.length > latest.length ? element("p", link("All events", "events")) : ""),
