@@ -30,11 +30,11 @@ import queue
 import sys
 import threading
 import time
-from typing import Any, Callable, Iterator, NamedTuple
+from typing import Any, Callable, Iterator, NamedTuple, Sequence
 
 from tenure import Error, Holding, LockTaken, _Claim, _ended, _exiting, _Latch, _Thread, now
 
-__all__ = ["Group", "Member", "Node", "NodeLock", "RolledBack"]
+__all__ = ["Group", "GroupMembers", "Member", "Node", "NodeLock", "RolledBack"]
 
 _log = logging.getLogger("tenure")
 
@@ -64,6 +64,9 @@ _OWN_IDS = 0x7465_6E75 << 32
 
 # So many calls of one group wait at once for the tasks of asyncio. Further ones queue.
 _ASYNC_THREADS = 64
+
+# Between two checks for on_members. A callback of the library would stop its loop for the GIL.
+_MEMBERS_SECONDS = 0.05
 
 # When the wait for a lock is over and no owner is known, the members get so long for their vote.
 _VOTE_SECONDS = 2.0
@@ -102,7 +105,7 @@ _GroupOptions = _struct("tn_group_options", id=_u32, mode=_u32, lease_table=_tex
                         machines=ctypes.POINTER(_Machine), machines_count=_u32, window_slots=_u32,
                         value_bytes_max=_u64, waiting_max=_u32, priority=_u32, log_keep_slots=_u64,
                         accept_loss=_u32, on_notice=_pointer, on_leader=_pointer, data=_pointer,
-                        wait_for_machines=_u64)
+                        wait_for_machines=_u64, members=_text, on_members=_pointer)
 _ProposeOptions = _struct("tn_propose_options", machine=_u32, register_client=_u32,
                           timeout_ns=_u64, client=_u64, sequence=_u64, leader_version=_u64,
                           context=_pointer)
@@ -112,6 +115,9 @@ _Member = _struct("tn_member", id=_u16, role=_u16, connected=_u8, may_stop=_u8, 
                   reserved=_u8, name=ctypes.c_char * 64, address=ctypes.c_char * 262)
 _Members = _struct("tn_members", cluster_id=_u8 * 16, version=_u32, count=_u32, list=_Member * 15,
                    closed_group=ctypes.c_int32, witnesses=_u32, copies=_u32)
+_GroupMembers = _struct("tn_group_members", group=_u32, version=_u32, count=_u32, witnesses=_u32,
+                        leader=_u16, is_placed=_u8, is_settled=_u8, is_member=_u8, has_left=_u8,
+                        reserved=_u8 * 6, list=_Member * 15)
 _Leader = _struct("tn_leader", node=_u16, reserved=_u16 * 3, version=_u64, name=ctypes.c_char * 64)
 
 _Size = _struct("tn_size", id=_u32, bytes=_u32)
@@ -155,6 +161,11 @@ _FUNCTIONS = {
     "tn_node_members_sized": (_int, _pointer, _pointer),
     "tn_node_feature_level": (_u32, _pointer),
     "tn_node_member_remove": (_int, _pointer, _text, _u32, _u64),
+    "tn_node_member_add": (_int, _pointer, _text, _text, _u64),
+    "tn_node_group_members": (_int, _pointer, _u32, _pointer),
+    "tn_node_group_found": (_int, _pointer, _u32, _text, _u64, _pointer, _size),
+    "tn_node_group_change": (_int, _pointer, _u32, _text, _text, _u64, _pointer, _size),
+    "tn_node_group_dissolve": (_int, _pointer, _u32, _u64, _pointer, _size),
     "tn_node_lease_open_sized": (_int, _pointer, _text, _text, _pointer, _pointer),
     "tn_node_lease_wait": (_int, _pointer, _u64),
     "tn_node_lease_owned": (ctypes.c_bool, _pointer, _pointer, _pointer),
@@ -217,6 +228,17 @@ def _c_string(text: str) -> bytes:
     if "\0" in text:
         raise ValueError(f"{text!r} has a zero byte: leave it out")
     return text.encode(errors="surrogateescape")
+
+
+def _names(members: str | Sequence[str]) -> bytes:
+    return _c_string(members if isinstance(members, str) else ",".join(members))
+
+
+def _group_number(number: int) -> int:
+    """ctypes would cut a larger one."""
+    if not 0 <= number < 1 << 32:
+        raise ValueError(f"{number} is no number of a group: take one from 0 to 65533")
+    return number
 
 
 def _as_bytes(value: Any, what: str) -> bytes:
@@ -361,6 +383,23 @@ class Member(NamedTuple):
     witness: bool = False
 
 
+class GroupMembers(NamedTuple):
+    """The members of a group: see struct tn_group_members in tenure/group_members.h."""
+    members: list[Member]
+    leader: str | None
+    is_placed: bool
+    is_settled: bool
+    is_member: bool
+    has_left: bool
+
+
+def _members_of(members: Any) -> list[Member]:
+    return [Member(one.id, one.name.decode(), one.address.decode(), _ROLES[one.role],
+                   bool(one.connected), bool(one.may_stop), bool(one.leaving),
+                   bool(members.witnesses >> index & 1))
+            for index, one in enumerate(members.list[:members.count])]
+
+
 class Node:
     """A member of a cluster inside this program. Its options are the flags of tenured(8), written
     as names: Node(name="a", peers="a=db1:2380,b=db2:2380", data_dir="a.tenure"). True stands for
@@ -430,19 +469,42 @@ class Node:
         """The members of the cluster, with this one."""
         members = _Members()
         _expect(self._handle.call(_library().tn_node_members, ctypes.byref(members)))
-        return [Member(one.id, one.name.decode(), one.address.decode(), _ROLES[one.role],
-                       bool(one.connected), bool(one.may_stop), bool(one.leaving),
-                       bool(members.witnesses >> index & 1))
-                for index, one in enumerate(members.list[:members.count])]
+        return _members_of(members)
+
+    def add_member(self, name: str, address: str, timeout: float = 10.0) -> None:
+        """Add a member before it starts with `join`: see tn_node_member_add() in tenure/node.h."""
+        _expect(self._call(_library().tn_node_member_add, _c_string(name), _c_string(address),
+                           _nanoseconds(timeout)))
 
     def remove_member(self, name: str, timeout: float = 10.0) -> None:
-        """Have a member leave the cluster for good. To add one, start it with `join`."""
-        def call() -> int:
-            with self._handle.use() as node:
-                return _library().tn_node_member_remove(node, _c_string(name), 0,
-                                                        _nanoseconds(timeout))
+        """Have a member leave the cluster for good."""
+        _expect(self._call(_library().tn_node_member_remove, _c_string(name), 0,
+                           _nanoseconds(timeout)))
 
-        _expect(_in_thread(call))
+    def group_members(self, number: int) -> GroupMembers:
+        """Who is in a group, and who leads it. The group need not be open at this node."""
+        found = _GroupMembers()
+        error = self._call(_library().tn_node_group_members, _group_number(number),
+                           ctypes.byref(found))
+        _expect(error, b"group %d is not founded" % number if error == _NOT_FOUND else b"")
+        members = _members_of(found)
+        return GroupMembers(members, next((m.name for m in members if m.id == found.leader), None),
+                            bool(found.is_placed), bool(found.is_settled), bool(found.is_member),
+                            bool(found.has_left))
+
+    def found_group(self, number: int, members: str | Sequence[str], timeout: float = 10.0) -> None:
+        """Found a group on the members of these names, before a program opens it."""
+        self._change(_library().tn_node_group_found, number, timeout, _names(members))
+
+    def change_group(self, number: int, add: str | Sequence[str] = (),
+                     remove: str | Sequence[str] = (), timeout: float = 10.0) -> None:
+        """Add, remove or replace members of a group, and wait until that is complete. After
+        TN_ERROR_TIMEOUT the change goes on, and a second call waits for it."""
+        self._change(_library().tn_node_group_change, number, timeout, _names(add), _names(remove))
+
+    def dissolve_group(self, number: int, timeout: float = 10.0) -> None:
+        """Give a group up for ever: see tn_node_group_dissolve() in tenure/group_members.h."""
+        self._change(_library().tn_node_group_dissolve, number, timeout)
 
     def who(self, name, table="names"):
         """What this node knows about a name: see struct tn_lease_view in tenure/lease.h."""
@@ -460,9 +522,26 @@ class Node:
         """The leadership `name`, as Client.lead()."""
         return self.lock(name, wait=wait, table="leader")
 
-    def group(self, machine, number=0):
-        """Open a replicated log with a state machine: see Group."""
-        return Group(self, machine, number)
+    def group(self, machine, number=0, *, members=None, on_members=None):
+        """Open a replicated log with a state machine: see Group. If the group is new, it is founded
+        on the `members` of these names, and else on all. A thread calls on_members(GroupMembers)
+        when they are known, and after each change."""
+        return Group(self, machine, number, members, on_members)
+
+    def _call(self, function: Callable[..., int], *arguments: Any) -> int:
+        """Call a function of the library that waits, with the node as its first argument."""
+        def call() -> int:
+            with self._handle.use() as node:
+                return function(node, *arguments)
+
+        return _in_thread(call)
+
+    def _change(self, function: Callable[..., int], number: int, timeout: float,
+                *names: bytes) -> None:
+        why = ctypes.create_string_buffer(512)
+        error = self._call(function, _group_number(number), *names, _nanoseconds(timeout), why,
+                           len(why))
+        _expect(error, why.value)
 
     def _open(self, words: list[bytes], wait_until: float) -> None:
         count = _int(len(words))
@@ -885,8 +964,8 @@ class _Proposer:
 
 
 class Group:
-    """A replicated log with a state machine: see Node.group(). Open it at every member, with the
-    same number.
+    """A replicated log with a state machine: see Node.group(). Open it at each of its members,
+    with the same number.
 
     The machine is an object with the method execute(value). It gets the values of all members, in
     the same order everywhere, and returns the result: at most 1 MiB of bytes, a str, which is
@@ -902,7 +981,7 @@ class Group:
     lie there under their own names.
     """
 
-    def __init__(self, node, machine, number):
+    def __init__(self, node, machine, number, members=None, on_members=None):
         node._handle.expect_open()
         self._node = node
         self._callbacks = _machine_struct(machine, lambda _data: self._adapter)  # used until close
@@ -913,7 +992,10 @@ class Group:
         self._pool = concurrent.futures.ThreadPoolExecutor(_ASYNC_THREADS)  # it has no thread yet
         self._expect_not_executing()
         try:
-            _in_thread(functools.partial(self._open, number))
+            _in_thread(functools.partial(self._open, _group_number(number),
+                                         None if members is None else _names(members)))
+            if on_members is not None:
+                _Thread(functools.partial(self._follow_members, number, on_members)).start()
         except BaseException:
             self.close()
             raise
@@ -985,9 +1067,26 @@ class Group:
             self._handle.closed.set()
             _in_thread(self._free, self._node._can_wait())
 
-    def _open(self, number: int) -> None:
+    def _follow_members(self, number: int, on_members: Callable[[GroupMembers], Any]) -> None:
+        reported = None
+        while not self._handle.closed.wait(_MEMBERS_SECONDS):
+            try:
+                found = self._node.group_members(number)
+            except Error as error:
+                if error.code not in ("TN_ERROR_NOT_FOUND", "TN_ERROR_BUSY", "TN_ERROR_CLOSED"):
+                    raise
+                continue
+            state = ([(one.id, one.role, one.leaving) for one in found.members], found[2:])
+            if state != reported:
+                reported = state
+                try:
+                    on_members(found)
+                except Exception:  # pylint: disable=broad-exception-caught
+                    _log.exception("on_members of group %d has failed", number)
+
+    def _open(self, number: int, members: bytes | None) -> None:
         options = _GroupOptions(id=number, machines=ctypes.pointer(self._callbacks),
-                                machines_count=1)
+                                machines_count=1, members=members)
         why = ctypes.create_string_buffer(512)
         with self._node._changing:
             self._handle.expect_open()

@@ -35,6 +35,7 @@ STEPS = {
     "seeds": f"{SEEDS} --seeds 2000 --events 8000",
     **{f"seeds-{workload}": f"{SEEDS} --seeds 2000 --workload {workload}"
        for workload in ("lease", "log", "store")},
+    "seeds-members": f"{SEEDS} --seeds 2000 --workload members --events 8000",
     "seeds-start": "make build && TN_START_SEEDS=20000 build/tests/start_test",
     "sim-coverage": "make sim-coverage",
     "fuzz": "make fuzz SECONDS=20",

@@ -3,7 +3,7 @@
  * Open a group at every member of the cluster, with the same id and the same machines. Then any
  * member can propose values. The group puts each value into one slot of its log and stores it on
  * the disks of a majority. Then the value is *committed*: every member executes it, in the order of
- * the slots.
+ * the slots. A group can also be on some members only: see group_members.h.
  *
  * Threads. [any] and [not callback] have the same meaning as in node.h. State machines run on
  * *applier* threads, so a slow machine delays only its own group: after about 10 ms another thread
@@ -37,6 +37,7 @@
 #define TENURE_GROUP_H
 
 #include <tenure/former.h>
+#include <tenure/group_members.h>
 #include <tenure/log.h>
 #include <tenure/node.h>
 #include <tenure/sizes.h>
@@ -119,6 +120,14 @@ struct tn_group_options {
      * opened with that machine: see TN_HALT_MACHINE. Use it if your machines depend on each other.
      * [0: the member passes over the value, and keeps its log for a later opening] */
     uint64_t wait_for_machines;
+    /* If the group is not founded yet, found it on these members: "a,b,c". This node need not be
+     * one of them. The founding waits until all of them are in the cluster, and for feature level
+     * 3. A group that exists keeps its members. So give the option at each node that may be the
+     * first to open the group. [all members, now and later] */
+    const char *members;
+    /* Called on the loop when the group's members are known, and then when they or their roles have
+     * changed. Several changes may come as one. [none] */
+    void (*on_members)(struct tn_group *group, const struct tn_group_members *members, void *data);
 };
 
 /* Open a group at a running node [not callback]. The group reads its log. Its machines execute all
@@ -129,6 +138,7 @@ struct tn_group_options {
  * this id is open, or the disk still writes the last data of the closed group); TN_ERROR_DISK_FULL,
  * TN_ERROR_IO (this data cannot be written); TN_ERROR_FILE_LIMIT; TN_ERROR_FULL (TN_GROUPS_MAX
  * groups are open); TN_ERROR_NOT_FOUND (no such lease table); TN_ERROR_NO_MEMORY; TN_ERROR_CLOSED;
+ * TN_ERROR_WITNESS; TN_ERROR_WRONG_CONFIGURATION (`members`, in a cluster with fixed members);
  * TN_ERROR_WRONG_THREAD; TN_ERROR_DAMAGED (a single node's log ends before the slot that a machine
  * has covered); TN_ERROR_OUT_OF_DATE (a machine has lost what it covered, and the log is gone). */
 TN_SIZED int tn_group_open(struct tn_node *node, const struct tn_group_options *options,
@@ -146,13 +156,15 @@ TN_EXPORT int tn_group_close(struct tn_group *group);
  *
  * Always delete a group at all members. A member that has deleted a group has lost its votes. So
  * members vote together only if they have deleted the group the same number of times. Until then,
- * each of them reports a warning once a minute.
+ * each of them reports a warning once a minute. A member that deletes a group with members of its
+ * own leaves it, and with the last one the group is dissolved.
  *
  * `why` (may be NULL) gets a text with the reason of an error. Errors: TN_ERROR_BUSY (the group is
  * open, or the disk takes long), TN_ERROR_NOT_FOUND (the log has no such group), TN_ERROR_DISK_FULL
  * (the node deletes it when there is space), TN_ERROR_IO, TN_ERROR_INVALID (`id` is too high, or
  * the node has no data directory), TN_ERROR_FULL (deleted 65,534 times: take another id),
- * TN_ERROR_NO_MEMORY, TN_ERROR_CLOSED, TN_ERROR_WRONG_THREAD; and those of tn_group_open(). */
+ * TN_ERROR_NOT_IN_GROUP (the group goes on at other members), TN_ERROR_NO_MEMORY, TN_ERROR_CLOSED,
+ * TN_ERROR_WRONG_THREAD; and those of tn_group_open(). */
 TN_EXPORT int tn_group_delete(struct tn_node *node, uint32_t id, char *why, size_t why_size);
 
 /* ---- Proposing ------------------------------------------------------------------------------- */
@@ -191,7 +203,8 @@ typedef void (*tn_propose_callback)(void *data, const struct tn_proposal_result 
  *
  * Errors that the function returns: TN_ERROR_TOO_LARGE, TN_ERROR_BUSY (too many proposals wait,
  * N6), TN_ERROR_CLOSED, TN_ERROR_NOT_FOUND (no such machine), TN_ERROR_NO_MEMORY, TN_ERROR_INVALID,
- * TN_ERROR_VERSION or TN_ERROR_DAMAGED (the group has halted: see enum tn_halt).
+ * TN_ERROR_VERSION or TN_ERROR_DAMAGED (the group has halted: see enum tn_halt),
+ * TN_ERROR_NOT_IN_GROUP.
  *
  * Errors in the result:
  *   TN_ERROR_UNKNOWN   the value may be committed, now or later
@@ -201,6 +214,7 @@ typedef void (*tn_propose_callback)(void *data, const struct tn_proposal_result 
  *     TN_ERROR_DISK_FULL, TN_ERROR_IO   this member cannot write its log
  *     TN_ERROR_DAMAGED   this member's log is damaged, or differs from that of a majority
  *     TN_ERROR_VERSION, TN_ERROR_DAMAGED   the group has halted
+ *     TN_ERROR_NOT_IN_GROUP   this node is no member of the group: propose at one that is
  *   executed by no member:
  *     TN_ERROR_FULL      the group has no place for another id that the program has chosen
  *     TN_ERROR_BUSY      the slot of a registration is an id that was chosen; register again
@@ -288,7 +302,7 @@ typedef void (*tn_read_callback)(void *data, const struct tn_read_result *result
  * so it can read the state of the machines. With TN_READ_LATEST, this state has all values that
  * were committed before this call. `timeout_ns` is the longest wait; 0 means 10 s. Errors:
  * TN_ERROR_BUSY, TN_ERROR_CLOSED, TN_ERROR_NO_MEMORY, TN_ERROR_INVALID, TN_ERROR_VERSION or
- * TN_ERROR_DAMAGED (the group has halted: see enum tn_halt). */
+ * TN_ERROR_DAMAGED (the group has halted: see enum tn_halt), TN_ERROR_NOT_IN_GROUP. */
 TN_EXPORT int tn_group_read(struct tn_group *group, enum tn_read_kind kind, tn_time timeout_ns,
                             tn_read_callback done, void *data);
 
@@ -328,6 +342,9 @@ enum tn_halt {
     TN_HALT_ENTRY,      /* a later version of tenure has made the entry of that slot */
     TN_HALT_CHECKPOINT, /* a later version has made the checkpoint that this member has copied */
     TN_HALT_MACHINE,    /* `wait_for_machines`: the log or a checkpoint needs a further machine */
+    /* This member has left the group, and deletes its log. Calls end with TN_ERROR_NOT_IN_GROUP.
+     * The member has no vote, and the node stays healthy. See group_members.h. */
+    TN_HALT_LEFT,
 };
 
 struct tn_group_status {

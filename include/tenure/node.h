@@ -468,13 +468,27 @@ TN_SIZED int tn_node_members(struct tn_node *node, struct tn_members *members);
  * a higher one. Until then each member can go back to its former version. */
 TN_EXPORT uint32_t tn_node_feature_level(const struct tn_node *node);
 
+/* Add a member to the cluster before it starts [not callback], as `etcdctl member add` does. The
+ * list then has a learner that is not connected. Start the new node with this name and this
+ * `peer_address`, an empty data directory and `join`: it replaces that learner, under a new id, and
+ * takes over its groups. A node with the cluster's key or certificate can also join without this
+ * call. If a member has this name and address, nothing changes. `timeout_ns`: the longest wait; 0
+ * means 10 s.
+ *
+ * Errors: TN_ERROR_HELD (another member has the name or the address); TN_ERROR_FULL
+ * (TN_MEMBERS_MAX; the replacement needs one more place); TN_ERROR_VERSION (below feature level 3);
+ * TN_ERROR_CONFLICT (the members outside a founder's `members` would be a majority);
+ * TN_ERROR_NO_QUORUM, and the last six of tn_node_member_remove(). */
+TN_EXPORT int tn_node_member_add(struct tn_node *node, const char *name, const char *peer_address,
+                                 tn_time timeout_ns);
+
 /* Have a member leave the cluster for good [not callback]. It returns when the cluster has decided
  * it. The member then gives its vote back and serves until the others have all that it was needed
  * for. If it has left already or is leaving, this changes nothing. `version`: do nothing if the
  * members have another version; 0: any. `timeout_ns`: the longest wait.
  *
  * Errors: TN_ERROR_NOT_FOUND (no such member); TN_ERROR_CONFLICT (another version);
- * TN_ERROR_LAST_VOTER (also: witnesses would be a majority); TN_ERROR_ONLY_COPY;
+ * TN_ERROR_LAST_VOTER (also: witnesses would be a majority); TN_ERROR_ONLY_COPY (of a group);
  * TN_ERROR_NO_QUORUM (too many of the voters that stay are not connected);
  * TN_ERROR_WRONG_CONFIGURATION (the members of a cluster without data directories are fixed);
  * TN_ERROR_TIMEOUT (it may still happen); TN_ERROR_INVALID; TN_ERROR_BUSY; TN_ERROR_CLOSED;

@@ -12,6 +12,7 @@
 
 #include <tenure/error.h>
 #include <tenure/group.h>
+#include <tenure/group_members.h>
 #include <tenure/lease.h>
 #include <tenure/limits.h>
 #include <tenure/log.h>

@@ -1,7 +1,8 @@
 /* tenure for C++17. This header needs only libtenure; simulate() also needs libtenure-sim.
  *
- * Node, Lease and Group own what they have opened, and close it in their destructors. Each keeps its
- * node open. Do not let the last owner die in a callback or in a machine: closing waits for those.
+ * Node, Lease and Group own what they have opened, and close it in their destructors. Each keeps
+ * its node open. Do not let the last owner die in a callback or in a machine: closing waits for
+ * those.
  *
  * Errors are values: Error and Result. No exception leaves a machine or a callback into the
  * library. It is caught, and written to standard error.
@@ -63,8 +64,8 @@ class [[nodiscard]] Error
     std::string why_;
 };
 
-/* A value or an error. It converts to true if it has a value. Using a value that is not there throws
- * std::runtime_error with the error's message. */
+/* A value or an error. It converts to true if it has a value. Using a value that is not there
+ * throws std::runtime_error with the error's message. */
 template <class T> class [[nodiscard]] Result
 {
   public:
@@ -350,6 +351,22 @@ class Node
         int error = tn_node_members(get(), &list);
         return error != TN_OK ? Result<tn_members>(Error(error)) : list;
     }
+    /* As tn_node_group_members(). */
+    Result<tn_group_members> group_members(uint32_t id) const
+    {
+        tn_group_members list;
+        int error = tn_node_group_members(get(), id, &list);
+        return error != TN_OK ? Result<tn_group_members>(Error(error)) : list;
+    }
+    /* As tn_node_group_change(). Either list may be empty. */
+    Error change_group(uint32_t id, const std::string &added, const std::string &removed,
+                       std::chrono::nanoseconds timeout = std::chrono::seconds(10)) const
+    {
+        char why[1024] = "";
+        int error = tn_node_group_change(get(), id, added.c_str(), removed.c_str(),
+                                         detail::nanoseconds(timeout), why, sizeof(why));
+        return Error(error, why);
+    }
     tn_node *get() const noexcept
     {
         return node_.get();
@@ -589,9 +606,9 @@ class Client
     Client(Client &&) = default;
     Client &operator=(Client &&) = default;
 
-    /* Propose a value until its outcome is known, or `timeout` is over. It is executed at most once.
-     * TN_ERROR_UNKNOWN: it may have been executed, or may be yet. The first call registers with the
-     * group, which ends the time in which programs may choose ids (group.h). */
+    /* Propose a value until its outcome is known, or `timeout` is over. It is executed at most
+     * once. TN_ERROR_UNKNOWN: it may have been executed, or may be yet. The first call registers
+     * with the group, which ends the time in which programs may choose ids (group.h). */
     Result<Reply> propose(std::string_view value,
                           std::chrono::nanoseconds timeout = std::chrono::seconds(10),
                           uint32_t machine = TN_MACHINE_NONE)

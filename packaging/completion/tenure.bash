@@ -2,7 +2,7 @@
 
 _tenure() {
     local word=${COMP_WORDS[COMP_CWORD]} previous=${COMP_WORDS[COMP_CWORD - 1]} command= i
-    local commands="lock unlock who locks hand-over leader members init recover backup restore status top"
+    local commands="lock unlock who locks hand-over leader members groups init recover backup restore status top"
     commands+=" log get put del watch txn lease compact alarm bench auth user role migrate"
     local options="--endpoints --user --timeout --json --ca --cert --key --help --version"
     for ((i = 1; i < COMP_CWORD; i++)); do
@@ -15,7 +15,7 @@ _tenure() {
             ;;
         lock | unlock | who | locks | hand-over | leader | members | init | recover | backup | restore | \
             status | top | log | get | put | del | watch | txn | lease | compact | alarm | bench | \
-            auth | user | role | migrate)
+            groups | auth | user | role | migrate)
             command=${command:-${COMP_WORDS[i]}}
             ;;
         esac
@@ -27,6 +27,7 @@ _tenure() {
     locks) options+=" --durable --table --prefix --watch --duration" ;;
     hand-over) options+=" --to --table" ;;
     members) options+=" --within" ;;
+    groups) options+=" --within --yes" ;;
     status) options+=" --groups" ;;
     top) options+=" --table --duration --control" ;;
     get) options+=" --prefix --rev --limit --keys-only --serializable" ;;

@@ -30,23 +30,43 @@ enum tn__calling {
     TN_CALLING_UNKNOWN,
 };
 
-enum tn__order_kind { TN_ORDER_REMOVE = 1, TN_ORDER_PROMOTE, TN_ORDER_MOVE };
+enum tn__order_kind {
+    TN_ORDER_REMOVE = 1,
+    TN_ORDER_PROMOTE,
+    TN_ORDER_MOVE,
+    TN_ORDER_ADD, /* a member that has not started yet */
+    /* These are about the members of one group (G8). */
+    TN_ORDER_FOUND_GROUP,
+    TN_ORDER_CHANGE_GROUP,
+    TN_ORDER_DISSOLVE_GROUP,
+};
 
 /* A requested membership change. The requester gets its response when the change is complete
  * (G6). */
 struct tn__members_order {
     enum tn__order_kind kind;
     tn_node_id member;
-    const char *address; /* TN_ORDER_MOVE: the member's new address */
+    const char *address; /* TN_ORDER_MOVE, TN_ORDER_ADD: the member's new address */
     /* The version of the member list on which the change was last proposed. 0: not proposed yet. */
     uint32_t proposed_in;
+    uint32_t group; /* its id */
+    /* Names with commas, or NULL. The founders of a group and a new member count as added. */
+    const char *added;
+    const char *removed;
+    tn_member_set added_places; /* the replica sets these two */
+    tn_member_set removed_places;
 };
+
+static inline bool tn__order_is_of_group(const struct tn__members_order *order)
+{
+    return order->kind >= TN_ORDER_FOUND_GROUP;
+}
 
 enum tn__change_state {
     TN_CHANGE_NONE = 0, /* not begun, or cancelled */
     TN_CHANGE_PENDING,
-    /* Only for the removal of a member: the change is committed, but the member has not left yet.
-     * In this state the change cannot time out. */
+    /* The removal of a member is committed, but the member has not left yet. It cannot time out
+     * any more. A change of a group's members has this state too, and can. */
     TN_CHANGE_DECIDED,
     TN_CHANGE_DONE,
     TN_CHANGE_FAILED,
@@ -57,7 +77,7 @@ struct tn__member_change {
     /* True for a request of etcd's membership API (G6). Voters change one at a time, and such a
      * request does not queue: it is refused if another change of the voters is due first. Its
      * `state` skips TN_CHANGE_DECIDED. True needs the feature level TN_FEATURE_MEMBER_ORDERS. If
-     * false, `order` must be a removal. */
+     * false, `order` must be an addition, a removal, or about a group. */
     bool is_strict;
     /* The version that the member list must have, or else the change is refused. 0: any version.
      * Ignored if `is_strict`. */

@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include <tenure/error.h>
+
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/feature_level.h"
@@ -41,6 +43,26 @@ int32_t tn__roster_find_name(const struct tn__roster *roster, const char *name)
         leaving = (int32_t)i;
     }
     return leaving;
+}
+
+int tn__roster_find_names(const struct tn__roster *roster, const char *names, tn_member_set *places)
+{
+    int error = TN_OK;
+    *places = 0;
+    for (bool has_more = names != NULL && names[0] != '\0'; has_more;) {
+        char name[TN_MEMBER_NAME_BYTES_MAX + 1] = "";
+        size_t length = strcspn(names, ",");
+        if (length == 0 || length > TN_MEMBER_NAME_BYTES_MAX) {
+            return TN_ERROR_INVALID;
+        }
+        memcpy(name, names, length);
+        int32_t place = tn__roster_find_name(roster, name);
+        error = place >= 0 ? error : TN_ERROR_NOT_FOUND;
+        *places |= place >= 0 ? 1U << place : 0;
+        has_more = names[length] == ',';
+        names += length + 1;
+    }
+    return error;
 }
 
 enum tn__member_part tn__roster_part(const struct tn__roster *roster, uint32_t place)

@@ -74,6 +74,11 @@ int32_t tn__roster_find(const struct tn__roster *roster, tn_node_id id);
  * that replaces it. This function returns the one that stays. */
 int32_t tn__roster_find_name(const struct tn__roster *roster, const char *name);
 
+/* The places of names with commas between them. NULL and "" have none. Errors: TN_ERROR_NOT_FOUND
+ * (no member has one of the names), TN_ERROR_INVALID (one is empty, or too long). */
+int tn__roster_find_names(const struct tn__roster *roster, const char *names,
+                          tn_member_set *places);
+
 /* What the member in a place is. One that leaves keeps its part until it loses its vote. */
 enum tn__member_part {
     TN_PART_NONE = 0, /* the place is free */

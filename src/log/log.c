@@ -496,7 +496,13 @@ static void on_store_full(struct tn__log_turn *turn)
 static void on_retain(struct tn__log_turn *turn)
 {
     struct tn_log *log = turn->log;
-    if (turn->event->number > log->retained || log->named < tn__log_committed(log)) {
+    bool discards = turn->event->kind == TN_LOG_EVENT_DISCARD;
+    tn_assert(discards || turn->event->kind == TN_LOG_EVENT_RETAIN);
+    if (discards && log->passed < tn__log_committed(log)) {
+        log->passed = tn__log_committed(log);
+        log->retained = log->passed + 1;
+        tn__log_record_committed(turn);
+    } else if (turn->event->number > log->retained || log->named < tn__log_committed(log)) {
         log->retained = tn__larger(log->retained, turn->event->number);
         tn__log_record_committed(turn);
     }
@@ -572,12 +578,11 @@ static void dispatch_event(struct tn__log_turn *turn)
     case TN_LOG_EVENT_CRASHED:
         tn__log_on_crashed(turn);
         break;
-    case TN_LOG_EVENT_RETAIN:
-        on_retain(turn);
+    case TN_LOG_EVENT_CHECKPOINT:
+        tn__log_on_checkpoint(turn);
         break;
     default:
-        tn_assert(turn->event->kind == TN_LOG_EVENT_CHECKPOINT);
-        tn__log_on_checkpoint(turn);
+        on_retain(turn);
     }
 }
 
@@ -590,7 +595,7 @@ void tn_log_step(struct tn_log *log, const struct tn_log_event *event,
                                 .now = event->now,
                                 .version = log->configurations.list[0].version};
     tn_assert(log != NULL && effects != NULL);
-    tn_assert(event->kind >= TN_LOG_EVENT_MESSAGE && event->kind <= TN_LOG_EVENT_PROPOSE_FIRST);
+    tn_assert(event->kind >= TN_LOG_EVENT_MESSAGE && event->kind <= TN_LOG_EVENT_DISCARD);
     effects->entries_count = 0;
     effects->records_count = 0;
     effects->messages_count = 0;

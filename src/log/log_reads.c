@@ -368,7 +368,9 @@ static void heal(struct tn__log_turn *turn)
     }
     if (tn__log_committed(log) < log->damaged_upto) {
         if (log->resolve_at <= turn->now) {
-            resolve(turn, log->damaged_upto);
+            /* The leader's ring may be shorter than this member's. */
+            uint64_t reach = tn__log_committed(log) + 2ULL * tn__log_now(log)->window_slots;
+            resolve(turn, tn__smaller(log->damaged_upto, reach));
         }
         return;
     }

@@ -106,7 +106,7 @@ static tn_member_set keeping_up(const struct tn_log *log)
     tn_member_set members = tn__log_bit(tn__log_self(log));
     for (uint32_t i = 0; i < log->options.nodes_count; i++) {
         const struct tn__log_peer *peer = &log->peers[i];
-        bool answers = peer->votes != 0 && peer->probing == 0 && peer->silent_at == 0;
+        bool answers = peer->votes != 0 && peer->probing == 0 && peer->answered >= peer->silent_at;
         members |= answers && peer->committed + lag >= tn__log_committed(log) ? tn__log_bit(i) : 0;
     }
     return members;

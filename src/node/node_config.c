@@ -87,6 +87,11 @@ bool tn__node_config_digest(const char *cluster, uint8_t cluster_id[16])
     return true;
 }
 
+bool tn__node_config_is_name(const char *name)
+{
+    return name_valid(name, TN_MEMBER_NAME_BYTES_MAX);
+}
+
 static int take_names(struct context *context)
 {
     struct tn__node_config *config = context->config;

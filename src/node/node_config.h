@@ -107,4 +107,7 @@ int32_t tn__node_config_member(const struct tn__node_config *config, const char 
 int tn__node_config_name(const struct tn__node_config *config, const char *table, const char *name,
                          uint32_t *index, uint32_t *name_bytes);
 
+/* Can a member have this name? */
+bool tn__node_config_is_name(const char *name);
+
 #endif

@@ -243,7 +243,8 @@ void tn__node_send_note(struct tn_node *node, tn_node_id to, struct tn__span not
 int tn__node_group_open(struct tn_node *node, const struct tn_group_options *options,
                         tn__is_brief *is_brief, struct tn_group **group, char *why,
                         size_t why_size);
-/* Get the status of at most `most` groups, from id `first` on. Returns their number. */
+/* Get the status of at most `most` open groups that have this member, from id `first` on. Returns
+ * their number. */
 uint32_t tn__node_groups_look(const struct tn_node *node, uint32_t first,
                               struct tn_group_status *statuses, uint32_t most);
 /* Convert the public id of an open replicated log (group) to the key that the tn__replica_*()

@@ -140,6 +140,7 @@ void tn__node_file_writer_stop(struct tn_node *node);
 struct tn__node_members {
     pthread_mutex_t mutex; /* of the members in the configuration; the loop alone writes them */
     bool has_news;         /* the connections and the program are to follow */
+    bool has_placements;   /* the members of open groups are to be reported */
     struct tn__opener_job opening;
     struct tn_group *log; /* the cluster log; the opener's */
 };

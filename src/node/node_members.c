@@ -12,15 +12,11 @@
 #include "base/sizes.h"
 #include "node/group/node_groups.h"
 
-#include <errno.h>
-#include <semaphore.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/numbers.h"
 #include "base/random.h"
-#include "os/clock.h"
 #include "replica/replica_copies.h"
 
 static bool open_log(void *context);
@@ -183,6 +179,7 @@ void tn__node_members_end(struct tn_node *node)
 void tn__node_members_turn_end(struct tn_node *node)
 {
     (void)tn__replica_report_changes(node->replica);
+    tn__node_group_members_turn_end(node);
     if (!node->members.has_news) {
         return;
     }
@@ -271,65 +268,6 @@ enum tn__calling tn__node_members_calling(void *context)
 {
     const struct tn_node *node = context;
     return node->front.context != NULL ? node->front.calling(node->front.context) : TN_CALLING_OWN;
-}
-
-/* A call of tn_node_member_remove(). */
-struct removal {
-    struct tn__member_change change; /* must be the first field */
-    struct tn_node *node;
-    const char *name;
-    int result;
-    sem_t ended;
-};
-
-static void end_removal(struct tn__member_change *change, tn_time now)
-{
-    (void)now;
-    struct removal *removal = (struct removal *)(void *)change;
-    removal->result = change->state == TN_CHANGE_FAILED ? change->error : TN_OK;
-    tn__node_cancel_change(removal->node, change);
-    sem_post(&removal->ended);
-}
-
-static int begin_removal(struct tn_node *node, void *argument)
-{
-    struct removal *removal = argument;
-    if (node->stopping) {
-        return TN_ERROR_CLOSED;
-    }
-    (void)tn__node_member_find(node, removal->name, &removal->change.order.member); /* else 0 */
-    tn__node_begin_change(node, &removal->change);
-    if (removal->change.state != TN_CHANGE_PENDING) {
-        end_removal(&removal->change, node->now);
-    }
-    return TN_OK;
-}
-
-int tn_node_member_remove(struct tn_node *node, const char *name, uint32_t version,
-                          tn_time timeout_ns)
-{
-    if (name == NULL) {
-        return TN_ERROR_INVALID;
-    }
-    if (tn__node_is_served_here(node)) {
-        return TN_ERROR_WRONG_THREAD;
-    }
-    struct removal removal = {
-        .change = {.order = {.kind = TN_ORDER_REMOVE},
-                   .version = version,
-                   .deadline = tn__time_after(tn__clock_now(), timeout_ns),
-                   .report = end_removal},
-        .node = node,
-        .name = name,
-    };
-    sem_init(&removal.ended, 0, 0); /* does not fail on Linux */
-    int error = tn__node_call(node, begin_removal, &removal, false);
-    while (error == TN_OK && sem_wait(&removal.ended) != 0) {
-        tn_assert(errno == EINTR);
-    }
-    sem_destroy(&removal.ended);
-    error = error == TN_OK ? removal.result : error;
-    return error == TN_ERROR_REMOVED ? TN_ERROR_WRONG_CONFIGURATION : error;
 }
 
 /* ---- The cluster log ------------------------------------------------------------------------- */

@@ -266,6 +266,8 @@ struct tn__executor {
     struct tn__transfer transfer;       /* likewise */
     struct tn__executor_files files;
     struct tn__positions positions;
+    _Atomic bool removes;      /* G10: the loop sets it, and the executor clears it when done */
+    _Atomic int removal_error; /* why the checkpoint could not be removed; 0: it was */
 };
 
 /* Of the last configuration that is executed. */
@@ -355,6 +357,10 @@ int tn__executor_load_error(const struct tn__executor *executor, uint32_t *machi
 
 /* Witness. True: the job of `positions` has ended. The log has the slots up to `committed`. */
 bool tn__executor_end_position(struct tn__executor *executor, uint64_t committed, tn_time now);
+
+/* G10, after the halt: have the checkpoint removed. Then the executor's side is to be run. False:
+ * not yet, as the log is being read back, or a checkpoint is being made. */
+bool tn__executor_begin_removal(struct tn__executor *executor);
 
 /* Set `tells`, then look. The executor executes, then clears `tells`. So either the loop sees what
  * was executed, or the executor sees `tells`. */
@@ -511,6 +517,9 @@ void tn__executor_unpin_files(void *context);
 /* executor_position.c: is one to be stored [any]? Store it [executor]. */
 bool tn__executor_has_position(const struct tn__executor *executor);
 void tn__executor_store_position(struct tn__executor *executor);
+
+/* executor_removal.c [executor] */
+void tn__executor_remove_checkpoint(struct tn__executor *executor);
 
 /* Pass the reads that are answered [loop]. */
 void tn__executor_release_reads(struct tn__executor *executor);

@@ -141,7 +141,7 @@ static bool is_to_load(const struct tn__executor *executor)
 bool tn__executor_has_work(const struct tn__executor *executor)
 {
     return tn__transfer_has_work(&executor->transfer) || is_to_load(executor) ||
-           tn__executor_has_position(executor);
+           tn__executor_has_position(executor) || atomic_load(&executor->removes);
 }
 
 tn_time tn__executor_work(struct tn__executor *executor, tn_time now)
@@ -150,6 +150,9 @@ tn_time tn__executor_work(struct tn__executor *executor, tn_time now)
     tn__transfer_work(&executor->transfer);
     if (tn__executor_has_position(executor)) {
         tn__executor_store_position(executor);
+    }
+    if (atomic_load_explicit(&executor->removes, memory_order_acquire)) {
+        tn__executor_remove_checkpoint(executor);
     }
     if (!is_to_load(executor)) {
         return 0;

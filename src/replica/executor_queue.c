@@ -347,6 +347,10 @@ static void read_entries_back(struct tn__executor *executor, tn_time now)
 {
     const struct tn__executor_options *options = &executor->options;
     uint64_t used = executor->last.position - executor->oldest.position;
+    if (tn__executor_halted(executor) != TN_HALT_NONE) {
+        executor->read_at = 0;
+        return;
+    }
     if (executor->reading != 0 || executor->queued >= executor->readable ||
         executor->loading.is_under_way || now < executor->read_at ||
         used > options->items_max / 2 || executor->bytes > options->bytes_max / 2) {
@@ -422,7 +426,8 @@ bool tn__executor_wants_checkpoint(struct tn__executor *executor, tn_time now, u
     uint64_t bytes = atomic_load_explicit(&executor->executed_bytes, memory_order_relaxed);
     uint64_t executed = tn__executor_executed(executor);
     return obstacle != TN_CHECKPOINT_NO_SAVE && obstacle != TN_CHECKPOINT_NO_MACHINE &&
-           !executor->loading.is_under_way && executed >= executor->covered_most &&
+           tn__executor_halted(executor) != TN_HALT_LEFT && !executor->loading.is_under_way &&
+           executed >= executor->covered_most &&
            tn__checkpoints_look(&executor->checkpoints, executed, bytes, now, random);
 }
 
@@ -506,6 +511,7 @@ int tn__executor_error(const struct tn__executor *executor)
     enum tn_halt halt = tn__executor_halted(executor);
     return halt == TN_HALT_NONE    ? TN_OK
            : halt == TN_HALT_AHEAD ? TN_ERROR_DAMAGED
+           : halt == TN_HALT_LEFT  ? TN_ERROR_NOT_IN_GROUP
                                    : TN_ERROR_VERSION;
 }
 

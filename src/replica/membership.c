@@ -6,7 +6,6 @@
 #include <tenure/error.h>
 
 #include "base/assert.h"
-#include "base/bytes.h"
 #include "lease/quorum.h"
 
 static uint32_t count_of(tn_member_set members)
@@ -49,16 +48,19 @@ static bool keeps_full_majorities(const struct tn__roster *roster)
 }
 
 /* X2: those of `members` who may get or lose their vote in the next change. A witness gets none
- * that would keep a full voter from leaving. */
-static tn_member_set keeping_full_majorities(const struct tn__roster *roster, tn_member_set members)
+ * that would keep a full voter from being removed, if that one leaves or is not connected. */
+static tn_member_set keeping_full_majorities(const struct tn__roster *roster,
+                                             const struct tn__members_view *view,
+                                             tn_member_set members)
 {
+    tn_member_set staying = ~roster->leaving & (view->connected | roster->witnesses);
     tn_member_set allowed = 0;
     for (; members != 0; members &= members - 1) {
         tn_member_set voters = roster->voters ^ lowest(members);
         bool adds_witness = (voters & ~roster->voters & roster->witnesses) != 0;
-        bool keeps = tn__has_full_majorities(voters, roster->witnesses) &&
-                     (!adds_witness ||
-                      tn__has_full_majorities(voters & ~roster->leaving, roster->witnesses));
+        bool keeps =
+            tn__has_full_majorities(voters, roster->witnesses) &&
+            (!adds_witness || tn__has_full_majorities(voters & staying, roster->witnesses));
         allowed |= keeps ? lowest(members) : 0;
     }
     return allowed;
@@ -176,6 +178,23 @@ int tn__members_admit(const struct tn__roster *from, const struct tn__newcomer *
     return newcomer_keeps_lists(from, view, to, place, &newcomer->list) ? TN_OK : TN_ERROR_CONFLICT;
 }
 
+int tn__members_announce(const struct tn__roster *from, const struct tn__newcomer *newcomer,
+                         const struct tn__members_view *view, struct tn__roster *to)
+{
+    tn_member_set staying = tn__roster_members(from) & ~from->leaving;
+    for (; staying != 0; staying &= staying - 1) {
+        uint32_t place = (uint32_t)__builtin_ctz(staying);
+        bool has_name = strcmp(from->names[place], newcomer->name) == 0;
+        bool has_address = tn__addresses_overlap(from->addresses[place], newcomer->address);
+        if (has_name || has_address) {
+            *to = *from;
+            return has_name && has_address ? TN_OK : TN_ERROR_HELD;
+        }
+    }
+    int error = tn__members_admit(from, newcomer, view, to);
+    return error == TN_OK && find_place(to, view->places) == TN_MEMBERS_MAX ? TN_ERROR_FULL : error;
+}
+
 void tn__members_be_ready(const struct tn__roster *from, uint32_t place, enum tn__calling calling,
                           struct tn__roster *to)
 {
@@ -290,7 +309,7 @@ static tn_member_set ready_to_vote(const struct tn__roster *from,
          left &= left - 1) {
         ready |= keeps_lists(from, view, from->voters | lowest(left)) ? lowest(left) : 0;
     }
-    return keeping_full_majorities(from, ready);
+    return keeping_full_majorities(from, view, ready);
 }
 
 /* A full member gets its vote before a witness, which would else have to keep the log. */
@@ -304,8 +323,9 @@ static tn_member_set next_to_vote(const struct tn__roster *from, tn_member_set r
 bool tn__members_next_voters(const struct tn__roster *from, const struct tn__members_view *view,
                              tn_member_set *voters)
 {
-    tn_member_set leavers = keeping_full_majorities(from, from->voters & from->leaving);
+    tn_member_set leavers = keeping_full_majorities(from, view, from->voters & from->leaving);
     tn_member_set dead = leavers & ~view->connected;
+    leavers &= ~view->placed_voters;
     tn_member_set ready = ready_to_vote(from, view);
     tn_member_set gone = lowest(dead != 0 ? dead : leavers);
     tn_member_set rest = from->voters & ~gone;
@@ -450,8 +470,8 @@ void tn__members_recover(const struct tn__roster *from, uint32_t place, uint64_t
     tn_assert(from->version >= 1 && from->ids[place] != 0);
     tn_assert(!tn__roster_is_witness(from, place)); /* X11 */
     *to = *from;
-    to->placed = 0;
     to->version += RECOVERY_VERSIONS;
+    to->placed = from->placed != 0 ? to->version : 0;
     to->founded = to->version;
     to->voter_version += 1;
     to->ceiling = ceiling;
@@ -492,227 +512,4 @@ void tn__members_begin_leases(const struct tn__roster *roster, uint32_t self,
     lease->members_count = roster->count;
     lease->self = (uint16_t)self;
     lease->voters = founders != 0 ? founders : roster->voters;
-}
-
-/* ---- Foundings (G5) -------------------------------------------------------------------------- */
-
-#define FOUNDING_HEAD_BYTES 16U
-#define FOUNDING_SETTINGS_BYTES 4U
-
-uint32_t tn__founding_write(uint8_t *bytes, const struct tn__roster *roster, const uint32_t *groups,
-                            uint32_t count)
-{
-    tn_assert(count >= 1 && count <= TN_CLUSTER_GROUPS_MAX);
-    tn__put_u16(bytes, 0);
-    tn__put_u16(bytes + 2, (uint16_t)count);
-    tn__put_u32(bytes + 4, roster->version);
-    tn__put_u32(bytes + 8, roster->voters);
-    tn__put_u32(bytes + 12, tn__roster_members(roster) & ~roster->voters);
-    for (uint32_t i = 0; i < count; i++) {
-        tn__put_u32(bytes + FOUNDING_HEAD_BYTES + 4 * (size_t)i, groups[i]);
-    }
-    return FOUNDING_HEAD_BYTES + 4 * count;
-}
-
-uint32_t tn__founding_add_settings(uint8_t *bytes, uint32_t length, uint32_t window_slots,
-                                   uint32_t mode)
-{
-    _Static_assert(TN_LOG_WINDOW_MAX <= UINT16_MAX, "two bytes");
-    tn_assert(length + FOUNDING_SETTINGS_BYTES <= TN_ROSTER_BYTES_MAX);
-    tn__put_u16(bytes + length, (uint16_t)window_slots);
-    tn__put_u16(bytes + length + 2, (uint16_t)mode);
-    return length + FOUNDING_SETTINGS_BYTES;
-}
-
-/* How many groups this value names; 0: it is no such value. */
-static uint32_t count_groups(const uint8_t *bytes, size_t length)
-{
-    bool is_list = length >= FOUNDING_HEAD_BYTES && tn__get_u16(bytes) == 0;
-    uint32_t count = is_list ? tn__get_u16(bytes + 2) : 0;
-    size_t keys_end = FOUNDING_HEAD_BYTES + 4 * (size_t)count;
-    bool fits = length == keys_end || length == keys_end + FOUNDING_SETTINGS_BYTES;
-    return count <= TN_CLUSTER_GROUPS_MAX && fits ? count : 0;
-}
-
-static int execute_founding(struct tn__cluster_log *cluster_log, const uint8_t *bytes,
-                            size_t length, uint32_t count)
-{
-    const struct tn__memory *memory = cluster_log->memory;
-    if (tn__get_u32(bytes + 4) < cluster_log->decided) {
-        return TN_EXECUTED; /* void: it is proposed once more, with the newest members */
-    }
-    struct tn__founding *founding = memory->allocate(
-        memory->context, NULL, sizeof(*founding) + count * sizeof(founding->groups[0]));
-    if (founding == NULL) {
-        return TN_EXECUTE_RETRY;
-    }
-    *founding = (struct tn__founding){.next = atomic_load(&cluster_log->foundings),
-                                      .version = tn__get_u32(bytes + 4),
-                                      .voters = tn__get_u32(bytes + 8),
-                                      .learners = tn__get_u32(bytes + 12),
-                                      .count = count};
-    for (uint32_t i = 0; i < count; i++) {
-        founding->groups[i] = tn__get_u32(bytes + FOUNDING_HEAD_BYTES + 4 * (size_t)i);
-    }
-    size_t keys_end = FOUNDING_HEAD_BYTES + 4 * (size_t)count;
-    if (length > keys_end) {
-        founding->window_slots = tn__get_u16(bytes + keys_end);
-        founding->mode = bytes[keys_end + 2];
-    }
-    while (!atomic_compare_exchange_weak(&cluster_log->foundings, &founding->next, founding)) {
-    }
-    return TN_EXECUTED;
-}
-
-bool tn__foundings_take(struct tn__cluster_log *cluster_log, struct tn__founding **all)
-{
-    struct tn__founding *news = atomic_exchange(&cluster_log->foundings, NULL);
-    struct tn__founding *last = news;
-    if (news == NULL) {
-        return false;
-    }
-    while (last->next != NULL) {
-        last = last->next;
-    }
-    last->next = *all;
-    *all = news;
-    return true;
-}
-
-const struct tn__founding *tn__founding_of(const struct tn__founding *all, uint32_t group)
-{
-    const struct tn__founding *oldest = NULL;
-    for (; all != NULL; all = all->next) {
-        for (uint32_t i = 0; i < all->count; i++) {
-            oldest = all->groups[i] == group ? all : oldest;
-        }
-    }
-    return oldest;
-}
-
-uint32_t tn__foundings_last_key(const struct tn__founding *all, uint32_t key)
-{
-    for (; all != NULL; all = all->next) {
-        for (uint32_t i = 0; i < all->count; i++) {
-            bool is_same_id = ((all->groups[i] ^ key) & TN_GROUP_ID_MAX) == 0;
-            key = is_same_id && all->groups[i] > key ? all->groups[i] : key;
-        }
-    }
-    return key;
-}
-
-void tn__foundings_free(struct tn__founding *all, const struct tn__memory *memory)
-{
-    while (all != NULL) {
-        struct tn__founding *next = all->next;
-        (void)memory->allocate(memory->context, all, 0);
-        all = next;
-    }
-}
-
-/* ---- Feature levels (U3) --------------------------------------------------------------------- */
-
-#define LEVEL_VALUE_MARK 0xffff0000U
-
-void tn__level_value_write(uint8_t bytes[TN_LEVEL_VALUE_BYTES], uint32_t level, uint32_t version)
-{
-    tn__put_u32(bytes, LEVEL_VALUE_MARK);
-    tn__put_u32(bytes + 4, version);
-    tn__put_u32(bytes + 8, level);
-}
-
-static int execute_level(struct tn__cluster_log *cluster_log, const uint8_t *bytes)
-{
-    uint32_t level = tn__get_u32(bytes + 8);
-    if (tn__get_u32(bytes + 4) < cluster_log->decided) {
-        return TN_EXECUTED; /* void: a member that has come since may not know the level */
-    }
-    if (level > cluster_log->known) {
-        return TN_EXECUTE_UNKNOWN; /* this member has gone back after all had announced it */
-    }
-    if (level > atomic_load(&cluster_log->level)) {
-        atomic_store(&cluster_log->level, level);
-    }
-    return TN_EXECUTED;
-}
-
-uint32_t tn__cluster_log_take_level(struct tn__cluster_log *cluster_log)
-{
-    return atomic_exchange(&cluster_log->level, 0);
-}
-
-/* ---- The state machine ----------------------------------------------------------------------- */
-
-static void publish_roster(struct tn__cluster_log *cluster_log, struct tn__roster *roster)
-{
-    const struct tn__memory *memory = cluster_log->memory;
-    struct tn__roster *older = atomic_exchange(&cluster_log->news, roster);
-    if (older != NULL) {
-        (void)memory->allocate(memory->context, older, 0);
-    }
-}
-
-/* A roster whose version is not a later one is void: another change was decided first. */
-static int execute_change(void *data, const struct tn_execution *execution)
-{
-    struct tn__cluster_log *cluster_log = data;
-    const struct tn__memory *memory = cluster_log->memory;
-    uint32_t groups = count_groups(execution->bytes, execution->bytes_count);
-    if (groups > 0) {
-        return execute_founding(cluster_log, execution->bytes, execution->bytes_count, groups);
-    }
-    if (execution->bytes_count == TN_LEVEL_VALUE_BYTES &&
-        tn__get_u32(execution->bytes) == LEVEL_VALUE_MARK) {
-        return execute_level(cluster_log, execution->bytes);
-    }
-    struct tn__roster *roster = memory->allocate(memory->context, NULL, sizeof(*roster));
-    if (roster == NULL) {
-        return TN_EXECUTE_RETRY;
-    }
-    bool is_roster =
-        execution->bytes_count > 0 &&
-        tn__roster_read(execution->bytes, execution->bytes_count, roster) == execution->bytes_count;
-    if (is_roster && roster->version > cluster_log->decided) {
-        cluster_log->decided = roster->version;
-    }
-    if (!is_roster || roster->version <= cluster_log->version) {
-        (void)memory->allocate(memory->context, roster, 0);
-        return is_roster ? TN_EXECUTED : TN_EXECUTE_UNKNOWN;
-    }
-    cluster_log->version = roster->version;
-    publish_roster(cluster_log, roster);
-    return TN_EXECUTED;
-}
-
-void tn__cluster_log_init(struct tn__cluster_log *cluster_log, const struct tn__memory *memory,
-                          const struct tn__roster *roster, uint32_t known)
-{
-    *cluster_log =
-        (struct tn__cluster_log){.version = roster->founded, .known = known, .memory = memory};
-}
-
-void tn__cluster_log_free(struct tn__cluster_log *cluster_log)
-{
-    if (cluster_log->memory != NULL) {
-        publish_roster(cluster_log, NULL);
-        tn__foundings_free(atomic_exchange(&cluster_log->foundings, NULL), cluster_log->memory);
-    }
-}
-
-struct tn_state_machine tn__cluster_log_machine(struct tn__cluster_log *cluster_log)
-{
-    return (struct tn_state_machine){
-        .id = TN_CLUSTER_MACHINE, .data = cluster_log, .execute = execute_change};
-}
-
-bool tn__cluster_log_take(struct tn__cluster_log *cluster_log, struct tn__roster *roster)
-{
-    const struct tn__memory *memory = cluster_log->memory;
-    struct tn__roster *news = memory != NULL ? atomic_exchange(&cluster_log->news, NULL) : NULL;
-    if (news == NULL) {
-        return false;
-    }
-    *roster = *news;
-    (void)memory->allocate(memory->context, news, 0);
-    return true;
 }

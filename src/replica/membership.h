@@ -48,6 +48,7 @@
 #include "base/member_change.h"
 #include "base/roster.h"
 #include "replica/old_lists.h"
+#include "replica/placement_list.h"
 
 /* ---- Rules ----------------------------------------------------------------------------------- */
 
@@ -67,6 +68,7 @@ struct tn__members_view {
     tn_member_set connected;        /* the node itself included */
     tn_member_set lost;             /* not connected for TN_MEMBER_LOST_NS */
     tn_member_set needed;           /* X6: each has the only copy of a part of some group */
+    tn_member_set placed_voters;    /* G11: they keep their votes while they are connected */
     uint32_t places;                /* that members can have: up to TN_MEMBERS_MAX */
     const struct tn__listed *lists; /* by place (old_lists.h); NULL: none counts */
 };
@@ -83,6 +85,12 @@ struct tn__members_view {
  * would be a majority), TN_ERROR_ONLY_COPY (the member of its name is needed). */
 int tn__members_admit(const struct tn__roster *from, const struct tn__newcomer *newcomer,
                       const struct tn__members_view *view, struct tn__roster *to);
+
+/* Admit a member that has not started, under a `disk_id` that no directory has. The node of its
+ * name and address replaces it later. If a member has both, `to` has the version of `from`. Errors:
+ * TN_ERROR_HELD (another member has one of the two), those of tn__members_admit(). */
+int tn__members_announce(const struct tn__roster *from, const struct tn__newcomer *newcomer,
+                         const struct tn__members_view *view, struct tn__roster *to);
 
 /* The member in this place is to leave. If it leaves already, `to` has the version of `from`.
  * Errors: TN_ERROR_LAST_VOTER (also: witnesses would be a majority); TN_ERROR_NO_QUORUM (the voters
@@ -191,12 +199,15 @@ void tn__members_recover(const struct tn__roster *from, uint32_t place, uint64_t
  * members know the level 4, the level 4. It is void if a newer roster was decided before it (U3).
  * Release afc5a8d9 passes over it.
  *
+ * Or it is a placement with a roster (placement_list.h).
+ *
  * Each member executes this log from slot 1, though its own members may begin with a recovery
  * (G4). So a founding names its members. It is void if a newer roster was decided before it.
  *
  * The executor's thread executes. It leaves the newest roster and all foundings for the loop:
  *   executor: news --exchange--> the block with the new roster; an older one is freed
  *             foundings --compare and swap--> the new block, which points to the older ones
+ *             placements: likewise
  *   loop:     each --exchange--> NULL; it takes the blocks and frees them */
 
 #define TN_CLUSTER_MACHINE 1U
@@ -217,13 +228,14 @@ struct tn__founding {
 };
 
 struct tn__cluster_log {
-    uint32_t version;       /* of the newest roster that this node knew or has executed */
-    uint32_t decided;       /* of the newest roster in the log, those of before a recovery, too */
-    uint32_t known;         /* the highest feature level that this program knows */
-    _Atomic uint32_t level; /* the highest that was decided since the loop has looked; 0: none */
+    uint32_t version;         /* of the newest roster that this node knew or has executed */
+    _Atomic uint32_t decided; /* of the newest roster in the log, also of before a recovery */
+    uint32_t known;           /* the highest feature level that this program knows */
+    _Atomic uint32_t level;   /* the highest that was decided since the loop has looked; 0: none */
     const struct tn__memory *memory;
     _Atomic(struct tn__roster *) news;
     _Atomic(struct tn__founding *) foundings;
+    _Atomic(struct tn__placement_value *) placements;
 };
 
 /* `memory` is the caller's, and allows any thread. `roster`: any version of this cluster. */

@@ -150,6 +150,7 @@ void tn__replica_free(struct tn__replica *replica)
             tn_assert(replica->groups[replica->order[i]].proposals == NULL);
         }
         tn__foundings_free(replica->members.foundings, replica->frames.options.memory);
+        tn__placements_free(replica->members.placements, replica->frames.options.memory);
         tn__cluster_log_free(&replica->members.cluster_log);
         tn__frames_free(&replica->frames);
     }

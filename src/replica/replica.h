@@ -149,6 +149,12 @@ struct tn__replica_world {
     /* The members have changed: connect to these, and keep the roster over a restart. If this node
      * is not among them, it has left the cluster. May be NULL. */
     void (*members)(void *context, const struct tn__roster *roster);
+    /* The members of some groups may have changed, or this node has deleted its part of one. May be
+     * NULL. */
+    void (*placed)(void *context);
+    /* G8: the group can't be founded on its `founders` now, for this error of
+     * tn__replica_found_placed(). It is tried again. May be NULL. */
+    void (*unfounded)(void *context, uint32_t group, int error);
     /* Open the cluster log, if it is not open. NULL: the world does so at the start. */
     void (*open_cluster_log)(void *context);
     /* What this learner is to become. NULL: TN_CALLING_OWN. */
@@ -204,6 +210,13 @@ enum tn__replica_presence {
     TN__GROUP_LEAVING, /* taken out while writes of it were under way */
 };
 
+/* What this member has of a group (replica_placements.h). */
+enum tn__group_part {
+    TN_GROUP_KEPT = 0,
+    TN_GROUP_DELETING,
+    TN_GROUP_DELETED,
+};
+
 /* What the world makes for a group. It must outlive the group. */
 struct tn__replica_group_options {
     uint32_t id; /* the key */
@@ -219,6 +232,7 @@ struct tn__replica_group_options {
     /* This group is the cluster log. Its state machine is tn__replica_cluster_machine(). */
     bool decides_members;
     const struct tn__recovery *recovery; /* of all groups; NULL: nothing is known of closed ones */
+    const char *founders; /* G8: the names of its first members, with commas; NULL: all members */
 };
 
 struct tn__replica_group {
@@ -240,8 +254,9 @@ struct tn__replica_group {
     struct tn__replica_group *gathered_next;
     struct tn__outbox_line line;
     uint32_t id;
-    uint32_t presence; /* enum tn__replica_presence */
-    int32_t table;     /* of its lease; -1: none */
+    uint32_t presence;   /* enum tn__replica_presence */
+    tn_member_set peers; /* the members with which it exchanges messages; 0: none for now */
+    int32_t table;       /* of its lease; -1: none */
     uint8_t priority;
     uint32_t configuration;      /* a version that governs the next slot, or a later one does */
     struct tn_request releasing; /* R6: waits for the end of read leases; kind 0: none does */
@@ -257,14 +272,20 @@ struct tn__replica_group {
     struct tn__stall stall;
     struct tn__lag lag;
     struct tn__comparison comparison;
+    struct tn__placement placement; /* resolved, when the placements were last current */
+    enum tn__group_part part;
+    const char *founders; /* of the options, until the group is known to be founded */
 };
 
 struct tn__replica_members {
     struct tn__roster roster; /* the newest that this node knows; version 0: a fixed one */
     struct tn__cluster_log cluster_log;
-    struct tn__founding *foundings; /* G5: all of the cluster log, the newest first */
-    uint32_t group;  /* the id of the cluster log; TN_NO_GROUP: it was not opened yet */
-    uint32_t places; /* that members can have */
+    struct tn__founding *foundings;         /* G5: all of the cluster log, the newest first */
+    struct tn__placement_value *placements; /* G8: the newest of each group, by rising key */
+    uint32_t decided;                       /* the list has the placements up to this version */
+    uint32_t applied_version; /* of the roster with which the groups have got theirs; 0: none */
+    uint32_t group;           /* the id of the cluster log; TN_NO_GROUP: it was not opened yet */
+    uint32_t places;          /* that members can have */
     char address[TN_ADDRESS_BYTES_MAX + 1]; /* where this node answers; "": as in the roster */
     const char *client_url;                 /* of this node; NULL: as in the roster */
     bool is_gone;                           /* this node has left the cluster */
@@ -502,6 +523,8 @@ void tn__replica_keep_deadline(const struct tn__replica *replica, uint32_t group
                                struct tn_request *request);
 /* The member whose lease to lead the group has not run out, as far as this node knows. 0: none. */
 tn_node_id tn__replica_leader(const struct tn__replica *replica, uint32_t group, tn_time now);
+/* The same of a group that need not be here, by the lease of its name in any table. */
+tn_node_id tn__replica_find_leader(const struct tn__replica *replica, uint32_t group);
 /* How many leased groups have no such member, the group `except` aside. */
 uint32_t tn__replica_count_leaderless(const struct tn__replica *replica, uint32_t except,
                                       tn_time now);
@@ -591,7 +614,7 @@ void tn__replica_written(struct tn__replica *replica, const struct tn__replica_w
 void tn__replica_disk(struct tn__replica *replica, enum tn__log_disk disk, tn_time now,
                       uint64_t random);
 
-/* A group that the disk holds, and that is not open; TN_NO_GROUP: there is none. */
+/* A group of this member that the disk holds, and that is not open; TN_NO_GROUP: there is none. */
 uint32_t tn__replica_closed_group(const struct tn__replica *replica);
 
 /* Has every group of the log got back what damage may have taken (W3)? False as well if a group of
@@ -698,6 +721,8 @@ int tn__replica_propose_members(struct tn__replica *replica, const struct tn__ro
 bool tn__replica_counts(struct tn__replica_group *group, uint32_t member, uint32_t kind);
 /* The members may have changed since the machine of the new group was made. */
 void tn__replica_show_members(struct tn__replica_group *group);
+/* Give the group's machine the connections to these members. */
+void tn__replica_show_connected(struct tn__replica_group *group, tn_member_set members);
 
 /* replica_levels.c: a member is connected; a frame has a level above the one in use (false: drop
  * it); a LEVEL frame has come; a look at the members is due. */
@@ -715,9 +740,17 @@ void tn__replica_follow_times(struct tn__replica *replica);
 /* replica_crash.c (N4): give the groups the members in replica->left. */
 void tn__replica_show_left(struct tn__replica *replica);
 
+/* replica_orders.c: one step of TN_ORDER_ADD. Returns TN_ERROR_BUSY until it is over. */
+int tn__replica_announce(struct tn__replica *replica, struct tn__members_order *order);
+
 /* replica_foundings.c (G5): the cluster log names the first members of each group. Returns false
  * while a group that is here has none. */
 bool tn__replica_found_groups(struct tn__replica *replica);
+/* G8: propose the founding of a group on these members. `settings` may be NULL. Returns
+ * TN_ERROR_BUSY: it is proposed, or will be. Errors: those of tn__roster_find_names(),
+ * tn__placement_found() and tn__replica_propose_placement(). */
+int tn__replica_found_placed(struct tn__replica *replica, uint32_t key, const char *names,
+                             const struct tn__settings *settings);
 
 /* replica_checkpoints.c: have one made if it is due, and saved if it was begun. */
 void tn__replica_look_at_checkpoint(struct tn__replica_group *group);

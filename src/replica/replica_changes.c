@@ -1,6 +1,6 @@
 /* Tracks and retries pending membership changes: see member_change.h. replica_orders.c makes each
  * attempt. */
-#include "replica/replica.h"
+#include "replica/replica_placements.h"
 
 #include <tenure/error.h>
 
@@ -60,13 +60,17 @@ static int step_removal(struct tn__replica *replica, struct tn__member_change *c
 static void step_change(struct tn__replica *replica, struct tn__member_change *change)
 {
     follow_change(replica, change);
-    if (change->state != TN_CHANGE_PENDING) {
+    bool is_of_group = tn__order_is_of_group(&change->order);
+    if (is_change_over(change) || (change->state == TN_CHANGE_DECIDED && !is_of_group)) {
         return;
     }
-    int error = change->is_strict ? tn__replica_obey(replica, &change->order, replica->now,
-                                                     tn__random_next(&replica->random))
-                                  : step_removal(replica, change);
-    if (error == TN_OK && !change->is_strict) {
+    bool is_addition = change->order.kind == TN_ORDER_ADD;
+    int error = is_of_group         ? tn__replica_change_group(replica, change)
+                : is_addition       ? tn__replica_announce(replica, &change->order)
+                : change->is_strict ? tn__replica_obey(replica, &change->order, replica->now,
+                                                       tn__random_next(&replica->random))
+                                    : step_removal(replica, change);
+    if (error == TN_OK && !change->is_strict && change->order.kind == TN_ORDER_REMOVE) {
         change->state = TN_CHANGE_DECIDED;
     } else if (error != TN_ERROR_BUSY) {
         end_change(change, error);
@@ -82,7 +86,8 @@ static void step_change(struct tn__replica *replica, struct tn__member_change *c
 void tn__replica_begin_change(struct tn__replica *replica, struct tn__member_change *change,
                               tn_time now, uint64_t random)
 {
-    tn_assert(change->is_strict || change->order.kind == TN_ORDER_REMOVE);
+    tn_assert(change->is_strict ||
+              (change->order.kind != TN_ORDER_PROMOTE && change->order.kind != TN_ORDER_MOVE));
     tn__replica_enter(replica, now, random);
     change->state = TN_CHANGE_PENDING;
     step_change(replica, change);

@@ -2,6 +2,7 @@
 #include "replica/replica_copies.h"
 
 #include "lease/quorum.h"
+#include "replica/replica_placements.h"
 
 static bool has_state(const struct tn__replica_group *group, const struct tn_log_status *status,
                       uint32_t member)
@@ -43,7 +44,7 @@ static struct tn__copies count_copies(const struct tn__replica_group *group)
     if (copies.holders == 0) {
         copies.awaited = status.voters & full & ~connected;
     }
-    copies.holders &= ~roster->leaving;
+    copies.holders &= ~(roster->leaving | group->placement.leaving);
     return copies;
 }
 
@@ -53,7 +54,7 @@ static const struct tn__replica_group *counted_group(const struct tn__replica *r
 {
     const struct tn__replica_group *group = &replica->groups[replica->order[rank]];
     struct tn_log_status status = {0};
-    if (group->executor != NULL && group->id != replica->members.group) {
+    if (group->executor != NULL && group->id != replica->members.group && group->peers != 0) {
         tn_log_status(group->log, replica->now, &status);
     }
     return status.voters != 0 ? group : NULL;
@@ -88,13 +89,15 @@ static bool is_only_copy(const struct tn__replica_group *group, uint32_t member,
 uint32_t tn__replica_only_copy(const struct tn__replica *replica, uint32_t member)
 {
     const struct tn__roster *roster = &replica->members.roster;
-    if (roster->witnesses == 0 || tn__roster_is_witness(roster, member)) {
-        return TN_NO_GROUP;
+    uint32_t placed = tn__replica_placed_only_on(replica, member);
+    if (placed != TN_NO_GROUP || roster->witnesses == 0 || tn__roster_is_witness(roster, member)) {
+        return placed;
     }
     bool is_away = ((roster->voters & ~tn__replica_view(replica).connected) >> member & 1U) != 0;
     for (uint32_t i = 0; i < replica->groups_count; i++) {
         const struct tn__replica_group *group = counted_group(replica, i);
-        if (group != NULL && is_only_copy(group, member, is_away)) {
+        if (group != NULL && (group->peers >> member & 1U) != 0 &&
+            is_only_copy(group, member, is_away)) {
             return group->id;
         }
     }

@@ -14,6 +14,8 @@
  * From feature level 3 on, that slot also names the window and the mode with which its proposer has
  * opened the group, and slot 1 records them (G7).
  *
+ * A group that is opened with the names of its founders is named by a placement instead (G8).
+ *
  * Each founder gives slot 1 to its own machine. A member that comes later gets it from another one,
  * as any committed slot (C2). Until then the group has no voters, so nothing can be decided in it.
  * A restart finds slot 1 on the disk. The groups of a converted cluster have no such slot: their
@@ -28,7 +30,7 @@
 #include "base/assert.h"
 #include "convert/former_groups.h"
 #include "lease/quorum.h"
-#include "replica/replica.h"
+#include "replica/replica_placements.h"
 
 /* The ballot of slot 1. It is below all that a proposer can have. */
 static const struct tn_log_ballot founding_ballot = {.node = 1};
@@ -82,9 +84,9 @@ static void take_last_keys(struct tn__replica *replica)
 
 static bool is_founder(const struct tn__replica *replica, const struct tn__founding *founding)
 {
-    return founding->voters != 0 &&
-           tn__members_means(&replica->members.roster, replica->frames.options.self,
-                             founding->version);
+    uint32_t self = replica->frames.options.self;
+    return founding->voters != 0 && ((founding->voters | founding->learners) >> self & 1U) != 0 &&
+           tn__members_means(&replica->members.roster, self, founding->version);
 }
 
 /* The groups that one value of the cluster log names. They have the other fields in common. */
@@ -129,24 +131,51 @@ static void name_groups(struct tn__replica *replica, const struct unnamed_groups
     (void)tn__replica_decide(replica, bytes, TN_ENVELOPE_BYTES_MIN + length);
 }
 
+int tn__replica_found_placed(struct tn__replica *replica, uint32_t key, const char *names,
+                             const struct tn__settings *settings)
+{
+    const struct tn__roster *roster = &replica->members.roster;
+    struct tn__placement_value value = {.founds = true};
+    tn_member_set founders;
+    if (settings != NULL) {
+        value.window_slots = (uint16_t)settings->window_slots;
+        value.mode = settings->mode;
+    }
+    int error = tn__roster_find_names(roster, names, &founders);
+    error = error == TN_OK ? tn__placement_found(roster, key, founders, &value.placement) : error;
+    return error == TN_OK ? tn__replica_propose_placement(replica, &value) : error;
+}
+
+static void found_on_founders(struct tn__replica *replica, const struct tn__replica_group *group)
+{
+    int error =
+        tn__replica_found_placed(replica, group->id, group->founders, &group->comparison.own);
+    if (error != TN_ERROR_BUSY && replica->world.unfounded != NULL) {
+        replica->world.unfounded(replica->world.context, group->id, error);
+    }
+}
+
 bool tn__replica_found_groups(struct tn__replica *replica)
 {
     struct tn__replica_members *members = &replica->members;
     struct unnamed_groups unnamed = {0};
     bool all = true;
-    if (tn__foundings_take(&members->cluster_log, &members->foundings)) {
-        members->proposed_until = 0; /* a value was decided: the next one need not wait */
+    if (!tn__replica_knows_placements(replica)) {
+        return false;
     }
     take_last_keys(replica);
     for (uint32_t i = 0; i < replica->groups_count; i++) {
         struct tn__replica_group *group = &replica->groups[replica->order[i]];
         bool is_former = tn__former_group_has_founders(&members->roster, group->id);
-        if (group->presence != TN__GROUP_HERE || (!is_former && is_founded(group))) {
+        if (group->presence != TN__GROUP_HERE || group->peers == 0 ||
+            (!is_former && is_founded(group))) {
             continue;
         }
         const struct tn__founding *founding = tn__founding_of(members->foundings, group->id);
         if (founding != NULL && !is_founded(group) && is_founder(replica, founding)) {
             found_group(group, founding);
+        } else if (founding == NULL && group->founders != NULL && !is_former) {
+            found_on_founders(replica, group);
         } else if (founding == NULL && !group->is_witnessed) {
             add_unnamed(&unnamed, group, is_former);
         }

@@ -1,6 +1,7 @@
 /* The replica's part of health.h: it finds this member's health problems, tracks those of the other
  * members, and decides which member may be stopped safely. */
 #include "replica/replica_copies.h"
+#include "replica/replica_placements.h"
 
 #include "base/assert.h"
 #include "base/feature_level.h"
@@ -13,7 +14,7 @@ static uint32_t find_troubles_of_logs(const struct tn__replica *replica)
         const struct tn__replica_group *group = &replica->groups[replica->order[i]];
         struct tn_log_status status = {0};
         tn_member_set unheard;
-        if (group->presence == TN__GROUP_HERE) {
+        if (group->presence == TN__GROUP_HERE && tn__replica_is_relied_on(group)) {
             tn_log_status(group->log, replica->now, &status);
             troubles |= tn__log_witnesses_ahead(group->log, &unheard) != 0 ? TN_TROUBLE_BEHIND : 0;
         }
@@ -121,5 +122,6 @@ bool tn__replica_may_stop(const struct tn__replica *replica, uint32_t member)
     }
     bool votes = (tn__roster_voters(roster) >> member & 1U) != 0;
     return has_possible_leader(replica, member, view) && (!votes || replica->members.is_followed) &&
-           tn__replica_only_copy(replica, member) == TN_NO_GROUP;
+           tn__replica_only_copy(replica, member) == TN_NO_GROUP &&
+           tn__replica_placements_spare(replica, member, view.connected);
 }

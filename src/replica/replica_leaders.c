@@ -134,7 +134,7 @@ bool tn__replica_is_fit(const struct tn__replica_group *group)
     uint32_t self = replica->frames.options.self;
     bool votes = (status.voters >> self & 1U) != 0 &&
                  tn__members_means(&replica->members.roster, self, status.configuration);
-    return votes && !group->lag.lags && status.state != TN_LOG_STATE_STOPPED &&
+    return votes && group->peers != 0 && !group->lag.lags && status.state != TN_LOG_STATE_STOPPED &&
            status.state != TN_LOG_STATE_DAMAGED && status.state != TN_LOG_STATE_BEHIND &&
            (group->executor == NULL || tn__executor_halted(group->executor) == TN_HALT_NONE) &&
            (replica->disk != TN_LOG_DISK_FULL ||
@@ -366,7 +366,8 @@ int tn__replica_hand_over(const struct tn__replica *replica, uint32_t group, tn_
     }
     bool has_roles = successor != 0 && roster->version != 0;
     int32_t place = has_roles ? tn__roster_find(roster, successor) : -1;
-    if (place >= 0 && ((roster->voters & ~roster->witnesses) >> place & 1U) == 0) {
+    tn_member_set voters = led->placement.version != 0 ? led->placement.voters : roster->voters;
+    if (place >= 0 && ((voters & ~roster->witnesses) >> place & 1U) == 0) {
         return TN_ERROR_NOT_FOUND; /* a follower, a learner or a witness can't lead */
     }
     request->kind = TN_REQUEST_DROP; /* this node stays a candidate */
@@ -379,6 +380,20 @@ tn_node_id tn__replica_leader(const struct tn__replica *replica, uint32_t group,
     const struct tn__replica_group *led = find_led(replica, group);
     struct tn_request request;
     return led != NULL ? view_lease(led, now, &request).node : 0;
+}
+
+tn_node_id tn__replica_find_leader(const struct tn__replica *replica, uint32_t group)
+{
+    char name[TN_NAME_BYTES_MAX];
+    uint32_t length = tn__group_lease_name(group, name);
+    for (uint32_t table = 0; table < TN_TABLES_MAX; table++) {
+        struct tn_lease_view view;
+        if (tn_lease_who(replica->lease, table, name, length, replica->now, &view) == TN_OK &&
+            view.node != 0) {
+            return view.node;
+        }
+    }
+    return 0;
 }
 
 /* A member that gets no announcement from the owner knows only the owner's id, not its token. */
@@ -400,7 +415,7 @@ uint32_t tn__replica_count_leaderless(const struct tn__replica *replica, uint32_
     uint32_t count = 0;
     for (uint32_t i = 0; i < replica->groups_count; i++) {
         const struct tn__replica_group *group = &replica->groups[replica->order[i]];
-        count += group->id != except && find_led(replica, group->id) != NULL &&
+        count += group->id != except && group->peers != 0 && find_led(replica, group->id) != NULL &&
                  tn__replica_leader(replica, group->id, now) == 0;
     }
     return count;

@@ -12,6 +12,7 @@
 
 #include "base/assert.h"
 #include "base/random.h"
+#include "replica/replica_placements.h"
 #include "replica/replica_status.h"
 #include "replica/replica_witness.h"
 
@@ -108,22 +109,28 @@ static void tell_disk(struct tn__replica *replica, struct tn__replica_group *gro
     tn__replica_event(replica, group, &event);
 }
 
+void tn__replica_show_connected(struct tn__replica_group *group, tn_member_set members)
+{
+    const struct tn__frames *frames = &group->replica->frames;
+    members &= frames->connected[TN_CHANNEL_BULK] & ~frames->options.connected;
+    for (; members != 0; members &= members - 1) {
+        struct tn_log_event event = {.kind = TN_LOG_EVENT_CONNECTED,
+                                     .from = (uint32_t)__builtin_ctz(members)};
+        tn__replica_event(group->replica, group, &event);
+    }
+}
+
 /* Give a new group the state of the disk, the connections and its committed entries. */
 static void begin_group(struct tn__replica *replica, struct tn__replica_group *group)
 {
-    const struct tn__frames *frames = &replica->frames;
+    tn__replica_begin_placement(group);
     tn__replica_show_roles(group);
     tn__replica_look(replica, group, 0);
     if (replica->disk != TN_LOG_DISK_SOUND) {
         tell_disk(replica, group);
     }
     tn__replica_show_members(group);
-    tn_member_set connected = frames->connected[TN_CHANNEL_BULK] & ~frames->options.connected;
-    for (; connected != 0; connected &= connected - 1) {
-        struct tn_log_event event = {.kind = TN_LOG_EVENT_CONNECTED,
-                                     .from = (uint32_t)__builtin_ctz(connected)};
-        tn__replica_event(replica, group, &event);
-    }
+    tn__replica_show_connected(group, group->peers);
     if (group->executor != NULL) {
         tn__replica_look_executed(group); /* what is committed is read back */
     }
@@ -176,6 +183,7 @@ int tn__replica_add(struct tn__replica *replica, const struct tn__replica_group_
         .table = is_witnessed ? -1 : options->table,
         .priority = options->priority,
         .is_witnessed = is_witnessed,
+        .founders = options->founders,
         .look_at = TN_TIME_NEVER,
         .holders_before = replica->notes->holders_until, /* this group's, or later */
     };
@@ -257,10 +265,15 @@ uint64_t tn__replica_remove(struct tn__replica *replica, uint32_t group, tn_time
 
 /* ---- Carrying out ---------------------------------------------------------------------------- */
 
-static void send_to(struct tn__replica *replica, tn_member_set to,
+static void send_to(const struct tn__replica_group *group, tn_member_set to,
                     const struct tn_log_message *message, const struct tn_log_entry *entries)
 {
+    struct tn__replica *replica = group->replica;
     tn_assert(to != 0 && (to >> replica->frames.options.self & 1U) == 0);
+    to &= group->peers; /* G8 */
+    if (to == 0) {
+        return;
+    }
     if (replica->watch.message != NULL) {
         replica->watch.message(replica->watch.context, to, message, entries);
     }
@@ -287,7 +300,7 @@ static void send_loaded(struct tn__replica *replica, const struct tn__replica_gr
     };
     tn_assert(message.slot_end <= status.committed + 1);
     if (count > 0) { /* else the member asks again */
-        send_to(replica, load->to, &message, entries);
+        send_to(group, load->to, &message, entries);
     }
 }
 
@@ -349,7 +362,7 @@ static void post_all(struct tn__replica *replica, struct tn__replica_group *grou
             tn__outbox_post(&replica->outbox, &group->line, message->after, message->to, self,
                             entries, message->entries_count, &kept);
         if (now != 0) {
-            send_to(replica, now, message, entries);
+            send_to(group, now, message, entries);
         }
         if (kept != NULL) {
             kept->message = *message;
@@ -497,7 +510,7 @@ void tn__replica_run_message(struct tn__replica *replica, struct tn__outbox_slot
     tn_member_set others = slot->message.to & ~(1U << self);
     tn_assert(slot->message.group == group->id);
     if (others != 0) {
-        send_to(replica, others, &slot->message, entries);
+        send_to(group, others, &slot->message, entries);
     }
     if (others == slot->message.to || !tn__replica_counts(group, self, slot->message.kind)) {
         tn__outbox_free(&replica->outbox, slot, true);
@@ -599,13 +612,22 @@ void tn__replica_disk(struct tn__replica *replica, enum tn__log_disk disk, tn_ti
     }
 }
 
+static bool has_left(const struct tn__replica *replica, uint32_t key)
+{
+    const struct tn__replica_members *members = &replica->members;
+    const struct tn__placement placement =
+        tn__placements_find(members->placements, &members->roster, key);
+    return tn__replica_knows_placements(replica) &&
+           tn__placement_excludes(&placement, replica->frames.options.self);
+}
+
 uint32_t tn__replica_closed_group(const struct tn__replica *replica)
 {
     const struct tn__recovery *recovery = replica->recovery;
     for (uint32_t id = 0; recovery != NULL && id < recovery->groups_count; id++) {
         const struct tn__recovery_group *known = recovery->groups[id];
         if (known != NULL && !tn__recovery_is_empty(known) &&
-            tn__replica_here(replica, known->key) == NULL) {
+            tn__replica_here(replica, known->key) == NULL && !has_left(replica, known->key)) {
             return known->key;
         }
     }
@@ -660,7 +682,7 @@ void tn__replica_connected_bulk(struct tn__replica *replica, uint32_t member, tn
     for (uint32_t i = 0; i < replica->groups_count; i++) {
         struct tn__replica_group *group = &replica->groups[replica->order[i]];
         struct tn_log_event event = {.kind = TN_LOG_EVENT_CONNECTED, .from = member};
-        if (group->presence == TN__GROUP_HERE) {
+        if (group->presence == TN__GROUP_HERE && (group->peers >> member & 1U) != 0) {
             tn__replica_event(replica, group, &event);
         }
     }

@@ -5,6 +5,7 @@
  *
  *   look_at --> take what the cluster log has executed
  *           --> each group: its leader proposes the configuration that follows the roster (G2)
+ *           --> the next step of a group with members of its own (replica_placements.h)
  *           --> one change of the roster that this node has to propose, if there is one:
  *                 a learner       that has what the voters have: it is ready
  *                 the coordinator the next change of the voters, when J6 allows it and the present
@@ -31,6 +32,7 @@
 #include "base/random.h"
 #include "lease/lease_voters.h"
 #include "lease/quorum.h"
+#include "replica/replica_placements.h"
 #include "replica/replica_status.h"
 #include "replica/replica_witness.h"
 
@@ -115,14 +117,22 @@ void tn__replica_look_at_members(struct tn__replica *replica, tn_time when)
     }
 }
 
+/* G8: to the log machine, the place of a member outside the group is free. */
+static void show_member(struct tn__replica_group *group, uint32_t place)
+{
+    tn_node_id id = group->replica->frames.options.members[place];
+    struct tn_log_event event = {.kind = TN_LOG_EVENT_MEMBER,
+                                 .from = place,
+                                 .number = (group->peers >> place & 1U) != 0 ? id : 0};
+    tn__replica_event(group->replica, group, &event);
+}
+
 void tn__replica_show_members(struct tn__replica_group *group)
 {
     struct tn__replica *replica = group->replica;
     for (uint32_t i = 0; i < TN_MEMBERS_MAX && replica->members.roster.version > 1; i++) {
-        struct tn_log_event event = {
-            .kind = TN_LOG_EVENT_MEMBER, .from = i, .number = replica->frames.options.members[i]};
         if (i != self_of(replica)) {
-            tn__replica_event(replica, group, &event);
+            show_member(group, i);
         }
     }
     tn__replica_look_at_members(replica, replica->now);
@@ -159,10 +169,9 @@ static void change_place(struct tn__replica *replica, uint32_t place, tn_node_id
     replica->members.seen_at[place] = replica->now;
     for (uint32_t i = 0; i < replica->groups_count; i++) {
         struct tn__replica_group *group = &replica->groups[replica->order[i]];
-        struct tn_log_event event = {.kind = TN_LOG_EVENT_MEMBER, .from = place, .number = id};
         tn__comparison_forget(&group->comparison, place);
         if (group->presence == TN__GROUP_HERE) {
-            tn__replica_event(replica, group, &event);
+            show_member(group, place);
         }
     }
 }
@@ -219,6 +228,7 @@ static void learn(struct tn__replica *replica, const struct tn__roster *roster)
     if (!members->is_gone) { /* J10: a member that has left writes nothing */
         change_voters(replica);
         tn__replica_follow_times(replica);
+        tn__replica_await_placements(replica);
     }
     members->look_at = members->is_gone ? TN_TIME_NEVER : replica->now;
     if (replica->world.members != NULL) {
@@ -342,14 +352,20 @@ static struct tn_log_configuration newest_of(const struct tn__replica_group *gro
     return configurations.list[configurations.count - 1];
 }
 
-static bool is_coordinator(const struct tn__replica *replica, const struct tn__members_view *view)
+static bool coordinates_among(const struct tn__replica *replica,
+                              const struct tn__members_view *view, tn_member_set voters)
 {
     const struct tn__replica_members *members = &replica->members;
     tn_member_set own = tn__member_bit(self_of(replica));
-    tn_member_set full = members->roster.voters & ~members->roster.witnesses; /* X9 */
+    tn_member_set full = voters & ~members->roster.witnesses; /* X9 */
     tn_member_set before = full & view->connected & (own - 1);
     return (full & own) != 0 &&
            replica->now >= members->learned_at + (uint32_t)__builtin_popcount(before) * TURN_NS;
+}
+
+static bool is_coordinator(const struct tn__replica *replica, const struct tn__members_view *view)
+{
+    return coordinates_among(replica, view, replica->members.roster.voters);
 }
 
 /* This node's addresses, as far as the feature level has room for them. Returns whether they differ
@@ -372,14 +388,19 @@ static bool is_settled(const struct tn__replica *replica)
     const struct tn__roster *roster = &replica->members.roster;
     tn_member_set learners = tn__roster_members(roster) & ~roster->voters & ~roster->followers;
     char own[TN_ADDRESS_BYTES_MAX + 1];
-    return (roster->leaving | roster->wanted | learners) == 0 && !has_moved(replica, own);
+    return (roster->leaving | roster->wanted | learners) == 0 && !has_moved(replica, own) &&
+           tn__replica_knows_placements(replica);
 }
 
 /* Does a change of the members wait for a leader? Only a leader knows who votes, and tells a member
  * that has left how far the others are. A proposal without effect makes one. */
-static bool is_silent(const struct tn__replica *replica, const struct tn_log_status *status)
+static bool is_silent(const struct tn__replica_group *group, const struct tn_log_status *status)
 {
-    return status->mode == TN_LOG_MODE_FREE && status->leader == 0 && !is_settled(replica);
+    const struct tn__replica *replica = group->replica;
+    return status->mode == TN_LOG_MODE_FREE && status->leader == 0 &&
+           !(group->placement.version != 0
+                 ? tn__placement_is_settled(&group->placement, &replica->members.roster)
+                 : is_settled(replica));
 }
 
 /* A member that leaves had no vote in the configurations before its vote, either. So while one is
@@ -394,6 +415,18 @@ static bool is_of_roster(const struct tn__replica *replica,
            (!needs_version && tn__members_govern(roster, newest));
 }
 
+/* The same of a group with any members. */
+static bool has_its_members(const struct tn__replica_group *group,
+                            const struct tn_log_configuration *newest)
+{
+    const struct tn__roster *roster = &group->replica->members.roster;
+    if (group->placement.version == 0) {
+        return is_of_roster(group->replica, newest);
+    }
+    return newest->version >= roster->version ||
+           tn__placement_governs(&group->placement, roster, newest);
+}
+
 void tn__replica_compare_members(struct tn__replica_group *group)
 {
     const struct tn__replica_members *members = &group->replica->members;
@@ -402,30 +435,32 @@ void tn__replica_compare_members(struct tn__replica_group *group)
     }
     const struct tn_log_configuration newest = newest_of(group);
     const struct tn__settings *own = &group->comparison.own;
-    if (!is_of_roster(group->replica, &newest) || newest.window_slots != own->window_slots ||
+    if (!has_its_members(group, &newest) || newest.window_slots != own->window_slots ||
         newest.mode != own->mode) {
         tn__replica_look_at_members(group->replica, group->replica->now);
     }
 }
 
-/* Have the group follow the roster, if its members agree (G7). True: it does so. */
+/* Have the group follow the roster or its placement, if its members agree (G7). True: it does. */
 static bool follow_roster(struct tn__replica_group *group, bool is_coordinator_now, bool agree)
 {
     const struct tn__replica *replica = group->replica;
     const struct tn__roster *roster = &replica->members.roster;
     const struct tn_log_configuration newest = newest_of(group);
+    const struct tn__placement placement =
+        group->placement.version != 0 ? group->placement : tn__placement_of_all(roster, group->id);
     struct tn_log_status status;
     struct tn_log_value value = {.kind = TN_LOG_VALUE_CONFIGURATION,
-                                 .voters = roster->voters,
-                                 .learners = tn__roster_members(roster) & ~roster->voters,
+                                 .voters = placement.voters,
+                                 .learners = placement.members & ~placement.voters,
                                  .version = roster->version};
     tn_log_status(group->log, replica->now, &status);
     if (status.voters == 0) {
         return false; /* G5: it has no members yet */
     }
     bool in_force = newest.first_slot <= status.committed + 1;
-    bool follows = is_of_roster(replica, &newest);
-    if (follows && !is_silent(replica, &status)) {
+    bool follows = has_its_members(group, &newest);
+    if (follows && !is_silent(group, &status)) {
         return in_force;
     }
     bool leads = status.leader == roster->ids[self_of(replica)];
@@ -440,7 +475,7 @@ static bool follow_roster(struct tn__replica_group *group, bool is_coordinator_n
     bool may_change =
         may_lead || (agree && tn__quorum_reached(status.able & value.voters, value.voters));
     tn_member_set promoted = value.voters & ~newest.voters & ~roster->leaving;
-    may_change = may_change && (roster->witnesses == 0 || /* X8 */
+    may_change = may_change && ((roster->witnesses == 0 && placement.version == 0) || /* X8 */
                                 (promoted & ~tn__log_may_get_vote(group->log)) == 0);
     /* What waits for a leader need not be proposed again. At a leader, proposals of programs may
      * wait all the time. */
@@ -465,13 +500,15 @@ static bool has_caught_up(const struct tn__replica *replica)
 {
     const struct tn__roster *roster = &replica->members.roster;
     uint32_t self = self_of(replica);
-    if (cluster_group(replica) == NULL || tn__replica_closed_group(replica) != TN_NO_GROUP) {
+    if (cluster_group(replica) == NULL || tn__replica_closed_group(replica) != TN_NO_GROUP ||
+        !tn__replica_knows_placements(replica)) {
         return false;
     }
     for (uint32_t i = 0; i < replica->groups_count; i++) {
         const struct tn__replica_group *group = &replica->groups[replica->order[i]];
         struct tn_log_status status;
-        if (group->presence != TN__GROUP_HERE || is_dormant(group)) {
+        if (group->presence != TN__GROUP_HERE || is_dormant(group) ||
+            tn__replica_is_placed(group)) {
             continue;
         }
         tn_log_status(group->log, replica->now, &status);
@@ -511,13 +548,14 @@ static bool has_changed(const struct tn__replica *replica, uint32_t place)
 {
     const struct tn__roster *roster = &replica->members.roster;
     bool is_voter = (roster->voters & tn__member_bit(place)) != 0;
-    if (tn__replica_closed_group(replica) != TN_NO_GROUP) {
+    if (tn__replica_closed_group(replica) != TN_NO_GROUP ||
+        !tn__replica_knows_placements(replica)) {
         return false;
     }
     for (uint32_t i = 0; i < replica->groups_count; i++) {
         const struct tn__replica_group *group = &replica->groups[replica->order[i]];
         struct tn_log_status status;
-        if (group->presence != TN__GROUP_HERE) {
+        if (group->presence != TN__GROUP_HERE || tn__replica_is_placed(group)) {
             continue;
         }
         const struct tn_log_configuration newest = newest_of(group);
@@ -538,6 +576,7 @@ static int32_t find_gone(const struct tn__replica *replica, const struct tn__mem
 {
     const struct tn__roster *roster = &replica->members.roster;
     tn_member_set away = roster->leaving & ~roster->voters & (~view->connected | roster->witnesses);
+    away &= away != 0 ? ~tn__replica_placed_members(replica).members : 0; /* G11 */
     for (; away != 0; away &= away - 1) {
         uint32_t place = (uint32_t)__builtin_ctz(away);
         bool is_lost = (view->connected >> place & 1U) == 0 &&
@@ -561,6 +600,9 @@ static bool next_voters(const struct tn__replica *replica, const struct tn__memb
     struct tn__members_view able = *view;
     tn_log_status(cluster_group(replica)->log, replica->now, &status);
     able.connected &= status.able;
+    if (replica->members.roster.leaving != 0) {
+        able.placed_voters = tn__replica_placed_members(replica).voters;
+    }
     return status.able != 0 && tn__members_next_voters(&replica->members.roster, &able, voters);
 }
 
@@ -631,7 +673,8 @@ static bool next_roster(struct tn__replica *replica, const struct tn__members_vi
         return true;
     }
     if ((roster->leaving & ~roster->voters & ~roster->witnesses & tn__member_bit(self)) != 0 &&
-        has_changed(replica, self)) {
+        has_changed(replica, self) &&
+        (tn__replica_placed_members(replica).members >> self & 1U) == 0) {
         tn__members_dismiss(roster, self, next);
         return true;
     }
@@ -665,11 +708,60 @@ static bool next_roster(struct tn__replica *replica, const struct tn__members_vi
     return gone >= 0;
 }
 
+/* Have a group with members of its own follow them. True: nothing is left to do in it. */
+static bool follow_placement(struct tn__replica_group *group, const struct tn__members_view *view)
+{
+    const struct tn__replica *replica = group->replica;
+    if (group->peers == 0 || group->placement.version == 0) {
+        return group->founders == NULL;
+    }
+    bool coordinates = coordinates_among(replica, view, newest_of(group).voters);
+    bool agree = tn__replica_follow_settings(group, coordinates);
+    return is_dormant(group) ||
+           (follow_roster(group, coordinates, agree) &&
+            tn__placement_is_settled(&group->placement, &replica->members.roster));
+}
+
+/* How far the groups have followed. */
+struct following {
+    bool roster;     /* each group on all members has the roster's voters */
+    bool settings;   /* the members of those groups agree (G7) */
+    bool placements; /* no other group has a step left */
+};
+
+static struct following follow_all(struct tn__replica *replica, const struct tn__members_view *view)
+{
+    bool coordinates = is_coordinator(replica, view);
+    bool are_current = tn__replica_knows_placements(replica);
+    struct following all = {.roster =
+                                are_current && tn__replica_closed_group(replica) == TN_NO_GROUP,
+                            .settings = true,
+                            .placements = true};
+    for (uint32_t i = 0; i < replica->groups_count; i++) {
+        struct tn__replica_group *group = &replica->groups[replica->order[i]];
+        if (group->presence != TN__GROUP_HERE || group->proposals == NULL ||
+            (!are_current && group->id != replica->members.group)) {
+            continue;
+        }
+        if (tn__replica_is_placed(group)) {
+            all.placements = follow_placement(group, view) && all.placements;
+        } else {
+            bool agree = tn__replica_follow_settings(group, coordinates);
+            all.settings = all.settings && agree;
+            all.roster =
+                (is_dormant(group) || follow_roster(group, coordinates, agree)) && all.roster;
+        }
+        tn__replica_look(replica, group, replica->now); /* who has a vote now may lead */
+    }
+    return all;
+}
+
 void tn__replica_do_members(struct tn__replica *replica)
 {
     struct tn__replica_members *members = &replica->members;
     struct tn__roster roster;
     members->look_at = TN_TIME_NEVER;
+    tn__replica_take_placements(replica);
     if (tn__cluster_log_take(&members->cluster_log, &roster)) {
         learn(replica, &roster);
         members->look_at = TN_TIME_NEVER;
@@ -682,27 +774,18 @@ void tn__replica_do_members(struct tn__replica *replica)
         tn__replica_want_cluster_log(replica);
     }
     const struct tn__members_view view = tn__replica_view(replica);
-    bool coordinates = is_coordinator(replica, &view);
-    tn__replica_do_levels(replica, coordinates);
+    tn__replica_apply_placements(replica);
+    tn__replica_do_levels(replica, is_coordinator(replica, &view));
     tn_maybe(tn__replica_found_groups(replica)); /* else the group does not follow the roster */
-    bool follow = tn__replica_closed_group(replica) == TN_NO_GROUP;
     tn__replica_want_group(replica, tn__replica_closed_group(replica));
-    bool all_agree = true;
-    for (uint32_t i = 0; i < replica->groups_count; i++) {
-        struct tn__replica_group *group = &replica->groups[replica->order[i]];
-        if (group->presence == TN__GROUP_HERE && group->proposals != NULL) {
-            bool agree = tn__replica_follow_settings(group, coordinates);
-            all_agree = all_agree && agree;
-            follow = (is_dormant(group) || follow_roster(group, coordinates, agree)) && follow;
-            tn__replica_look(replica, group, replica->now); /* who has a vote now may lead */
-        }
-    }
-    members->is_followed = follow;
-    if (next_roster(replica, &view, follow && all_agree, &roster)) {
+    const struct following all = follow_all(replica, &view);
+    members->is_followed = all.roster;
+    if (next_roster(replica, &view, all.roster && all.settings, &roster)) {
         (void)tn__replica_propose_members(replica, &roster);
     }
+    bool steps = tn__replica_step_placements(replica);
     tn__replica_step_changes(replica);
-    if (!follow || !is_settled(replica)) {
+    if (!all.roster || !all.placements || steps || !is_settled(replica)) {
         tn__replica_look_at_members(replica, replica->now + LOOK_NS);
     }
 }

@@ -71,6 +71,9 @@ enum tn__frame_fault tn__replica_take_messages(struct tn__replica *replica, uint
         if (group == NULL) {
             tn__replica_want_group(replica, message.group);
         }
+        if (group != NULL && (group->peers >> member & 1U) == 0) {
+            group = NULL; /* G8: one of the two is outside the group */
+        }
         message.from = (uint8_t)member;
         if (group != NULL && message.kind >= TN_LOG_STATUS_QUERY) {
             tn__replica_take_status(group, &message);

@@ -12,14 +12,16 @@
 
 /* ---- Messages -------------------------------------------------------------------------------- */
 
-static tn_member_set find_other_members(const struct tn__replica *replica)
+static tn_member_set find_other_members(const struct tn__replica_group *group)
 {
+    const struct tn__replica *replica = group->replica;
     const struct tn__frames_options *options = &replica->frames.options;
     tn_member_set others = 0;
     for (uint32_t i = 0; i < options->members_count && i < TN_MEMBERS_MAX; i++) {
         others |= options->members[i] != 0 && i != options->self ? tn__member_bit(i) : 0;
     }
-    return others & ~replica->members.roster.witnesses; /* they have no settings, and never lead */
+    others &= ~replica->members.roster.witnesses; /* they have no settings, and never lead */
+    return others & group->peers;
 }
 
 static void send_status(const struct tn__replica_group *group, enum tn_log_message_kind kind,
@@ -121,7 +123,7 @@ void tn__replica_check_lag(struct tn__replica_group *group)
     uint32_t steps = atomic_load_explicit(&group->executor->steps, memory_order_relaxed);
     if (tn__lag_check(&group->lag, executed, steps, committed, replica->now,
                       replica->lease_ns[group->table])) {
-        send_status(group, TN_LOG_STATUS_QUERY, find_other_members(replica));
+        send_status(group, TN_LOG_STATUS_QUERY, find_other_members(group));
     }
     if (group->lag.lags != lagged) {
         tn__replica_look(replica, group, 0);
@@ -195,7 +197,7 @@ static void propose_settings(struct tn__replica_group *group, const struct tn_lo
                     status->waiting == 0;
     if ((status->leader == options->members[options->self] || may_lead) &&
         comparison->proposed_in != comparison->rounds &&
-        tn__comparison_may_record(comparison, find_other_members(replica))) {
+        tn__comparison_may_record(comparison, find_other_members(group))) {
         comparison->proposed_in = comparison->rounds;
         tn__replica_propose_value(
             group, &(struct tn_log_value){.kind = TN_LOG_VALUE_CONFIGURATION,
@@ -216,7 +218,7 @@ bool tn__replica_follow_settings(struct tn__replica_group *group, bool coordinat
     tn__replica_watch_lag(group);
     tn__replica_follow(replica, group);
     if (tn__replica_level(replica) < TN_FEATURE_GROUP_SETTINGS || status.voters == 0 ||
-        group->is_witnessed ||
+        group->is_witnessed || group->peers == 0 ||
         group->id == replica->members.group) { /* the membership log is not configurable */
         return true;
     }
@@ -224,7 +226,7 @@ bool tn__replica_follow_settings(struct tn__replica_group *group, bool coordinat
     if (is_recorded && tn__comparison_other_tables(comparison) == 0) {
         return true;
     }
-    tn_member_set others = find_other_members(replica);
+    tn_member_set others = find_other_members(group);
     if (tn__comparison_begin_round(comparison, replica->now)) {
         send_status(group, TN_LOG_STATUS_QUERY, others);
     }

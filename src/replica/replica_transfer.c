@@ -33,7 +33,7 @@ uint32_t tn__replica_transfer_next(void *context, tn_member_set tried)
     const struct tn__frames_options *options = &frames->options;
     tn_member_set others = ((tn_member_set)1 << options->members_count) - 1;
     others &= ~((tn_member_set)1 << options->self) & ~group->replica->members.roster.witnesses;
-    tn_member_set members = frames->connected[TN_CHANNEL_BULK] & others & ~tried;
+    tn_member_set members = frames->connected[TN_CHANNEL_BULK] & others & group->peers & ~tried;
     struct tn_log_status status;
     uint32_t leader = TN_TRANSFER_NOBODY;
     tn_log_status(group->log, group->replica->now, &status);

@@ -13,7 +13,8 @@ void tn__replica_show_roles(struct tn__replica_group *group)
 {
     const struct tn__replica_members *members = &group->replica->members;
     const struct tn__log_roles roles = {.witnesses = members->roster.witnesses,
-                                        .leaving = members->roster.leaving,
+                                        .leaving =
+                                            members->roster.leaving | group->placement.leaving,
                                         .keep_all = group->id == members->group};
     if (members->roster.version != 0) { /* fixed members have no roles */
         tn__log_set_roles(group->log, &roles);

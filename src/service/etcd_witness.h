@@ -11,8 +11,14 @@
 #include "service/etcd_note.h"
 
 struct tn__etcd_witness {
-    tn_time held_at; /* at first: the start of the process */
+    tn_time held_at;
 };
+
+/* A former process may have acknowledged a renewal just before. */
+static inline struct tn__etcd_witness tn__etcd_witness_start(tn_time now)
+{
+    return (struct tn__etcd_witness){.held_at = now};
+}
 
 /* Handle a member's message. The reply, if there is one, replaces the contents of `reply`. `memory`
  * must never fail. False: the message is malformed. */

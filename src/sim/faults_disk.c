@@ -18,7 +18,8 @@ bool tn__faults_has_state(const struct tn__faults *faults, uint32_t process,
 {
     bool has = false;
     for (uint32_t g = 0; g < faults->shape->groups_count; g++) {
-        has = has || tn__world_log_status(faults->world, process, g).state == state;
+        has = has || (tn__world_log_status(faults->world, process, g).state == state &&
+                      !tn__world_is_outside(faults->world, process, g));
     }
     return has;
 }
@@ -48,7 +49,8 @@ bool tn__faults_may_hurt(struct tn__faults *faults, uint32_t process)
     tn_maybe(tn__faults_all_sound(faults));
     if (faults->shape->changes != 0) {
         tn_member_set down = faults->shape->has_witnesses != 0 ? 1U << process : 0;
-        return (faults->hurt & ~(1U << process)) == 0 && tn__faults_cluster_may_lose(faults, down);
+        return (faults->hurt & ~(1U << process)) == 0 &&
+               tn__faults_cluster_may_lose(faults, process, down);
     }
     tn_member_set hurt = (faults->hurt | faults->deleters | 1U << process) & voters;
     uint32_t may = ((uint32_t)__builtin_popcount(voters) - 1) / 2;

@@ -53,6 +53,16 @@ struct tn__cluster_changes {
     uint32_t mute_looks; /* after all faults: how often a member was found that does not vote */
 };
 
+/* An operator waits for a change of a group's members. */
+struct tn__group_call {
+    struct tn__member_change change;
+    struct tn__world *world;
+    uint64_t restart_word; /* of the process that has the call; 0: it is over */
+    uint32_t process;
+    char added[2 * TN_WORLD_NODES_MAX];
+    char removed[2 * TN_WORLD_NODES_MAX];
+};
+
 /* Of one machine, whose process has ended. */
 struct tn__reporter {
     uint64_t restart_word;          /* 0: there is no reporter */
@@ -97,6 +107,8 @@ struct tn__faults {
     tn_time change_at; /* when the next change of members may begin */
     struct tn__voters_log voters;
     struct tn__cluster_changes cluster;
+    struct tn__group_call group_calls[2];
+    uint32_t stuck_polls; /* after all faults: how often a group's change was found unfinished */
 
     /* A mistake at a start, of one node at a time. */
     uint32_t mistaken;                                  /* the node; TN_WORLD_NONE: none */
@@ -171,6 +183,9 @@ void tn__faults_crash(struct tn__faults *faults, uint32_t process, uint64_t oper
 void tn__faults_set_clocks(struct tn__faults *faults);
 enum tn__sim_disk_crash tn__faults_crash_kind(struct tn__faults *faults);
 
+/* The program closes the group, if it can now, and opens it again. */
+void tn__faults_reopen(struct tn__faults *faults, uint32_t process, uint32_t group);
+
 /* A process has ended. `restart_word` 0: its machine, too. */
 void tn__faults_reporter_begin(struct tn__faults *faults, uint32_t of, uint64_t restart_word);
 
@@ -199,8 +214,17 @@ bool tn__faults_all_sound(struct tn__faults *faults);
 void tn__faults_voters_begin(struct tn__faults *faults);
 tn__happening tn__faults_voters_wake;
 
-/* May one member lose data now? */
-bool tn__faults_cluster_may_lose(const struct tn__faults *faults, tn_member_set down);
+/* May this member lose data now? `down`: the members that need not run. */
+bool tn__faults_cluster_may_lose(const struct tn__faults *faults, uint32_t process,
+                                 tn_member_set down);
+
+/* ---- faults_placements.c --------------------------------------------------------------------- */
+
+void tn__faults_move_groups(struct tn__faults *faults);
+/* Is no change of a group's members under way, and has each member deleted what it has left? */
+bool tn__faults_placements_rest(const struct tn__faults *faults);
+/* The newest placement that a process knows. Precondition: one is up. */
+struct tn__placement tn__faults_placement(const struct tn__faults *faults, uint32_t group);
 
 /* ---- faults_levels.c ------------------------------------------------------------------------- */
 

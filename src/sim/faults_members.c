@@ -64,7 +64,7 @@ static bool is_settled(const struct tn__faults *faults, tn_member_set down)
 {
     const struct tn__roster *roster = newest(faults);
     if (roster == NULL || faults->cluster.asks || faults->cluster.leaver[0] != 0 ||
-        faults->cluster.promotion.order.member != 0 ||
+        faults->cluster.promotion.order.member != 0 || !tn__faults_placements_rest(faults) ||
         (roster->leaving | roster->held | roster->wanted) != 0) {
         return false;
     }
@@ -113,11 +113,16 @@ static bool have_caught_up(const struct tn__faults *faults, const struct tn__ros
             if (log == NULL) {
                 return false; /* closed for a while */
             }
+            if (tn__world_is_outside(faults->world, i, g)) {
+                continue;
+            }
+            const struct tn__placement placement = tn__faults_placement(faults, g);
             tn_log_configurations(log, &known);
+            const struct tn_log_configuration *last = &known.list[known.count - 1];
             if ((faults->world->processes[i].writer.job == TN_LOG_JOB_WRITE) ||
-                status.state == TN_LOG_STATE_STOPPED ||
-                status.committed + 1 < known.list[known.count - 1].first_slot ||
-                !tn__members_govern(roster, &known.list[known.count - 1])) {
+                status.state == TN_LOG_STATE_STOPPED || status.committed + 1 < last->first_slot ||
+                !(placement.version != 0 ? tn__placement_governs(&placement, roster, last)
+                                         : tn__members_govern(roster, last))) {
                 return false;
             }
         }
@@ -125,28 +130,34 @@ static bool have_caught_up(const struct tn__faults *faults, const struct tn__ros
     return true;
 }
 
-/* X5: has each full voter that runs what a witness may have dropped without being safe? */
-static bool have_two_copies(const struct tn__faults *faults, const struct tn__roster *roster,
-                            tn_member_set down)
+/* Can the group do without this member? X5: each full voter that runs must have what a witness may
+ * have dropped without being safe. */
+static bool can_lose(const struct tn__faults *faults, uint32_t group, uint32_t process,
+                     tn_member_set down)
 {
     const struct tn__world *world = faults->world;
-    tn_member_set full = roster->voters & ~roster->witnesses;
-    bool have = __builtin_popcount(full) >= 2;
+    const struct tn__roster *roster = newest(faults);
+    const struct tn__placement placement = tn__faults_placement(faults, group);
+    tn_member_set voters = placement.version != 0 ? placement.voters : roster->voters;
+    tn_member_set full = voters & ~roster->witnesses;
+    bool can = __builtin_popcount(voters) >= 3 && __builtin_popcount(full) >= 2;
     for (full &= ~down; full != 0; full &= full - 1) {
-        for (uint32_t g = 0; g < faults->shape->groups_count; g++) {
-            struct tn_log_recovered found;
-            (void)tn__wal_found(world->processes[__builtin_ctz(full)].wal, g, &found);
-            have = have && found.committed >= world->exposed[g];
-        }
+        struct tn_log_recovered found;
+        (void)tn__wal_found(world->processes[__builtin_ctz(full)].wal, group, &found);
+        can = can && found.committed >= world->exposed[group];
     }
-    return have;
+    return can || tn__placement_excludes(&placement, process);
 }
 
-bool tn__faults_cluster_may_lose(const struct tn__faults *faults, tn_member_set down)
+bool tn__faults_cluster_may_lose(const struct tn__faults *faults, uint32_t process,
+                                 tn_member_set down)
 {
     const struct tn__roster *roster = newest(faults);
-    return roster != NULL && __builtin_popcount(roster->voters) >= 3 && is_settled(faults, down) &&
-           have_caught_up(faults, roster) && have_two_copies(faults, roster, down);
+    bool may = roster != NULL && is_settled(faults, down) && have_caught_up(faults, roster);
+    for (uint32_t g = 0; g < faults->shape->groups_count; g++) {
+        may = may && can_lose(faults, g, process, down);
+    }
+    return may;
 }
 
 static bool has_operator(const struct tn__faults *faults)
@@ -200,7 +211,7 @@ static void begin_change(struct tn__faults *faults)
             call_for(TN_ORDER_REMOVE, roster->version % 3 != 0 ? roster->ids[place] : 0);
         faults->hits[TN_FAULT_MEMBERS]++;
     } else if (kind == 1 && has_room && cluster->newcomers < NEWCOMERS_MAX &&
-               tn__faults_cluster_may_lose(faults, 0) && tn__faults_all_sound(faults) &&
+               tn__faults_cluster_may_lose(faults, place, 0) && tn__faults_all_sound(faults) &&
                tn__faults_has(faults, TN_FAULT_NEW_DIRECTORY)) {
         introduce(faults, roster->names[place][0], roster->addresses[place]);
         tn__world_lose(faults->world, place);
@@ -225,8 +236,9 @@ static void remove_useless(struct tn__faults *faults)
         bool stays = roster->ids[i] != 0 && (roster->leaving >> i & 1U) == 0;
         bool is_orphan = faults->world->processes[i].id != roster->ids[i] ||
                          !tn__world_is_member(faults->world, i);
-        bool is_mute = (roster->leaving | roster->ready) != 0 &&
-                       tn__faults_has_state(faults, i, TN_LOG_STATE_DAMAGED);
+        bool is_mute =
+            ((roster->leaving | roster->ready) != 0 || !tn__faults_placements_rest(faults)) &&
+            tn__faults_has_state(faults, i, TN_LOG_STATE_DAMAGED);
         cluster->mute_looks += stays && is_mute;
         bool is_surplus = /* X2: a full voter can't leave, and has no successor */
             (roster->voters & roster->witnesses) >> i & 1U &&
@@ -270,7 +282,8 @@ static bool order_removal(struct tn__faults *faults, uint32_t process)
             tn__world_lose(faults->world, i);
         }
     }
-    cluster->moves = cluster->moves && error != TN_OK && error != TN_ERROR_NOT_FOUND;
+    cluster->moves = cluster->moves && error != TN_OK && error != TN_ERROR_NOT_FOUND &&
+                     error != TN_ERROR_ONLY_COPY;
     bool waits =
         cluster->moves || error == TN_ERROR_BUSY || (error == TN_ERROR_HELD && !faults->is_calm);
     cluster->removal.order.member = waits ? cluster->removal.order.member : 0;
@@ -361,6 +374,9 @@ static void wake_cluster(void *context, uint64_t whom)
         if (!tn__world_is_member(faults->world, i)) { /* its operator stops it */
             tn__world_crash(faults->world, i, TN_SIM_DISK_LOSE_ALL, 0);
         }
+    }
+    if (faults->shape->moves_groups != 0) {
+        tn__faults_move_groups(faults);
     }
     uint32_t process = tn__world_someone(faults->world, &faults->random);
     if (process != TN_WORLD_NONE && tn__world_is_witness(faults->world, process)) {

@@ -405,6 +405,11 @@ static bool close_group(struct tn__faults *faults, uint32_t process, uint32_t gr
     return true;
 }
 
+void tn__faults_reopen(struct tn__faults *faults, uint32_t process, uint32_t group)
+{
+    tn_maybe(close_group(faults, process, group, false));
+}
+
 bool tn__faults_begin_operate(struct tn__faults *faults, enum tn__fault fault, uint32_t process)
 {
     static const enum tn_request_kind kinds[] = {TN_REQUEST_RELEASE, TN_REQUEST_DROP,

@@ -281,7 +281,7 @@ static void see_ended(struct tn__log_clients *clients, struct client *client,
         return; /* asked again when the client wakes */
     }
     if (--client->left == 0) {
-        clients->world->counts.answers++;
+        clients->world->counts.answers += outcome->error != TN_ERROR_NOT_IN_GROUP;
         finish(clients, client);
     }
 }

@@ -183,7 +183,7 @@ static void see_recovered(struct tn__log_judge *judge, const struct tn__sight *s
     if (whole && tn_log_ballot_compare(found->promise, node->durable) < 0) {
         BROKEN("inv.P2", "a restart found a lower promise");
     }
-    if (!whole && (judge->harmed >> sight->process & 1U) == 0) {
+    if (!whole && (judge->harmed >> sight->process & 1U) == 0 && !node->has_left) {
         BROKEN("inv.P4", "a disk that never lied is called damaged");
     }
     uint32_t at = 0;
@@ -209,7 +209,8 @@ static void see_recovered(struct tn__log_judge *judge, const struct tn__sight *s
                                      .said = node->said,
                                      .seen = found->promise,
                                      .committed = found->committed,
-                                     .executed = found->applied};
+                                     .executed = found->applied,
+                                     .has_left = node->has_left};
 }
 
 /* A machine with covered() was not given each value again, so some results may be unknown. */
@@ -447,6 +448,10 @@ static void see_event(struct tn__log_judge *judge, const struct tn__sight *sight
         (sight->event->deadline == 0 || sight->event->token >= node->token)) {
         node->token = sight->event->deadline == 0 ? node->token : sight->event->token;
         node->deadline = sight->event->deadline;
+    }
+    if (sight->word == TN_LOG_EVENT_DISCARD) {
+        const struct tn__replica *replica = judge->world->processes[sight->process].replica;
+        node->has_left |= tn__replica_here(replica, sight->group)->part == TN_GROUP_DELETED;
     }
     if (sight->word == TN_LOG_EVENT_CHECKPOINT) { /* K2 */
         uint64_t slot = sight->event->recovered->committed;

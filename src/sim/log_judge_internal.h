@@ -65,6 +65,7 @@ struct tn__judged_node {
     uint64_t executed;
     uint64_t token; /* of its tenure */
     tn_time deadline;
+    bool has_left; /* it has begun to delete its part once (G10) */
 };
 
 /* G2: the voters of the slots from `from` on: a bit for each member id. */
@@ -74,8 +75,8 @@ struct tn__judged_configuration {
     uint32_t voters;
 };
 
-#define TN__JUDGED_CONFIGURATIONS_MAX 256U
-#define TN__JUDGED_ROSTERS_MAX 256U
+#define TN__JUDGED_CONFIGURATIONS_MAX 1024U
+#define TN__JUDGED_ROSTERS_MAX 1024U
 
 struct tn__judged_group {
     struct tn__judged_slot *slots; /* by slot */
@@ -91,6 +92,8 @@ struct tn__judged_group {
     struct tn__judged_configuration configurations[TN__JUDGED_CONFIGURATIONS_MAX];
     uint32_t configurations_count;
     uint32_t founded_by;   /* G5: by the members of this version; 0: not yet, or by the options */
+    uint32_t placed_in;    /* G8: the version of its first placement; 0: it has none */
+    uint64_t names;        /* of all members that it has had since, by tn__judged_name_bit() */
     uint64_t recorded_in;  /* G7: the slot of the record; 0: there is none */
     uint32_t window_slots; /* of the record, or else of the world's options */
     uint32_t mode;         /* of the record */
@@ -112,6 +115,12 @@ struct tn__log_judge {
 #define BROKEN(rule, ...) tn__world_object(judge->world, sight->process, rule, __VA_ARGS__)
 #define SLOT "slot %" PRIu64
 #define COMMAND "command %" PRIu64
+
+/* Names are single letters. A member's successor has its name, and takes over its groups. */
+static inline uint64_t tn__judged_name_bit(const char *name)
+{
+    return 1ULL << ((uint32_t)name[0] % 64);
+}
 
 struct tn__judged_slot *tn__judged_slot_at(struct tn__log_judge *judge, uint32_t group,
                                            uint64_t slot);

@@ -145,20 +145,49 @@ static bool was_proposed(struct tn__log_judge *judge, const struct tn__sight *si
     return true;
 }
 
+/* G8 (placement_list.h has the layout). */
+static void note_placement(struct tn__log_judge *judge, const uint8_t *bytes,
+                           const struct tn__roster *roster)
+{
+    struct tn__judged_group *group = &judge->groups[tn__get_u32(bytes + 4)];
+    tn_member_set members = tn__get_u32(bytes + 8);
+    bool founds = (bytes[20] & 1U) != 0;
+    if (founds && group->founded_by != 0) {
+        return;
+    }
+    if (!founds && group->placed_in == 0) { /* also those that have left the cluster just now */
+        for (uint32_t i = 0; i < judge->world->nodes_count; i++) {
+            const struct tn__world_process *process = &judge->world->processes[i];
+            group->names |= tn__judged_name_bit(process->roster.names[i]);
+        }
+    }
+    group->founded_by = founds ? roster->version : group->founded_by;
+    group->placed_in = group->placed_in == 0 ? roster->version : group->placed_in;
+    for (; members != 0; members &= members - 1) {
+        group->names |= tn__judged_name_bit(roster->names[__builtin_ctz(members)]);
+    }
+}
+
 /* The cluster log: a roster counts if it has the next version, and the first founding of a group by
  * the newest roster (G5; membership.h has the layout). */
 static void note_members(struct tn__log_judge *judge, const uint8_t *bytes, uint32_t count)
 {
     struct tn__roster roster;
-    bool founds = tn__get_u16(bytes) == 0 && tn__get_u32(bytes + 4) == judge->rosters_count;
+    uint32_t head = tn__get_u32(bytes) == 0xfffe0000U ? TN_PLACEMENT_VALUE_BYTES : 0;
+    bool founds =
+        head == 0 && tn__get_u16(bytes) == 0 && tn__get_u32(bytes + 4) == judge->rosters_count;
     uint32_t keys_end = 16 + 4U * tn__get_u16(bytes + 2);
     for (uint32_t at = 16; founds && at < count && at < keys_end; at += 4) {
         struct tn__judged_group *group = &judge->groups[tn__get_u32(bytes + at)];
         group->founded_by = group->founded_by == 0 ? judge->rosters_count : group->founded_by;
     }
-    if (tn__roster_read(bytes, count, &roster) != 0 && roster.version == judge->rosters_count + 1) {
+    if (tn__roster_read(bytes + head, count - head, &roster) != 0 &&
+        roster.version == judge->rosters_count + 1) {
         tn_assert(++judge->rosters_count < TN__JUDGED_ROSTERS_MAX);
         memcpy(judge->rosters[roster.version], roster.ids, sizeof(judge->rosters[0]));
+        if (head != 0) {
+            note_placement(judge, bytes, &roster);
+        }
     }
 }
 

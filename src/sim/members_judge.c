@@ -19,6 +19,9 @@ const char *const tn__change_words[TN_CHANGES_COUNT] = {
     [TN_CHANGE_POSITION] = "a witness stores a safe position",
     [TN_CHANGE_ONE_COPY] = "a witness drops slots that have one copy",
     [TN_CHANGE_WITNESS_SERVES] = "a full member fetches slots from a witness",
+    [TN_CHANGE_GROUP_MOVED] = "a group gets a new member, and that is answered",
+    [TN_CHANGE_PART_DELETED] = "a member deletes its part of a group",
+    [TN_CHANGE_RETURNED] = "such a member votes in that group again",
 };
 
 /* The operator's requests of one kind: removals or promotions. */
@@ -88,7 +91,8 @@ static void judge_success(struct tn__members_judge *judge, const struct tn__sigh
             (voters_of(group, next, UINT64_MAX) & bit_of(id)) != 0) {
             BROKEN("G6.removed", "member %u still votes in group %u", id, g);
         }
-        if (sight->order->kind == TN_ORDER_PROMOTE &&
+        if (sight->order->kind == TN_ORDER_PROMOTE && group->placed_in == 0 &&
+            judge->world->options.founders[g][0] == '\0' &&
             (voters_of(group, 1, next) & bit_of(id)) == 0) {
             BROKEN("G6.promoted", "member %u does not vote in group %u yet", id, g);
         }

@@ -13,7 +13,7 @@
 #include "sim/lead_judge.h"
 #include "sim/lock_trials.h"
 #include "sim/members_judge.h"
-#include "sim/witness_judge.h"
+#include "sim/placement_judge.h"
 
 #define EVENTS_MAX_DEFAULT 20000U
 #define STORE_EVENTS_MAX_DEFAULT 4000U
@@ -29,6 +29,7 @@ struct tn__simulation {
     struct tn__log_judge *logs;
     struct tn__members_judge *members;
     struct tn__witness_judge *witnesses;
+    struct tn__placement_judge *placements;
     struct tn__faults *faults;
     struct tn__lock_clients *locks;
     struct tn__lock_trials *lock_trials;
@@ -262,7 +263,9 @@ static uint64_t reached_by(const struct tn__world *world, uint32_t process, uint
     if (executor->options.is_witness && world->options.modes[group] != TN_LOG_MODE_LEASED) {
         return UINT64_MAX;
     }
-    tn_member_set full = roster->voters & ~roster->witnesses;
+    const struct tn__replica_members *members = &world->processes[process].replica->members;
+    tn_member_set voters = tn__placements_find(members->placements, roster, group).voters;
+    tn_member_set full = voters & ~roster->witnesses;
     bool has_copies = __builtin_popcount(full) >= 2;
     for (; executor->options.is_witness && full != 0; full &= full - 1) { /* V4: some stay so */
         uint32_t voter = (uint32_t)__builtin_ctz(full);
@@ -270,9 +273,8 @@ static uint64_t reached_by(const struct tn__world *world, uint32_t process, uint
             has_copies && tn__world_log_status(world, voter, group).state != TN_LOG_STATE_DAMAGED;
     }
     if (executor->options.is_witness && !has_copies) {
-        return (roster->voters >> process & 1U) != 0
-                   ? tn__world_log_status(world, process, group).committed
-                   : UINT64_MAX;
+        return (voters >> process & 1U) != 0 ? tn__world_log_status(world, process, group).committed
+                                             : UINT64_MAX;
     }
     return tn__executor_executed(executor);
 }
@@ -286,7 +288,7 @@ static bool are_equal(const struct tn__simulation *simulation)
         const struct tn__world_group *other = NULL;
         for (uint32_t i = 0; i < world->nodes_count; i++) {
             const struct tn__world_group *group = &world->processes[i].groups[g];
-            if (!tn__world_is_member(world, i) ||
+            if (!tn__world_is_member(world, i) || tn__world_is_outside(world, i, g) ||
                 (tn__world_is_up(world, i) && group->log == NULL)) {
                 continue;
             }
@@ -609,6 +611,7 @@ void tn__simulation_run(const struct tn__simulation_request *request,
     simulation.logs = tn__log_judge_new(world);
     simulation.members = tn__members_judge_new(world, simulation.logs);
     simulation.witnesses = tn__witness_judge_new(world, simulation.logs);
+    simulation.placements = tn__placement_judge_new(world, simulation.logs, simulation.witnesses);
     simulation.service = tn__service_judge_new(world, command_ns(&simulation.swarm));
     simulation.callers = tn__service_clients_new(world, &simulation.swarm.callers);
     simulation.locks = tn__lock_clients_new(world, &simulation.swarm.locks);
@@ -632,6 +635,7 @@ void tn__simulation_run(const struct tn__simulation_request *request,
     free(simulation.leases);
     free(simulation.members);
     free(simulation.witnesses);
+    free(simulation.placements);
     tn__log_judge_free(simulation.logs);
     tn__faults_free(simulation.faults);
     tn__lock_clients_free(simulation.locks);

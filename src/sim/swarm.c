@@ -333,6 +333,26 @@ static void draw_witnesses(uint64_t *random, struct tn__swarm *swarm)
     world->witness_bytes = PICK(random, 0, 0, 2000, 20000);
 }
 
+/* Half of the groups are founded on the first member and some others, witnesses included. */
+static void pick_placements(uint64_t *random, struct tn__swarm *swarm)
+{
+    struct tn__world_options *world = &swarm->world;
+    world->moves_groups = world->store == 0 && tn__random_below(random, 4) != 0;
+    for (uint32_t g = 0; g + 1 < world->groups_count && world->moves_groups != 0; g++) {
+        char *names = world->founders[g];
+        if (swarm->faults.upgrades != 0 || tn__random_below(random, 2) == 0) {
+            continue;
+        }
+        *names++ = 'a';
+        for (uint32_t i = 1; i < world->nodes_count; i++) {
+            if (tn__random_below(random, 3) != 0) {
+                *names++ = ',';
+                *names++ = (char)('a' + i);
+            }
+        }
+    }
+}
+
 /* What the run is about, and how many nodes and groups it has. */
 static enum tn__workload draw_shape(uint64_t *random, const struct tn__swarm_request *request,
                                     struct tn__world_options *world)
@@ -393,6 +413,7 @@ void tn__swarm_draw(const struct tn__swarm_request *request, struct tn__swarm *s
     swarm->faults.upgrades = world->changes != 0 && world->level == TN_FEATURE_LEVEL_FIRST;
     if (request->workload == TN_WORKLOAD_MEMBERS && world->changes != 0) {
         draw_witnesses(&random, swarm);
+        pick_placements(&random, swarm);
     }
     draw_list(&random, world);
     swarm->faults.retimes = world->level >= TN_FEATURE_LEASE_TIMES && world->lease.diskless == 0 &&
@@ -470,6 +491,10 @@ void tn__swarm_print(const struct tn__swarm *swarm, struct tn__text *text)
     if (world->has_witnesses != 0) {
         tn__text_add(text, "\nwitnesses at first %u, bytes of their logs %" PRIu64,
                      world->witnesses_count, world->witness_bytes);
+    }
+    if (world->moves_groups != 0) {
+        tn__text_add(text, "\ngroups move, and are founded on \"%s\" and \"%s\"",
+                     world->founders[0], world->founders[1]);
     }
     tn__text_add(text, "\nfaults");
     for (uint32_t i = 0; i < TN_FAULTS_COUNT; i++) {

@@ -26,7 +26,8 @@ static void note_stored(struct tn__witness_judge *judge, const struct tn__sight 
     *stored = tn__larger(*stored, slot);
 }
 
-static uint32_t full_holders(const struct tn__witness_judge *judge, uint32_t group, uint64_t slot)
+uint32_t tn__witness_judge_holders(const struct tn__witness_judge *judge, uint32_t group,
+                                   uint64_t slot)
 {
     uint32_t holders = 0;
     for (uint32_t i = 0; i < IDS_MAX; i++) {
@@ -53,9 +54,13 @@ static void see_position(struct tn__witness_judge *judge, const struct tn__sight
     const struct tn__executor *executor =
         judge->world->processes[sight->process].groups[sight->group].executor;
     uint64_t slot = sight->event->recovered->committed;
-    uint32_t holders = full_holders(judge, sight->group, slot);
+    uint32_t holders = tn__witness_judge_holders(judge, sight->group, slot);
     uint32_t voters = lasting_voters(&judge->logs->groups[sight->group], slot + 1);
     bool is_safe = executor->positions.holders == 0;
+    if (tn__replica_here(judge->world->processes[sight->process].replica, sight->group)->peers ==
+        0) {
+        return; /* G10: it has left the group */
+    }
     if (holders == 0) {
         BROKEN("X5", "no full member has stored " SLOT " of a position", slot);
     } else if (is_safe &&
@@ -89,7 +94,7 @@ static bool has_full_majorities(const struct tn__witness_judge *judge, uint32_t 
     return __builtin_popcount(voters & judge->witnesses) < __builtin_popcount(voters) / 2 + 1;
 }
 
-/* X8 is for the configurations that a leader has made while there were witnesses. */
+/* X8 is for the configurations that a leader has made with witnesses, or for a placement (G9). */
 static void see_configurations(struct tn__witness_judge *judge, const struct tn__sight *sight)
 {
     const struct tn__judged_group *group = &judge->logs->groups[sight->group];
@@ -99,12 +104,16 @@ static void see_configurations(struct tn__witness_judge *judge, const struct tn_
         if (!has_full_majorities(judge, one->voters) && one->voters != 0) {
             BROKEN("X2", "witnesses are a majority of group %u", sight->group);
         }
-        if (*count == 0 || (one[-1].voters & judge->witnesses) == 0 ||
+        bool is_placed = group->placed_in != 0 && one->version >= group->placed_in;
+        if (one->from <= 2) {
+            continue; /* the founders */
+        }
+        if ((!is_placed && (one[-1].voters & judge->witnesses) == 0) ||
             tn__world_decides_members(&judge->world->options, sight->group)) {
             continue;
         }
         uint32_t promoted = one->voters & ~one[-1].voters & ~judge->witnesses & ~judge->leaving;
-        if ((promoted & ~full_holders(judge, sight->group, one[-1].from - 1)) != 0) {
+        if ((promoted & ~tn__witness_judge_holders(judge, sight->group, one[-1].from - 1)) != 0) {
             BROKEN("X8", "member %d votes in group %u, and has not stored what came before",
                    __builtin_ctz(promoted) + 1, sight->group);
         }

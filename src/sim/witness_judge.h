@@ -16,4 +16,8 @@ struct tn__witness_judge;
 struct tn__witness_judge *tn__witness_judge_new(struct tn__world *world,
                                                 const struct tn__log_judge *logs);
 
+/* The full members whose disks have called this slot committed: bit 0 stands for member id 1. */
+uint32_t tn__witness_judge_holders(const struct tn__witness_judge *judge, uint32_t group,
+                                   uint64_t slot);
+
 #endif

@@ -94,9 +94,11 @@ struct tn__world_options {
     uint32_t varies;    /* 1: each opening of a group draws its own options (world_options.c) */
     uint32_t covers;    /* 1: the registers have durable state of their own, and covered() */
     uint32_t has_files; /* 1: and commit(), and files that they hand over (world_files.c) */
-    uint32_t has_witnesses;        /* 1: with `changes`; newcomers may be witnesses */
-    uint32_t witnesses_count;      /* so many of the first members are, the last ones */
-    uint64_t witness_bytes;        /* X5: the bound of their logs; 0: it is never reached */
+    uint32_t has_witnesses;   /* 1: with `changes`; newcomers may be witnesses */
+    uint32_t witnesses_count; /* so many of the first members are, the last ones */
+    uint64_t witness_bytes;   /* X5: the bound of their logs; 0: it is never reached */
+    uint32_t moves_groups;    /* 1: with `changes`; groups get members of their own */
+    char founders[TN_WORLD_GROUPS_MAX][2 * TN_WORLD_NODES_MAX]; /* of each group; "": all */
     struct tn_log_options log;     /* what all machines have in common: window, durations */
     struct tn_lease_options lease; /* likewise: tables, drift; no tables: no leases */
     struct tn__world_service_options service; /* with `store` */
@@ -194,32 +196,35 @@ enum tn__sight_kind {
     TN_SIGHT_HARMED,      /* its disk has lost or damaged durable data */
     TN_SIGHT_PAUSED,
     TN_SIGHT_RESUMED,
-    TN_SIGHT_EVENT,        /* group; word: enum tn_log_event_kind; event */
-    TN_SIGHT_APPEND,       /* group; record; entries: a write was asked for */
-    TN_SIGHT_DURABLE,      /* group; record; entries: it is done */
-    TN_SIGHT_WRITE_FAILED, /* word: the error, negated */
-    TN_SIGHT_SENT,         /* group; message; entries; word: the receivers */
-    TN_SIGHT_FRAME,        /* frame: a frame left */
-    TN_SIGHT_DELIVERED,    /* frame */
-    TN_SIGHT_REFUSED,      /* frame; word: enum tn__frame_fault */
-    TN_SIGHT_LOST,         /* frame */
-    TN_SIGHT_COMMIT,       /* group; entries */
-    TN_SIGHT_EXECUTED,     /* group; entries: one */
-    TN_SIGHT_ENDED,        /* group; word: the name of the command; outcome */
-    TN_SIGHT_READ,         /* group; word: the token of the read; read: its outcome */
-    TN_SIGHT_NOTICE,       /* group; notice */
-    TN_SIGHT_LEASE_EVENT,  /* lease_event; word: enum tn_event_kind */
-    TN_SIGHT_ITEM,         /* item: a message of the lease machine leaves; word: its receivers */
-    TN_SIGHT_LEASE,        /* lease: a notice of the lease machine */
-    TN_SIGHT_NODE_RECORD,  /* node_record: a write of the node file was asked for */
-    TN_SIGHT_TURN_ENDED,   /* word: enum tn_event_kind of the lease machine's event; 0: none */
-    TN_SIGHT_ADMITTED,     /* the process is another member from now on, with an empty disk */
-    TN_SIGHT_MEMBERS,      /* roster: the process has learned it */
-    TN_SIGHT_ORDERED,      /* order; word: the answer of tn__world_obey(), negated */
-    TN_SIGHT_DISMISSED,    /* word: the id of a member that may have to leave, without an order */
-    TN_SIGHT_STORED,       /* stored: the key-value store has executed a command; word: its slot */
-    TN_SIGHT_ASKED,        /* parcel: a client of etcd's server sends it; word: its stream */
-    TN_SIGHT_ANSWERED,     /* parcel: such a client gets it; word: its stream */
+    TN_SIGHT_EVENT,         /* group; word: enum tn_log_event_kind; event */
+    TN_SIGHT_APPEND,        /* group; record; entries: a write was asked for */
+    TN_SIGHT_DURABLE,       /* group; record; entries: it is done */
+    TN_SIGHT_WRITE_FAILED,  /* word: the error, negated */
+    TN_SIGHT_SENT,          /* group; message; entries; word: the receivers */
+    TN_SIGHT_FRAME,         /* frame: a frame left */
+    TN_SIGHT_DELIVERED,     /* frame */
+    TN_SIGHT_REFUSED,       /* frame; word: enum tn__frame_fault */
+    TN_SIGHT_LOST,          /* frame */
+    TN_SIGHT_COMMIT,        /* group; entries */
+    TN_SIGHT_EXECUTED,      /* group; entries: one */
+    TN_SIGHT_ENDED,         /* group; word: the name of the command; outcome */
+    TN_SIGHT_READ,          /* group; word: the token of the read; read: its outcome */
+    TN_SIGHT_NOTICE,        /* group; notice */
+    TN_SIGHT_LEASE_EVENT,   /* lease_event; word: enum tn_event_kind */
+    TN_SIGHT_ITEM,          /* item: a message of the lease machine leaves; word: its receivers */
+    TN_SIGHT_LEASE,         /* lease: a notice of the lease machine */
+    TN_SIGHT_NODE_RECORD,   /* node_record: a write of the node file was asked for */
+    TN_SIGHT_TURN_ENDED,    /* word: enum tn_event_kind of the lease machine's event; 0: none */
+    TN_SIGHT_ADMITTED,      /* the process is another member from now on, with an empty disk */
+    TN_SIGHT_MEMBERS,       /* roster: the process has learned it */
+    TN_SIGHT_ORDERED,       /* order; word: the answer of tn__world_obey(), negated */
+    TN_SIGHT_DISMISSED,     /* word: the id of a member that may have to leave, without an order */
+    TN_SIGHT_STORED,        /* stored: the key-value store has executed a command; word: its slot */
+    TN_SIGHT_ASKED,         /* parcel: a client of etcd's server sends it; word: its stream */
+    TN_SIGHT_ANSWERED,      /* parcel: such a client gets it; word: its stream */
+    TN_SIGHT_PLACED,        /* group; placement: as the process resolves it now */
+    TN_SIGHT_GROUP_CHANGED, /* order: a change of a group's members is answered as made */
+    TN_SIGHT_DELETED, /* group; word: the last slot. The member has left it, and drops its log */
     TN_SIGHT_KINDS_END,
 };
 
@@ -246,6 +251,7 @@ struct tn__sight {
     const struct tn_log_entry *entries;
     const struct tn__roster *roster;
     const struct tn__members_order *order;
+    const struct tn__placement *placement;
     const struct tn__world_stored *stored; /* world_service.h has these two */
     const struct tn__world_parcel *parcel;
     const char *text;
@@ -283,6 +289,9 @@ enum tn__change {
     TN_CHANGE_POSITION, /* from here on only with TN_WORKLOAD_MEMBERS */
     TN_CHANGE_ONE_COPY,
     TN_CHANGE_WITNESS_SERVES,
+    TN_CHANGE_GROUP_MOVED,
+    TN_CHANGE_PART_DELETED,
+    TN_CHANGE_RETURNED,
     TN_CHANGES_COUNT,
 };
 
@@ -461,6 +470,7 @@ struct tn__world {
     uint64_t cluster_tag;
     /* X5: a witness may drop the slots up to here, though only one full member has them. */
     uint64_t exposed[TN_WORLD_GROUPS_MAX];
+    uint32_t unfoundable;   /* the groups whose founders can't found them, a bit each */
     bool were_upgraded;     /* all members of a roster have run the newest program at one instant */
     bool is_list_dropped;   /* the first name starts without its list from now on */
     struct tn__hello hello; /* what all members have in common */
@@ -527,6 +537,9 @@ static inline bool tn__world_is_full(const struct tn__world *world, uint32_t pro
 
 /* Has the process this group open, with its state? Then it takes calls. */
 bool tn__world_serves(const struct tn__world *world, uint32_t process, uint32_t group);
+
+/* Does the process know that it is no member of this open group (G8)? */
+bool tn__world_is_outside(const struct tn__world *world, uint32_t process, uint32_t group);
 
 /* Start a process that is down. Errors: those of tn__node_file_open() and tn__wal_open(),
  * TN_ERROR_IO after a planned crash of the disk. It stays down then. */
@@ -634,6 +647,9 @@ int tn__world_remove(struct tn__world *world, uint32_t process, const char *name
 /* As tn__replica_begin_change(). The process must not crash before the change is over. */
 void tn__world_begin_change(struct tn__world *world, uint32_t process,
                             struct tn__member_change *change);
+/* Show the observers that such a change of a group's members is done. */
+void tn__world_group_changed(struct tn__world *world, uint32_t process,
+                             const struct tn__members_order *order);
 /* Give a running process an order. Errors: those of tn__replica_obey(); TN_ERROR_VERSION (its
  * feature level has no orders). */
 int tn__world_obey(struct tn__world *world, uint32_t process, struct tn__members_order *order);

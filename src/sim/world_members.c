@@ -13,7 +13,16 @@
 
 #include "base/assert.h"
 #include "base/crc32c.h"
+#include "replica/replica_placements.h"
 #include "sim/world_internal.h"
+
+bool tn__world_is_outside(const struct tn__world *world, uint32_t process, uint32_t group)
+{
+    const struct tn__replica *replica = world->processes[process].replica;
+    const struct tn__replica_group *here =
+        replica != NULL ? tn__replica_here(replica, group) : NULL;
+    return here != NULL && tn__replica_is_outside(here);
+}
 
 struct tn__listed tn__world_list_of(const struct tn__world *world, const char *name)
 {
@@ -121,6 +130,13 @@ void tn__world_begin_change(struct tn__world *world, uint32_t process,
     struct tn__world_process *node = &world->processes[process];
     TN__GIVE(node, tn__replica_begin_change, change);
     tn__sim_turn_end(node);
+}
+
+void tn__world_group_changed(struct tn__world *world, uint32_t process,
+                             const struct tn__members_order *order)
+{
+    TN__TELL(&world->processes[process], .kind = TN_SIGHT_GROUP_CHANGED, .group = order->group,
+             .order = order);
 }
 
 int tn__world_obey(struct tn__world *world, uint32_t process, struct tn__members_order *order)

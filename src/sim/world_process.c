@@ -324,6 +324,8 @@ void tn__sim_add_group(struct tn__world_group *group)
     struct tn__world_process *process = group->process;
     const struct tn__world_options *wanted = &process->world->options;
     bool is_led = process->lease != NULL && group->mode == TN_LOG_MODE_LEASED;
+    bool names_founders = wanted->founders[group->index][0] != '\0' &&
+                          !tn__world_is_witness(process->world, process->index);
     const struct tn__replica_group_options added = {
         .id = group->index,
         .log = group->log,
@@ -333,7 +335,8 @@ void tn__sim_add_group(struct tn__world_group *group)
         .table = is_led ? 0 : -1,
         .priority = group->priority,
         .decides_members = tn__world_decides_members(wanted, group->index),
-        .recovery = &process->recovery};
+        .recovery = &process->recovery,
+        .founders = names_founders ? wanted->founders[group->index] : NULL};
     if (group->log != NULL && (wanted->unopened >> group->index & 1U) == 0) {
         tn_time now = tn__sim_now(process);
         bool is_awaited = wanted->awaits != 0 && (process->restart_word >> group->index & 1U) != 0;
@@ -368,6 +371,23 @@ static bool on_witness_note(void *context, tn_node_id from, struct tn__span byte
     return is_note;
 }
 
+static void on_placed(void *context)
+{
+    const struct tn__world_process *process = context;
+    for (uint32_t g = 0; g < process->world->options.groups_count; g++) {
+        const struct tn__replica_group *group = tn__replica_here(process->replica, g);
+        if (group != NULL && group->placement.version != 0) {
+            TN__TELL(process, .kind = TN_SIGHT_PLACED, .group = g, .placement = &group->placement);
+        }
+    }
+}
+
+static void on_unfounded(void *context, uint32_t group, int error)
+{
+    const struct tn__world_process *process = context;
+    process->world->unfoundable |= error != TN_ERROR_NO_QUORUM ? 1U << group : 0;
+}
+
 /* The options of a replica whose members change. */
 static void add_changes(struct tn__world_process *process, struct tn__replica_options *options)
 {
@@ -379,11 +399,13 @@ static void add_changes(struct tn__world_process *process, struct tn__replica_op
     options->world.members = tn__sim_on_members;
     options->world.levels = tn__sim_on_levels;
     options->world.calling = on_calling;
+    options->world.placed = on_placed;
+    options->world.unfounded = on_unfounded;
     options->world.lists = process->greeting.listed;
     if (tn__world_is_witness(world, process->index)) {
         options->world.note = on_witness_note;
         options->witness_bytes_max = world->options.witness_bytes;
-        process->witness = (struct tn__etcd_witness){.held_at = tn__sim_now(process)};
+        process->witness = tn__etcd_witness_start(tn__sim_now(process));
     }
 }
 

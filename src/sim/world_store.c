@@ -512,6 +512,9 @@ void tn__sim_store_give_up(void *context, uint32_t group, uint64_t slot, uint64_
             tn__world_object(process->world, process->index, "K1",
                              "the log is dropped and does not say that it was committed");
         }
+        if (tn__replica_here(process->replica, group)->part == TN_GROUP_DELETED) {
+            TN__TELL(process, .kind = TN_SIGHT_DELETED, .group = group, .word = slot - 1);
+        }
         tn__wal_expect(process->wal, bytes);
         tn__wal_retain(process->wal, group, slot);
         tn__log_writer_gave_up(&process->writer, process->world->now);

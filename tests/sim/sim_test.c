@@ -85,6 +85,21 @@ static void No_seed_of_key_value_stores_breaks_an_invariant(void **state)
     assert_true(run_many(TN_WORKLOAD_STORE, 30, 0) > 1000);
 }
 
+static void No_seed_of_witnesses_and_moving_groups_breaks_an_invariant(void **state)
+{
+    (void)state;
+    uint32_t seen = 0;
+    const uint32_t all = (1U << TN_CHANGES_COUNT) - (1U << TN_CHANGE_POSITION);
+    for (uint64_t seed = SEED_FIRST; (seen & all) != all || seed < SEED_FIRST + 20; seed++) {
+        struct tn__simulation_result result;
+        assert_in_range(seed, SEED_FIRST, SEED_FIRST + 400);
+        run(TN_WORKLOAD_MEMBERS, seed, 8000, &result);
+        for (uint32_t i = 0; i < TN_CHANGES_COUNT; i++) {
+            seen |= result.counts.changes[i] != 0 ? 1U << i : 0;
+        }
+    }
+}
+
 static void Lease_times_change_under_faults(void **state)
 {
     (void)state;
@@ -194,6 +209,7 @@ int main(void)
         cmocka_unit_test(K6_machines_get_the_files_of_other_members),
         cmocka_unit_test(No_seed_of_whole_nodes_breaks_an_invariant_and_every_fault_happens),
         cmocka_unit_test(No_seed_of_key_value_stores_breaks_an_invariant),
+        cmocka_unit_test(No_seed_of_witnesses_and_moving_groups_breaks_an_invariant),
         cmocka_unit_test(Lease_times_change_under_faults),
         cmocka_unit_test(Members_are_upgraded_and_go_back_under_faults),
         cmocka_unit_test(G6_the_only_member_moves_and_an_old_list_holds_a_newcomer_back),

@@ -124,6 +124,17 @@ static void X4_it_keeps_the_log_for_a_member_that_is_lost_and_serves_it(void **s
     cluster_free(cluster);
 }
 
+static void X4_a_former_leader_that_answers_keeps_up(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(7);
+    cluster_step(cluster, A, &(struct tn_log_event){.kind = TN_LOG_EVENT_LEFT, .from = B});
+    pass(cluster, 10 * TN_SECOND); /* B has only released the lease, and stays connected */
+    propose(cluster, A, RING);
+    assert_int_equal(values_to_witness, 0);
+    cluster_free(cluster);
+}
+
 static void X4_beside_one_full_voter_it_never_rests(void **state)
 {
     (void)state;
@@ -246,6 +257,22 @@ static void X1_it_does_not_lead_even_with_the_lease(void **state)
     cluster_free(cluster);
 }
 
+static void X10_its_chain_of_checksums_stops_no_member(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(7);
+    kill_member(cluster, B);
+    propose(cluster, A, 5);
+    pass(cluster, 5 * TN_SECOND);
+    cluster_crash(cluster, W);
+    assert_true(cluster->nodes[W].disk->committed >= 4);
+    cluster->nodes[W].disk->checksum ^= 1;
+    log_cluster_start(cluster, W);
+    pass(cluster, 5 * TN_SECOND);
+    assert_int_equal(cluster_counters(cluster, A).diverged, 0);
+    cluster_free(cluster);
+}
+
 static void a_position_with_wrong_configurations_is_refused(void **state)
 {
     (void)state;
@@ -278,6 +305,7 @@ int main(void)
         cmocka_unit_test(X4_it_gets_positions_and_no_values_while_the_full_members_work),
         cmocka_unit_test(X4_it_votes_at_once_when_a_full_member_is_killed),
         cmocka_unit_test(X4_it_keeps_the_log_for_a_member_that_is_lost_and_serves_it),
+        cmocka_unit_test(X4_a_former_leader_that_answers_keeps_up),
         cmocka_unit_test(X4_beside_one_full_voter_it_never_rests),
         cmocka_unit_test(X3_a_member_that_leaves_is_no_copy),
         cmocka_unit_test(X3_each_full_voter_must_have_the_slot),
@@ -286,6 +314,7 @@ int main(void)
         cmocka_unit_test(X5_a_slot_that_is_committed_only_in_memory_is_not_offered),
         cmocka_unit_test(X6_only_full_voters_count_as_having_stored),
         cmocka_unit_test(X1_it_does_not_lead_even_with_the_lease),
+        cmocka_unit_test(X10_its_chain_of_checksums_stops_no_member),
         cmocka_unit_test(a_position_with_wrong_configurations_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

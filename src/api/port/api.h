@@ -219,6 +219,11 @@ struct tn__api_watch {
     char name[TN_NAME_BYTES_MAX];
 };
 
+struct tn__api_names {
+    char added[TN_MEMBERS_MAX * (TN_MEMBER_NAME_BYTES_MAX + 1)];
+    char removed[TN_MEMBERS_MAX * (TN_MEMBER_NAME_BYTES_MAX + 1)];
+};
+
 struct tn__connection {
     struct tn__api *api;
     struct tn__stream *stream; /* NULL: gone */
@@ -234,7 +239,8 @@ struct tn__connection {
     bool monitors;   /* it came to listen_metrics: only monitors are served */
     uint8_t refusal; /* spare: the enum tn__api_error that most requests are answered with */
     struct tn__lock_id lock; /* WAITING, SESSION: what it waits for or holds; none: it is over */
-    struct tn__member_change removal; /* of the last request to remove a member */
+    struct tn__member_change change; /* of the last request to change members */
+    struct tn__api_names *names;     /* that it points to; NULL: there was none about a group */
     tn_time at;           /* READING: of the first byte of the request, or the end of the last */
     tn_time line_at;      /* streams: of the last line */
     tn_time sent_at;      /* when the client was last seen to take bytes, or to have none to take */
@@ -556,6 +562,16 @@ void tn__api_groups(struct tn__api_call *call);
 void tn__api_leader(struct tn__api_call *call);
 void tn__api_members(struct tn__api_call *call);
 void tn__api_member_remove(struct tn__api_call *call);
+void tn__api_group_members(struct tn__api_call *call);
+void tn__api_group_found(struct tn__api_call *call);
+void tn__api_group_change(struct tn__api_call *call);
+void tn__api_group_dissolve(struct tn__api_call *call);
+const char *tn__api_role_name(enum tn_member_role role);
+
+static inline struct tn__connection *tn__api_connection_of_change(struct tn__member_change *change)
+{
+    return (void *)((uint8_t *)change - offsetof(struct tn__connection, change));
+}
 
 /* The name of an enum tn_log_state. */
 const char *tn__api_group_state(uint32_t state);

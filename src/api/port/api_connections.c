@@ -174,10 +174,11 @@ void tn__api_bury(struct tn__api *api)
     while (api->dead != NULL) {
         struct tn__connection *connection = api->dead;
         api->dead = connection->next_dead;
-        if (connection->removal.state != TN_CHANGE_NONE) {
-            tn__node_cancel_change(api->node, &connection->removal);
+        if (connection->change.state != TN_CHANGE_NONE) {
+            tn__node_cancel_change(api->node, &connection->change);
         }
         tn__api_free_body(connection);
+        free(connection->names);
         free(connection);
     }
 }

@@ -16,6 +16,7 @@ const struct tn__api_error_kind tn__api_errors[TN_API_ERRORS_END] = {
 };
 
 #define FIELDS_MAX 9
+#define GROUP_FIELDS "group", "wait_ms"
 #define LEASES_FIELDS "table", "after", "limit", "prefix", "ask"
 
 struct route {
@@ -51,6 +52,20 @@ static const struct route routes[] = {
     {TN__HTTP_GET, "/v1/watch", tn__api_watch, {"name", "prefix", "table"}, READ, false},
     {TN__HTTP_GET, "/v1/status", tn__api_status, {NULL}, READ, true},
     {TN__HTTP_GET, "/v1/groups", tn__api_groups, {"after", "limit"}, READ, false},
+    {TN__HTTP_GET, "/v1/groups/members", tn__api_group_members, {"after", "limit"}, READ, false},
+    {TN__HTTP_POST,
+     "/v1/groups/found",
+     tn__api_group_found,
+     {GROUP_FIELDS, "members"},
+     CLUSTER,
+     false},
+    {TN__HTTP_POST,
+     "/v1/groups/change",
+     tn__api_group_change,
+     {GROUP_FIELDS, "add", "remove"},
+     CLUSTER,
+     false},
+    {TN__HTTP_POST, "/v1/groups/dissolve", tn__api_group_dissolve, {GROUP_FIELDS}, CLUSTER, false},
     {TN__HTTP_GET, "/v1/members", tn__api_members, {"ask"}, READ, true},
     {TN__HTTP_GET, "/v1/events", tn__api_events, {NULL}, READ, false},
     {TN__HTTP_POST,

@@ -39,6 +39,7 @@ FROZEN(tn_log_forwarded, 24);
 FROZEN(tn_log_recovered, 1096);
 FROZEN(tn_log_reads, 24);
 FROZEN(tn_member, 334);
+FROZEN(tn_group_members, 5040);
 FROZEN(tn_latency, 32);
 FROZEN(tn_leader, 80);
 FROZEN(tn_propose_value, 16);

@@ -9,23 +9,29 @@
 
 #include "node/group/group_name.h"
 #include "replica/replica_copies.h"
+#include "replica/replica_placements.h"
 
 /* A call that waits for a removal is answered "busy" if that is not decided for so long. */
 #define DECIDE_NS (500 * TN_MILLISECOND)
 
-static json_t *member_of(const struct tn_node *node, const struct tn_member *member)
+const char *tn__api_role_name(enum tn_member_role role)
 {
     static const char *const roles[] = {
         [TN_ROLE_FOLLOWER] = "follower", [TN_ROLE_LEARNER] = "learner", [TN_ROLE_VOTER] = "voter"};
+    return roles[role];
+}
+
+static json_t *member_of(const struct tn_node *node, const struct tn_member *member)
+{
     int32_t place = tn__roster_find(&tn__node_config_of(node)->roster, member->id);
     const char *release =
         tn__node_greeting_of(node)->programs[place].release; /* "": it has not greeted */
     json_t *shown = json_pack(
         "{s:i, s:s, s:s, s:s, s:b, s:b, s:b, s:b, s:s?}", "node", (int)member->id, "name",
-        member->name, "address", member->address, "role", roles[member->role], "connected",
-        member->connected, "may_stop", member->may_stop, "leaving", member->leaving, "self",
-        member->id == tn__node_config_of(node)->ids[tn__node_config_of(node)->self], "version",
-        release[0] != '\0' ? release : NULL);
+        member->name, "address", member->address, "role", tn__api_role_name(member->role),
+        "connected", member->connected, "may_stop", member->may_stop, "leaving", member->leaving,
+        "self", member->id == tn__node_config_of(node)->ids[tn__node_config_of(node)->self],
+        "version", release[0] != '\0' ? release : NULL);
     if (member->connected && tn_node_feature_level(node) >= TN_FEATURE_HEALTH) {
         uint32_t troubles = tn__replica_troubles(tn__node_replica_of(node), (uint32_t)place);
         json_t *names = json_array();
@@ -111,10 +117,12 @@ static void refuse(struct tn__connection *connection, int error, tn_node_id id, 
                  "a witness";
     } else if (error == TN_ERROR_ONLY_COPY && place >= 0) {
         uint32_t key = tn__replica_only_copy(replica, (uint32_t)place);
-        snprintf(text, sizeof(text),
-                 "it has the only copy of %s. Start it, and wait until another full member has "
-                 "caught up",
-                 tn__group_name(key & TN_GROUP_ID_MAX).text);
+        bool is_placed = key == tn__replica_placed_only_on(replica, (uint32_t)place);
+        snprintf(text, sizeof(text), "it has the only copy of %s. %s",
+                 tn__group_name(key & TN_GROUP_ID_MAX).text,
+                 is_placed ? "First give that group another member (tenure groups add), or give it "
+                             "up (tenure groups dissolve)"
+                           : "Start it, and wait until another full member has caught up");
         reason = text;
     }
     tn__api_fail(connection, kind, id != 0 ? json_pack("{s:i}", "node", (int)id) : NULL,
@@ -124,8 +132,7 @@ static void refuse(struct tn__connection *connection, int error, tn_node_id id, 
 static void answer_removal(struct tn__member_change *change, tn_time now)
 {
     (void)now;
-    struct tn__connection *connection =
-        (void *)((uint8_t *)change - offsetof(struct tn__connection, removal));
+    struct tn__connection *connection = tn__api_connection_of_change(change);
     tn_node_id id = change->order.member;
     char name[TN_MEMBER_NAME_BYTES_MAX + 1];
     if (connection->state != TN_API_WAITING) {
@@ -161,7 +168,7 @@ void tn__api_member_remove(struct tn__api_call *call)
     int32_t place = id != 0 ? tn__roster_find(&tn__node_config_of(node)->roster, id)
                             : tn__node_member_find(node, name, &id);
     bool is_named = place >= 0 && strcmp(tn__node_config_of(node)->roster.names[place], name) == 0;
-    struct tn__member_change *change = &call->connection->removal;
+    struct tn__member_change *change = &call->connection->change;
     *change = (struct tn__member_change){
         .order = {.kind = TN_ORDER_REMOVE, .member = is_named ? id : 0},
         .version = (uint32_t)version,

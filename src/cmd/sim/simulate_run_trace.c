@@ -10,6 +10,9 @@ static const char *const sight_names[TN_SIGHT_KINDS_END] = {
     [TN_SIGHT_ADMITTED] = "admitted",
     [TN_SIGHT_MEMBERS] = "members",
     [TN_SIGHT_ORDERED] = "ordered",
+    [TN_SIGHT_PLACED] = "placed",
+    [TN_SIGHT_GROUP_CHANGED] = "group changed",
+    [TN_SIGHT_DELETED] = "deleted",
     [TN_SIGHT_STARTED] = "started",
     [TN_SIGHT_NOT_STARTED] = "not started",
     [TN_SIGHT_RECOVERED] = "recovered",
@@ -53,9 +56,10 @@ static const char *const message_names[TN_LOG_MESSAGE_KINDS_END] = {
     "READ_ANSWER", "RESOLVE",  "LEASE_ASK", "LEASE_GRANT",  "LEASE_END",
     "LEASE_ENDED", "COPY",     "PIECE",     "STATUS_QUERY", "STATUS"};
 static const char *const event_names[] = {
-    "",           "MESSAGE", "TIMER",     "WRITTEN", "WRITE_FAILED", "PROPOSE", "CANCEL", "READ",
-    "TENURE",     "LEADER",  "CONNECTED", "APPLIED", "STORE_FULL",   "AWAITED", "RETAIN", "LET_GO",
-    "CHECKPOINT", "MEMBER",  "FOUND",     "CRASHED", "LEFT",         "RESOLVE"};
+    "",           "MESSAGE", "TIMER",  "WRITTEN", "WRITE_FAILED",  "PROPOSE",
+    "CANCEL",     "READ",    "TENURE", "LEADER",  "CONNECTED",     "APPLIED",
+    "STORE_FULL", "AWAITED", "RETAIN", "LET_GO",  "CHECKPOINT",    "MEMBER",
+    "FOUND",      "CRASHED", "LEFT",   "RESOLVE", "PROPOSE_FIRST", "DISCARD"};
 static const char *const record_names[] = {"", "PROMISE", "ACCEPT", "LEARN", "STATE"};
 static const char *const notice_names[] = {
     "",     "STATE",       "ASSIGNED", "REFUSED",           "LOST",
@@ -162,7 +166,14 @@ void tn__run_trace(void *context, const struct tn__sight *sight)
                sight->roster->version, sight->roster->voters, sight->roster->ready,
                sight->roster->held, sight->roster->wanted, sight->roster->leaving);
     }
-    if (sight->order != NULL) {
+    if (sight->placement != NULL) {
+        const struct tn__placement *placement = sight->placement;
+        printf(" version %u members %x voters %x leaving %x followed %u", placement->version,
+               placement->members, placement->voters, placement->leaving, placement->is_followed);
+    }
+    if (sight->kind == TN_SIGHT_GROUP_CHANGED) {
+        printf(" added %s removed %s", sight->order->added, sight->order->removed);
+    } else if (sight->order != NULL) {
         printf(" %s %u error %d", sight->order->kind == TN_ORDER_REMOVE ? "remove" : "promote",
                sight->order->member, -(int)sight->word);
     }

@@ -76,6 +76,7 @@ static int run(struct tn__tool *tool, const struct tn__former *former)
         [TN_TOOL_TOP] = tn__tool_top,
         [TN_TOOL_LOG] = tn__tool_log,
         [TN_TOOL_MEMBERS] = tn__tool_members,
+        [TN_TOOL_GROUPS] = tn__tool_groups,
         [TN_TOOL_INIT] = tn__tool_init,
         [TN_TOOL_RECOVER] = tn__tool_recover,
         [TN_TOOL_BACKUP] = tn__tool_backup,

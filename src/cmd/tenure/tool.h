@@ -31,6 +31,7 @@ enum tn__tool_command {
     TN_TOOL_HAND_OVER,
     TN_TOOL_LEADER,
     TN_TOOL_MEMBERS,
+    TN_TOOL_GROUPS,
     TN_TOOL_INIT,
     TN_TOOL_RECOVER,
     TN_TOOL_BACKUP,
@@ -143,6 +144,9 @@ bool tn__tool_flag(const json_t *object, const char *name);
  * no such list; node->why has the reason. */
 bool tn__tool_fetch_groups(const struct tn__tool *tool, struct tn__http *node, json_t *into);
 
+/* False: the text is not the number of a group. */
+bool tn__tool_parse_group(const char *text, uint32_t *group);
+
 /* The words of a list of locks. */
 struct tn__tool_list {
     const char *field;    /* of the JSON object */
@@ -166,6 +170,7 @@ int tn__tool_locks(struct tn__tool *tool);
 int tn__tool_hand_over(struct tn__tool *tool);
 int tn__tool_leader(struct tn__tool *tool);
 int tn__tool_members(struct tn__tool *tool);
+int tn__tool_groups(struct tn__tool *tool);
 int tn__tool_init(struct tn__tool *tool);
 int tn__tool_recover(struct tn__tool *tool);
 int tn__tool_backup(struct tn__tool *tool);

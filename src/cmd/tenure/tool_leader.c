@@ -1,5 +1,6 @@
 /* The command `tenure leader`: show, move or drop the leadership of a replicated log. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include <tenure/error.h>
@@ -112,18 +113,26 @@ static int hand_over(struct tn__tool *tool, int64_t group, const char *to)
     return TN_CMD_DONE;
 }
 
+bool tn__tool_parse_group(const char *text, uint32_t *group)
+{
+    size_t length = strlen(text);
+    *group = (uint32_t)strtoul(text, NULL, 10);
+    return length >= 1 && length <= 5 && strspn(text, "0123456789") == length &&
+           *group <= TN_GROUP_ID_MAX;
+}
+
 /* The number of a group. False after a complaint. */
 static bool take_group(const struct tn__tool *tool, const char *text, int64_t *group)
 {
-    size_t length = strlen(text);
-    if (length < 1 || length > 5 || strspn(text, "0123456789") != length ||
-        sscanf(text, "%lld", (long long *)group) != 1 || *group > TN_GROUP_ID_MAX) {
+    uint32_t number;
+    if (!tn__tool_parse_group(text, &number)) {
         tn__tool_fail(tool, TN_CMD_USAGE, "usage",
                       "\"%.64s\" is not the number of a group (0 to %d). To change the leader, "
                       "write: tenure leader move MEMBER, or tenure leader drop",
                       text, TN_GROUP_ID_MAX);
         return false;
     }
+    *group = number;
     return true;
 }
 

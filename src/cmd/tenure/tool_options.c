@@ -76,6 +76,16 @@ static const struct tn__flags_command command_table[] = {
                          .epilogue = "MAY STOP is yes if the others are a majority without that "
                                      "member. A member\nwith a damaged log counts as absent, if "
                                      "its client port can be reached.\n"},
+    [TN_TOOL_GROUPS] =
+        {.name = "groups",
+         .arguments = "[GROUP] | found|add|remove GROUP MEMBERS | replace GROUP OLD NEW | "
+                      "dissolve GROUP",
+         .help = "show or change the members of replicated logs",
+         .arguments_max = 4,
+         .epilogue =
+             "GROUP is the number of a program's log. MEMBERS, OLD and NEW are names with\n"
+             "commas: a,b,c. A change ends when the added members vote, and the removed "
+             "ones\nare outside. It can be repeated. dissolve gives a group up for ever.\n"},
     [TN_TOOL_INIT] = {.name = "init",
                       .arguments = "--name NAME --data-dir DIR",
                       .help = "found a cluster: make its first member",
@@ -272,7 +282,8 @@ static const struct tn__flag option_table[] = {
     TN_FLAG(TEXT, "wal-dir", "Leave it out: the log is in --data-dir", NOT_OF_ETCDUTL),
     TN_FLAG(SWITCH, "verify", "check all of FILE, and write nothing. No server\nis asked",
             .commands = ON(TN_TOOL_BACKUP)),
-    TN_FLAG(SWITCH, "yes", "do not ask", .commands = ON(TN_TOOL_RECOVER) | ON(TN_TOOL_BACKUP)),
+    TN_FLAG(SWITCH, "yes", "do not ask",
+            .commands = ON(TN_TOOL_RECOVER) | ON(TN_TOOL_GROUPS) | ON(TN_TOOL_BACKUP)),
     TN_FLAG(DURATION, "wait",
             "how long to wait for the lock. 0: do not wait,\nstatus 3 if it is locked [for ever]",
             .most = 365 * 86400 * TN_SECOND, .commands = ON(TN_TOOL_LOCK)),
@@ -375,6 +386,10 @@ static const struct tn__flag option_table[] = {
         DURATION, "within",
         "remove: how long to wait until the member is not\nneeded any more; status 124 after it",
         .fallback = "10m", .most = 365 * 86400 * TN_SECOND, .commands = ON(TN_TOOL_MEMBERS)),
+    TN_FLAG(
+        DURATION, "within",
+        "how long to wait for the end of a change; status\n124 after it, and the change goes on",
+        .fallback = "10m", .most = 365 * 86400 * TN_SECOND, .commands = ON(TN_TOOL_GROUPS)),
     TN_FLAG(DURATION, "timeout",
             "how long to wait for an answer, all endpoints\ntogether; status 124 after it",
             .fallback = "5s", .least = TN_MILLISECOND, .most = 86400 * TN_SECOND,

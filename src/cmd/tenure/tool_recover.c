@@ -119,6 +119,13 @@ static void show(const struct tn__node_record *record, const struct recover_grou
             "tenure\nrestore FILE.\n",
             own);
     }
+    if (members->placed != 0) {
+        tn__cmd_print(
+            stdout,
+            "\nSome groups have members of their own. Those that %s is in go on with it\n"
+            "alone. The others are dissolved, and their writes are lost to the cluster.\n",
+            own);
+    }
     if (members->witnesses != 0) { /* X11 */
         tn__cmd_print(stdout,
                       "\nA witness may have later writes than %s, and they will be lost. So first "

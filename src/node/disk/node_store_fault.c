@@ -5,6 +5,7 @@
 
 #include "node/group/node_groups.h"
 #include "os/clock.h"
+#include "replica/replica_placements.h"
 
 /* Rate limit for logging failed reads: a lagging member requests a slot many times a second. */
 #define FAILED_READ_LOG_NS (60 * TN_SECOND)
@@ -26,7 +27,7 @@ static bool has_lost_a_promise(const struct tn_node *node)
     const struct tn__replica *replica = node->replica;
     for (uint32_t i = 0; i < replica->groups_count; i++) {
         const struct tn__replica_group *group = &replica->groups[replica->order[i]];
-        if (group->presence != TN__GROUP_HERE) {
+        if (group->presence != TN__GROUP_HERE || tn__replica_is_outside(group)) {
             continue;
         }
         struct tn_log_status status;

@@ -21,6 +21,7 @@
 #include "node/group/node_group_covered.h"
 #include "os/clock.h"
 #include "os/thread.h"
+#include "replica/replica_placements.h"
 
 #define WINDOW_SLOTS_DEFAULT 1024U
 #define CALLS_BYTES_DEFAULT (128ULL << 20)
@@ -56,6 +57,7 @@ static int check_machines(const struct tn_group_options *options, char *why, siz
 static int check_options(struct tn_node *node, const struct tn_group_options *options, char *why,
                          size_t why_size)
 {
+    static const struct tn__roster no_members; /* a founder may join the cluster later */
     if (node->config.diskless) {
         return refuse(why, why_size, "a group needs a data directory: open the node with data_dir");
     }
@@ -73,6 +75,12 @@ static int check_options(struct tn_node *node, const struct tn_group_options *op
     }
     if (options->accept_loss > 1) {
         return refuse(why, why_size, "accept_loss: 0 or 1");
+    }
+    tn_member_set places;
+    if (options->members != NULL &&
+        (options->members[0] == '\0' ||
+         tn__roster_find_names(&no_members, options->members, &places) == TN_ERROR_INVALID)) {
+        return refuse(why, why_size, "members: give names with commas between them, as in a,b,c");
     }
     if (options->accept_loss == 1 && !tn__node_is_alone(node)) {
         return refuse(why, why_size,
@@ -99,7 +107,9 @@ static int find_table(struct tn_group *group, const struct tn_group_options *opt
 static struct tn_group *make_group(struct tn_node *node, const struct tn_group_options *options)
 {
     struct tn_group *group = calloc(1, sizeof(*group));
-    if (group == NULL) {
+    if (group == NULL ||
+        (options->members != NULL && (group->founders = strdup(options->members)) == NULL)) {
+        free(group);
         return NULL;
     }
     uint32_t window = options->window_slots != 0 ? options->window_slots : WINDOW_SLOTS_DEFAULT;
@@ -121,6 +131,7 @@ static struct tn_group *make_group(struct tn_node *node, const struct tn_group_o
     }
     group->on_notice = options->on_notice;
     group->on_leader = options->on_leader;
+    group->on_members = options->on_members;
     group->data = options->data;
     group->executed.kind = TN_OP_EXECUTED;
     group->saved.kind = TN_OP_SAVED;
@@ -168,7 +179,11 @@ static int open_on_loop(struct tn_node *node, void *argument)
         .leased_table = (uint8_t)group->table,
         .decides_members = group->id == TN_CLUSTER_GROUP,
         .recovery = &groups->store.recovery,
+        .founders = group->founders,
     };
+    if (group->founders != NULL && node->config.roster.version == 0) {
+        return TN_ERROR_WRONG_CONFIGURATION;
+    }
     groups->by_id[group->id] = group; /* the replica asks for entries at once */
     int error = tn__replica_add(node->replica, &options, tn__node_enter(node),
                                 tn__random_next(&node->random));
@@ -181,6 +196,10 @@ static int open_on_loop(struct tn_node *node, void *argument)
     groups->first = group;
     groups->count += 1;
     group->here = true;
+    if (group->on_members != NULL) {
+        tn__node_members_want_log(node);
+    }
+    tn__node_group_placed(node);
     error = tn__group_ask_for_end(group);
     return error == 0 && group->mode == TN_LOG_MODE_LEASED ? acquire_lease(node) : error;
 }
@@ -366,6 +385,7 @@ void tn__group_free(struct tn_group *group)
         munmap(group->log_memory, group->log_bytes);
     }
     (void)sem_destroy(&group->ended);
+    free(group->founders);
     free(group);
 }
 
@@ -387,6 +407,11 @@ void tn__group_status(struct tn_group *group, struct tn_group_status *status)
     status->log.applied = status->executed; /* its machine hears of it later, if at all */
     if (status->log.retained < group->executor->skipped.shown_from) { /* K4 */
         status->log.retained = group->executor->skipped.shown_from;
+    }
+    const struct tn__replica_group *here = tn__replica_here(group->node->replica, group->key);
+    if (status->log.state == TN_LOG_STATE_DAMAGED && here != NULL &&
+        !tn__replica_is_relied_on(here)) {
+        status->log.state = TN_LOG_STATE_FOLLOWER; /* G10: it has deleted what it lacks */
     }
     status->calls = tn__group_calls(group);
     status->unknowns = atomic_load(&group->unknowns);

@@ -8,6 +8,7 @@
 
 #include "node/group/node_groups.h"
 #include "os/clock.h"
+#include "replica/replica_placements.h"
 
 /* Another key is reported so often, once it has lasted longer than a new member needs to find the
  * right one (replica_foundings.c). */
@@ -63,6 +64,19 @@ struct closed {
     uint32_t deleted; /* key */
 };
 
+static int call_while_busy(struct tn_node *node, int (*function)(struct tn_node *, void *),
+                           struct closed *closed)
+{
+    tn_time end = tn__clock_awake() + WRITTEN_NS;
+    int error = tn__node_call(node, function, closed, true);
+    while (error == TN_ERROR_BUSY && tn__clock_awake() < end) {
+        struct timespec pause = {.tv_nsec = PAUSE_NS};
+        nanosleep(&pause, NULL);
+        error = tn__node_call(node, function, closed, true);
+    }
+    return error;
+}
+
 static int settle_on_loop(struct tn_node *node, void *argument)
 {
     struct closed *closed = argument;
@@ -81,13 +95,7 @@ int tn__group_settle(struct tn__groups *groups, uint32_t id, bool *was_deleted, 
                      size_t why_size)
 {
     struct closed closed = {.store = &groups->store, .id = id, .deleted = TN_NO_GROUP};
-    tn_time end = tn__clock_awake() + WRITTEN_NS;
-    int error = tn__node_call(groups->node, settle_on_loop, &closed, true);
-    while (error == TN_ERROR_BUSY && tn__clock_awake() < end) {
-        struct timespec pause = {.tv_nsec = PAUSE_NS};
-        nanosleep(&pause, NULL);
-        error = tn__node_call(groups->node, settle_on_loop, &closed, true);
-    }
+    int error = call_while_busy(groups->node, settle_on_loop, &closed);
     *was_deleted = closed.deleted != TN_NO_GROUP;
     if (*was_deleted) {
         tn__store_remove_checkpoints(&groups->store);
@@ -112,9 +120,20 @@ static int delete_on_loop(struct tn_node *node, void *argument)
     if (node->stopping) {
         return TN_ERROR_CLOSED;
     }
-    int error = tn__recovery_delete(&closed->store->recovery, closed->id, &record);
+    struct tn__placement placement;
+    int error = tn__replica_placement(node->replica, closed->id, &placement);
+    if (error == TN_ERROR_BUSY) {
+        return error;
+    }
+    /* With a higher key it could not join the group again. It deletes its part by itself (G10). */
+    if (error == TN_OK && placement.members != 0 &&
+        tn__placement_excludes(&placement, node->config.self)) {
+        return TN_ERROR_NOT_IN_GROUP;
+    }
+    error = tn__recovery_delete(&closed->store->recovery, closed->id, &record);
     if (error == 0) {
         tn__node_turn_begin(node);
+        tn__replica_look_at_members(node->replica, node->now); /* it leaves a placed group */
         tn__store_append(closed->store, &record, NULL);
     }
     return error;
@@ -137,8 +156,12 @@ static int delete_group(struct tn_node *node, uint32_t id, char *why, size_t why
         return error;
     }
     struct closed closed = {.store = &groups->store, .id = id};
-    error = tn__node_call(node, delete_on_loop, &closed, true);
-    if (error == TN_ERROR_NOT_FOUND) {
+    error = call_while_busy(node, delete_on_loop, &closed);
+    if (error == TN_ERROR_NOT_IN_GROUP) {
+        tn__node_why(why, why_size,
+                     "the group goes on at other members. To delete what is left of it here, open "
+                     "it, and wait until it halts with TN_HALT_LEFT");
+    } else if (error == TN_ERROR_NOT_FOUND) {
         tn__node_why(why, why_size, "the log of this node holds no group of this id");
     }
     return error == 0 ? tn__group_settle(groups, id, &was_deleted, why, why_size) : error;

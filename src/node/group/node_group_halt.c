@@ -9,6 +9,13 @@
 
 void tn__group_report_halt(struct tn_group *group)
 {
+    int error = atomic_exchange(&group->executor->removal_error, TN_OK);
+    if (error != TN_OK) {
+        tn__node_log(group->node, TN_LEVEL_WARNING,
+                     "group %u: this member has left it, but can't delete its checkpoint: %s. The "
+                     "next opening of the group tries again",
+                     group->id, tn_strerror(error));
+    }
     if (group->halt_told || tn__executor_error(group->executor) != TN_ERROR_VERSION) {
         return;
     }
@@ -39,7 +46,8 @@ bool tn__group_has_halted(const struct tn_group *group)
 
 static enum tn_halt halt_of(const struct tn_group *group)
 {
-    return group != NULL && group->here ? tn__executor_halted(group->executor) : TN_HALT_NONE;
+    enum tn_halt halt = group->here ? tn__executor_halted(group->executor) : TN_HALT_NONE;
+    return halt != TN_HALT_LEFT ? halt : TN_HALT_NONE;
 }
 
 const char *tn__node_halt_fault(const struct tn_node *node)

@@ -292,4 +292,6 @@ void tn__groups_world(struct tn__replica_world *world)
     world->enlarge = tn__group_enlarge;
     world->stray = world_stray;
     world->rekey = world_rekey;
+    world->placed = tn__node_group_placed;
+    world->unfounded = tn__node_group_unfounded;
 }

@@ -10,6 +10,7 @@
 #include "base/random.h"
 #include "node/disk/node_store_fault.h"
 #include "os/memory.h"
+#include "replica/replica_placements.h"
 
 #define BY_ID_BYTES ((TN_GROUP_ID_MAX + 1) * sizeof(struct tn_group *))
 
@@ -365,7 +366,10 @@ uint32_t tn__node_groups_look(const struct tn_node *node, uint32_t first,
     const struct tn__groups *groups = node->groups;
     uint32_t count = 0;
     for (uint32_t id = first; groups != NULL && id < TN_CLUSTER_GROUP && count < most; id++) {
-        if (groups->by_id[id] != NULL && groups->by_id[id]->here) {
+        const struct tn_group *group = groups->by_id[id];
+        const struct tn__replica_group *here =
+            group != NULL && group->here ? tn__replica_here(node->replica, group->key) : NULL;
+        if (here != NULL && !tn__replica_is_outside(here)) {
             tn__group_status(groups->by_id[id], &statuses[count++]);
         }
     }

@@ -28,6 +28,7 @@
 #include <tenure/group.h>
 
 #include "node/node_crowd.h"
+#include "node/group/node_group_members.h"
 #include "node/group/node_relief.h"
 #include "os/file_ring.h"
 #include "wire/log_codec.h"
@@ -305,6 +306,8 @@ struct tn_group {
     struct tn_state_machine machines[TN_MACHINES_MAX];
     void (*on_notice)(struct tn_group *group, const struct tn_log_notice *notice, void *data);
     void (*on_leader)(struct tn_group *group, const struct tn_leader_change *change, void *data);
+    void (*on_members)(struct tn_group *group, const struct tn_group_members *members, void *data);
+    char *founders;            /* the option `members`; NULL: none */
     _Atomic tn_time led_since; /* when the applier executed the last leader record; 0: never */
     void *data;
 
@@ -354,6 +357,8 @@ struct tn_group {
     tn_time other_key_at;  /* a member with another key is not reported before */
     tn_time lag_report_at; /* a lag of the machines is not reported before */
     tn_time lag_since;     /* when the present lag began; 0: there is none */
+    tn_time unfounded_at;  /* a refused founding is not reported before; 0: none was refused */
+    struct tn__group_members_report reported;
     bool unreadable_told;  /* the log could not be read back */
     bool unloadable_told;  /* a machine can't load the checkpoint of another member */
     bool untruncated_told; /* tn_group_truncate() has kept the log */

@@ -88,7 +88,7 @@ static bool open_all_witnessed(void *context)
 void tn__node_witness_init(struct tn_node *node)
 {
     node->witness.opening = (struct tn__opener_job){.run = open_all_witnessed, .context = node};
-    node->witness.renewals.held_at = tn__clock_now();
+    node->witness.renewals = tn__etcd_witness_start(tn__clock_now());
 }
 
 void tn__node_witness_open(void *context, uint32_t key)

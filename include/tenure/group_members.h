@@ -1,0 +1,93 @@
+/* The members of one group (docs/members.md, "The members of a group").
+ *
+ * By default a group is on all members of the cluster, and follows them. From feature level 3 on it
+ * can have members of its own. Then the others get and store none of its values, so more machines
+ * carry more groups. Any node of the cluster can call the functions below, in the group or not.
+ *
+ * A program may open each group at each node. At a node outside the group, proposals and reads end
+ * with TN_ERROR_NOT_IN_GROUP, and nothing is executed until the node is added. Or it opens a group
+ * only at its members, and at a newcomer before it adds that one.
+ *
+ * A removed node deletes its log and its checkpoint when the others no longer need them. Its group
+ * then halts with TN_HALT_LEFT. Close the group, and discard the state of its machines. To let the
+ * node come back, open the group again, with empty machines.
+ *
+ * Lists of members are their names, with commas between them: "a,b,c". Ids are those of
+ * tn_group_options. `why` (may be NULL) gets a text with the reason of an error. */
+#ifndef TENURE_GROUP_MEMBERS_H
+#define TENURE_GROUP_MEMBERS_H
+
+#include <tenure/node.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* The members of a group, as one node knows them. */
+struct tn_group_members {
+    uint32_t group;
+    uint32_t version;   /* rises with each change, and may rise without one */
+    uint32_t count;     /* 0: the group is dissolved */
+    uint32_t witnesses; /* bit i is set if list[i] is a witness */
+    tn_node_id leader;  /* the owner of the group's lease; 0: there is none, or the group is free */
+    uint8_t is_placed;  /* 1: the group has members of its own. 0: it follows the cluster */
+    uint8_t is_settled; /* 1: no change is under way */
+    uint8_t is_member;  /* 1: this node is in the list */
+    uint8_t has_left;   /* 1: the group is open at this node, and has halted with TN_HALT_LEFT */
+    uint8_t reserved[6];
+    /* `role` and `leaving` are about the group, the other fields about the cluster. */
+    struct tn_member list[TN_MEMBERS_MAX];
+};
+
+/* Get the members and the leader of a group [any]. It need not be open at this node. This sends no
+ * message, so a change that another node has just made may be missing. After a start the node first
+ * reads who has which group: the function waits up to 10 s for that, unless a callback calls it.
+ *
+ * Errors: TN_ERROR_NOT_FOUND (the group is not founded); TN_ERROR_BUSY (try again);
+ * TN_ERROR_WRONG_CONFIGURATION (a cluster without data directories); TN_ERROR_CLOSED. */
+TN_EXPORT int tn_node_group_members(struct tn_node *node, uint32_t id,
+                                    struct tn_group_members *members);
+
+/* The three functions below are [not callback]. They wait up to `timeout_ns`; 0 means 10 s. Each
+ * can be repeated: if the group is as requested already, the result is TN_OK. Their common errors:
+ *
+ *   TN_ERROR_TIMEOUT     the change may still happen, or goes on. Call again to wait for its end
+ *   TN_ERROR_CLOSED, TN_ERROR_REMOVED   this node stops, or has left. The change may still happen
+ *
+ * After all other errors nothing has changed:
+ *
+ *   TN_ERROR_NOT_FOUND   no such group, or no member of such a name that stays in the cluster
+ *   TN_ERROR_LAST_VOTER  witnesses would be a majority of the group, or no member could vote
+ *   TN_ERROR_NO_QUORUM   too few voters of the cluster are connected
+ *   TN_ERROR_VERSION     the cluster is below feature level 3
+ *   TN_ERROR_INVALID, TN_ERROR_WRONG_CONFIGURATION, TN_ERROR_WRONG_THREAD */
+
+/* Found a group on these members, before a program opens it. The option `members` of
+ * tn_group_open() does the same. A dissolved group begins anew, with slot 1. Further error:
+ * TN_ERROR_CONFLICT (the group exists, with other members). */
+TN_EXPORT int tn_node_group_found(struct tn_node *node, uint32_t id, const char *members,
+                                  tn_time timeout_ns, char *why, size_t why_size);
+
+/* Add members to a group, remove others, or replace some by giving both. Either list may be NULL.
+ * An added member learns the log, then votes. A removed one serves until then. The function returns
+ * when the added members vote and the removed ones are outside. The group must be open at the added
+ * members, and have a majority. A group that has followed the cluster does so no more.
+ *
+ * Further errors: TN_ERROR_ONLY_COPY (no full member that can vote would stay); TN_ERROR_CONFLICT
+ * (a later change has undone this one). */
+TN_EXPORT int tn_node_group_change(struct tn_node *node, uint32_t id, const char *added,
+                                   const char *removed, tn_time timeout_ns, char *why,
+                                   size_t why_size);
+
+/* Give a group up: it has no members any more, and commits nothing. This cannot be undone. It is
+ * the way out if a majority of the group is lost for good, since the cluster keeps each member that
+ * a group has. The members keep their data until tn_group_delete(). Further error: TN_ERROR_HELD (a
+ * member leads the group: close it at all members first). */
+TN_EXPORT int tn_node_group_dissolve(struct tn_node *node, uint32_t id, tn_time timeout_ns,
+                                     char *why, size_t why_size);
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif

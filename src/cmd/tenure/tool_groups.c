@@ -1,0 +1,210 @@
+/* The command `tenure groups`: show and change which members have which replicated log. */
+#define _GNU_SOURCE
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include <tenure/error.h>
+#include <tenure/limits.h>
+
+#include "cmd/tenure/tool.h"
+#include "os/clock.h"
+
+/* Between two requests while a member is busy. */
+#define REPEAT_NS (50 * TN_MILLISECOND)
+
+/* ---- Showing --------------------------------------------------------------------------------- */
+
+static void print_heading(void)
+{
+    tn__cmd_print(stdout, "%5s  %-9s %-16s %s\n", "GROUP", "STATE", "LEADER", "MEMBERS");
+}
+
+static const char *remark_on(const json_t *member)
+{
+    const char *role = tn__tool_text(member, "role", "");
+    return tn__tool_flag(member, "leaving")      ? "leaving"
+           : !tn__tool_flag(member, "connected") ? "not connected"
+           : strcmp(role, "voter") != 0          ? role
+           : tn__tool_flag(member, "witness")    ? "witness"
+                                                 : NULL;
+}
+
+static void print_group(const json_t *group)
+{
+    const json_t *members = json_object_get(group, "members");
+    const json_t *member;
+    size_t i;
+    bool is_placed = tn__tool_flag(group, "placed");
+    tn__cmd_print(stdout, "%5lld  %-9s %-16s %s", (long long)tn__tool_number(group, "group", 0),
+                  json_array_size(members) == 0     ? "dissolved"
+                  : tn__tool_flag(group, "settled") ? "settled"
+                                                    : "changing",
+                  tn__tool_text(json_object_get(group, "leader"), "name", "-"),
+                  !is_placed                      ? "all: "
+                  : json_array_size(members) == 0 ? "-"
+                                                  : "");
+    json_array_foreach(members, i, member)
+    {
+        const char *remark = remark_on(member);
+        tn__cmd_print(stdout, "%s%s", i > 0 ? ", " : "", tn__tool_text(member, "name", "?"));
+        if (remark != NULL) {
+            tn__cmd_print(stdout, " (%s)", remark);
+        }
+    }
+    tn__cmd_print(stdout, "\n");
+}
+
+static bool is_busy(const struct tn__tool_answer *answer)
+{
+    return strcmp(tn__tool_text(answer->json, "error", ""), "busy") == 0;
+}
+
+static void pause_briefly(void)
+{
+    const struct timespec pause = {.tv_nsec = REPEAT_NS};
+    (void)nanosleep(&pause, NULL);
+}
+
+/* Append the groups from `first` on: all, or one. */
+static int fetch_members(struct tn__tool *tool, uint32_t first, bool is_one, json_t *groups)
+{
+    tn_time end = tn__clock_now() + tool->timeout;
+    for (int64_t next = first; next >= 0;) {
+        struct tn__tool_answer answer;
+        int status = TN_CMD_FAILED;
+        char url[64];
+        snprintf(url, sizeof(url), "/v1/groups/members?limit=%d&after=%lld", is_one ? 1 : 1000,
+                 (long long)next);
+        if (tn__tool_call(tool, "GET", url, NULL, NULL, &answer, &status) != TN_OK) {
+            return status;
+        }
+        if (answer.status == 200) {
+            int64_t after = strtoll(tn__tool_text(answer.json, "next", "-1"), NULL, 10);
+            json_array_extend(groups, json_object_get(answer.json, "groups"));
+            next = is_one || after <= next || after > TN_GROUP_ID_MAX ? -1 : after;
+        } else if (is_busy(&answer) && tn__clock_now() < end) {
+            pause_briefly();
+        } else {
+            return tn__tool_refused(tool, &answer);
+        }
+        json_decref(answer.json);
+    }
+    return TN_CMD_DONE;
+}
+
+static int show_groups(struct tn__tool *tool, uint32_t first, bool is_one)
+{
+    json_t *groups = json_array();
+    const json_t *group;
+    size_t i;
+    int status = fetch_members(tool, first, is_one, groups);
+    if (status == TN_CMD_DONE && is_one &&
+        tn__tool_number(json_array_get(groups, 0), "group", -1) != first) {
+        status = tn__tool_fail(tool, TN_CMD_FAILED, "not_found",
+                               "group %u is not founded: see tenure groups", first);
+    } else if (status == TN_CMD_DONE && tool->json) {
+        tn__tool_print(json_pack("{s:O}", "groups", groups));
+    } else if (status == TN_CMD_DONE) {
+        print_heading();
+        json_array_foreach(groups, i, group)
+        {
+            print_group(group);
+        }
+    }
+    json_decref(groups);
+    return status;
+}
+
+/* ---- Changing -------------------------------------------------------------------------------- */
+
+struct verb {
+    const char *name;
+    const char *path;
+    const char *fields[2]; /* get the words after GROUP */
+};
+
+static const struct verb verbs[] = {
+    {"found", "/v1/groups/found", {"members"}},
+    {"add", "/v1/groups/change", {"add"}},
+    {"remove", "/v1/groups/change", {"remove"}},
+    {"replace", "/v1/groups/change", {"remove", "add"}},
+    {"dissolve", "/v1/groups/dissolve", {NULL}},
+};
+
+/* A change can be repeated. So each request waits only for a part of its endpoint's time. */
+static int request_change(struct tn__tool *tool, const char *path, json_t *body)
+{
+    tn_time end = tn__clock_now() + tn__flag_duration(&tool->options, "within");
+    tn_time wait = tool->timeout / tool->nodes_count / 2;
+    struct tn__tool_answer answer = {0};
+    int status = TN_CMD_FAILED;
+    json_object_set_new(body, "wait_ms",
+                        json_integer((json_int_t)(wait < TN_SECOND ? wait : TN_SECOND) /
+                                     (json_int_t)TN_MILLISECOND));
+    do {
+        if (answer.json != NULL) {
+            json_decref(answer.json);
+            pause_briefly();
+        }
+        if (tn__tool_call(tool, "POST", path, json_incref(body), NULL, &answer, &status) != TN_OK) {
+            return status;
+        }
+    } while ((answer.status == 504 || is_busy(&answer)) && tn__clock_now() < end);
+    if (answer.status != 200) {
+        return tn__tool_refused(tool, &answer);
+    }
+    if (tool->json) {
+        tn__tool_print(answer.json);
+    } else {
+        print_heading();
+        print_group(answer.json);
+        json_decref(answer.json);
+    }
+    return TN_CMD_DONE;
+}
+
+static int change_by_verb(struct tn__tool *tool, const struct verb *verb, uint32_t group)
+{
+    const char *const *words = (const char *const *)tool->options.arguments + 2;
+    json_t *body = json_pack("{s:i}", "group", (int)group);
+    int status = TN_CMD_DONE;
+    for (uint32_t i = 0; i < 2 && verb->fields[i] != NULL && status == TN_CMD_DONE; i++) {
+        if (words[i][0] == '\0' ||
+            json_object_set_new(body, verb->fields[i], json_string(words[i])) != 0) {
+            status = tn__tool_fail(tool, TN_CMD_USAGE, "usage",
+                                   "give the names of members with commas between them: a,b,c");
+        }
+    }
+    if (verb->fields[0] == NULL && !tn__flag_switch(&tool->options, "yes") &&
+        (tool->json || !tn__tool_is_sure("A dissolved group commits nothing, for ever."))) {
+        status = tn__tool_fail(tool, TN_CMD_FAILED, "cancelled",
+                               "nothing was changed. In a script, add --yes");
+    }
+    status = status == TN_CMD_DONE ? request_change(tool, verb->path, body) : status;
+    json_decref(body);
+    return status;
+}
+
+int tn__tool_groups(struct tn__tool *tool)
+{
+    uint32_t count = tool->options.arguments_count;
+    const char *const *arguments = (const char *const *)tool->options.arguments;
+    uint32_t group = 0;
+    if (count == 0 || (count == 1 && tn__tool_parse_group(arguments[0], &group))) {
+        return show_groups(tool, group, count == 1);
+    }
+    for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++) {
+        const struct verb *verb = &verbs[i];
+        uint32_t words = 2U + (verb->fields[0] != NULL) + (verb->fields[1] != NULL);
+        if (strcmp(arguments[0], verb->name) == 0 && count == words &&
+            tn__tool_parse_group(arguments[1], &group)) {
+            return change_by_verb(tool, verb, group);
+        }
+    }
+    return tn__tool_fail(tool, TN_CMD_USAGE, "usage",
+                         "write: tenure groups [GROUP], tenure groups found|add|remove GROUP "
+                         "MEMBERS, tenure groups replace GROUP OLD NEW, or tenure groups dissolve "
+                         "GROUP. GROUP is a number, and MEMBERS are names with commas: a,b,c");
+}

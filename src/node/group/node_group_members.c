@@ -1,0 +1,237 @@
+/* See node_group_members.h. */
+#define _GNU_SOURCE
+#include "node/group/node_group_members.h"
+
+#include <string.h>
+
+#include "node/group/node_groups.h"
+#include "replica/replica_placements.h"
+
+/* A founder may join the cluster a moment after the program has opened the group. */
+#define UNFOUNDED_PATIENCE_NS (5 * TN_SECOND)
+#define UNFOUNDED_APART_NS (60 * TN_SECOND)
+
+/* ---- Showing --------------------------------------------------------------------------------- */
+
+static bool has_left(const struct tn_node *node, uint32_t id)
+{
+    const struct tn_group *group = node->groups != NULL ? node->groups->by_id[id] : NULL;
+    const struct tn__replica_group *here =
+        group != NULL && group->here ? tn__replica_here(node->replica, group->key) : NULL;
+    return here != NULL && here->part == TN_GROUP_DELETED;
+}
+
+static void fill(struct tn_node *node, const struct tn__placement *placement,
+                 struct tn_group_members *members)
+{
+    const struct tn__roster *roster = &node->config.roster;
+    struct tn_members cluster;
+    tn__node_members_fill(node, &cluster);
+    *members = (struct tn_group_members){
+        .group = placement->key & TN_GROUP_ID_MAX,
+        .version = roster->version,
+        .is_placed = placement->version != 0,
+        .is_settled = placement->version != 0 ? tn__placement_is_settled(placement, roster)
+                                              : (roster->leaving | roster->wanted) == 0,
+        .has_left = has_left(node, placement->key & TN_GROUP_ID_MAX)};
+    tn_node_id leader = tn__replica_find_leader(node->replica, placement->key);
+    for (uint32_t i = 0; i < cluster.count; i++) {
+        uint32_t place = (uint32_t)tn__roster_find(roster, cluster.list[i].id);
+        if ((placement->members >> place & 1U) == 0) {
+            continue;
+        }
+        members->witnesses |= (cluster.witnesses >> i & 1U) << members->count;
+        struct tn_member *member = &members->list[members->count++];
+        *member = cluster.list[i];
+        member->leaving = placement->leaving >> place & 1U;
+        member->role = (placement->voters >> place & 1U) != 0 ? TN_ROLE_VOTER
+                       : member->role == TN_ROLE_FOLLOWER     ? TN_ROLE_FOLLOWER
+                                                              : TN_ROLE_LEARNER;
+        members->is_member |= place == node->config.self;
+        members->leader = member->id == leader ? leader : members->leader;
+    }
+}
+
+int tn__node_group_members_fill(struct tn_node *node, uint32_t id, struct tn_group_members *members)
+{
+    struct tn__placement placement;
+    if (node->config.roster.version == 0) {
+        return TN_ERROR_WRONG_CONFIGURATION;
+    }
+    tn__replica_want_cluster_log(node->replica);
+    int error = tn__replica_placement(node->replica, id, &placement);
+    if (error == TN_OK) {
+        fill(node, &placement, members);
+    }
+    return error == TN_ERROR_NOT_FOUND && !tn__replica_has_read_cluster_log(node->replica)
+               ? TN_ERROR_BUSY
+               : error;
+}
+
+/* ---- Refusals -------------------------------------------------------------------------------- */
+
+/* Append the first of these names that no staying member has. False: there is none. */
+static bool add_unknown(const struct tn__roster *roster, const char *names, bool may_leave,
+                        struct tn__text *why)
+{
+    while (names != NULL && names[0] != '\0') {
+        char name[TN_MEMBER_NAME_BYTES_MAX + 1] = "";
+        size_t length = strcspn(names, ",");
+        memcpy(name, names, length < sizeof(name) ? length : sizeof(name) - 1);
+        int32_t place = tn__roster_find_name(roster, name);
+        if (place < 0 || (!may_leave && (roster->leaving >> place & 1U) != 0)) {
+            tn__text_add(why, "\"%s\" %s: see tenure members", name,
+                         place < 0 ? "is no member of the cluster" : "leaves the cluster");
+            return true;
+        }
+        names += length + (names[length] == ',');
+    }
+    return false;
+}
+
+static const char *group_refusal(enum tn__order_kind kind, int error)
+{
+    switch (error) {
+    case TN_ERROR_NOT_FOUND:
+        return "it is not founded, or it is dissolved: see tenure groups";
+    case TN_ERROR_INVALID:
+        return "give the names of members with commas between them, as in a,b,c. None can be both "
+               "added and removed";
+    case TN_ERROR_ONLY_COPY:
+        return "no full member that can vote would stay, so its only copy would be lost. Add one "
+               "in the same change";
+    case TN_ERROR_LAST_VOTER:
+        return "each majority of it needs a full member that votes in the cluster: choose more of "
+               "these, or fewer witnesses";
+    case TN_ERROR_CONFLICT:
+        return kind == TN_ORDER_FOUND_GROUP
+                   ? "it exists already, with other members. Add and remove members instead"
+                   : "a later change of its members has undone this one";
+    case TN_ERROR_HELD:
+        return "a member leads it. Close it at all members first";
+    case TN_ERROR_VERSION:
+        return "members of its own need feature level 3: upgrade all members of the cluster";
+    case TN_ERROR_NO_QUORUM:
+        return "too few voters of the cluster are connected: start them first";
+    case TN_ERROR_WRONG_CONFIGURATION:
+        return "the members of this cluster are fixed, as it has members without data directories";
+    case TN_ERROR_FULL:
+        return "it was founded too often: take another id";
+    case TN_ERROR_TIMEOUT:
+        return "the change is not complete yet. It needs a majority of the group, and the added "
+               "members must run and have the group open. Repeat the request to wait for it";
+    default:
+        return tn_strerror(error);
+    }
+}
+
+void tn__node_group_refusal(const struct tn_node *node, const struct tn__members_order *order,
+                            int error, struct tn__text *why)
+{
+    const struct tn__roster *roster = &node->config.roster;
+    tn__text_add(why, "group %u: ", order->group);
+    if (error != TN_ERROR_NOT_FOUND || (!add_unknown(roster, order->added, false, why) &&
+                                        !add_unknown(roster, order->removed, true, why))) {
+        tn__text_add(why, "%s", group_refusal(order->kind, error));
+    }
+}
+
+void tn__node_group_unfounded(void *context, uint32_t key, int error)
+{
+    struct tn_node *node = context;
+    struct tn_group *group = tn__groups_find(node->groups, key);
+    bool is_first = group->unfounded_at == 0;
+    if (!is_first && node->now < group->unfounded_at) {
+        return;
+    }
+    group->unfounded_at = node->now + (is_first ? UNFOUNDED_PATIENCE_NS : UNFOUNDED_APART_NS);
+    if (!is_first) {
+        const struct tn__members_order order = {
+            .kind = TN_ORDER_FOUND_GROUP, .group = group->id, .added = group->founders};
+        char bytes[TN_WHY_BYTES_MAX + 1];
+        struct tn__text why;
+        tn__text_init(&why, bytes, sizeof(bytes));
+        tn__node_group_refusal(node, &order, error, &why);
+        tn__node_log(node, TN_LEVEL_WARNING, "%s. The group waits to be founded on %s", bytes,
+                     group->founders);
+    }
+}
+
+/* ---- Reporting changes ----------------------------------------------------------------------- */
+
+enum { IS_KNOWN = 1, IS_PLACED = 2, IS_SETTLED = 4, IS_MEMBER = 8, HAS_LEFT = 16 };
+
+static struct tn__group_members_report report_of(const struct tn_group_members *members)
+{
+    struct tn__group_members_report report;
+    memset(&report, 0, sizeof(report));
+    for (uint32_t i = 0; i < members->count; i++) {
+        report.ids[i] = members->list[i].id;
+        report.voters |= members->list[i].role == TN_ROLE_VOTER ? 1U << i : 0;
+        report.leaving |= members->list[i].leaving != 0 ? 1U << i : 0;
+    }
+    report.flags = IS_KNOWN | members->is_placed * IS_PLACED | members->is_settled * IS_SETTLED |
+                   members->is_member * IS_MEMBER | members->has_left * HAS_LEFT;
+    return report;
+}
+
+static void log_own_part(const struct tn_group *group, const struct tn_group_members *members,
+                         uint32_t before, uint32_t now)
+{
+    struct tn_node *node = group->node;
+    uint32_t changed = before ^ now;
+    if ((changed & (IS_MEMBER | HAS_LEFT)) == 0 || (now & IS_PLACED) == 0) {
+        return;
+    }
+    if ((now & HAS_LEFT) != 0 && (now & IS_MEMBER) != 0) {
+        tn__node_log(node, TN_LEVEL_WARNING,
+                     "group %u has this member again, but it has left since the group was opened. "
+                     "Restart this member, or have its program open the group anew",
+                     group->id);
+    } else if ((changed & now & HAS_LEFT) != 0) {
+        tn__node_log(node, TN_LEVEL_INFO, "group %u: this member has deleted its log", group->id);
+    } else if ((before & IS_KNOWN) != 0) {
+        tn__node_log_event(node, TN_NODE_EVENT_MEMBER, TN_LEVEL_INFO, "group %u: %s", group->id,
+                           members->count == 0      ? "it is dissolved"
+                           : (now & IS_MEMBER) != 0 ? "this member has joined it"
+                                                    : "this member has left it");
+    }
+}
+
+static void report_members(struct tn_group *group)
+{
+    struct tn__placement placement;
+    struct tn_group_members members;
+    if (!group->here || group->id >= TN_STORE_GROUP ||
+        tn__replica_placement(group->node->replica, group->id, &placement) != TN_OK ||
+        (placement.version == 0 && group->on_members == NULL)) {
+        return;
+    }
+    fill(group->node, &placement, &members);
+    const struct tn__group_members_report report = report_of(&members);
+    if (memcmp(&report, &group->reported, sizeof(report)) == 0) {
+        return;
+    }
+    log_own_part(group, &members, group->reported.flags, report.flags);
+    memcpy(&group->reported, &report, sizeof(report));
+    if (group->on_members != NULL) {
+        group->on_members(group, &members, group->data);
+    }
+}
+
+void tn__node_group_placed(void *context)
+{
+    struct tn_node *node = context;
+    node->members.has_placements = true;
+}
+
+void tn__node_group_members_turn_end(struct tn_node *node)
+{
+    if (!node->members.has_placements || node->groups == NULL || node->groups->stopped) {
+        return;
+    }
+    node->members.has_placements = false;
+    for (struct tn_group *group = node->groups->first; group != NULL; group = group->next) {
+        report_members(group);
+    }
+}

@@ -1,0 +1,220 @@
+/* A program changes the members of the cluster or of a group, and waits for the outcome.
+ *
+ *   caller: begin_on_loop() --> the replica (base/member_change.h) --> end_request() --> semaphore
+ *
+ * A change of a group first reads the cluster log, linearizably. So it is never refused because
+ * this node lacks a founding or a member that another one has reported. */
+#define _GNU_SOURCE
+#include <errno.h>
+#include <semaphore.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/assert.h"
+#include "base/numbers.h"
+#include "node/group/node_groups.h"
+#include "os/clock.h"
+
+#define TIMEOUT_NS_DEFAULT (10 * TN_SECOND)
+
+/* Between two checks while the node opens and executes the cluster log. */
+#define POLL_NS 2000000L
+
+struct request {
+    struct tn__member_change change; /* must be the first field */
+    struct tn_node *node;
+    const char *name; /* of a member to remove */
+    struct tn__text why;
+    int result;
+    sem_t ended;
+};
+
+/* Run `begin` on the loop. If it succeeds, wait until `ended` is posted. */
+static int run_request(struct request *request, int (*begin)(struct tn_node *node, void *argument))
+{
+    sem_init(&request->ended, 0, 0); /* does not fail on Linux */
+    int error = tn__node_call(request->node, begin, request, false);
+    while (error == TN_OK && sem_wait(&request->ended) != 0) {
+        tn_assert(errno == EINTR);
+    }
+    sem_destroy(&request->ended);
+    return error == TN_OK ? request->result : error;
+}
+
+static bool pause_before(tn_time deadline)
+{
+    const struct timespec pause = {.tv_nsec = POLL_NS};
+    nanosleep(&pause, NULL);
+    return tn__clock_now() < deadline;
+}
+
+/* ---- Changes --------------------------------------------------------------------------------- */
+
+static void end_request(struct tn__member_change *change, tn_time now)
+{
+    (void)now;
+    struct request *request = (struct request *)(void *)change;
+    bool is_of_group = tn__order_is_of_group(&change->order);
+    if (is_of_group && change->state == TN_CHANGE_DECIDED) {
+        return;
+    }
+    request->result = change->state == TN_CHANGE_FAILED ? change->error : TN_OK;
+    if (is_of_group && request->result != TN_OK) {
+        tn__node_group_refusal(request->node, &change->order, request->result, &request->why);
+    }
+    tn__node_cancel_change(request->node, change);
+    sem_post(&request->ended);
+}
+
+static int begin_on_loop(struct tn_node *node, void *argument)
+{
+    struct request *request = argument;
+    if (node->stopping) {
+        return TN_ERROR_CLOSED;
+    }
+    if (request->name != NULL) {
+        (void)tn__node_member_find(node, request->name, &request->change.order.member); /* else 0 */
+    }
+    request->change.report = end_request;
+    tn__node_begin_change(node, &request->change);
+    if (request->change.state != TN_CHANGE_PENDING) {
+        end_request(&request->change, node->now);
+    }
+    return TN_OK;
+}
+
+static int change_cluster(struct request *request, tn_time timeout_ns)
+{
+    if (tn__node_is_served_here(request->node)) {
+        return TN_ERROR_WRONG_THREAD;
+    }
+    request->change.deadline = tn__time_after(tn__clock_now(), timeout_ns);
+    int error = run_request(request, begin_on_loop);
+    return error == TN_ERROR_REMOVED ? TN_ERROR_WRONG_CONFIGURATION : error;
+}
+
+int tn_node_member_remove(struct tn_node *node, const char *name, uint32_t version,
+                          tn_time timeout_ns)
+{
+    struct request request = {.change = {.order = {.kind = TN_ORDER_REMOVE}, .version = version},
+                              .node = node,
+                              .name = name};
+    return name != NULL ? change_cluster(&request, timeout_ns) : TN_ERROR_INVALID;
+}
+
+int tn_node_member_add(struct tn_node *node, const char *name, const char *peer_address,
+                       tn_time timeout_ns)
+{
+    struct tn__peers_member member;
+    struct request request = {
+        .change.order = {.kind = TN_ORDER_ADD, .added = name, .address = peer_address},
+        .node = node};
+    if (name == NULL || peer_address == NULL || !tn__node_config_is_name(name) ||
+        tn__peers_member_set(&member, peer_address, NULL, 0) != TN_OK) {
+        return TN_ERROR_INVALID;
+    }
+    return change_cluster(&request, timeout_ns != 0 ? timeout_ns : TIMEOUT_NS_DEFAULT);
+}
+
+/* ---- Groups ---------------------------------------------------------------------------------- */
+
+static void end_read(void *data, const struct tn_read_result *result)
+{
+    struct request *request = data;
+    request->result = result->error;
+    sem_post(&request->ended);
+}
+
+static int read_on_loop(struct tn_node *node, void *argument)
+{
+    struct request *request = argument;
+    struct tn_group *log = node->groups != NULL ? node->groups->by_id[TN_CLUSTER_GROUP] : NULL;
+    tn_time now = tn__clock_now();
+    if (node->stopping || node->greeting.removed) {
+        return node->stopping ? TN_ERROR_CLOSED : TN_ERROR_REMOVED;
+    }
+    if (node->config.roster.version == 0) {
+        return TN_ERROR_WRONG_CONFIGURATION;
+    }
+    if (log == NULL || !log->here) {
+        tn__node_members_want_log(node);
+        return TN_ERROR_BUSY;
+    }
+    tn_time left = request->change.deadline > now ? request->change.deadline - now : 1;
+    return tn_group_read(log, TN_READ_LATEST, left, end_read, request);
+}
+
+static int read_cluster_log(struct request *request)
+{
+    int error = run_request(request, read_on_loop);
+    while (error == TN_ERROR_BUSY && pause_before(request->change.deadline)) {
+        error = run_request(request, read_on_loop);
+    }
+    return error == TN_ERROR_BUSY || error == TN_ERROR_TIMEOUT ? TN_ERROR_NO_QUORUM : error;
+}
+
+static int change_group(struct tn_node *node, struct tn__members_order order, tn_time timeout_ns,
+                        char *why, size_t why_size)
+{
+    char text[TN_WHY_BYTES_MAX + 1];
+    tn_time wait = timeout_ns != 0 ? timeout_ns : TIMEOUT_NS_DEFAULT;
+    struct request request = {
+        .change = {.order = order, .deadline = tn__time_after(tn__clock_now(), wait)},
+        .node = node};
+    tn__text_init(&request.why, text, sizeof(text));
+    if (order.group >= TN_STORE_GROUP) {
+        tn__node_why(why, why_size, "id: at most 65533");
+        return TN_ERROR_INVALID;
+    }
+    int error = tn__node_is_served_here(node) ? TN_ERROR_WRONG_THREAD : read_cluster_log(&request);
+    error = error == TN_OK ? run_request(&request, begin_on_loop) : error;
+    if (error != TN_OK && request.why.length == 0) { /* such a reason names no member */
+        tn__node_group_refusal(node, &order, error, &request.why);
+    }
+    tn__node_why(why, why_size, text);
+    return error;
+}
+
+int tn_node_group_found(struct tn_node *node, uint32_t id, const char *members, tn_time timeout_ns,
+                        char *why, size_t why_size)
+{
+    const struct tn__members_order order = {
+        .kind = TN_ORDER_FOUND_GROUP, .group = id, .added = members};
+    return change_group(node, order, timeout_ns, why, why_size);
+}
+
+int tn_node_group_change(struct tn_node *node, uint32_t id, const char *added, const char *removed,
+                         tn_time timeout_ns, char *why, size_t why_size)
+{
+    const struct tn__members_order order = {
+        .kind = TN_ORDER_CHANGE_GROUP, .group = id, .added = added, .removed = removed};
+    return change_group(node, order, timeout_ns, why, why_size);
+}
+
+int tn_node_group_dissolve(struct tn_node *node, uint32_t id, tn_time timeout_ns, char *why,
+                           size_t why_size)
+{
+    const struct tn__members_order order = {.kind = TN_ORDER_DISSOLVE_GROUP, .group = id};
+    return change_group(node, order, timeout_ns, why, why_size);
+}
+
+static int members_on_loop(struct tn_node *node, void *argument)
+{
+    struct tn_group_members *members = argument;
+    return node->stopping ? TN_ERROR_CLOSED
+                          : tn__node_group_members_fill(node, members->group, members);
+}
+
+int tn_node_group_members(struct tn_node *node, uint32_t id, struct tn_group_members *members)
+{
+    tn_time deadline = tn__clock_now() + TIMEOUT_NS_DEFAULT;
+    *members = (struct tn_group_members){.group = id};
+    if (id >= TN_CLUSTER_GROUP) {
+        return TN_ERROR_NOT_FOUND;
+    }
+    int error = tn__node_call(node, members_on_loop, members, false);
+    while (error == TN_ERROR_BUSY && !tn__node_is_served_here(node) && pause_before(deadline)) {
+        error = tn__node_call(node, members_on_loop, members, false);
+    }
+    return error;
+}

@@ -1,0 +1,99 @@
+/* The members of one group (G8 to G11). By default a group is on all members of the cluster, and
+ * follows the roster. A *placement* gives it members of its own.
+ *
+ * The cluster log decides each placement together with the next roster, so placements and rosters
+ * are one sequence of versions. The group's log then follows its placement as it would the roster.
+ *
+ *   added --> learner --has stored the log--> voter
+ *                |                              |
+ *                '---- removed --> leaving <----'   it loses its vote, if it has one
+ *                                     |
+ *                                     v  a majority of the voters has stored that (J10)
+ *                                  outside          it deletes its log and its checkpoint
+ *
+ * A program or an operator adds and removes. The leader of the group proposes all other steps, one
+ * at a time. A member that leaves the cluster leaves its groups, and a newcomer of its name takes
+ * them over. The roster keeps that member until no placement has it.
+ *
+ * Pure. */
+#ifndef TN_REPLICA_PLACEMENT_H
+#define TN_REPLICA_PLACEMENT_H
+
+#include <tenure/log.h>
+
+#include "base/roster.h"
+
+struct tn__placement {
+    uint32_t key;          /* of the group */
+    uint32_t version;      /* of the roster that was decided with it; 0: on all members */
+    tn_member_set members; /* 0: the group is dissolved */
+    tn_member_set voters;
+    tn_member_set leaving;
+    uint32_t is_followed; /* 1: these members govern the group's log, and have stored that (J10) */
+};
+
+/* What the leader of a group knows of it. */
+struct tn__placement_view {
+    bool is_followed;        /* as in the placement */
+    bool is_stored;          /* J10: a majority of the voters has stored that */
+    tn_member_set voters;    /* of the newest configuration */
+    tn_member_set connected; /* the leader included */
+    tn_member_set able;      /* connected, and not damaged */
+    tn_member_set caught_up; /* they keep up, and have stored what X8 demands */
+};
+
+/* A group that follows the roster, as a placement of version 0. */
+struct tn__placement tn__placement_of_all(const struct tn__roster *roster, uint32_t key);
+
+/* What a placement means under a roster of its version or a later one (G11, G4). */
+struct tn__placement tn__placement_resolve(const struct tn__placement *decided,
+                                           const struct tn__roster *roster);
+
+/* The functions below take resolved placements. On an error `to` is undefined. */
+
+/* The first members of a new group. Errors: TN_ERROR_LAST_VOTER (none of them is a full voter of
+ * the cluster, or witnesses would be a majority), TN_ERROR_NOT_FOUND (one leaves the cluster). */
+int tn__placement_found(const struct tn__roster *roster, uint32_t key, tn_member_set members,
+                        struct tn__placement *to);
+
+/* Add some members, and have others leave. Errors: TN_ERROR_ONLY_COPY (no full member that can vote
+ * would stay), TN_ERROR_LAST_VOTER (witnesses would be a majority), TN_ERROR_NOT_FOUND (an added
+ * member leaves the cluster). */
+int tn__placement_change(const struct tn__placement *from, const struct tn__roster *roster,
+                         tn_member_set added, tn_member_set removed, struct tn__placement *to);
+
+/* The member in this place has deleted the group. With the last full voter it is dissolved. */
+void tn__placement_abandon(const struct tn__placement *from, const struct tn__roster *roster,
+                           uint32_t place, struct tn__placement *to);
+
+/* G9, G10: the step that the group's leader proposes. False: there is none to be made now. */
+bool tn__placement_step(const struct tn__placement *from, const struct tn__roster *roster,
+                        const struct tn__placement_view *view, struct tn__placement *to);
+
+/* Is no step left, now or later? */
+bool tn__placement_is_settled(const struct tn__placement *placement,
+                              const struct tn__roster *roster);
+
+/* Have the added members their votes, as far as they can get one? Are the removed ones outside? */
+bool tn__placement_has_changed(const struct tn__placement *placement,
+                               const struct tn__roster *roster, tn_member_set added,
+                               tn_member_set removed);
+
+/* G11: the members that the group can't lose, whoever replaces them. */
+tn_member_set tn__placement_needed(const struct tn__placement *placement,
+                                   const struct tn__roster *roster);
+
+/* Is this the configuration that the placement demands? */
+bool tn__placement_governs(const struct tn__placement *placement, const struct tn__roster *roster,
+                           const struct tn_log_configuration *newest);
+
+/* G10: may a member delete its part of a group whose newest configuration has this version? */
+bool tn__placement_releases(const struct tn__placement *placement, uint32_t place,
+                            uint32_t configuration);
+
+static inline bool tn__placement_excludes(const struct tn__placement *placement, uint32_t place)
+{
+    return placement->version != 0 && (placement->members >> place & 1U) == 0;
+}
+
+#endif

@@ -1,0 +1,147 @@
+#!/usr/bin/env python3
+"""The members of groups, by `tenure groups` and by Python: four programs, each with two groups."""
+# needs: tenure_shared bin/tenured bin/tenure
+# build: plain
+import concurrent.futures
+import json
+import os
+import pathlib
+import sys
+import tempfile
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "house"))
+import cluster  # noqa: E402
+import tap  # noqa: E402
+from cluster import PATIENCE, TENURE, run, wait_for  # noqa: E402
+from etcd_servers import ask  # noqa: E402
+
+LIBRARIES = str(cluster.BUILD / "lib")
+if os.environ.get("LD_LIBRARY_PATH") != LIBRARIES:  # it is read when a process starts
+    os.execve(sys.executable, [sys.executable, __file__],
+              {**os.environ, "LD_LIBRARY_PATH": LIBRARIES})
+
+from python_uses import failure_of  # noqa: E402
+import tenure_node  # noqa: E402
+
+SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="groups-"))
+NAMES = "abcd"
+ports = cluster.free_ports(9)
+PEERS = ",".join(f"{name}=127.0.0.1:{port}" for name, port in zip(NAMES, ports))
+CLIENTS = {name: f"127.0.0.1:{port}" for name, port in zip(NAMES, ports[4:])}
+suite = tap.Suite()
+nodes, groups, reports = {}, {}, {name: [] for name in NAMES}
+
+
+class Counter:
+    def __init__(self):
+        self.count = 0
+
+    def execute(self, _value):
+        self.count += 1
+        return str(self.count)
+
+
+def start(name):
+    nodes[name] = tenure_node.Node(name=name, peers=PEERS, data_dir=SCRATCH / name, lease="1s",
+                                   listen_client=CLIENTS[name], log_level="error",
+                                   admission_wait=PATIENCE)
+    groups[name] = nodes[name].group(Counter(), 1, members=["a", "b", "c"],
+                                     on_members=reports[name].append)
+
+
+def tool(*words, at="d", typed=""):
+    return run([TENURE, *words, "--endpoints", CLIENTS[at]], typed=typed)
+
+
+def shown(number, at="d"):
+    status, out, _ = tool("groups", str(number), "--json", at=at)
+    return json.loads(out)["groups"][0] if status == 0 else {"members": []}
+
+
+def names_of(group):
+    return "".join(member["name"] for member in group["members"])
+
+
+def expect(name, result, status, text):
+    suite.check(name, result[0] == status and text in result[1] + result[2], str(result))
+
+
+def a_group_is_shown():
+    suite.check("a_member_proposes", groups["a"].propose(b"", PATIENCE) == b"1")
+    suite.check("a_node_outside_knows_the_members_and_the_leader",
+                wait_for(lambda: "leader" in shown(1)) and names_of(shown(1)) == "abc" and
+                nodes["d"].group_members(1).leader in ("a", "b", "c"), str(shown(1)))
+    error = failure_of(groups["d"].propose, b"")
+    suite.check("a_node_outside_refuses", error.code == "TN_ERROR_NOT_IN_GROUP", str(error))
+    expect("the_table_names_the_members", tool("groups"), 0, " a, b, c\n")
+    suite.check("a_node_outside_lists_no_log",
+                json.loads(ask(f"http://{CLIENTS['d']}/v1/groups")[1])["groups"] == [])
+
+
+def an_operator_changes_it():
+    expect("a_member_is_replaced", tool("groups", "replace", "1", "a", "d"), 0, " b, c, d\n")
+    suite.check("the_newcomer_has_the_state", groups["d"].propose(b"", PATIENCE) == b"2")
+    suite.check("programs_get_the_change",
+                wait_for(lambda: reports["a"][-1].has_left and reports["d"][-1].is_member) and
+                not reports["d"][0].is_member, str(reports))
+    expect("the_member_that_has_left_stays_healthy", tool("status", at="a"), 0, "")
+    expect("a_change_can_be_repeated", tool("groups", "remove", "1", "a"), 0, "settled")
+    expect("a_change_that_waits_ends_with_124", tool("groups", "add", "1", "a", "--within", "1s"),
+           124, "have the group open")
+    expect("it_is_shown_as_under_way", tool("groups", "1"), 0, "a (learner)")
+    groups["a"].close()
+    groups["a"] = nodes["a"].group(Counter(), 1)
+    nodes["b"].change_group(1, add="a", remove=["b", "c"], timeout=PATIENCE)
+    suite.check("a_member_comes_back", groups["a"].propose(b"", PATIENCE) == b"3")
+
+
+def mistakes_are_explained():
+    for name, words, status, text in (
+            ("no_such_group", ["9"], 1, "not founded"),
+            ("no_such_group_to_change", ["add", "9", "a"], 1, "not founded"),
+            ("no_such_member", ["add", "1", "a,x"], 1, '"x" is no member'),
+            ("no_member_would_stay", ["remove", "1", "a,d"], 1, "only copy"),
+            ("it_exists", ["found", "1", "b"], 1, "exists already"),
+            ("the_store_is_on_all", ["remove", "65534", "a"], 2, "on all members"),
+            ("names_need_commas", ["add", "1", "b", "c"], 2, "a,b,c"),
+            ("an_empty_name", ["add", "1", "b,"], 2, "a,b,c"),
+            ("dissolve_asks_first", ["dissolve", "1"], 1, "nothing was changed"),
+            ("dissolve_spares_a_group_with_a_leader", ["dissolve", "1", "--yes"], 1, "leads it")):
+        expect(name, tool("groups", *words), status, text)
+    suite.check("no_mistake_has_changed_it", names_of(shown(1)) == "ad", str(shown(1)))
+
+
+def the_only_member_of_a_group_stays():
+    expect("an_operator_founds_a_group", tool("groups", "found", "2", "c"), 0, " c\n")
+    expect("its_member_can_not_be_removed", tool("members", "remove", "c"), 1,
+           "only copy of group 2")
+    expect("the_group_is_given_up", tool("groups", "dissolve", "2", typed="yes\n"), 0, "dissolved")
+    expect("then_it_can", tool("members", "remove", "c"), 0, "c leaves")
+    nodes["a"].add_member("e", f"127.0.0.1:{ports[8]}")
+    suite.check("a_program_adds_a_member", "e" in [one.name for one in nodes["a"].members()])
+
+
+def the_survivor_goes_on_with_its_groups():
+    nodes["b"].found_group(3, "b")
+    suite.check("the_survivor_knows_the_group", wait_for(lambda: names_of(shown(3, "a")) == "b"))
+    for node in nodes.values():
+        node.close()
+    expect("recover_names_what_is_lost", run([TENURE, "recover", str(SCRATCH / "a"), "--yes"]), 0,
+           "are dissolved")
+    start("a")
+    suite.check("its_group_goes_on", groups["a"].propose(b"", PATIENCE) == b"4")
+    suite.check("another_one_is_dissolved", nodes["a"].group_members(3).members == [])
+    nodes["a"].close()
+
+
+def main():
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        list(pool.map(start, NAMES))
+    a_group_is_shown()
+    an_operator_changes_it()
+    mistakes_are_explained()
+    the_only_member_of_a_group_stays()
+    the_survivor_goes_on_with_its_groups()
+
+
+cluster.play(main, suite, SCRATCH)

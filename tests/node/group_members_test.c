@@ -1,0 +1,373 @@
+/* Groups with members of their own, as a program sees them (tenure/group_members.h). */
+#define _GNU_SOURCE
+#include <dirent.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "support/group_cluster.h"
+
+enum { A, B, C, D };
+
+static struct group_cluster cluster;
+static char why[512];
+
+static struct tn_node *node(uint32_t index)
+{
+    return cluster.cluster.nodes[index].node;
+}
+
+/* Voters by their names, all others in capitals. */
+static void write_names(const struct tn_group_members *members, char *text)
+{
+    for (uint32_t i = 0; i < members->count; i++) {
+        const struct tn_member *member = &members->list[i];
+        bool votes = member->role == TN_ROLE_VOTER && !member->leaving;
+        uint32_t at = i;
+        for (; at > 0 && (text[at - 1] | ' ') > member->name[0]; at--) {
+            text[at] = text[at - 1];
+        }
+        text[at] = (char)(votes ? member->name[0] : member->name[0] & ~' ');
+    }
+    text[members->count] = '\0';
+}
+
+static struct tn_group_members await_members(uint32_t index, const char *wanted)
+{
+    struct tn_group_members members;
+    char text[TN_MEMBERS_MAX + 1] = "";
+    tn_time since = 0;
+    do {
+        if (tn_node_group_members(node(index), cluster.options.id, &members) == TN_OK) {
+            write_names(&members, text);
+        }
+    } while ((strcmp(text, wanted) != 0 || !members.is_settled) && cluster_patience(&since));
+    assert_string_equal(text, wanted);
+    assert_true(members.is_settled);
+    return members;
+}
+
+static void await_level(uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        for (tn_time since = 0; tn_node_feature_level(node(i)) < 3;) {
+            assert_true(cluster_patience(&since));
+        }
+    }
+}
+
+static void begin(uint32_t count, const char *members)
+{
+    group_cluster_make(&cluster, count, TN_LOG_MODE_LEASED);
+    cluster.options.members = members;
+    cluster.options.window_slots = 8;
+    cluster.options.log_keep_slots = 1;
+}
+
+static void start_all(void)
+{
+    group_cluster_start_all(&cluster);
+    await_level(cluster.cluster.count);
+}
+
+static int change(uint32_t index, const char *added, const char *removed)
+{
+    return tn_node_group_change(node(index), cluster.options.id, added, removed,
+                                CLUSTER_PATIENCE_NS, why, sizeof(why));
+}
+
+static void close_group(uint32_t index)
+{
+    assert_int_equal(tn_group_close(cluster.groups[index]), TN_OK);
+    cluster.groups[index] = NULL;
+    cluster.clients[index] = 0;
+}
+
+static void await_left(uint32_t index)
+{
+    struct tn_group_members members = {0};
+    for (tn_time since = 0; !members.has_left; assert_true(cluster_patience(&since))) {
+        assert_int_equal(tn_node_group_members(node(index), cluster.options.id, &members), TN_OK);
+    }
+}
+
+static uint32_t count_checkpoints(uint32_t index)
+{
+    DIR *directory = opendir(cluster.cluster.nodes[index].data_dir);
+    uint32_t count = 0;
+    assert_non_null(directory);
+    for (const struct dirent *entry; (entry = readdir(directory)) != NULL;) {
+        count += strstr(entry->d_name, "checkpoint") != NULL;
+    }
+    closedir(directory);
+    return count;
+}
+
+static void G8_a_node_outside_gets_no_values_and_knows_who_leads(void **state)
+{
+    (void)state;
+    begin(4, "b,c,d");
+    start_all();
+    for (uint64_t sum = 1; sum <= 20; sum++) {
+        assert_int_equal(group_cluster_add(&cluster, B, 'n', 1), sum);
+    }
+    struct tn_group_members members = await_members(A, "bcd");
+    assert_true(members.is_placed && !members.is_member && !members.has_left);
+    assert_true(await_members(C, "bcd").is_member);
+    for (tn_time since = 0; members.leader == 0; assert_true(cluster_patience(&since))) {
+        members = await_members(A, "bcd");
+    }
+    assert_int_not_equal(members.leader, 1);
+    struct tn_proposal_result result;
+    struct tn_group_status status;
+    assert_int_equal(group_cluster_try(&cluster, A, 'n', 1, NULL, &result), TN_ERROR_NOT_IN_GROUP);
+    assert_int_equal(tn_group_read_wait(cluster.groups[A], TN_READ_LATEST, 0, NULL),
+                     TN_ERROR_NOT_IN_GROUP);
+    assert_int_equal(tn_group_status(cluster.groups[A], &status), TN_OK);
+    assert_int_equal(status.log.proposed + status.log.committed + status.executed, 0);
+    assert_int_equal(tn_node_group_members(node(A), 4, &members), TN_ERROR_NOT_FOUND);
+    group_cluster_end(&cluster);
+}
+
+static _Atomic uint32_t reports_of_leaving;
+static _Atomic uint32_t reports_of_joining;
+
+static void count_reports(struct tn_group *group, const struct tn_group_members *members,
+                          void *data)
+{
+    (void)data;
+    struct tn_group_status status;
+    reports_of_leaving += members->has_left && tn_group_status(group, &status) == TN_OK &&
+                          status.halt == TN_HALT_LEFT;
+    reports_of_joining += members->is_member && members->count == 4 && members->is_settled;
+}
+
+static void G10_a_replaced_member_deletes_its_part_and_can_come_back(void **state)
+{
+    (void)state;
+    begin(4, "a,b,c");
+    cluster.options.on_members = count_reports;
+    start_all();
+    for (uint64_t sum = 1; sum <= 50; sum++) {
+        assert_int_equal(group_cluster_add(&cluster, A, 'n', 1), sum);
+    }
+    for (uint32_t i = A; i <= C; i++) {
+        assert_int_equal(tn_group_read_wait(cluster.groups[i], TN_READ_LATEST, 0, NULL), TN_OK);
+        assert_int_equal(tn_group_checkpoint(cluster.groups[i], CLUSTER_PATIENCE_NS), TN_OK);
+    }
+    assert_int_equal(count_checkpoints(A), 1);
+    assert_int_equal(change(D, "d", "a"), TN_OK);
+    assert_int_equal(change(B, "d", "a"), TN_OK);
+    await_members(D, "bcd");
+    assert_int_equal(group_cluster_add(&cluster, D, 'n', 1), 51);
+    await_left(A);
+    for (tn_time since = 0; count_checkpoints(A) != 0 || reports_of_leaving == 0;) {
+        assert_true(cluster_patience(&since));
+    }
+    size_t count;
+    uint32_t machine;
+    assert_int_equal(tn_group_value(cluster.groups[A], 52, NULL, 0, &count, &machine),
+                     TN_ERROR_NOT_FOUND);
+    close_group(A);
+    assert_int_equal(tn_group_delete(node(A), 3, why, sizeof(why)), TN_ERROR_NOT_IN_GROUP);
+    cluster_stop(&cluster.cluster, A);
+    group_cluster_start(&cluster, A);
+    assert_int_equal(change(A, "a", NULL), TN_OK);
+    assert_int_equal(group_cluster_add(&cluster, A, 'n', 1), 52);
+    for (tn_time since = 0; reports_of_joining < 4;) {
+        assert_true(cluster_patience(&since));
+    }
+    assert_int_equal(change(A, NULL, "b,c,d"), TN_OK); /* so it votes again */
+    assert_int_equal(group_cluster_add(&cluster, A, 'n', 1), 53);
+    group_cluster_end(&cluster);
+}
+
+static void G8_a_group_on_all_members_gets_its_own(void **state)
+{
+    (void)state;
+    begin(3, NULL);
+    start_all();
+    assert_int_equal(group_cluster_add(&cluster, C, 'n', 1), 1);
+    assert_false(await_members(C, "abc").is_placed);
+    assert_int_equal(change(A, NULL, "c"), TN_OK);
+    assert_true(await_members(C, "ab").is_placed);
+    await_left(C);
+    assert_int_equal(group_cluster_add(&cluster, A, 'n', 1), 2);
+    group_cluster_end(&cluster);
+}
+
+static void expect_refusal(int error, int wanted, const char *text)
+{
+    assert_int_equal(error, wanted);
+    if (strstr(why, text) == NULL) {
+        fail_msg("\"%s\" lacks \"%s\"", why, text);
+    }
+}
+
+static void G11_refusals_have_their_reasons_and_change_nothing(void **state)
+{
+    (void)state;
+    begin(3, NULL);
+    cluster_start_all(&cluster.cluster);
+    await_level(3);
+    const tn_time patience = CLUSTER_PATIENCE_NS;
+    expect_refusal(change(A, "b", NULL), TN_ERROR_NOT_FOUND, "not founded");
+    expect_refusal(tn_node_group_found(node(A), 3, "a,x", patience, why, sizeof(why)),
+                   TN_ERROR_NOT_FOUND, "\"x\" is no member");
+    expect_refusal(tn_node_group_found(node(A), 3, "a,,b", patience, why, sizeof(why)),
+                   TN_ERROR_INVALID, "a,b,c");
+    expect_refusal(tn_node_group_found(node(A), 3, NULL, patience, why, sizeof(why)),
+                   TN_ERROR_INVALID, "a,b,c");
+    expect_refusal(tn_node_group_found(node(A), 65534, "a", patience, why, sizeof(why)),
+                   TN_ERROR_INVALID, "65533");
+    assert_int_equal(tn_node_group_found(node(A), 3, "c", patience, why, sizeof(why)), TN_OK);
+    assert_int_equal(tn_node_group_found(node(B), 3, "c", patience, NULL, 0), TN_OK);
+    expect_refusal(tn_node_group_found(node(B), 3, "b", patience, why, sizeof(why)),
+                   TN_ERROR_CONFLICT, "exists already");
+    cluster.options.members = "";
+    expect_refusal(tn_group_open(node(C), &cluster.options, &cluster.groups[C], why, sizeof(why)),
+                   TN_ERROR_INVALID, "a,b,c");
+    cluster.options.members = "a,b"; /* the group exists, and keeps its members */
+    group_cluster_open(&cluster, C);
+    assert_int_equal(group_cluster_add(&cluster, C, 'n', 1), 1);
+    expect_refusal(change(B, NULL, "c"), TN_ERROR_ONLY_COPY, "only copy");
+    expect_refusal(change(B, "a", "a"), TN_ERROR_INVALID, "both");
+    assert_int_equal(tn_node_member_remove(node(B), "c", 0, patience), TN_ERROR_ONLY_COPY);
+    expect_refusal(tn_node_group_dissolve(node(C), 3, patience, why, sizeof(why)), TN_ERROR_HELD,
+                   "leads");
+    await_members(A, "c");
+    /* The group is not open at a, so a learns nothing. */
+    expect_refusal(tn_node_group_change(node(B), 3, "a", "c", TN_SECOND, why, sizeof(why)),
+                   TN_ERROR_TIMEOUT, "have the group open");
+    group_cluster_open(&cluster, A);
+    assert_int_equal(change(B, "a", "c"), TN_OK);
+    assert_int_equal(group_cluster_add(&cluster, A, 'n', 1), 2);
+    group_cluster_end(&cluster);
+}
+
+static void G11_a_successor_takes_over_the_groups(void **state)
+{
+    (void)state;
+    begin(4, "a,b,c");
+    start_all();
+    assert_int_equal(group_cluster_add(&cluster, A, 'n', 7), 7);
+    group_cluster_stop(&cluster, C);
+    cluster_wipe(&cluster.cluster, C);
+    cluster.cluster.nodes[C].options.bootstrap = 0;
+    group_cluster_start(&cluster, C);
+    await_members(C, "abc");
+    group_cluster_stop(&cluster, A);
+    assert_int_equal(group_cluster_add(&cluster, C, 'n', 1), 8);
+    group_cluster_end(&cluster);
+}
+
+static void a_dissolved_group_frees_its_member_and_is_founded_anew(void **state)
+{
+    (void)state;
+    begin(3, "c");
+    start_all();
+    assert_int_equal(group_cluster_add(&cluster, C, 'n', 7), 7);
+    group_cluster_stop(&cluster, C);
+    int error = TN_ERROR_HELD;
+    for (tn_time since = 0; error == TN_ERROR_HELD && cluster_patience(&since);) {
+        error = tn_node_group_dissolve(node(A), 3, CLUSTER_PATIENCE_NS, why, sizeof(why));
+    }
+    assert_int_equal(error, TN_OK);
+    await_members(B, "");
+    assert_int_equal(tn_node_member_remove(node(B), "c", 0, CLUSTER_PATIENCE_NS), TN_OK);
+    assert_int_equal(tn_node_group_found(node(B), 3, "a,b", CLUSTER_PATIENCE_NS, NULL, 0), TN_OK);
+    await_members(A, "ab");
+    assert_int_equal(group_cluster_add(&cluster, A, 'n', 1), 1);
+    group_cluster_end(&cluster);
+}
+
+/* Start a, b and c without their groups. Node d will join them. */
+static void start_three(void)
+{
+    struct cluster_node *nodes = cluster.cluster.nodes;
+    cluster.cluster.founder = nodes[A].address;
+    for (uint32_t i = A; i <= C; i++) {
+        nodes[i].options.members_count = 3;
+        cluster_start(&cluster.cluster, i);
+    }
+    await_level(3);
+    nodes[D].options.members = NULL;
+    nodes[D].options.members_count = nodes[D].options.bootstrap = 0;
+    nodes[D].options.listen_peer = nodes[D].address;
+    nodes[D].options.join = &cluster.cluster.founder;
+    nodes[D].options.join_count = 1;
+    nodes[D].options.admission_wait_ns = CLUSTER_PATIENCE_NS;
+}
+
+static void a_program_adds_a_member_before_it_starts(void **state)
+{
+    (void)state;
+    begin(4, "a,b");
+    const struct cluster_node *nodes = cluster.cluster.nodes;
+    start_three();
+    group_cluster_open(&cluster, A);
+    group_cluster_open(&cluster, B);
+    assert_int_equal(group_cluster_add(&cluster, A, 'n', 7), 7);
+    const tn_time patience = CLUSTER_PATIENCE_NS;
+    assert_int_equal(tn_node_member_add(node(A), "b", nodes[D].address, patience), TN_ERROR_HELD);
+    assert_int_equal(tn_node_member_add(node(A), "d", nodes[B].address, patience), TN_ERROR_HELD);
+    assert_int_equal(tn_node_member_add(node(A), "d", "no port", patience), TN_ERROR_INVALID);
+    assert_int_equal(tn_node_member_add(node(A), "d,e", "host:1", patience), TN_ERROR_INVALID);
+    struct tn_members members;
+    for (uint32_t i = 0; i < 2; i++) {
+        assert_int_equal(tn_node_member_add(node(A), "d", nodes[D].address, patience), TN_OK);
+        assert_int_equal(tn_node_members(node(A), &members), TN_OK);
+        assert_int_equal(members.count, 4);
+    }
+    assert_true(members.list[3].role == TN_ROLE_LEARNER && !members.list[3].connected);
+    assert_int_equal(tn_node_group_change(node(A), 3, "d", NULL, TN_SECOND, NULL, 0),
+                     TN_ERROR_TIMEOUT);
+    group_cluster_start(&cluster, D);
+    await_members(D, "abd");
+    assert_int_equal(group_cluster_add(&cluster, D, 'n', 1), 8);
+    group_cluster_end(&cluster);
+}
+
+static void X9_a_witness_votes_in_the_groups_that_have_it(void **state)
+{
+    (void)state;
+    begin(4, "a,b,d");
+    cluster.cluster.nodes[D].options.witness = 1;
+    start_three();
+    cluster_start(&cluster.cluster, D);
+    assert_int_equal(tn_group_open(node(D), &cluster.options, &cluster.groups[D], NULL, 0),
+                     TN_ERROR_WITNESS);
+    expect_refusal(tn_node_group_found(node(A), 4, "d", CLUSTER_PATIENCE_NS, why, sizeof(why)),
+                   TN_ERROR_LAST_VOTER, "witnesses");
+    group_cluster_open(&cluster, A);
+    group_cluster_open(&cluster, B);
+    assert_int_equal(group_cluster_add(&cluster, A, 'n', 1), 1);
+    struct tn_group_members members = await_members(C, "abd");
+    assert_int_equal(members.witnesses, 4);
+    group_cluster_stop(&cluster, A);
+    assert_int_equal(group_cluster_add(&cluster, B, 'n', 1), 2);
+    group_cluster_stop(&cluster, B);
+    group_cluster_start(&cluster, A);
+    assert_int_equal(group_cluster_add(&cluster, A, 'n', 1), 3); /* the witness has kept the 2 */
+    group_cluster_end(&cluster);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(G8_a_node_outside_gets_no_values_and_knows_who_leads),
+        cmocka_unit_test(G10_a_replaced_member_deletes_its_part_and_can_come_back),
+        cmocka_unit_test(G8_a_group_on_all_members_gets_its_own),
+        cmocka_unit_test(G11_refusals_have_their_reasons_and_change_nothing),
+        cmocka_unit_test(G11_a_successor_takes_over_the_groups),
+        cmocka_unit_test(a_dissolved_group_frees_its_member_and_is_founded_anew),
+        cmocka_unit_test(a_program_adds_a_member_before_it_starts),
+        cmocka_unit_test(X9_a_witness_votes_in_the_groups_that_have_it),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
