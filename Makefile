@@ -77,6 +77,7 @@ else
 	@python3 bench/scale.py
 	@python3 bench/swap.py
 	@python3 bench/database.py
+	@python3 bench/holdings.py
 endif
 
 simulator: setup ## build/bin/tenure-sim, optimised for long runs
@@ -106,15 +107,15 @@ mutants: build ## put faults into the code, one at a time, and show that each is
 	@python3 tools/mutants.py
 	@python3 tools/faults.py
 
-patroni: build ## PostgreSQL with Patroni on three servers; SERVER=etcd tries etcd instead
+patroni: build ## PostgreSQL with Patroni on three servers; SERVER=etcd tries etcd, WITNESS=1 a witness
 	@tools/setup.sh patroni
 	@tools/unpack.sh prometheus || true
-	@tests/cluster/patroni.py $(SERVER)
+	@tests/cluster/patroni.py $(SERVER) $(if $(WITNESS),--witness)
 
-kubernetes: build ## a Kubernetes API server on three servers; SERVER=etcd tries etcd instead
+kubernetes: build ## a Kubernetes API server on three servers; SERVER=etcd tries etcd, WITNESS=1 a witness
 	@tools/unpack.sh kubernetes || true
 	@tools/unpack.sh prometheus || true
-	@tests/cluster/kubernetes.py $(SERVER)
+	@tests/cluster/kubernetes.py $(SERVER) $(if $(WITNESS),--witness)
 
 console: build ## the status page with a million keys; makes its picture for the README
 	@tools/setup.sh test ci

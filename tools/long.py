@@ -30,6 +30,8 @@ STEPS = {
     "upgrade-from-afc5a8d9": "make upgrade OLD=afc5a8d9",
     "patroni": "make patroni",
     "kubernetes": "make kubernetes",
+    "patroni-witness": "make patroni WITNESS=1",
+    "kubernetes-witness": "make kubernetes WITNESS=1",
     "clients": "make clients",
     "status-page": "make build && tools/setup.sh ci && tests/cluster/console_million.py",
     "seeds": f"{SEEDS} --seeds 2000 --events 8000",

@@ -225,7 +225,14 @@ void tn__log_offers_due(struct tn__log_turn *turn)
         return;
     }
     const struct tn__log_copies copies = copies_of(log);
-    renew_offer(log, &witnessing->safe, &copies, tn__log_copies_safe(&copies));
+    uint64_t safe = tn__log_copies_safe(&copies);
+    for (uint32_t i = 0; i < log->options.nodes_count; i++) { /* G10: a former member deletes */
+        log->peers[i].stored = (copies.members & tn__log_bit(i)) != 0 ? log->peers[i].stored : 0;
+    }
+    if (witnessing->safe.ready.slot > safe) {
+        witnessing->safe.ready.slot = 0;
+    }
+    renew_offer(log, &witnessing->safe, &copies, safe);
     renew_offer(log, &witnessing->last, &copies, tn__log_copies_last(&copies));
     witnessing->offer_at = tn__log_later(turn->now, log->options.resend_ns);
     tn__log_name_committed(turn);

@@ -97,7 +97,8 @@ void tn__node_reporter_start(struct tn_node *node)
     reporter->memory->restart_word = node->config.lease.restart_word;
     reporter->memory->cluster_tag = tn__frame_cluster_tag(node->greeting.hello.cluster_id);
     reporter->memory->node = node->greeting.hello.node;
-    atomic_store(&reporter->memory->voters, node->config.roster.voters);
+    atomic_store(&reporter->memory->voters,
+                 node->config.roster.voters & ~node->config.roster.witnesses);
     int process = (int)syscall(SYS_pidfd_open, getpid(), 0);
     int above = process < 0 ? -1 : fcntl(process, F_DUPFD_CLOEXEC, FILES_ABOVE);
     int error =
@@ -147,7 +148,7 @@ void tn__node_reporter_follow(struct tn_node *node, const struct tn__roster *ros
         }
     }
     if (memory != NULL) {
-        atomic_store(&memory->voters, roster->voters);
+        atomic_store(&memory->voters, roster->voters & ~roster->witnesses);
     }
 }
 

@@ -31,8 +31,10 @@ static struct tn__copies count_copies(const struct tn__replica_group *group)
     tn_member_set full =
         (status.voters | status.learners) & tn__roster_members(roster) & ~roster->witnesses;
     int32_t leader = tn__roster_find(roster, status.leader);
-    if (roster->witnesses != 0 && leader >= 0 && (connected >> leader & 1U) != 0) {
-        copies.holders = tn__log_holders(group->log) & full;
+    /* A leader lists itself. Without it the list is of a former one. */
+    tn_member_set listed = tn__log_holders(group->log);
+    if (roster->witnesses != 0 && leader >= 0 && ((connected & listed) >> leader & 1U) != 0) {
+        copies.holders = listed & full;
     }
     if (copies.holders == 0 && stored != 0 && (stored & connected) == 0) {
         full &= stored; /* until a leader says that another member has caught up */

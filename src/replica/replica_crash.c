@@ -3,23 +3,72 @@
 #include "base/random.h"
 #include "replica/replica.h"
 
-/* The leases that lead groups are a process's own: no client holds one. */
-static uint32_t name_leases(struct tn__replica *replica, uint32_t *next,
-                            const struct tn__crash *crash)
+/* The releases of one report. They fill the replica's items. */
+struct releases {
+    struct tn__replica *replica;
+    const struct tn__crash *crash;
+    uint32_t count;
+};
+
+static void flush_releases(struct releases *releases)
 {
-    uint32_t count = 0;
-    while (*next < replica->groups_count && count < TN_FRAME_ITEMS_MAX) {
-        const struct tn__replica_group *group = &replica->groups[replica->order[(*next)++]];
-        if (group->presence != TN__GROUP_HERE || group->table < 0) {
-            continue;
-        }
-        struct tn_message *item = &replica->items[count++];
-        *item = (struct tn_message){.kind = TN_MESSAGE_RELEASE,
-                                    .table = (uint8_t)group->table,
-                                    .successor = crash->successor};
-        item->name_bytes = (uint8_t)tn__group_lease_name(group->id, item->name);
+    struct tn__replica *replica = releases->replica;
+    struct tn_event event = {.kind = TN_EVENT_CRASHED,
+                             .from = releases->crash->member,
+                             .now = replica->now,
+                             .random = tn__random_next(&replica->random),
+                             .restart_word = releases->crash->restart_word,
+                             .items = replica->items,
+                             .items_count = releases->count};
+    tn__replica_lease(replica, &event);
+    releases->count = 0;
+}
+
+static void add_release(struct releases *releases, uint32_t group, uint32_t table)
+{
+    if (releases->count == TN_FRAME_ITEMS_MAX) {
+        flush_releases(releases);
     }
-    return count;
+    struct tn_message *item = &releases->replica->items[releases->count++];
+    *item = (struct tn_message){.kind = TN_MESSAGE_RELEASE,
+                                .table = (uint8_t)table,
+                                .successor = releases->crash->successor};
+    item->name_bytes = (uint8_t)tn__group_lease_name(group, item->name);
+}
+
+static bool knows_table(const struct tn__replica *replica, uint32_t key)
+{
+    const struct tn__replica_group *group = tn__replica_here(replica, key);
+    return group != NULL && group->table >= 0;
+}
+
+/* A5. The leases that lead groups are a process's own: no client holds one. A witness, or a member
+ * outside a group, votes on its lease too, and does not know its table. */
+static void release_leases(struct tn__replica *replica, const struct tn__crash *crash)
+{
+    struct releases releases = {.replica = replica, .crash = crash};
+    struct tn_lease_status lease;
+    tn_lease_status(replica->lease, replica->now, &lease);
+    for (uint32_t i = 0; i < replica->groups_count; i++) {
+        const struct tn__replica_group *group = &replica->groups[replica->order[i]];
+        if (group->presence == TN__GROUP_HERE && group->table >= 0) {
+            add_release(&releases, group->id, (uint32_t)group->table);
+        }
+    }
+    const struct tn__founding *founding = replica->members.foundings;
+    for (; founding != NULL; founding = founding->next) {
+        for (uint32_t i = 0; i < founding->count; i++) {
+            uint32_t key = founding->groups[i];
+            for (uint32_t t = 0; t < TN_TABLES_MAX && !knows_table(replica, key); t++) {
+                if (lease.table_names[t] > 0) {
+                    add_release(&releases, key, t);
+                }
+            }
+        }
+    }
+    if (releases.count > 0) {
+        flush_releases(&releases);
+    }
 }
 
 void tn__replica_crashed(struct tn__replica *replica, const struct tn__crash *crash, tn_time now,
@@ -37,16 +86,8 @@ void tn__replica_crashed(struct tn__replica *replica, const struct tn__crash *cr
             tn__replica_event(replica, group, &event);
         }
     }
-    uint32_t next = 0;
-    while (crash->is_free && replica->lease != NULL && next < replica->groups_count) { /* A5 */
-        struct tn_event event = {.kind = TN_EVENT_CRASHED,
-                                 .from = crash->member,
-                                 .now = replica->now,
-                                 .random = tn__random_next(&replica->random),
-                                 .restart_word = crash->restart_word,
-                                 .items = replica->items,
-                                 .items_count = name_leases(replica, &next, crash)};
-        tn__replica_lease(replica, &event);
+    if (crash->is_free && replica->lease != NULL) {
+        release_leases(replica, crash);
     }
 }
 

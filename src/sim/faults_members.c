@@ -224,33 +224,58 @@ static void begin_change(struct tn__faults *faults)
 
 /* ---- Asking ---------------------------------------------------------------------------------- */
 
+static bool is_orphan(const struct tn__faults *faults, const struct tn__roster *roster,
+                      uint32_t place)
+{
+    return roster->ids[place] != 0 && (roster->leaving >> place & 1U) == 0 &&
+           (faults->world->processes[place].id != roster->ids[place] ||
+            !tn__world_is_member(faults->world, place));
+}
+
+/* X2: is this a witness without which the others could go on? `gone` are to be removed. */
+static bool is_surplus(const struct tn__roster *roster, uint32_t place, tn_member_set gone)
+{
+    tn_member_set full = tn__roster_members(roster) & ~roster->witnesses;
+    tn_member_set voters = roster->voters | (gone == 0 ? roster->wanted | full : 0);
+    return ((voters & roster->witnesses & ~roster->leaving) >> place & 1U) != 0 &&
+           !tn__has_full_majorities(voters & ~roster->leaving & ~gone, roster->witnesses);
+}
+
 /* A newcomer that has given up may have been admitted all the same. A machine that is lost may have
  * no successor. And a member that has lost its promises never votes again (V4): if another one is
  * to leave meanwhile, that waits until the operator has removed the first. All of these are to
- * leave. */
+ * leave. If witnesses would be a majority then, one of those goes first. */
 static void remove_useless(struct tn__faults *faults)
 {
     struct tn__cluster_changes *cluster = &faults->cluster;
     const struct tn__roster *roster = newest(faults);
     for (uint32_t i = 0; roster != NULL && i < roster->count && cluster->leaver[0] == 0; i++) {
         bool stays = roster->ids[i] != 0 && (roster->leaving >> i & 1U) == 0;
-        bool is_orphan = faults->world->processes[i].id != roster->ids[i] ||
-                         !tn__world_is_member(faults->world, i);
         bool is_mute =
             ((roster->leaving | roster->ready) != 0 || !tn__faults_placements_rest(faults)) &&
             tn__faults_has_state(faults, i, TN_LOG_STATE_DAMAGED);
         cluster->mute_looks += stays && is_mute;
-        bool is_surplus = /* X2: a full voter can't leave, and has no successor */
-            (roster->voters & roster->witnesses) >> i & 1U &&
-            !tn__has_full_majorities(
-                (roster->voters | (tn__roster_members(roster) & ~roster->witnesses)) &
-                    ~roster->leaving,
-                roster->witnesses);
-        if (stays && (is_orphan || is_surplus || (is_mute && cluster->mute_looks > MUTE_LOOKS))) {
-            cluster->leaver[0] = roster->names[i][0];
+        if (is_orphan(faults, roster, i) || is_surplus(roster, i, 0) ||
+            (stays && is_mute && cluster->mute_looks > MUTE_LOOKS)) {
+            uint32_t first = 0;
+            while (first < roster->count && !is_surplus(roster, first, 1U << i)) {
+                first++;
+            }
+            cluster->leaver[0] = roster->names[first < roster->count ? first : i][0];
             cluster->mute_looks = 0;
         }
     }
+}
+
+/* X6: with witnesses, a removal may wait for a lost full voter. The operator removes that first. */
+static bool waits_for_an_orphan(const struct tn__faults *faults)
+{
+    const struct tn__roster *roster = newest(faults);
+    bool waits = false;
+    for (uint32_t i = 0; roster != NULL && roster->witnesses != 0 && i < roster->count; i++) {
+        waits = waits || is_orphan(faults, roster, i);
+    }
+    return waits && faults->is_calm;
 }
 
 /* Ask the process that has the call. If that has ended, `process` gets a new call. */
@@ -284,8 +309,8 @@ static bool order_removal(struct tn__faults *faults, uint32_t process)
     }
     cluster->moves = cluster->moves && error != TN_OK && error != TN_ERROR_NOT_FOUND &&
                      error != TN_ERROR_ONLY_COPY;
-    bool waits =
-        cluster->moves || error == TN_ERROR_BUSY || (error == TN_ERROR_HELD && !faults->is_calm);
+    bool is_busy = error == TN_ERROR_BUSY && !waits_for_an_orphan(faults);
+    bool waits = cluster->moves || is_busy || (error == TN_ERROR_HELD && !faults->is_calm);
     cluster->removal.order.member = waits ? cluster->removal.order.member : 0;
     return waits || error == TN_ERROR_VERSION;
 }

@@ -4,7 +4,7 @@
  *     a program whose member has left a group opens it again, so that it can come back
  *     a program whose list of founders can't found the group gets another list
  *
- * After all faults, the operator adds a member to a group that can't finish its change. */
+ * After all faults, the operator adds members to the groups while a change can't end. */
 #include <string.h>
 
 #include "replica/replica_placements.h"
@@ -141,7 +141,8 @@ static void move_group(struct tn__faults *faults, uint32_t process)
         /* W3: a restart may find the damage again, and of two voters none can be repaired. */
         bool is_risky = (faults->hurt & (rest | added)) != 0 && __builtin_popcount(rest) < 3;
         order_change(faults, call, process, group, added, is_risky ? 0 : removed);
-    } else if (faults->is_calm && is_stuck && ++faults->stuck_polls > STUCK_POLLS) {
+    } else if (faults->is_calm && placement.version != 0 && !tn__faults_placements_rest(faults) &&
+               ++faults->stuck_polls > STUCK_POLLS) {
         faults->stuck_polls = 0;
         order_change(faults, call, process, group,
                      roster->voters & ~roster->witnesses & ~roster->leaving, 0);

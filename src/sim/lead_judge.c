@@ -1,11 +1,15 @@
 /* See lead_judge.h. */
 #include "sim/lead_judge.h"
 
+#include "base/numbers.h"
 #include "base/random.h"
 #include "lease/quorum.h"
 
 /* How often per lease duration this checker polls which member leads. */
 #define POLLS_IN_A_LEASE 32U
+
+/* So many further elections may end in a split vote. Candidates only lower its chance. */
+#define SPLITS_MAX 3U
 
 struct trial {
     struct tn__world *world;
@@ -89,6 +93,20 @@ static void poll_once(const struct trial *trial)
     tn__world_run(trial->world, trial->world->now + trial->times.lease_ns / POLLS_IN_A_LEASE);
 }
 
+/* An acceptor refuses an Accept only if it has voted for another candidate meanwhile (A2). */
+static uint64_t count_refusals(const struct tn__world *world)
+{
+    uint64_t count = 0;
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        struct tn_lease_counters counters = {0};
+        if (tn__world_is_up(world, i)) {
+            tn_lease_counters(world->processes[i].lease, &counters);
+        }
+        count += counters.refused;
+    }
+    return count;
+}
+
 static void try_one_stuck(const struct trial *trial, uint32_t leader, uint32_t stuck)
 {
     struct tn__world *world = trial->world;
@@ -105,9 +123,15 @@ static void try_one_stuck(const struct trial *trial, uint32_t leader, uint32_t s
      * voted in that election refuses other candidates until its vote expires (P5). */
     tn_time detected = world->now + 3 * times->lease_ns / 2;
     tn_time until = world->now + 2 * times->lease_ns + times->acceptor_ns + times->election_ns;
+    const tn_time latest = until + SPLITS_MAX * times->acceptor_ns;
+    uint64_t refusals = count_refusals(world);
     while (world->now < detected || find_leader(trial) == TN_WORLD_NONE ||
            find_leader(trial) == stuck) {
-        if (world->now > until) {
+        if (count_refusals(world) != refusals) {
+            refusals = count_refusals(world);
+            until = tn__larger(until, world->now + times->acceptor_ns + times->election_ns);
+        }
+        if (world->now > tn__smaller(until, latest)) {
             tn__world_object(world, stuck, "S4", "group %u has no leader that can work",
                              trial->group);
             return;

@@ -196,12 +196,21 @@ static tn_time ttls_restarted_at(const struct tn__service_judge *judge)
         const struct tn__judged_member *leader = &judge->members[judge->leader];
         return tn__larger(leader->replaced_at + judge->command_ns, leader->replayed_at);
     }
+    tn_time surveyed_at = judge->steady_at + SURVEY_ELECTIONS * tn__judged_election(judge);
+    bool is_leader_sure = judge->members[judge->leader].replaced_at < judge->calm_at;
+    tn_time held_at = 0; /* X7: for a witness, each lease is as young as its last HOLD */
     for (uint32_t i = 0; i < world->nodes_count; i++) {
         sure &= judge->members[i].replaced_at >= judge->calm_at ? ~(1U << i) : UINT32_MAX;
+        if ((voters >> i & 1U) != 0 && tn__world_runs(world, i) && tn__world_is_witness(world, i)) {
+            tn_time age = tn__world_local(world, i) - world->processes[i].witness.held_at;
+            age = age / (MILLION + world->options.lease.drift_ppm) * MILLION;
+            age = is_leader_sure ? age : 0; /* it can't date the outage to take from that (Y13) */
+            held_at = tn__larger(held_at, world->now - tn__smaller(world->now, age));
+        }
     }
     return 2 * __builtin_popcount(sure) > __builtin_popcount(voters)
-               ? 0
-               : judge->steady_at + SURVEY_ELECTIONS * tn__judged_election(judge);
+               ? tn__smaller(held_at, surveyed_at)
+               : surveyed_at;
 }
 
 void tn__judge_outage(struct tn__service_judge *judge, uint64_t version, tn_time interval)

@@ -16,7 +16,8 @@ struct tn__witness_judge {
     uint32_t leaving;
     uint64_t stored[TN_WORLD_GROUPS_MAX]
                    [IDS_MAX]; /* the most that each disk has called committed */
-    uint32_t configurations_count[TN_WORLD_GROUPS_MAX]; /* that are judged */
+    uint64_t left_at[TN_WORLD_GROUPS_MAX][TN_WORLD_NODES_MAX]; /* G10: a witness's last slot */
+    uint32_t configurations_count[TN_WORLD_GROUPS_MAX];        /* that are judged */
 };
 
 static void note_stored(struct tn__witness_judge *judge, const struct tn__sight *sight,
@@ -57,9 +58,8 @@ static void see_position(struct tn__witness_judge *judge, const struct tn__sight
     uint32_t holders = tn__witness_judge_holders(judge, sight->group, slot);
     uint32_t voters = lasting_voters(&judge->logs->groups[sight->group], slot + 1);
     bool is_safe = executor->positions.holders == 0;
-    if (tn__replica_here(judge->world->processes[sight->process].replica, sight->group)->peers ==
-        0) {
-        return; /* G10: it has left the group */
+    if (slot <= judge->left_at[sight->group][sight->process]) {
+        return; /* G10: it deletes what it had when it left the group */
     }
     if (holders == 0) {
         BROKEN("X5", "no full member has stored " SLOT " of a position", slot);
@@ -146,6 +146,10 @@ static void see_for_witnesses(void *context, const struct tn__sight *sight)
         note_stored(judge, sight, sight->record->committed);
     } else if (sight->kind == TN_SIGHT_RECOVERED) {
         note_stored(judge, sight, sight->recovered->committed);
+    } else if (sight->kind == TN_SIGHT_PLACED &&
+               tn__placement_excludes(sight->placement, sight->process)) {
+        judge->left_at[sight->group][sight->process] =
+            tn__world_log_status(judge->world, sight->process, sight->group).committed;
     } else if (sight->kind == TN_SIGHT_COMMIT) {
         see_configurations(judge, sight);
     } else if (sight->process != TN_WORLD_NONE &&

@@ -58,7 +58,7 @@ class Monitor:
         # The store elects its first leader when it is first used. Until then it is not sound.
         self.suite.check("each_server_knows_a_leader", wait_for(lambda: all(
             ask(f"http://{host}/v3/kv/range", {"key": "eA=="})[0] == 200
-            for host in self.store.hosts)))
+            for host in self.store.full_hosts())))
         # rate() extrapolates each bucket back to zero on its own. So the slow first request would
         # count after the first scrape, too, unless it is less than a hundredth of all by then.
         for host in 200 * self.store.hosts:

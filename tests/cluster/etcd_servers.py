@@ -31,6 +31,10 @@ class Store:
         self.peers = [f"{scheme}://127.0.0.1:{port}" for port in ports[:3]]
         self.hosts = [f"127.0.0.1:{port}" for port in ports[3:]]
         self.processes = [None] * 3
+        self.has_witness = False  # the third server is one
+
+    def full_hosts(self):
+        return self.hosts[:2] if self.has_witness else self.hosts
 
     def start(self, index):
         listed = ",".join(f"{name}={url}" for name, url in zip(self.names, self.peers))
@@ -42,7 +46,8 @@ class Store:
                  "--listen-client-urls", client, "--advertise-client-urls", client,
                  "--listen-peer-urls", self.peers[index],
                  "--initial-advertise-peer-urls", self.peers[index],
-                 "--initial-cluster", listed, "--initial-cluster-state", "new", *self.options],
+                 "--initial-cluster", listed, "--initial-cluster-state", "new", *self.options,
+                 *(["--witness"] if self.has_witness and index == 2 else [])],
                 stdout=log, stderr=log)
 
     def kill(self, index):

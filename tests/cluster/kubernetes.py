@@ -4,6 +4,8 @@
     tests/cluster/kubernetes.py build/bin/tenured        also by: make kubernetes
     tests/cluster/kubernetes.py etcd                     shows that the test itself is right
 
+With --witness after the program, the third server is a witness.
+
 The API server is real, and so are its controllers and kubectl. There are no nodes, so no
 container runs: the test is about what the API server keeps. Each object that kubectl has created
 must be there at the end.
@@ -52,7 +54,8 @@ class Bed:
         (self.folder / "tokens.csv").write_text(f"{TOKEN},admin,admin,system:masters\n")
         with open(self.folder / "kube-apiserver.log", "a", encoding="utf-8") as log:
             start(["kube-apiserver",
-                   "--etcd-servers", ",".join(f"{scheme}://{host}" for host in self.store.hosts),
+                   "--etcd-servers",
+                   ",".join(f"{scheme}://{host}" for host in self.store.full_hosts()),
                    "--etcd-compaction-interval", "5s", "--event-ttl", "10s",
                    "--bind-address", "127.0.0.1", "--advertise-address", "127.0.0.1",
                    "--secure-port", str(self.port), "--cert-dir", str(self.folder / "certificates"),
@@ -274,6 +277,7 @@ def main():
         # Shorter than the time between compactions: see docs/kubernetes.md.
         bed = Bed(Store(shutil.which(sys.argv[1]), pathlib.Path(name),
                         ["--experimental-watch-progress-notify-interval", "1s"]))
+        bed.store.has_witness = sys.argv[2:] == ["--witness"]
         try:
             play(bed)
         except RuntimeError:

@@ -4,6 +4,8 @@
     tests/cluster/patroni.py build/bin/tenured        also by: make patroni
     tests/cluster/patroni.py etcd                     shows that the test itself is right
 
+With --witness after the program, the third server is a witness.
+
 The servers are started by etcd's command line, whichever they are. Two PostgreSQL nodes run as an
 unprivileged user. Each row whose commit was acknowledged must be there at the end.
 """
@@ -125,7 +127,8 @@ class Bed:
 
     def __init__(self, store, programs):
         self.store = store
-        self.nodes = [Node(name, store.folder, programs, store.hosts) for name in ("p1", "p2")]
+        self.nodes = [Node(name, store.folder, programs, store.full_hosts())
+                      for name in ("p1", "p2")]
         self.rows = []
         self.last_row = 0
 
@@ -257,7 +260,9 @@ def main():
     with tempfile.TemporaryDirectory(prefix="patroni-") as name:
         folder = pathlib.Path(name)
         folder.chmod(0o711)  # the nodes run as another user
-        bed = Bed(Store(shutil.which(sys.argv[1]), folder), programs)
+        store = Store(shutil.which(sys.argv[1]), folder)
+        store.has_witness = sys.argv[2:] == ["--witness"]
+        bed = Bed(store, programs)
         try:
             for index in range(3):
                 bed.store.start(index)

@@ -16,7 +16,7 @@ import tap  # noqa: E402
 PAGES = {"README": pages.README, "OPERATIONS": pages.OPERATIONS,
          "COMPATIBILITY": pages.COMPATIBILITY, "PYTHON": pages.PYTHON,
          "KUBERNETES": pages.KUBERNETES, "FROM_ETCD": pages.FROM_ETCD,
-         "RECOVERY": pages.RECOVERY}
+         "RECOVERY": pages.RECOVERY, "WITNESS": pages.WITNESS}
 BLOCKS_WITHOUT_RECIPE = {
     "README": ["make run", "tenured --lease 1s"],  # one machine: readme.test.py
     "OPERATIONS": ["make install", "make deb"],  # tests/install
@@ -28,6 +28,7 @@ BLOCKS_WITHOUT_RECIPE = {
     ],
     "FROM_ETCD": [],
     "RECOVERY": [],
+    "WITNESS": [],
 }
 TITLES_WITHOUT_RECIPE = {
     "README": [
@@ -56,6 +57,7 @@ TITLES_WITHOUT_RECIPE = {
     ],
     "FROM_ETCD": ["Before you switch", "To other machines"],  # no procedure
     "RECOVERY": ["Never delete a data directory during an outage"],  # no procedure
+    "WITNESS": ["What you give up", "Limits"],  # likewise
 }
 
 

@@ -32,7 +32,7 @@ class KubeadmWorld(SwapWorld):
         self.pods = {}
         self.watch = None
         self.bed = kubernetes.Bed(types.SimpleNamespace(
-            folder=SHARED, hosts=[f"{host.address}:2379" for host in self.members]))
+            folder=SHARED, full_hosts=lambda: [f"{host.address}:2379" for host in self.members]))
         self.variables.update(zip(("ETCDCTL_CACERT", "ETCDCTL_CERT", "ETCDCTL_KEY"), ACCESS))
 
     def logs(self):

@@ -91,6 +91,47 @@ static void A5_the_next_leader_is_ready_long_before_the_lease_is_over(void **sta
     assert_int_equal(judged_leader(), (crash.member + 1) % NODES);
 }
 
+static int begin_with_witness(void **state)
+{
+    (void)state;
+    struct tn__world_options options = {.seed = 7,
+                                        .nodes_count = 3,
+                                        .groups_count = 2,
+                                        .once_max = 30,
+                                        .changes = 1,
+                                        .level = TN_FEATURE_LEVEL,
+                                        .has_witnesses = 1,
+                                        .witnesses_count = 1};
+    options.modes[0] = TN_LOG_MODE_LEASED;
+    options.modes[1] = TN_LOG_MODE_FREE;
+    options.lease.tables_count = 1;
+    options.lease.tables[0].proposer_ns = LEASE_NS;
+    cut = TN_WORLD_NONE;
+    judged_begin(&options, on_frame);
+    judged_start();
+    for (uint32_t i = 0; i < 100; i++) {
+        tn__world_keep_connections(world);
+        judged_run(200 * TN_MILLISECOND);
+    }
+    return 0;
+}
+
+static void A5_a_witness_releases_the_lease_too(void **state)
+{
+    (void)state;
+    uint32_t old = judged_leader();
+    assert_in_range(old, 0, 1);
+    const struct tn__crash crash = {.member = old,
+                                    .restart_word = world->processes[old].restart_word,
+                                    .is_free = true,
+                                    .successor = (tn_node_id)(2 - old)};
+    tn__world_crash(world, old, TN_SIM_DISK_PROCESS_ONLY, 0);
+    assert_true(tn__world_report(world, 2, &crash));
+    assert_true(tn__world_report(world, 1 - old, &crash));
+    judged_run(LEASE_NS / 100);
+    assert_int_equal(judged_leader(), 1 - old);
+}
+
 /* The reporter can't reach one member, which reads on. So it waits until that one's read lease is
  * over, and until then nothing new is committed. */
 static void R8_nothing_is_committed_while_a_member_may_read_by_an_old_lease(void **state)
@@ -130,6 +171,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(A5_the_next_leader_is_ready_long_before_the_lease_is_over,
                                         begin, judged_end),
+        cmocka_unit_test_setup_teardown(A5_a_witness_releases_the_lease_too, begin_with_witness,
+                                        judged_end),
         cmocka_unit_test_setup_teardown(
             R8_nothing_is_committed_while_a_member_may_read_by_an_old_lease, begin, judged_end),
         cmocka_unit_test_setup_teardown(

@@ -158,6 +158,21 @@ static void X3_a_member_that_leaves_is_no_copy(void **state)
     cluster_free(cluster);
 }
 
+static void X3_a_position_is_withdrawn_when_its_second_copy_leaves(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(7);
+    cluster_crash(cluster, W);
+    propose(cluster, A, RING / 4);
+    pass(cluster, 5 * TN_SECOND);
+    cluster_set_leaving(cluster, BIT(B));
+    pass(cluster, 5 * TN_SECOND);
+    log_cluster_start(cluster, W);
+    pass(cluster, 5 * TN_SECOND);
+    assert_int_equal(position_of(cluster), 0);
+    cluster_free(cluster);
+}
+
 static void X3_each_full_voter_must_have_the_slot(void **state)
 {
     (void)state;
@@ -308,6 +323,7 @@ int main(void)
         cmocka_unit_test(X4_a_former_leader_that_answers_keeps_up),
         cmocka_unit_test(X4_beside_one_full_voter_it_never_rests),
         cmocka_unit_test(X3_a_member_that_leaves_is_no_copy),
+        cmocka_unit_test(X3_a_position_is_withdrawn_when_its_second_copy_leaves),
         cmocka_unit_test(X3_each_full_voter_must_have_the_slot),
         cmocka_unit_test(X5_it_skips_what_no_log_has_any_more),
         cmocka_unit_test(X5_without_the_only_copy_the_group_waits),

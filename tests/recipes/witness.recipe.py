@@ -1,0 +1,134 @@
+#!/usr/bin/env python3
+"""Two machines and a witness: the setup, each failure, a recovery, and the change of roles."""
+from manual_world import ManualWorld
+from pages import RECOVERY, WITNESS
+from world import eventually, expect, play
+
+
+class WitnessWorld(ManualWorld):
+    """`members` are the full members that work. Host c is the witness, or the third of them."""
+
+    def host(self, name):
+        return next(host for host in self.network.hosts if host.short == name)
+
+    def await_roles(self, role_of_c):
+        def have_roles():
+            for host in self.network.hosts:
+                rows = [line.split() for line in self.sh(host, "tenure members").splitlines()]
+                shown = sorted((row[0], *row[2:5]) for row in rows if row[0] in ("a", "b", "c"))
+                expect(shown == [(name, role, "connected", "yes") for name, role in
+                                 zip("abc", ("voter", "voter", role_of_c))], "all may stop", rows)
+            return True
+
+        eventually(f"c is a {role_of_c}", have_roles)
+        self.members = self.network.hosts[:2 if role_of_c == "witness" else 3]
+
+    def await_output(self, host, command, words):
+        def shows():
+            out = self.attempt(host, command)[1]
+            expect(words in out, f"{command} on {host.name} shows \"{words}\"", out)
+            return True
+
+        eventually("a command has its output", shows)
+
+    def lose(self, name):
+        self.members = [host for host in self.members if host.short != name] or self.members
+        self.host(name).crash()
+
+
+@WITNESS.tests("Set it up")
+def two_servers_and_a_witness_become_a_cluster(world):
+    world.prepare_three()
+    world.sh(world.host("c"), WITNESS.block("on c.example only"))
+    init, enable = WITNESS.block("tenure init --name a").splitlines()
+    world.sh(world.host("a"), init)
+    world.everywhere(enable)
+    world.await_roles("witness")
+    last_line = WITNESS.block("MAY STOP").splitlines()[-1]
+    world.await_output(world.host("a"), WITNESS.block("tenure put /hello"), last_line)
+    refusal = world.attempt(world.host("c"), "tenure get /hello")
+    expect(refusal[0] == 1 and WITNESS.inline("witness") in refusal[1], "it refuses", refusal)
+    world.go_into_service()
+
+
+@WITNESS.tests("When one fails")
+def each_machine_is_lost_in_turn(world):
+    for name in "cab":
+        world.lose(name)
+        world.judge()
+        if name != "c":
+            world.await_output(world.host("c"), "tenure members",
+                               WITNESS.inline("copies of the newest writes: 1"))
+        world.boot(world.host(name))
+        world.await_roles("witness")
+
+
+def a_server_gets_what_it_has_missed_from_the_witness(world):
+    world.lose("a")
+    world.judge()
+    world.lose("b")
+    world.boot(world.host("a"))
+    world.members = [world.host("a")]
+    world.judge()
+    world.boot(world.host("b"))
+    world.await_roles("witness")
+
+
+@WITNESS.tests("A long outage")
+def beyond_the_bound_the_cluster_waits_for_the_only_copy(world):
+    world.set(world.host("c"), "TENURED_WITNESS_LOG_BYTES", 1 << 20)
+    world.sh(world.host("c"), "systemctl restart tenured")
+    world.await_roles("witness")
+    world.lose("b")
+    world.judge()
+    world.sh(world.host("a"), "for i in $(seq 12); do head -c 500000 /dev/zero | tenure put /big -; "
+                              "sleep 0.2; done")
+    world.lose("a")
+    world.boot(world.host("b"))
+    for name in "bc":
+        world.await_output(world.host(name), "tenure status",
+                           WITNESS.inline("the store waits for a"))
+    world.boot(world.host("a"))
+    world.await_roles("witness")
+
+
+@WITNESS.tests("When data is lost", "One disk is lost")
+def a_server_and_the_witness_get_new_disks(world):
+    for name in "bc":
+        world.sh(world.host(name), RECOVERY.block("mkdir -m 700"))
+        world.await_roles("witness")
+        world.judge()
+
+
+@WITNESS.tests("Only one server is left")
+def the_survivor_is_recovered(world):
+    empty = WITNESS.block("mkdir $old")
+    world.lose("b")
+    world.judge()
+    world.sh(world.host("c"), empty)
+    world.went_back(list(world.traffic.acknowledged))
+    world.at_terminal(world.host("a"), RECOVERY.block("tenure recover /var/lib/tenure"), "yes")
+    world.host("b").plug()
+    world.sh(world.host("b"), f"rm -rf /run/*\n{empty}\nsystemctl default")
+    world.sh(world.host("c"), "systemctl start tenured")
+    world.await_roles("witness")
+
+
+@WITNESS.tests("From three servers to two and a witness, and back")
+def the_witness_becomes_a_full_member_and_a_witness_again(world):
+    world.sh(world.host("c"), WITNESS.block("sed -i"))
+    world.await_roles("voter")
+    world.judge()
+    world.members.pop()
+    world.sh(world.host("c"), WITNESS.block(">>/etc/default/tenured\nsystemctl start"))
+    world.await_roles("witness")
+
+
+play(WitnessWorld,
+     two_servers_and_a_witness_become_a_cluster,
+     each_machine_is_lost_in_turn,
+     a_server_gets_what_it_has_missed_from_the_witness,
+     beyond_the_bound_the_cluster_waits_for_the_only_copy,
+     a_server_and_the_witness_get_new_disks,
+     the_survivor_is_recovered,
+     the_witness_becomes_a_full_member_and_a_witness_again)
