@@ -122,6 +122,17 @@ static tn_member_set pick_some(struct tn__faults *faults, tn_member_set members)
     return is_one ? some & (~some + 1) : some;
 }
 
+/* Those whom a group of two voters can't bear. W3: a restart may find the damage again, and of two
+ * none can be repaired. A machine that is lost for good looks sound until a time-out passes. */
+static tn_member_set find_unsound(const struct tn__faults *faults)
+{
+    tn_member_set unsound = faults->hurt;
+    for (uint32_t i = 0; i < faults->nodes_count; i++) {
+        unsound |= faults->world->processes[i].has_left ? 1U << i : 0;
+    }
+    return unsound;
+}
+
 static void move_group(struct tn__faults *faults, uint32_t process)
 {
     struct tn__group_call *call = &faults->group_calls[tn__faults_below(faults, 4) == 0];
@@ -138,8 +149,8 @@ static void move_group(struct tn__faults *faults, uint32_t process)
         tn_member_set added = pick_some(faults, members & ~staying);
         tn_member_set removed = pick_some(faults, staying);
         tn_member_set rest = staying & placement.voters & ~removed;
-        /* W3: a restart may find the damage again, and of two voters none can be repaired. */
-        bool is_risky = (faults->hurt & (rest | added)) != 0 && __builtin_popcount(rest) < 3;
+        bool is_risky =
+            (find_unsound(faults) & (rest | added)) != 0 && __builtin_popcount(rest) < 3;
         order_change(faults, call, process, group, added, is_risky ? 0 : removed);
     } else if (faults->is_calm && placement.version != 0 && !tn__faults_placements_rest(faults) &&
                ++faults->stuck_polls > STUCK_POLLS) {
