@@ -166,6 +166,7 @@ _FUNCTIONS = {
     "tn_node_group_found": (_int, _pointer, _u32, _text, _u64, _pointer, _size),
     "tn_node_group_change": (_int, _pointer, _u32, _text, _text, _u64, _pointer, _size),
     "tn_node_group_dissolve": (_int, _pointer, _u32, _u64, _pointer, _size),
+    "tn_group_delete": (_int, _pointer, _u32, _pointer, _size),
     "tn_node_lease_open_sized": (_int, _pointer, _text, _text, _pointer, _pointer),
     "tn_node_lease_wait": (_int, _pointer, _u64),
     "tn_node_lease_owned": (ctypes.c_bool, _pointer, _pointer, _pointer),
@@ -477,7 +478,7 @@ class Node:
                            _nanoseconds(timeout)))
 
     def remove_member(self, name: str, timeout: float = 10.0) -> None:
-        """Have a member leave the cluster for good."""
+        """Have a member leave the cluster for good. It is needed while members() lists it."""
         _expect(self._call(_library().tn_node_member_remove, _c_string(name), 0,
                            _nanoseconds(timeout)))
 
@@ -505,6 +506,12 @@ class Node:
     def dissolve_group(self, number: int, timeout: float = 10.0) -> None:
         """Give a group up for ever: see tn_node_group_dissolve() in tenure/group_members.h."""
         self._change(_library().tn_node_group_dissolve, number, timeout)
+
+    def delete_group(self, number: int) -> None:
+        """Delete the log of a closed group at this node: see tn_group_delete() in tenure/group.h."""
+        why = ctypes.create_string_buffer(512)
+        error = self._call(_library().tn_group_delete, _group_number(number), why, len(why))
+        _expect(error, why.value)
 
     def who(self, name, table="names"):
         """What this node knows about a name: see struct tn_lease_view in tenure/lease.h."""
@@ -990,12 +997,13 @@ class Group:
         self._handle = _Handle("group")
         self._proposer = _Proposer(node, self._handle)
         self._pool = concurrent.futures.ThreadPoolExecutor(_ASYNC_THREADS)  # it has no thread yet
+        self._number = _group_number(number)
+        self._founders = None if members is None else _names(members)
         self._expect_not_executing()
         try:
-            _in_thread(functools.partial(self._open, _group_number(number),
-                                         None if members is None else _names(members)))
+            _in_thread(self._open)
             if on_members is not None:
-                _Thread(functools.partial(self._follow_members, number, on_members)).start()
+                _Thread(functools.partial(self._follow_members, on_members)).start()
         except BaseException:
             self.close()
             raise
@@ -1067,11 +1075,11 @@ class Group:
             self._handle.closed.set()
             _in_thread(self._free, self._node._can_wait())
 
-    def _follow_members(self, number: int, on_members: Callable[[GroupMembers], Any]) -> None:
+    def _follow_members(self, on_members: Callable[[GroupMembers], Any]) -> None:
         reported = None
         while not self._handle.closed.wait(_MEMBERS_SECONDS):
             try:
-                found = self._node.group_members(number)
+                found = self._node.group_members(self._number)
             except Error as error:
                 if error.code not in ("TN_ERROR_NOT_FOUND", "TN_ERROR_BUSY", "TN_ERROR_CLOSED"):
                     raise
@@ -1082,11 +1090,11 @@ class Group:
                 try:
                     on_members(found)
                 except Exception:  # pylint: disable=broad-exception-caught
-                    _log.exception("on_members of group %d has failed", number)
+                    _log.exception("on_members of group %d has failed", self._number)
 
-    def _open(self, number: int, members: bytes | None) -> None:
-        options = _GroupOptions(id=number, machines=ctypes.pointer(self._callbacks),
-                                machines_count=1, members=members)
+    def _open(self) -> None:
+        options = _GroupOptions(id=self._number, machines=ctypes.pointer(self._callbacks),
+                                machines_count=1, members=self._founders)
         why = ctypes.create_string_buffer(512)
         with self._node._changing:
             self._handle.expect_open()
@@ -1128,7 +1136,19 @@ class Group:
             raise Error("TN_ERROR_UNKNOWN" if error == _UNKNOWN else _REMOVED[0], _REMOVED[1])
         if error == _UNKNOWN and self._node._handle.closed.is_set:
             raise _ended("TN_ERROR_UNKNOWN", "the node is closed; the value may yet be committed")
-        _expect(error, cause=self._adapter.fault)
+        _expect(error, self._unknown_founders() if error == _NO_QUORUM else b"",
+                self._adapter.fault)
+
+    def _unknown_founders(self) -> bytes:
+        """The reason, if the group may wait to be founded on a name that no member has."""
+        try:
+            self._node.group_members(self._number)
+        except Error as error:
+            if error.code == "TN_ERROR_NOT_FOUND" and self._founders:
+                known = {one.name.encode() for one in self._node.members()}
+                if unknown := [name for name in self._founders.split(b",") if name not in known]:
+                    return b"the group is not founded: the cluster has no member " + unknown[0]
+        return b""
 
     def _was_removed(self) -> bool:
         """No error here may hide the outcome of a proposal."""

@@ -60,7 +60,7 @@ static void end_request(struct tn__member_change *change, tn_time now)
     }
     request->result = change->state == TN_CHANGE_FAILED ? change->error : TN_OK;
     if (is_of_group && request->result != TN_OK) {
-        tn__node_group_refusal(request->node, &change->order, request->result, &request->why);
+        tn__node_group_failure(request->node, change, &request->why);
     }
     tn__node_cancel_change(request->node, change);
     sem_post(&request->ended);

@@ -8,6 +8,7 @@ import os
 import pathlib
 import sys
 import tempfile
+import threading
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "house"))
 import cluster  # noqa: E402
@@ -85,9 +86,10 @@ def an_operator_changes_it():
                 wait_for(lambda: reports["a"][-1].has_left and reports["d"][-1].is_member) and
                 not reports["d"][0].is_member, str(reports))
     expect("the_member_that_has_left_stays_healthy", tool("status", at="a"), 0, "")
+    expect("a_replacement_can_be_repeated", tool("groups", "replace", "1", "a", "d"), 0, "settled")
     expect("a_change_can_be_repeated", tool("groups", "remove", "1", "a"), 0, "settled")
     expect("a_change_that_waits_ends_with_124", tool("groups", "add", "1", "a", "--within", "1s"),
-           124, "have the group open")
+           124, "It waits for a: ")
     expect("it_is_shown_as_under_way", tool("groups", "1"), 0, "a (learner)")
     groups["a"].close()
     groups["a"] = nodes["a"].group(Counter(), 1)
@@ -101,6 +103,8 @@ def mistakes_are_explained():
             ("no_such_group_to_change", ["add", "9", "a"], 1, "not founded"),
             ("no_such_member", ["add", "1", "a,x"], 1, '"x" is no member'),
             ("no_member_would_stay", ["remove", "1", "a,d"], 1, "only copy"),
+            ("the_new_one_is_a_member", ["replace", "1", "a", "d"], 1, "nothing was changed"),
+            ("the_old_one_is_no_member", ["replace", "1", "b", "c"], 1, "nothing was changed"),
             ("it_exists", ["found", "1", "b"], 1, "exists already"),
             ("the_store_is_on_all", ["remove", "65534", "a"], 2, "on all members"),
             ("names_need_commas", ["add", "1", "b", "c"], 2, "a,b,c"),
@@ -109,6 +113,28 @@ def mistakes_are_explained():
             ("dissolve_spares_a_group_with_a_leader", ["dissolve", "1", "--yes"], 1, "leads it")):
         expect(name, tool("groups", *words), status, text)
     suite.check("no_mistake_has_changed_it", names_of(shown(1)) == "ad", str(shown(1)))
+    misspelt = nodes["a"].group(Counter(), 5, members="a,b,x")
+    error = failure_of(misspelt.propose, b"", 0.5)
+    suite.check("a_misspelt_founder_is_named", "has no member x" in str(error), str(error))
+    misspelt.close()
+
+
+def a_group_is_founded_anew():
+    first = nodes["b"].group(Counter(), 4, members="b")
+    first.propose(b"", PATIENCE)
+    first.close()
+    suite.check("nobody_leads_a_closed_group", wait_for(lambda: "leader" not in shown(4, "b")))
+    nodes["b"].dissolve_group(4, PATIENCE)
+    nodes["b"].delete_group(4)
+    second = nodes["b"].group(Counter(), 4, members="b")
+    suite.check("python_deletes_a_dissolved_group_and_founds_it_anew",
+                second.propose(b"", PATIENCE) == b"1")
+    second.close()
+    closed = threading.Event()
+    third = concurrent.futures.Future()
+    third.set_result(nodes["b"].group(
+        Counter(), 4, on_members=lambda _members: (third.result().close(), closed.set())))
+    suite.check("on_members_may_close_the_group", closed.wait(PATIENCE))
 
 
 def the_only_member_of_a_group_stays():
@@ -116,7 +142,12 @@ def the_only_member_of_a_group_stays():
     expect("its_member_can_not_be_removed", tool("members", "remove", "c"), 1,
            "only copy of group 2")
     expect("the_group_is_given_up", tool("groups", "dissolve", "2", typed="yes\n"), 0, "dissolved")
-    expect("then_it_can", tool("members", "remove", "c"), 0, "c leaves")
+    nodes["a"].found_group(6, "a,b,c", PATIENCE)
+    expect("a_removal_names_the_group_that_is_open_nowhere",
+           tool("members", "remove", "c", "--within", "1s"), 124, "still needed in group 6")
+    nodes["a"].dissolve_group(6, PATIENCE)
+    suite.check("then_it_leaves",
+                wait_for(lambda: "c" not in [one.name for one in nodes["a"].members()]))
     nodes["a"].add_member("e", f"127.0.0.1:{ports[8]}")
     suite.check("a_program_adds_a_member", "e" in [one.name for one in nodes["a"].members()])
 
@@ -124,6 +155,9 @@ def the_only_member_of_a_group_stays():
 def the_survivor_goes_on_with_its_groups():
     nodes["b"].found_group(3, "b")
     suite.check("the_survivor_knows_the_group", wait_for(lambda: names_of(shown(3, "a")) == "b"))
+    nodes["b"].close()
+    suite.check("a_group_without_a_majority_is_shown_so",
+                wait_for(lambda: "no quorum" in tool("groups", "3", at="a")[1]))
     for node in nodes.values():
         node.close()
     expect("recover_names_what_is_lost", run([TENURE, "recover", str(SCRATCH / "a"), "--yes"]), 0,
@@ -140,6 +174,7 @@ def main():
     a_group_is_shown()
     an_operator_changes_it()
     mistakes_are_explained()
+    a_group_is_founded_anew()
     the_only_member_of_a_group_stays()
     the_survivor_goes_on_with_its_groups()
 

@@ -94,7 +94,7 @@ static void answer_group_change(struct tn__connection *connection)
         char bytes[TN_WHY_BYTES_MAX + 1];
         struct tn__text why;
         tn__text_init(&why, bytes, sizeof(bytes));
-        tn__node_group_refusal(node, &change->order, change->error, &why);
+        tn__node_group_failure(node, change, &why);
         tn__api_fail(connection, group_error(change->error), NULL, "%s", bytes);
     } else if (tn__node_group_members_fill(node, change->order.group, &members) == TN_OK) {
         tn__api_answer(connection, 200, members_of(connection->api, &members));

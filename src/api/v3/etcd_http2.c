@@ -386,8 +386,9 @@ bool tn__grpc_begin(struct tn__connection *connection)
         tn__node_config_of(connection->api->node)->store_request_bytes_max + TN_GRPC_SPARE_BYTES;
     grpc->begun_at = tn__clock_now();
     /* A client of gRPC uses a member when that has sent its settings. Other clients ask at once. So
-     * a node that is no member yet serves probes, and gets none of the calls for the cluster. */
-    grpc->is_mute = connection->api->clients == NULL;
+     * a witness, or a node that is no member yet, serves probes and gets no calls for the store. */
+    grpc->is_mute =
+        connection->api->clients == NULL || tn__node_config_of(connection->api->node)->is_witness;
     if (make_session(grpc) != 0) {
         nghttp2_session_del(grpc->session);
         free(grpc);

@@ -9,6 +9,7 @@
 #include <tenure/limits.h>
 
 #include "cmd/tenure/tool.h"
+#include "node/node_front.h"
 #include "os/clock.h"
 
 /* Between two requests while a member is busy. */
@@ -31,6 +32,25 @@ static const char *remark_on(const json_t *member)
                                                  : NULL;
 }
 
+static const char *state_of(const json_t *group)
+{
+    const json_t *members = json_object_get(group, "members");
+    const json_t *member;
+    size_t i;
+    uint32_t voters = 0;
+    uint32_t connected = 0;
+    json_array_foreach(members, i, member)
+    {
+        bool is_voter = strcmp(tn__tool_text(member, "role", ""), "voter") == 0;
+        voters += is_voter ? 1 : 0;
+        connected += is_voter && tn__tool_flag(member, "connected") ? 1 : 0;
+    }
+    return json_array_size(members) == 0     ? "dissolved"
+           : connected <= voters / 2         ? "no quorum"
+           : tn__tool_flag(group, "settled") ? "settled"
+                                             : "changing";
+}
+
 static void print_group(const json_t *group)
 {
     const json_t *members = json_object_get(group, "members");
@@ -38,10 +58,7 @@ static void print_group(const json_t *group)
     size_t i;
     bool is_placed = tn__tool_flag(group, "placed");
     tn__cmd_print(stdout, "%5lld  %-9s %-16s %s", (long long)tn__tool_number(group, "group", 0),
-                  json_array_size(members) == 0     ? "dissolved"
-                  : tn__tool_flag(group, "settled") ? "settled"
-                                                    : "changing",
-                  tn__tool_text(json_object_get(group, "leader"), "name", "-"),
+                  state_of(group), tn__tool_text(json_object_get(group, "leader"), "name", "-"),
                   !is_placed                      ? "all: "
                   : json_array_size(members) == 0 ? "-"
                                                   : "");
@@ -53,7 +70,9 @@ static void print_group(const json_t *group)
             tn__cmd_print(stdout, " (%s)", remark);
         }
     }
-    tn__cmd_print(stdout, "\n");
+    tn__cmd_print(stdout, "%s\n",
+                  tn__tool_number(group, "group", 0) == TN_STORE_GROUP ? " (the key-value store)"
+                                                                       : "");
 }
 
 static bool is_busy(const struct tn__tool_answer *answer)
@@ -165,6 +184,48 @@ static int request_change(struct tn__tool *tool, const char *path, json_t *body)
     return TN_CMD_DONE;
 }
 
+/* How many of these names belong to members that stay in the group? `*count` gets the number of
+ * all. */
+static uint32_t count_staying(const json_t *group, const char *names, uint32_t *count)
+{
+    uint32_t staying = 0;
+    for (*count = 0; names[0] != '\0'; ++*count) {
+        size_t length = strcspn(names, ",");
+        const json_t *member;
+        size_t i;
+        json_array_foreach(json_object_get(group, "members"), i, member)
+        {
+            const char *name = tn__tool_text(member, "name", "");
+            staying += strlen(name) == length && strncmp(name, names, length) == 0 &&
+                       !tn__tool_flag(member, "leaving");
+        }
+        names += length + (names[length] == ',');
+    }
+    return staying;
+}
+
+/* A slip in a name would change the size of the group. A replacement that was made can be
+ * repeated. */
+static int check_replacement(struct tn__tool *tool, uint32_t id, const char *old, const char *new)
+{
+    json_t *groups = json_array();
+    uint32_t old_count;
+    uint32_t new_count;
+    int status = fetch_members(tool, id, true, groups);
+    const json_t *group = json_array_get(groups, 0);
+    uint32_t old_in = count_staying(group, old, &old_count);
+    uint32_t new_in = count_staying(group, new, &new_count);
+    bool fits = (old_in == old_count && new_in == 0) || (old_in == 0 && new_in == new_count);
+    if (status == TN_CMD_DONE && tn__tool_number(group, "group", -1) == id && !fits) {
+        status = tn__tool_fail(tool, TN_CMD_FAILED, "conflict",
+                               "group %u: nothing was changed. %.200s must be in the group, and "
+                               "%.200s must not: see tenure groups %u",
+                               id, old, new, id);
+    }
+    json_decref(groups);
+    return status;
+}
+
 static int change_by_verb(struct tn__tool *tool, const struct verb *verb, uint32_t group)
 {
     const char *const *words = (const char *const *)tool->options.arguments + 2;
@@ -181,6 +242,9 @@ static int change_by_verb(struct tn__tool *tool, const struct verb *verb, uint32
         (tool->json || !tn__tool_is_sure("A dissolved group commits nothing, for ever."))) {
         status = tn__tool_fail(tool, TN_CMD_FAILED, "cancelled",
                                "nothing was changed. In a script, add --yes");
+    }
+    if (status == TN_CMD_DONE && verb->fields[1] != NULL) {
+        status = check_replacement(tool, group, words[0], words[1]);
     }
     status = status == TN_CMD_DONE ? request_change(tool, verb->path, body) : status;
     json_decref(body);

@@ -447,20 +447,65 @@ static int ask_for_removal(struct tn__tool *tool, struct removal *removal, tn_ti
     return TN_CMD_DONE;
 }
 
+/* Name the first group with members of its own that still has the member. An older server has
+ * none. */
+static void name_holding_group(struct tn__tool *tool, int64_t id, char *text, size_t size)
+{
+    struct tn__tool_answer answer = {0};
+    const json_t *group;
+    const json_t *member;
+    size_t i;
+    size_t k;
+    (void)tn__tool_call_node(&tool->nodes[tool->current], "GET", "/v1/groups/members?limit=1000",
+                             NULL, tn__clock_now() + ASK_MEMBER_NS, &answer);
+    json_array_foreach(json_object_get(answer.json, "groups"), i, group)
+    {
+        json_array_foreach(json_object_get(group, "members"), k, member)
+        {
+            if (text[0] == '\0' && tn__tool_flag(group, "placed") &&
+                tn__tool_number(member, "node", 0) == id) {
+                snprintf(text, size,
+                         " in group %lld (see tenure groups). A majority of a group's members must "
+                         "have it open, or it must be dissolved",
+                         (long long)tn__tool_number(group, "group", 0));
+            }
+        }
+    }
+    json_decref(answer.json);
+}
+
+static int report_wait(struct tn__tool *tool, const struct removal *removal)
+{
+    char where[200] = "";
+    bool is_decided = removal->state == REMOVAL_DECIDED;
+    if (is_decided) {
+        name_holding_group(tool, removal->id, where, sizeof(where));
+    }
+    return tn__tool_fail(tool, TN_TOOL_TIMEOUT, "timeout",
+                         "%s %s%s. Do not stop it while tenure members lists it", removal->name,
+                         is_decided ? "leaves the cluster, but is still needed"
+                                    : "may still leave, but that is not decided yet",
+                         where);
+}
+
 /* G6: succeed when the member is gone. It is no error if it leaves already. */
 static int leave(struct tn__tool *tool, const char *name)
 {
     const struct timespec pause = {.tv_nsec = ASK_AGAIN_NS};
     struct removal removal = {.name = name, .version = -1};
     tn_time end = tn__clock_now() + tn__flag_duration(&tool->options, "within");
+    tn_time note_at = tn__clock_now() + HELD_NS;
     int status = look_at_removal(tool, &removal);
     while (status == TN_CMD_DONE && removal.state != REMOVAL_OVER) {
         bool is_decided = removal.state == REMOVAL_DECIDED;
         if (tn__clock_now() >= end + (is_decided ? 0 : tool->timeout)) {
-            return tn__tool_fail(tool, TN_TOOL_TIMEOUT, "timeout",
-                                 "%s %s. Do not stop it while tenure members lists it", name,
-                                 is_decided ? "leaves the cluster, but is still needed"
-                                            : "may still leave, but that is not decided yet");
+            return report_wait(tool, &removal);
+        }
+        if (is_decided && !tool->json && tn__clock_now() >= note_at) {
+            char where[200] = "";
+            name_holding_group(tool, removal.id, where, sizeof(where));
+            tn__cmd_print(stderr, "tenure: waiting, as %s is still needed%s\n", name, where);
+            note_at = TN_TIME_NEVER;
         }
         if (removal.can_wait || !is_decided) {
             status = ask_for_removal(tool, &removal, end);

@@ -73,9 +73,11 @@ static const struct tn__flags_command command_table[] = {
                          .arguments = "[remove NAME]",
                          .help = "show the members, or have one leave for good",
                          .arguments_max = 2,
-                         .epilogue = "MAY STOP is yes if the others are a majority without that "
-                                     "member. A member\nwith a damaged log counts as absent, if "
-                                     "its client port can be reached.\n"},
+                         .epilogue =
+                             "MAY STOP is yes if the others are a majority without that "
+                             "member, also in\neach of its groups (tenure groups). A member "
+                             "with a damaged log counts as\nabsent, if its client port can "
+                             "be reached.\n"},
     [TN_TOOL_GROUPS] =
         {.name = "groups",
          .arguments = "[GROUP] | found|add|remove GROUP MEMBERS | replace GROUP OLD NEW | "

@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "lease/quorum.h"
 #include "node/group/node_groups.h"
 #include "replica/replica_placements.h"
 
@@ -118,8 +119,7 @@ static const char *group_refusal(enum tn__order_kind kind, int error)
     case TN_ERROR_FULL:
         return "it was founded too often: take another id";
     case TN_ERROR_TIMEOUT:
-        return "the change is not complete yet. It needs a majority of the group, and the added "
-               "members must run and have the group open. Repeat the request to wait for it";
+        return "the change is not complete yet. Repeat the request to wait for it";
     default:
         return tn_strerror(error);
     }
@@ -133,6 +133,44 @@ void tn__node_group_refusal(const struct tn_node *node, const struct tn__members
     if (error != TN_ERROR_NOT_FOUND || (!add_unknown(roster, order->added, false, why) &&
                                         !add_unknown(roster, order->removed, true, why))) {
         tn__text_add(why, "%s", group_refusal(order->kind, error));
+    }
+}
+
+static void add_names(const struct tn__roster *roster, tn_member_set members, struct tn__text *why)
+{
+    for (tn_member_set left = members; left != 0; left &= left - 1) {
+        tn__text_add(why, "%s%s", left == members ? "" : ", ", roster->names[__builtin_ctz(left)]);
+    }
+}
+
+/* What a change of the group waits for, as far as this member sees it. */
+static void add_obstacle(const struct tn_node *node, const struct tn__placement *placement,
+                         struct tn__text *why)
+{
+    const struct tn__roster *roster = &node->config.roster;
+    tn_member_set connected = tn__replica_view(node->replica).connected;
+    tn_member_set learners = placement->members & ~placement->voters & ~placement->leaving;
+    if (!tn__quorum_reached(connected & placement->voters, placement->voters)) {
+        tn__text_add(why, ". The group has no majority without ");
+        add_names(roster, placement->voters & ~connected, why);
+    } else if (learners != 0) {
+        tn__text_add(why, ". It waits for ");
+        add_names(roster, learners, why);
+        tn__text_add(why, ": an added member must run, have the group open (anew, if it has left "
+                          "it before), and catch up");
+    } else {
+        tn__text_add(why, ". A majority of the group's members must have it open");
+    }
+}
+
+void tn__node_group_failure(const struct tn_node *node, const struct tn__member_change *change,
+                            struct tn__text *why)
+{
+    struct tn__placement placement;
+    tn__node_group_refusal(node, &change->order, change->error, why);
+    if (change->error == TN_ERROR_TIMEOUT && change->order.kind == TN_ORDER_CHANGE_GROUP &&
+        tn__replica_placement(node->replica, change->order.group, &placement) == TN_OK) {
+        add_obstacle(node, &placement, why);
     }
 }
 
@@ -159,7 +197,7 @@ void tn__node_group_unfounded(void *context, uint32_t key, int error)
 
 /* ---- Reporting changes ----------------------------------------------------------------------- */
 
-enum { IS_KNOWN = 1, IS_PLACED = 2, IS_SETTLED = 4, IS_MEMBER = 8, HAS_LEFT = 16 };
+enum { IS_KNOWN = 1, IS_PLACED = 2, IS_SETTLED = 4, IS_MEMBER = 8, HAS_LEFT = 16, IS_FORMER = 32 };
 
 static struct tn__group_members_report report_of(const struct tn_group_members *members)
 {
@@ -180,10 +218,15 @@ static void log_own_part(const struct tn_group *group, const struct tn_group_mem
 {
     struct tn_node *node = group->node;
     uint32_t changed = before ^ now;
-    if ((changed & (IS_MEMBER | HAS_LEFT)) == 0 || (now & IS_PLACED) == 0) {
+    if ((changed & (IS_MEMBER | HAS_LEFT | IS_FORMER)) == 0 || (now & IS_PLACED) == 0) {
         return;
     }
-    if ((now & HAS_LEFT) != 0 && (now & IS_MEMBER) != 0) {
+    if ((now & IS_FORMER) != 0) {
+        tn__node_log(node, TN_LEVEL_WARNING,
+                     "group %u was founded anew, and this member still has the former one. Close "
+                     "it, delete it (tn_group_delete), and open it again",
+                     group->id);
+    } else if ((now & HAS_LEFT) != 0 && (now & IS_MEMBER) != 0) {
         tn__node_log(node, TN_LEVEL_WARNING,
                      "group %u has this member again, but it has left since the group was opened. "
                      "Restart this member, or have its program open the group anew",
@@ -208,7 +251,8 @@ static void report_members(struct tn_group *group)
         return;
     }
     fill(group->node, &placement, &members);
-    const struct tn__group_members_report report = report_of(&members);
+    struct tn__group_members_report report = report_of(&members);
+    report.flags |= placement.key > group->key && members.is_member ? IS_FORMER : 0;
     if (memcmp(&report, &group->reported, sizeof(report)) == 0) {
         return;
     }

@@ -24,6 +24,9 @@ int tn__node_group_members_fill(struct tn_node *node, uint32_t id,
 /* Why the replica has refused this change of a group with this error, and the way out. */
 void tn__node_group_refusal(const struct tn_node *node, const struct tn__members_order *order,
                             int error, struct tn__text *why);
+/* The same for a change that has failed, with what it still waits for [loop]. */
+void tn__node_group_failure(const struct tn_node *node, const struct tn__member_change *change,
+                            struct tn__text *why);
 
 /* The replica's world. */
 void tn__node_group_placed(void *context);
