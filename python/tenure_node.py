@@ -508,7 +508,7 @@ class Node:
         self._change(_library().tn_node_group_dissolve, number, timeout)
 
     def delete_group(self, number: int) -> None:
-        """Delete the log of a closed group at this node: see tn_group_delete() in tenure/group.h."""
+        """Delete the log of a closed group here: see tn_group_delete() in tenure/group.h."""
         why = ctypes.create_string_buffer(512)
         error = self._call(_library().tn_group_delete, _group_number(number), why, len(why))
         _expect(error, why.value)

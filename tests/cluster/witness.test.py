@@ -110,7 +110,8 @@ def it_is_shown_and_serves_no_clients():
     if shutil.which("etcdctl") is None:
         suite.skip("X1_grpc_clients_use_the_full_members", "etcdctl is not installed")
     else:
-        seen = [run(["etcdctl", "--endpoints", three.endpoints, "put", "k", "v"]) for _ in range(12)]
+        seen = [run(["etcdctl", "--endpoints", three.endpoints, "put", "k", "v"])
+                for _ in range(12)]
         suite.check("X1_grpc_clients_use_the_full_members", all(one[0] == 0 for one in seen), seen)
     seen = tool(A, "leader", "move", "n1")
     suite.check("X10_no_hand_over_names_it", seen[0] != 0 and "witness" in seen[2], seen)

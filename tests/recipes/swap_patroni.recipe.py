@@ -22,7 +22,8 @@ class PatroniWorld(SwapWorld):
             hosts.skip(reason)
         super().__init__()
         self.bed = patroni.Bed(types.SimpleNamespace(
-            folder=SHARED, full_hosts=lambda: [f"{host.address}:2379" for host in self.members]), programs)
+            folder=SHARED,
+            full_hosts=lambda: [f"{host.address}:2379" for host in self.members]), programs)
 
     def logs(self):
         return f"{super().logs()}\n{self.bed.logs()}"

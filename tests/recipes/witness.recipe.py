@@ -81,8 +81,8 @@ def beyond_the_bound_the_cluster_waits_for_the_only_copy(world):
     world.await_roles("witness")
     world.lose("b")
     world.judge()
-    world.sh(world.host("a"), "for i in $(seq 12); do head -c 500000 /dev/zero | tenure put /big -; "
-                              "sleep 0.2; done")
+    world.sh(world.host("a"), "for i in $(seq 12); do head -c 500000 /dev/zero | "
+                              "tenure put /big -; sleep 0.2; done")
     world.lose("a")
     world.boot(world.host("b"))
     for name in "bc":

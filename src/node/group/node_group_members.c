@@ -201,8 +201,7 @@ enum { IS_KNOWN = 1, IS_PLACED = 2, IS_SETTLED = 4, IS_MEMBER = 8, HAS_LEFT = 16
 
 static struct tn__group_members_report report_of(const struct tn_group_members *members)
 {
-    struct tn__group_members_report report;
-    memset(&report, 0, sizeof(report));
+    struct tn__group_members_report report = {0};
     for (uint32_t i = 0; i < members->count; i++) {
         report.ids[i] = members->list[i].id;
         report.voters |= members->list[i].role == TN_ROLE_VOTER ? 1U << i : 0;
@@ -211,6 +210,13 @@ static struct tn__group_members_report report_of(const struct tn_group_members *
     report.flags = IS_KNOWN | members->is_placed * IS_PLACED | members->is_settled * IS_SETTLED |
                    members->is_member * IS_MEMBER | members->has_left * HAS_LEFT;
     return report;
+}
+
+static bool is_same_report(const struct tn__group_members_report *a,
+                           const struct tn__group_members_report *b)
+{
+    return memcmp(a->ids, b->ids, sizeof(a->ids)) == 0 && a->voters == b->voters &&
+           a->leaving == b->leaving && a->flags == b->flags;
 }
 
 static void log_own_part(const struct tn_group *group, const struct tn_group_members *members,
@@ -253,11 +259,11 @@ static void report_members(struct tn_group *group)
     fill(group->node, &placement, &members);
     struct tn__group_members_report report = report_of(&members);
     report.flags |= placement.key > group->key && members.is_member ? IS_FORMER : 0;
-    if (memcmp(&report, &group->reported, sizeof(report)) == 0) {
+    if (is_same_report(&report, &group->reported)) {
         return;
     }
     log_own_part(group, &members, group->reported.flags, report.flags);
-    memcpy(&group->reported, &report, sizeof(report));
+    group->reported = report;
     if (group->on_members != NULL) {
         group->on_members(group, &members, group->data);
     }
