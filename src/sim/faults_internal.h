@@ -242,7 +242,9 @@ void tn__faults_retime_all(struct tn__faults *faults);
 /* Send the request to `process`, or look for its answer. The result is as of tn__world_obey(). */
 int tn__faults_send_order(struct tn__faults *faults, struct tn__cluster_call *call,
                           uint32_t process);
-/* The same with MemberAdd for the newcomer. */
+/* Wait no longer for the answer, if one is pending. The request may still take effect. */
+void tn__faults_give_up(struct tn__cluster_call *call);
+/* As tn__faults_send_order(), with MemberAdd for the newcomer. */
 int tn__faults_reserve(struct tn__faults *faults, uint32_t process);
 
 #endif

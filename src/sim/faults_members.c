@@ -207,6 +207,7 @@ static void begin_change(struct tn__faults *faults)
         is_member && (uint32_t)__builtin_popcount(tn__roster_members(roster)) < faults->nodes_count;
     if (kind == 0 && is_member && tn__faults_all_sound(faults)) {
         cluster->leaver[0] = roster->names[place][0];
+        tn__faults_give_up(&cluster->removal);
         cluster->removal =
             call_for(TN_ORDER_REMOVE, roster->version % 3 != 0 ? roster->ids[place] : 0);
         faults->hits[TN_FAULT_MEMBERS]++;
@@ -311,6 +312,9 @@ static bool order_removal(struct tn__faults *faults, uint32_t process)
                      error != TN_ERROR_ONLY_COPY;
     bool is_busy = error == TN_ERROR_BUSY && !waits_for_an_orphan(faults);
     bool waits = cluster->moves || is_busy || (error == TN_ERROR_HELD && !faults->is_calm);
+    if (!waits) {
+        tn__faults_give_up(&cluster->removal);
+    }
     cluster->removal.order.member = waits ? cluster->removal.order.member : 0;
     return waits || error == TN_ERROR_VERSION;
 }

@@ -68,6 +68,15 @@ static int take_outcome(struct tn__cluster_call *call)
     return call->outcome == TN_ERROR_TIMEOUT ? TN_ERROR_BUSY : call->outcome;
 }
 
+void tn__faults_give_up(struct tn__cluster_call *call)
+{
+    if (call->stream != NULL && call->outcome == TN_ERROR_BUSY) {
+        call->outcome = TN_ERROR_TIMEOUT;
+        tell_judge(call);
+        call->stream = NULL;
+    }
+}
+
 int tn__faults_send_order(struct tn__faults *faults, struct tn__cluster_call *call,
                           uint32_t process)
 {

@@ -278,6 +278,10 @@ static void see_ended(struct tn__log_clients *clients, struct client *client,
         drop_id(client);
     } else if (outcome->error != TN_OK && outcome->error != TN_ERROR_NOT_LEADER &&
                client->once_client != 0) {
+        if (outcome->error == TN_ERROR_NOT_IN_GROUP) {
+            client->generation++;
+            wake_in(clients, client, clients->options.think_ns + 1);
+        }
         return; /* asked again when the client wakes */
     }
     if (--client->left == 0) {
