@@ -16,7 +16,9 @@
 void cluster_configurations(const struct cluster_node *node, struct tn_log_recovered *recovered)
 {
     struct tn_log_configurations *configurations = &recovered->configurations;
-    tn__log_configurations_begin(configurations, &node->options);
+    struct tn_log_options founded = node->options; /* G7: the group keeps its founder's window */
+    founded.window_slots = node->cluster->nodes[0].options.window_slots;
+    tn__log_configurations_begin(configurations, &founded);
     for (uint64_t slot = 1; slot <= recovered->committed; slot++) {
         const struct tn_log_value *value = &node->cluster->chosen[slot];
         if (value->kind == TN_LOG_VALUE_CONFIGURATION) {

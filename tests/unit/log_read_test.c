@@ -339,6 +339,22 @@ static void W3_a_damaged_member_does_not_vote_until_it_has_what_it_may_have_lost
     cluster_free(cluster);
 }
 
+static void W3_a_damaged_member_with_a_larger_window_heals_in_an_idle_group(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(3);
+    cluster_propose(cluster, 0, 10);
+    cluster_run(cluster, cluster->now + TN_SECOND);
+    cluster_crash(cluster, 2);
+    cluster->nodes[2].options.window_slots *= 16;
+    cluster->nodes[2].options.retain_slots *= 16;
+    damage(cluster, 2, 1);
+    assert_int_equal(log_cluster_status(cluster, 2).state, TN_LOG_STATE_DAMAGED);
+    cluster_run(cluster, cluster->now + 60 * TN_SECOND);
+    assert_int_equal(log_cluster_status(cluster, 2).state, TN_LOG_STATE_FOLLOWER);
+    cluster_free(cluster);
+}
+
 /* Its disk is to know what it should find there, if the damage grows later. */
 static void W3_before_a_damaged_member_votes_again_its_disk_says_how_far_it_has_all(void **state)
 {
@@ -434,6 +450,7 @@ int main(void)
         cmocka_unit_test(Reads_4_a_member_that_heard_nobody_does_not_know_its_age),
         cmocka_unit_test(Reads_4_a_leader_without_a_lease_is_as_fresh_as_its_majority),
         cmocka_unit_test(W3_a_damaged_member_does_not_vote_until_it_has_what_it_may_have_lost),
+        cmocka_unit_test(W3_a_damaged_member_with_a_larger_window_heals_in_an_idle_group),
         cmocka_unit_test(W3_before_a_damaged_member_votes_again_its_disk_says_how_far_it_has_all),
         cmocka_unit_test(W3_a_vote_under_way_cannot_choose_what_its_voter_has_lost),
         cmocka_unit_test(V4_without_its_promise_it_never_votes_again_and_still_learns),
