@@ -27,6 +27,12 @@ static void note_stored(struct tn__witness_judge *judge, const struct tn__sight 
     *stored = tn__larger(*stored, slot);
 }
 
+static void note_left(struct tn__witness_judge *judge, const struct tn__sight *sight)
+{
+    judge->left_at[sight->group][sight->process] =
+        tn__world_log_status(judge->world, sight->process, sight->group).committed;
+}
+
 uint32_t tn__witness_judge_holders(const struct tn__witness_judge *judge, uint32_t group,
                                    uint64_t slot)
 {
@@ -148,9 +154,11 @@ static void see_for_witnesses(void *context, const struct tn__sight *sight)
         note_stored(judge, sight, sight->recovered->committed);
     } else if (sight->kind == TN_SIGHT_PLACED &&
                tn__placement_excludes(sight->placement, sight->process)) {
-        judge->left_at[sight->group][sight->process] =
-            tn__world_log_status(judge->world, sight->process, sight->group).committed;
+        note_left(judge, sight);
     } else if (sight->kind == TN_SIGHT_COMMIT) {
+        if (tn__world_is_outside(judge->world, sight->process, sight->group)) {
+            note_left(judge, sight); /* a position from before has reached its disk */
+        }
         see_configurations(judge, sight);
     } else if (sight->process != TN_WORLD_NONE &&
                tn__world_is_witness(judge->world, sight->process)) {
