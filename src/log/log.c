@@ -498,7 +498,7 @@ static void on_retain(struct tn__log_turn *turn)
     struct tn_log *log = turn->log;
     bool discards = turn->event->kind == TN_LOG_EVENT_DISCARD;
     tn_assert(discards || turn->event->kind == TN_LOG_EVENT_RETAIN);
-    if (discards && log->passed < tn__log_committed(log)) {
+    if (discards && tn__log_committed(log) > 0) { /* also if only the checkpoint has these slots */
         log->passed = tn__log_committed(log);
         log->retained = log->passed + 1;
         tn__log_record_committed(turn);

@@ -263,6 +263,32 @@ static void X6_only_full_voters_count_as_having_stored(void **state)
     cluster_free(cluster);
 }
 
+static void X8_a_learner_gets_no_vote_for_what_it_has_only_in_memory(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(7);
+    const struct tn_log_value change = {
+        .voters = BIT(A) | BIT(W), .learners = BIT(B), .version = 2};
+    cluster->cut = BIT(B);
+    pass(cluster, 5 * TN_SECOND);
+    cluster_propose_configuration(cluster, A, &change);
+    propose(cluster, A, RING / 2 + 1);
+    cluster->cut = 0;
+    cluster->slow_disks = true;
+    for (uint32_t i = 0; i < 10; i++) { /* no write ends */
+        cluster->now += TN_SECOND;
+        cluster_fire(cluster, A);
+        cluster_fire(cluster, B);
+        cluster_deliver_all(cluster);
+    }
+    assert_int_equal(log_cluster_status(cluster, B).committed, cluster->committed);
+    assert_int_equal(tn__log_may_get_vote(cluster->nodes[A].log) & BIT(B), 0);
+    cluster->slow_disks = false;
+    pass(cluster, 5 * TN_SECOND);
+    assert_int_equal(tn__log_may_get_vote(cluster->nodes[A].log) & BIT(B), BIT(B));
+    cluster_free(cluster);
+}
+
 static void X1_it_does_not_lead_even_with_the_lease(void **state)
 {
     (void)state;
@@ -329,6 +355,7 @@ int main(void)
         cmocka_unit_test(X5_without_the_only_copy_the_group_waits),
         cmocka_unit_test(X5_a_slot_that_is_committed_only_in_memory_is_not_offered),
         cmocka_unit_test(X6_only_full_voters_count_as_having_stored),
+        cmocka_unit_test(X8_a_learner_gets_no_vote_for_what_it_has_only_in_memory),
         cmocka_unit_test(X1_it_does_not_lead_even_with_the_lease),
         cmocka_unit_test(X10_its_chain_of_checksums_stops_no_member),
         cmocka_unit_test(a_position_with_wrong_configurations_is_refused),
