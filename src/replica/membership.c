@@ -325,7 +325,7 @@ bool tn__members_next_voters(const struct tn__roster *from, const struct tn__mem
 {
     tn_member_set leavers = keeping_full_majorities(from, view, from->voters & from->leaving);
     tn_member_set dead = leavers & ~view->connected;
-    leavers &= ~view->placed_voters;
+    leavers &= ~view->placed_voters | from->witnesses; /* a witness need not lead its groups */
     tn_member_set ready = ready_to_vote(from, view);
     tn_member_set gone = lowest(dead != 0 ? dead : leavers);
     tn_member_set rest = from->voters & ~gone;

@@ -237,7 +237,7 @@ static bool is_orphan(const struct tn__faults *faults, const struct tn__roster *
 static bool is_surplus(const struct tn__roster *roster, uint32_t place, tn_member_set gone)
 {
     tn_member_set full = tn__roster_members(roster) & ~roster->witnesses;
-    tn_member_set voters = roster->voters | (gone == 0 ? roster->wanted | full : 0);
+    tn_member_set voters = roster->voters | (gone == 0 ? roster->wanted | full : roster->ready);
     return ((voters & roster->witnesses & ~roster->leaving) >> place & 1U) != 0 &&
            !tn__has_full_majorities(voters & ~roster->leaving & ~gone, roster->witnesses);
 }

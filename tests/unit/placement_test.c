@@ -184,6 +184,20 @@ static void X2_a_witness_waits_while_a_full_voter_may_have_to_be_removed(void **
     assert_int_equal(next.voters, B | C);
 }
 
+/* G1 may keep its successor in a group from voting until it has given that vote back. */
+static void G11_only_a_full_member_keeps_its_vote_in_the_cluster_for_its_groups(void **state)
+{
+    (void)state;
+    struct tn__roster roster = cluster_of(4, D);
+    const struct tn__members_view view = {.connected = ALL, .placed_voters = ALL};
+    tn_member_set voters;
+    roster.leaving = C;
+    assert_false(tn__members_next_voters(&roster, &view, &voters));
+    roster.leaving = D;
+    assert_true(tn__members_next_voters(&roster, &view, &voters));
+    assert_int_equal(voters, A | B | C);
+}
+
 static void an_added_member_replaces_none_and_leaves_a_place_for_its_node(void **state)
 {
     (void)state;
@@ -213,6 +227,7 @@ int main(void)
         cmocka_unit_test(X2_each_majority_of_a_group_has_a_full_voter),
         cmocka_unit_test(X2_each_majority_of_the_cluster_has_a_full_voter),
         cmocka_unit_test(X2_a_witness_waits_while_a_full_voter_may_have_to_be_removed),
+        cmocka_unit_test(G11_only_a_full_member_keeps_its_vote_in_the_cluster_for_its_groups),
         cmocka_unit_test(an_added_member_replaces_none_and_leaves_a_place_for_its_node),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
