@@ -319,13 +319,26 @@ static tn_member_set next_to_vote(const struct tn__roster *from, tn_member_set r
     return lowest((ready & ~from->witnesses) != 0 ? ready & ~from->witnesses : ready);
 }
 
+/* G11: the leavers that keep their votes, so that they can lead their groups. Those wait for their
+ * new members. If G1 lets one of these vote only after a leaver, they would wait for each other. */
+static tn_member_set kept_for_groups(const struct tn__roster *from,
+                                     const struct tn__members_view *view)
+{
+    for (tn_member_set left = from->ready & ~from->held; left != 0; left &= left - 1) {
+        if (!keeps_lists(from, view, from->voters | lowest(left))) {
+            return view->last_placed_voters & ~from->witnesses;
+        }
+    }
+    return view->placed_voters & ~from->witnesses;
+}
+
 /* Replace a dead member by removing it first, a living one by adding the new one first. */
 bool tn__members_next_voters(const struct tn__roster *from, const struct tn__members_view *view,
                              tn_member_set *voters)
 {
     tn_member_set leavers = keeping_full_majorities(from, view, from->voters & from->leaving);
     tn_member_set dead = leavers & ~view->connected;
-    leavers &= ~view->placed_voters | from->witnesses; /* a witness need not lead its groups */
+    leavers &= ~kept_for_groups(from, view);
     tn_member_set ready = ready_to_vote(from, view);
     tn_member_set gone = lowest(dead != 0 ? dead : leavers);
     tn_member_set rest = from->voters & ~gone;

@@ -601,7 +601,9 @@ static bool next_voters(const struct tn__replica *replica, const struct tn__memb
     tn_log_status(cluster_group(replica)->log, replica->now, &status);
     able.connected &= status.able;
     if (replica->members.roster.leaving != 0) {
-        able.placed_voters = tn__replica_placed_members(replica).voters;
+        const struct tn__placed_members placed = tn__replica_placed_members(replica);
+        able.placed_voters = placed.voters;
+        able.last_placed_voters = placed.last_voters;
     }
     return status.able != 0 && tn__members_next_voters(&replica->members.roster, &able, voters);
 }

@@ -86,6 +86,7 @@ int tn__replica_propose_placement(struct tn__replica *replica,
 struct tn__placed_members {
     tn_member_set members;
     tn_member_set voters;
+    tn_member_set last_voters; /* of the groups whose full voters all leave the cluster */
 };
 struct tn__placed_members tn__replica_placed_members(const struct tn__replica *replica);
 

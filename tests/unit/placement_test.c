@@ -10,6 +10,7 @@
 
 #include <tenure/error.h>
 
+#include "base/crc32c.h"
 #include "replica/membership.h"
 
 enum { A = 1, B = 2, C = 4, D = 8, ALL = 15 };
@@ -184,7 +185,6 @@ static void X2_a_witness_waits_while_a_full_voter_may_have_to_be_removed(void **
     assert_int_equal(next.voters, B | C);
 }
 
-/* G1 may keep its successor in a group from voting until it has given that vote back. */
 static void G11_only_a_full_member_keeps_its_vote_in_the_cluster_for_its_groups(void **state)
 {
     (void)state;
@@ -196,6 +196,23 @@ static void G11_only_a_full_member_keeps_its_vote_in_the_cluster_for_its_groups(
     roster.leaving = D;
     assert_true(tn__members_next_voters(&roster, &view, &voters));
     assert_int_equal(voters, A | B | C);
+}
+
+static void G11_a_leaver_goes_first_if_G1_keeps_its_successor_from_voting(void **state)
+{
+    (void)state;
+    const struct tn__listed list = {2, {tn__crc32c(0, "a", 1), tn__crc32c(0, "b", 1)}};
+    const struct tn__listed lists[5] = {list, list};
+    struct tn__members_view view = {.connected = UINT32_MAX, .placed_voters = ALL, .lists = lists};
+    struct tn__roster roster = cluster_of(5, 0);
+    tn_member_set voters;
+    roster.ready = roster.voters & ~ALL;
+    roster.voters = ALL;
+    roster.leaving = C;
+    assert_true(tn__members_next_voters(&roster, &view, &voters));
+    assert_int_equal(voters, A | B | D);
+    view.last_placed_voters = C; /* nobody else could lead its group */
+    assert_false(tn__members_next_voters(&roster, &view, &voters));
 }
 
 static void an_added_member_replaces_none_and_leaves_a_place_for_its_node(void **state)
@@ -228,6 +245,7 @@ int main(void)
         cmocka_unit_test(X2_each_majority_of_the_cluster_has_a_full_voter),
         cmocka_unit_test(X2_a_witness_waits_while_a_full_voter_may_have_to_be_removed),
         cmocka_unit_test(G11_only_a_full_member_keeps_its_vote_in_the_cluster_for_its_groups),
+        cmocka_unit_test(G11_a_leaver_goes_first_if_G1_keeps_its_successor_from_voting),
         cmocka_unit_test(an_added_member_replaces_none_and_leaves_a_place_for_its_node),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
