@@ -107,12 +107,12 @@ mutants: build ## put faults into the code, one at a time, and show that each is
 	@python3 tools/mutants.py
 	@python3 tools/faults.py
 
-patroni: build ## PostgreSQL with Patroni on three servers; SERVER=etcd tries etcd, WITNESS=1 a witness
+patroni: build ## PostgreSQL with Patroni on three servers; also with SERVER=etcd, WITNESS=1
 	@tools/setup.sh patroni
 	@tools/unpack.sh prometheus || true
 	@tests/cluster/patroni.py $(SERVER) $(if $(WITNESS),--witness)
 
-kubernetes: build ## a Kubernetes API server on three servers; SERVER=etcd tries etcd, WITNESS=1 a witness
+kubernetes: build ## a Kubernetes API server on three; also with SERVER=etcd, WITNESS=1
 	@tools/unpack.sh kubernetes || true
 	@tools/unpack.sh prometheus || true
 	@tests/cluster/kubernetes.py $(SERVER) $(if $(WITNESS),--witness)
