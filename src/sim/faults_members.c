@@ -242,6 +242,18 @@ static bool is_surplus(const struct tn__roster *roster, uint32_t place, tn_membe
            !tn__has_full_majorities(voters & ~roster->leaving & ~gone, roster->witnesses);
 }
 
+/* The member in this place, or a witness that is in the way of its removal: a learner if there is
+ * one. */
+static uint32_t first_to_remove(const struct tn__roster *roster, uint32_t place)
+{
+    tn_member_set surplus = 0;
+    for (uint32_t i = 0; i < roster->count; i++) {
+        surplus |= is_surplus(roster, i, 1U << place) ? 1U << i : 0;
+    }
+    surplus = (surplus & ~roster->voters) != 0 ? surplus & ~roster->voters : surplus;
+    return surplus != 0 ? (uint32_t)__builtin_ctz(surplus) : place;
+}
+
 /* A newcomer that has given up may have been admitted all the same. A machine that is lost may have
  * no successor. And a member that has lost its promises never votes again (V4): if another one is
  * to leave meanwhile, that waits until the operator has removed the first. All of these are to
@@ -258,11 +270,7 @@ static void remove_useless(struct tn__faults *faults)
         cluster->mute_looks += stays && is_mute;
         if (is_orphan(faults, roster, i) || is_surplus(roster, i, 0) ||
             (stays && is_mute && cluster->mute_looks > MUTE_LOOKS)) {
-            uint32_t first = 0;
-            while (first < roster->count && !is_surplus(roster, first, 1U << i)) {
-                first++;
-            }
-            cluster->leaver[0] = roster->names[first < roster->count ? first : i][0];
+            cluster->leaver[0] = roster->names[first_to_remove(roster, i)][0];
             cluster->mute_looks = 0;
         }
     }
@@ -329,6 +337,13 @@ static void promote(struct tn__faults *faults, uint32_t process)
     tn_member_set due = draw == 0  ? tn__roster_members(roster) & ~roster->voters
                         : draw < 4 ? roster->held
                                    : 0;
+    if (faults->is_calm && (due & ~roster->witnesses) != 0) { /* X2: a witness may wait for it */
+        due &= ~roster->witnesses;
+        if (tn__roster_names_witness(roster, call->order.member)) {
+            tn__faults_give_up(call);
+            call->order.member = 0;
+        }
+    }
     if (call->order.member == 0 && due != 0) {
         /* G1 may allow one learner its vote only after another. */
         bool takes_last = faults->is_calm && faults->world->now / TN_SECOND % 2 == 1;
