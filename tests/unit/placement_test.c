@@ -206,7 +206,7 @@ static void G11_a_leaver_goes_first_if_G1_keeps_its_successor_from_voting(void *
     struct tn__members_view view = {.connected = UINT32_MAX, .placed_voters = ALL, .lists = lists};
     struct tn__roster roster = cluster_of(5, 0);
     tn_member_set voters;
-    roster.ready = roster.voters & ~ALL;
+    roster.ready = roster.voters - ALL;
     roster.voters = ALL;
     roster.leaving = C;
     assert_true(tn__members_next_voters(&roster, &view, &voters));
