@@ -358,19 +358,6 @@ static enum tn__calling on_calling(void *context)
                : (enum tn__calling)process->calling;
 }
 
-static bool on_witness_note(void *context, tn_node_id from, struct tn__span bytes)
-{
-    struct tn__world_process *process = context;
-    struct tn__buffer reply = {0};
-    bool is_note = tn__etcd_witness_note(&process->witness, bytes, tn__sim_now(process),
-                                         &tn__sim_memory, &reply);
-    if (reply.length > 0) {
-        tn__replica_send_note(process->replica, from, reply.bytes, reply.length);
-    }
-    tn__note_drop(&reply, &tn__sim_memory);
-    return is_note;
-}
-
 static void on_placed(void *context)
 {
     const struct tn__world_process *process = context;
@@ -403,7 +390,7 @@ static void add_changes(struct tn__world_process *process, struct tn__replica_op
     options->world.unfounded = on_unfounded;
     options->world.lists = process->greeting.listed;
     if (tn__world_is_witness(world, process->index)) {
-        options->world.note = on_witness_note;
+        options->world.note = tn__sim_service_on_witness_note;
         options->witness_bytes_max = world->options.witness_bytes;
         process->witness = tn__etcd_witness_start(tn__sim_now(process));
     }

@@ -381,6 +381,19 @@ static void send_note(void *context, tn_node_id to, struct tn__span note)
     }
 }
 
+bool tn__sim_service_on_witness_note(void *context, tn_node_id from, struct tn__span bytes)
+{
+    struct tn__world_process *process = context;
+    struct tn__buffer reply = {0};
+    bool is_note = tn__etcd_witness_note(&process->witness, bytes, tn__sim_now(process),
+                                         &tn__sim_memory, &reply);
+    if (reply.length > 0) {
+        tn__replica_send_note(process->replica, from, reply.bytes, reply.length);
+    }
+    tn__note_drop(&reply, &tn__sim_memory);
+    return is_note;
+}
+
 bool tn__sim_service_on_note(void *context, tn_node_id from, struct tn__span bytes)
 {
     const struct tn__world_process *process = context;
