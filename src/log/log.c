@@ -178,6 +178,7 @@ struct tn_log *tn__own_log_init(void *memory, const struct tn_log_options *optio
     begin_quietly(log);
     for (uint32_t i = 0; i < TN_LOG_NODES_MAX; i++) {
         const struct tn_log_forwarded *forwarded = &recovered->forwarded[i];
+        log->forwarded_before[i] = *forwarded;
         if (forwarded->node != 0 && forwarded->node == options->nodes[i] && i != options->self) {
             log->peers[i].restart_word = forwarded->restart_word;
             log->peers[i].forward_stamp = forwarded->stamp;

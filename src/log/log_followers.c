@@ -70,11 +70,21 @@ void tn__log_on_member(struct tn__log_turn *turn)
         return;
     }
     tn__log_forwards_lost(turn, member);
+    struct tn_log_forwarded *before = &log->forwarded_before[member];
+    if (log->options.nodes[member] != 0) {
+        *before = (struct tn_log_forwarded){.restart_word = log->peers[member].restart_word,
+                                            .stamp = log->peers[member].forward_stamp,
+                                            .node = log->options.nodes[member]};
+    }
     log->options.nodes[member] = (tn_node_id)turn->event->number;
     bool leads = log->proposer.phase == TN__LOG_LEADING;
     log->peers[member] = (struct tn__log_peer){.next = leads ? log->proposer.next : 1,
                                                .acknowledged = leads ? log->proposer.next - 1 : 0,
                                                .resend_at = TN_TIME_NEVER};
+    if (before->node != 0 && before->node == log->options.nodes[member]) { /* N4 */
+        log->peers[member].restart_word = before->restart_word;
+        log->peers[member].forward_stamp = before->stamp;
+    }
     log->leader = log->leader == member ? TN__LOG_NOBODY : log->leader;
     if (log->fetch_from == member) {
         log->fetch_from = TN__LOG_NOBODY;

@@ -15,10 +15,11 @@
  *
  * A forward names the incarnation that it is meant for and has a stamp that rises. A leader that
  * gets one twice, late, or after a restart drops it. It knows the newest stamp of each member also
- * when the group was closed and is opened again (tn_log_forwarded()). So a copy in the network is
- * never a second proposal. Answers give the stamp back. No two incarnations share one, nor does a
- * group that is opened again: an answer to an earlier one's forward would be taken for that of a
- * forward under way, which then would be proposed twice. */
+ * when the group was closed and is opened again (tn_log_forwarded()), and when the member has left
+ * the group and is back. So a copy in the network is never a second proposal. Answers give the
+ * stamp back. No two incarnations share one, nor does a group that is opened again: an answer to an
+ * earlier one's forward would be taken for that of a forward under way, which then would be
+ * proposed twice. */
 #include "base/assert.h"
 #include "log/log_machine.h"
 

@@ -231,6 +231,8 @@ struct tn_log {
     tn_member_set held_by;
     tn_time ask_at; /* R1: no request for a read lease before */
     struct tn__log_peer peers[TN_LOG_NODES_MAX + 1];
+    /* N4: of the member that had the place before it became free. It may come back (G8). */
+    struct tn_log_forwarded forwarded_before[TN_LOG_NODES_MAX];
 
     uint64_t applied;
     uint64_t recovery_end; /* the highest slot that the last Phase 1 reported */

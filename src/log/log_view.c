@@ -50,6 +50,7 @@ void tn_log_forwarded(const struct tn_log *log, struct tn_log_forwarded forwarde
         forwarded[i] = (struct tn_log_forwarded){.restart_word = log->peers[i].restart_word,
                                                  .stamp = log->peers[i].forward_stamp,
                                                  .node = log->options.nodes[i]};
+        forwarded[i] = log->options.nodes[i] != 0 ? forwarded[i] : log->forwarded_before[i];
     }
 }
 

@@ -173,6 +173,20 @@ static void N4_a_copy_that_comes_after_the_group_was_opened_again_is_not_taken(v
     copy_comes_late(reopen_leader);
 }
 
+static void member_leaves_and_returns(struct log_cluster *cluster)
+{
+    struct tn_log_event event = {.kind = TN_LOG_EVENT_MEMBER, .from = 1};
+    cluster_step(cluster, 0, &event);
+    event.number = cluster->nodes[0].options.nodes[1];
+    cluster_step(cluster, 0, &event);
+}
+
+static void N4_a_copy_that_comes_after_its_sender_has_left_and_returned_is_not_taken(void **state)
+{
+    (void)state;
+    copy_comes_late(member_leaves_and_returns);
+}
+
 /* A member was started again, and the leader has opened its group again. First comes something that
  * the member's former process has sent: it says nothing about the present one. */
 static void N4_a_late_word_of_a_former_process_forgets_no_forward(void **state)
@@ -589,6 +603,7 @@ int main(void)
         cmocka_unit_test(N4_a_forward_to_a_leader_that_has_left_is_lost_soon),
         cmocka_unit_test(N4_a_copy_that_comes_after_the_leaders_restart_is_not_taken),
         cmocka_unit_test(N4_a_copy_that_comes_after_the_group_was_opened_again_is_not_taken),
+        cmocka_unit_test(N4_a_copy_that_comes_after_its_sender_has_left_and_returned_is_not_taken),
         cmocka_unit_test(N4_a_late_word_of_a_former_process_forgets_no_forward),
         cmocka_unit_test(N4_a_forward_of_a_former_process_is_not_taken_after_the_group_was_opened),
         cmocka_unit_test(N4_an_answer_to_a_forward_of_an_earlier_incarnation_is_not_taken),
