@@ -107,8 +107,9 @@ static bool may_replace(const struct tn__roster *roster, uint32_t place,
 static bool keeps_lists(const struct tn__roster *from, const struct tn__members_view *view,
                         tn_member_set voters)
 {
-    const struct tn__lists_view before = {from, view->lists, view->connected, from->voters};
-    const struct tn__lists_view after = {from, view->lists, view->connected, voters};
+    tn_member_set known = view->connected | view->damaged;
+    const struct tn__lists_view before = {from, view->lists, known, from->voters};
+    const struct tn__lists_view after = {from, view->lists, known, voters};
     return view->lists == NULL ||
            (is_majority(view->connected, from->voters) && tn__lists_allow(&before, &after));
 }

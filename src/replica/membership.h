@@ -65,9 +65,10 @@ struct tn__newcomer {
 
 /* Which members a node can see. */
 struct tn__members_view {
-    tn_member_set connected;          /* the node itself included */
-    tn_member_set lost;               /* not connected for TN_MEMBER_LOST_NS */
-    tn_member_set needed;             /* X6: each has the only copy of a part of some group */
+    tn_member_set connected; /* the node itself included */
+    tn_member_set damaged;   /* left out of `connected` as they can't vote. Their lists are known */
+    tn_member_set lost;      /* not connected for TN_MEMBER_LOST_NS */
+    tn_member_set needed;    /* X6: each has the only copy of a part of some group */
     tn_member_set placed_voters;      /* G11: they vote in a group with members of its own */
     tn_member_set last_placed_voters; /* of these: no full voter stays in such a group */
     uint32_t places;                  /* that members can have: up to TN_MEMBERS_MAX */

@@ -600,6 +600,7 @@ static bool next_voters(const struct tn__replica *replica, const struct tn__memb
     struct tn__members_view able = *view;
     tn_log_status(cluster_group(replica)->log, replica->now, &status);
     able.connected &= status.able;
+    able.damaged = view->connected & ~status.able;
     if (replica->members.roster.leaving != 0) {
         const struct tn__placed_members placed = tn__replica_placed_members(replica);
         able.placed_voters = placed.voters;

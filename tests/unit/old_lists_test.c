@@ -99,11 +99,29 @@ static void G1_a_list_that_is_outvoted_already_holds_no_newcomer_back(void **sta
     assert_int_equal(admit(&model, 0, &view), TN_OK);
 }
 
+/* One founder has dropped its list, so the other one can't found a cluster. */
+static void G1_the_list_of_a_damaged_member_is_known(void **state)
+{
+    (void)state;
+    struct model model;
+    tn_member_set voters;
+    found(&model, 5);
+    model.listed = model.list.count = 2;
+    model.roster.voters = 0xf;
+    model.roster.ready = 0x10;
+    struct tn__members_view view = view_of(&model, 1);
+    assert_false(tn__members_next_voters(&model.roster, &view, &voters));
+    view.damaged = 1;
+    assert_true(tn__members_next_voters(&model.roster, &view, &voters));
+    assert_int_equal(voters, 0x1f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(G1_three_founders_admit_three_more_and_then_one_must_drop_its_list),
         cmocka_unit_test(G1_a_list_that_is_outvoted_already_holds_no_newcomer_back),
+        cmocka_unit_test(G1_the_list_of_a_damaged_member_is_known),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
