@@ -169,12 +169,23 @@ static void enter_age_query_state(struct tn__service *service, enum tn__etcd_sur
     survey->gives_up = false;
 }
 
+/*
+ * May an outage end now (Y13)? A member that has the leader's lease but is not ready yet takes no
+ * renewals. A query without leases needs no reply, so it can finish in that time.
+ */
+static bool can_end_outage(const struct tn__service *service)
+{
+    const struct tn__standing *standing = &service->renewals.standing;
+    return standing->tenure != 0 &&
+           (standing->version != 0 || tn__etcd_view(service).owner != standing->self);
+}
+
 static void finish_age_query(struct tn__service *service)
 {
     struct tn__etcd_survey *survey = &service->renewals.survey;
     enter_age_query_state(service, TN_ETCD_SURVEY_IDLE);
     survey->has_finished = true;
-    if (service->renewals.standing.tenure != 0) { /* Y13 */
+    if (can_end_outage(service)) {
         survey->outage_at = TN_TIME_NEVER;
     }
     survey->voters = service->renewals.standing.voters;
@@ -246,7 +257,7 @@ void tn__etcd_age_query_update(struct tn__service *service, const struct tn__sta
     if (former->version != 0 || has_loaded || has_other_voters || is_led_again) {
         enter_age_query_state(service, TN_ETCD_SURVEY_IDLE);
     }
-    bool awaits_ages = survey->outage_at != TN_TIME_NEVER && standing->tenure != 0;
+    bool awaits_ages = survey->outage_at != TN_TIME_NEVER && can_end_outage(service);
     bool is_current =
         survey->has_finished && !awaits_ages && are_same_voters(&survey->voters, &standing->voters);
     if (survey->state == TN_ETCD_SURVEY_IDLE && !is_current && /* Y8 */

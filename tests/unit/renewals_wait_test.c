@@ -266,6 +266,25 @@ static void Y13_a_member_that_was_paused_has_seen_no_leader(void **state)
     expect_end_in_time();
 }
 
+/* B has the leader's lease, but its record is not committed, so it takes no renewal. Its store has
+ * no lease at first, so its survey needs no reply. */
+static void Y13_an_outage_lasts_until_the_owner_is_ready(void **state)
+{
+    (void)state;
+    revoke_lease();
+    world.owner = NOBODY;
+    pass(2);
+    world.owner = B;
+    world.owner_record = 0;
+    world.tenures += 1;
+    pass(1);
+    grant_lease();
+    pass(TTL / 2);
+    world.promised_until += TTL / 2 * TN_SECOND;
+    lead(B);
+    expect_end_in_time();
+}
+
 static int begin(void **state)
 {
     (void)state;
@@ -290,6 +309,7 @@ int main(void)
         STORY(Y13_time_without_a_leader_does_not_count),
         STORY(Y13_the_leader_after_next_knows_that_too),
         STORY(Y13_a_member_that_was_paused_has_seen_no_leader),
+        STORY(Y13_an_outage_lasts_until_the_owner_is_ready),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
