@@ -154,7 +154,7 @@ static void move_group(struct tn__faults *faults, uint32_t process)
         order_change(faults, call, process, group, added, is_risky ? 0 : removed);
     } else if (faults->is_calm && placement.version != 0 && !tn__faults_placements_rest(faults) &&
                ++faults->stuck_polls > STUCK_POLLS) {
-        faults->stuck_polls = 0;
+        faults->stuck_polls = is_stuck ? 0 : STUCK_POLLS / 8 * 7; /* soon it tries another group */
         order_change(faults, call, process, group,
                      roster->voters & ~roster->witnesses & ~roster->leaving, 0);
     }

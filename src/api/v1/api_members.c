@@ -118,8 +118,11 @@ static void refuse(struct tn__connection *connection, int error, tn_node_id id, 
     } else if (error == TN_ERROR_ONLY_COPY && place >= 0) {
         uint32_t key = tn__replica_only_copy(replica, (uint32_t)place);
         bool is_placed = key == tn__replica_placed_only_on(replica, (uint32_t)place);
-        snprintf(text, sizeof(text), "it has the only copy of %s. %s",
+        snprintf(text, sizeof(text), "it has the only copy of %s%s. %s",
                  tn__group_name(key & TN_GROUP_ID_MAX).text,
+                 is_placed && replica->members.roster.witnesses != 0
+                     ? ", or witnesses would be a majority there"
+                     : "",
                  is_placed ? "First give that group another member (tenure groups add), or give it "
                              "up (tenure groups dissolve)"
                            : "Start it, and wait until another full member has caught up");
