@@ -33,7 +33,7 @@ STORIES = {
     "log_reconfiguration_prepare": "Members join",
 }
 BREAKS = ("break_restart_wait", "break_one_grant", "break_repeated_answer", "break_reports_ignored")
-SCRIPTS = ("player.js", "draw.js", "page.js")
+SCRIPTS = ("player.js", "sentences.js", "draw.js", "page.js")
 MANUAL = ("lease.md", "log.md", "simulation.md")
 
 # The scenario player and its dependencies. No scenario starts the etcd server, so the server's host

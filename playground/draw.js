@@ -224,7 +224,8 @@ function linkCommands(a, b) {
 
 /** @param {Message} message */
 function messageCommands({from, to, label, state, words}) {
-    const name = html("span", {}, `${from} → ${to} `, html("code", {}, label));
+    const name = html("span", {}, `${from} → ${to} `, html("code", {}, label),
+        html("span", {class: "ballots quiet"}, ballotsSentence(label)));
     return state === "waits" ? [name, html("span", {class: "quiet"}, "waits at the paused node")] :
         [name, commandButton("deliver", "Deliver", `deliver ${words}`),
             commandButton("drop", "Drop", `drop ${words}`),
@@ -308,12 +309,14 @@ function logFacts(cluster, {promise, slots}) {
 /** @param {Cluster} cluster @param {Member} node @param {string} value */
 function drawCard(cluster, node, value) {
     const [word, style] = standingOf(node);
+    const promise = (node.log ?? node.lease)?.promise;
     return html("li", {id: `node-${node.id}`, class: `card ${style}`},
         html("div", {class: "row"}, html("h3", {}, `Node ${node.id}`),
             html("span", {class: "standing"}, word),
             html("span", {class: "row"}, ...nodeCommands(cluster, node, value))),
         node.lease ? leaseFacts(cluster, node.lease) : "",
-        node.log ? logFacts(cluster, node.log) : "");
+        node.log ? logFacts(cluster, node.log) : "",
+        promise ? html("p", {class: "promise quiet"}, promiseSentence(promise)) : "");
 }
 
 /** @param {Cluster} cluster @param {string} value the next one to propose */

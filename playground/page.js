@@ -5,7 +5,7 @@
 // step. A click appends a command after the current step, and discards all later commands. So the
 // page keeps no cluster state, and `tenure-sim play` gives the same result.
 
-const STEP_MS = 1700; // time per step during autoplay
+const STEP_MS = 1700; // time per step during autoplay, at normal speed
 const HISTORY_MAX = 200; // number of steps in the history list
 
 /** The symbols in the texts of rules. */
@@ -47,6 +47,12 @@ let queue = Promise.resolve();
 
 // ---- Changes of the run
 
+function scheduleStep() {
+    const speed = Number(/** @type {HTMLSelectElement} */ (byId("speed")).value);
+    clearTimeout(playTimer);
+    playTimer = isPlaying ? window.setTimeout(forward, STEP_MS / speed) : 0;
+}
+
 /**
  * Changes are made one after the other. One that fails leaves the run as it was.
  * @param {(run: Run) => Promise<Run | undefined>} make
@@ -64,8 +70,7 @@ function change(make) {
         }
         byId("error").textContent = error ?? "";
         draw();
-        clearTimeout(playTimer);
-        playTimer = isPlaying ? window.setTimeout(forward, STEP_MS) : 0;
+        scheduleStep();
         byId("main").setAttribute("aria-busy", "false");
     });
 }
@@ -269,7 +274,7 @@ function drawJudge({whole, at, weakened}) {
         filled(button(`objection-${i}`, `Step ${step + 1}`, () => seek(() => step)),
             {class: "rule"}, []),
         ` Node ${node}: `, html(rule === weakened?.shows ? "strong" : "span", {title: text},
-            text.split(/;| \(ballot/)[0]), ". ",
+            objectionSentence({step, node, rule, text})), " ",
         DATA.rules[rule] ? ruleLink(`invariant-${i}`, rule) : rule));
     byId("main").classList.toggle("broken", objections.length > 0);
     byId("judge").replaceChildren(...objections.length === 0 ? [] : [
@@ -368,6 +373,7 @@ function begin() {
             seek(at => at);
         }
     });
+    byId("speed").addEventListener("change", () => change(async run => run));
     byId("share").addEventListener("click", share);
     byId("save").addEventListener("click", save);
     addEventListener("hashchange", openAddress);

@@ -198,6 +198,22 @@ def newcomer(window):
     window.clicks("#lock-1", "#play", "#play")
     suite.check("pause_stops_it", window.text("#play") == "Play" and window.steps()[0] >= 3
                 and window.value("playTimer") == 0)
+    window.value("void (window.setTimeout = (wait => (next, ms) =>"
+                 " wait(next, window.lastWait = ms))(setTimeout))")
+    window.enter("#speed", DOWN)
+    window.click("#play")
+    cluster.wait_for(lambda: window.value("window.lastWait === STEP_MS / 2.5"))
+    window.clicks("#play")
+    suite.check("a_menu_sets_the_speed", window.value("byId('speed').value") == "2.5")
+    unexplained = window.value("Object.keys(DATA.rules).filter(name => /^inv\\.[LP]/.test(name)"
+                               " && !OBJECTIONS[name])")
+    suite.check("each_invariant_has_a_plain_sentence", not unexplained, unexplained)
+    words = window.value("['c1+2.1#2', '1.3:4.2', '7.1.3', '1.1+', '0.5s'].map(ballotWords)")
+    suite.check("each_kind_of_ballot_has_words", words == [
+        "attempt 2 of node 1 after its restart",
+        "attempt 4 of node 2, as the leader with token 1.3",
+        "attempt 1 of node 3, as the leader with token 7",
+        "attempt 1 of node 1, which was released", None], words)
     window.enter("#weakened", DOWN)
     suite.check("the_switch_weakens_any_run",
                 window.value("run.weakened.mutant") == "restart-wait-ignored")
@@ -220,6 +236,8 @@ def own_lock(window):
         "promise 1.1 accepted 1.1 timer owns for 3.97 s",
         "promise 1.1 accepted 1.1 timer granted to 1 for 3.99 s",
         "promise none accepted none timer off"] and len(window.texts(".cross")) == 2, cards)
+    suite.check("a_promise_is_a_sentence", window.texts(".promise")[1:] == [
+        "It refuses each ballot below 1.1: attempt 1 of node 1.", "It has promised nothing yet."])
     seen = []
     for selector in ("#pause-2", "#pause-2", "#life-2", "#life-2"):
         window.enter(selector)
@@ -237,6 +255,10 @@ def own_log(window):
     window.pretend(1200, "light")
     window.visit(story="log_5")
     window.clicks("#propose-1", ".message", "#repeat")
+    window.clicks(".message")
+    suite.check("a_message_explains_its_ballot",
+                "is attempt 1 of node 1, as the leader" in window.text("#selection"),
+                window.text("#selection"))
     suite.check("a_value_is_accepted_first",
                 window.texts("#node-1 .slot:not(.committed)") == ["2a"], window.text("#cards"))
     window.clicks("#step", "#step")
@@ -283,7 +305,7 @@ def bad_links(window):
 
 
 def picture(window):
-    window.pretend(1100, "light", 712)
+    window.pretend(1100, "light", 772)
     window.visit(story="break_restart_wait", weakened="restart-wait-ignored", step=99)
     window.value("document.activeElement.blur()")
     window.value("void (document.documentElement.style.overflow = 'hidden')")
