@@ -58,6 +58,7 @@ test: $(if $(ONLY),setup,build) ## the quick set of tests; ONLY=pattern: some of
 	@$(FOR_TESTS)
 	@tools/setup.sh test $(if $(filter-out test,$(SETS)),ci) || true
 	@tools/unpack.sh etcd || true
+	@tools/unpack.sh nginx || true
 	@$(TEST) --build build $(SETS:%=--set %)
 
 long: ## all that make test and .ci/run leave out; goes on where it was stopped. ONLY=steps

@@ -6,6 +6,7 @@
 #   tools/unpack.sh etcd-bookworm   etcd-bookworm/etcd: Debian 12's, also on another release
 #   tools/unpack.sh etcd-trixie     etcd-trixie/etcd: Debian 13's, likewise
 #   tools/unpack.sh prometheus      bin/prometheus, like etcd
+#   tools/unpack.sh nginx           bin/nginx, like etcd
 #   tools/unpack.sh etcd3-tests     the tests of python3-etcd3, which only its source has
 #   tools/unpack.sh arm64           the libraries that the pure folders' tests need on arm64
 #   tools/unpack.sh checkers        actionlint and docker-compose. Debian 12 has only an old
@@ -22,7 +23,7 @@ program_of_package() { # program_of_package PROGRAM PACKAGE
     apt-get download -qq -o APT::Sandbox::User="$(id -un)" "$2"
     dpkg -x "$2"_*.deb .
     mkdir -p "$to/bin"
-    mv "usr/bin/$1" "$to/bin/"
+    mv usr/*bin/"$1" "$to/bin/"
 }
 
 fetch_etcd() {
@@ -31,6 +32,10 @@ fetch_etcd() {
 
 fetch_prometheus() {
     program_of_package prometheus prometheus
+}
+
+fetch_nginx() {
+    program_of_package nginx nginx
 }
 
 # apt gets sources and lists of its own, so that the machine's stay as they are. It uses the
@@ -107,12 +112,12 @@ checkers | kubernetes)
     [ "$1" != kubernetes ] || ! command -v kube-apiserver >/dev/null || exit 0
     command -v micromamba >/dev/null || { echo "$1: install micromamba to get them" >&2; exit 1; }
     ;;
-etcd | prometheus) ! command -v "$1" >/dev/null && [ ! -x "$to/bin/$1" ] || exit 0 ;;
+etcd | prometheus | nginx) ! command -v "$1" >/dev/null && [ ! -x "$to/bin/$1" ] || exit 0 ;;
 etcd-bookworm | etcd-trixie | etcd3-tests) [ ! -d "$to/$1" ] || exit 0 ;;
 arm64) [ ! -d "$to/arm64" ] || exit 0 ;;
 *)
     echo "usage: tools/unpack.sh" \
-        "etcd|etcd-bookworm|etcd-trixie|prometheus|etcd3-tests|arm64|checkers|kubernetes" >&2
+        "etcd|etcd-bookworm|etcd-trixie|prometheus|nginx|etcd3-tests|arm64|checkers|kubernetes" >&2
     exit 2
     ;;
 esac

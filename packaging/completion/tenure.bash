@@ -3,8 +3,8 @@
 _tenure() {
     local word=${COMP_WORDS[COMP_CWORD]} previous=${COMP_WORDS[COMP_CWORD - 1]} command= i
     local commands="lock unlock who locks hand-over leader members groups init recover backup restore status top"
-    commands+=" log get put del watch txn lease compact alarm bench auth user role migrate"
-    local options="--endpoints --user --timeout --json --ca --cert --key --help --version"
+    commands+=" log get put del watch txn lease du compact alarm bench auth user role migrate"
+    local options="--endpoints --user --timeout --json --ca --cacert --cert --key --help --version"
     for ((i = 1; i < COMP_CWORD; i++)); do
         case ${COMP_WORDS[i]} in
         --) # the command that runs under the lock
@@ -15,7 +15,7 @@ _tenure() {
             ;;
         lock | unlock | who | locks | hand-over | leader | members | init | recover | backup | restore | \
             status | top | log | get | put | del | watch | txn | lease | compact | alarm | bench | \
-            groups | auth | user | role | migrate)
+            groups | du | auth | user | role | migrate)
             command=${command:-${COMP_WORDS[i]}}
             ;;
         esac
@@ -29,7 +29,8 @@ _tenure() {
     members) options+=" --within" ;;
     groups) options+=" --within --yes" ;;
     status) options+=" --groups" ;;
-    top) options+=" --table --duration --control" ;;
+    top) options+=" --table --duration --once --minutes --control" ;;
+    du) options+=" --limit --delimiter" ;;
     get) options+=" --prefix --rev --limit --keys-only --serializable" ;;
     put) options+=" --lease" ;;
     del | role) options+=" --prefix" ;;
@@ -39,7 +40,7 @@ _tenure() {
     init) options="--name --data-dir --cluster --initial-cluster-token --json --help --version" ;;
     restore) options="--name --data-dir --cluster --initial-cluster-token --bump-revision --skip-hash-check --json --help --version" ;;
     migrate)
-        options="--from --to --timeout --json --ca --cert --key --from-ca --from-cert --from-key"
+        options="--from --to --timeout --json --ca --cacert --cert --key --from-ca --from-cert --from-key"
         options+=" --from-user --to-user"
         options+=" --help --version"
         ;;
@@ -54,15 +55,42 @@ _tenure() {
         mapfile -t COMPREPLY < <(compgen -d -- "$word")
         return
         ;;
-    --ca | --cert | --key | --from-ca | --from-cert | --from-key | --control | --password-file)
+    --ca | --cacert | --cert | --key | --from-ca | --from-cert | --from-key | --control | --password-file)
         mapfile -t COMPREPLY < <(compgen -f -- "$word")
         return
         ;;
+    esac
+    # The words after the command that are no options and no values of options.
+    local arguments=() switches=" --json --yes --prefix " subcommands=
+    for ((i = 1; i < COMP_CWORD; i++)); do
+        case ${COMP_WORDS[i]} in
+        =) ((i++)) ;;
+        -*) [[ $switches == *" ${COMP_WORDS[i]} "* || ${COMP_WORDS[i + 1]} == = ]] || ((i++)) ;;
+        :) ((i++)) ;; # bash cuts HOST:PORT into three words
+        *) arguments+=("${COMP_WORDS[i]}") ;;
+        esac
+    done
+    case $((i - COMP_CWORD)):${#arguments[@]}:$command:${arguments[1]-} in
+    0:1:leader:) subcommands="move drop" ;;
+    0:1:members:) subcommands="remove" ;;
+    0:1:groups:) subcommands="found add remove replace dissolve" ;;
+    0:1:log:) subcommands="list dump verify" ;;
+    0:1:lease:) subcommands="grant revoke keep-alive ttl list" ;;
+    0:1:alarm:) subcommands="list disarm" ;;
+    0:1:bench:) subcommands="put range keep-alive watch lock txn kubernetes" ;;
+    0:1:auth:) subcommands="enable disable status" ;;
+    0:1:user:) subcommands="add password delete roles grant revoke list" ;;
+    0:1:role:) subcommands="add delete show grant revoke list" ;;
+    0:3:role:grant) subcommands="read write readwrite" ;;
     esac
     if [[ $word == -* ]]; then
         mapfile -t COMPREPLY < <(compgen -W "$options" -- "$word")
     elif [[ -z $command ]]; then
         mapfile -t COMPREPLY < <(compgen -W "$commands" -- "$word")
+    elif [[ -n $subcommands ]]; then
+        mapfile -t COMPREPLY < <(compgen -W "$subcommands" -- "$word")
+    elif [[ $command == log || $command == recover ]]; then
+        mapfile -t COMPREPLY < <(compgen -d -- "$word")
     elif [[ $command == backup || $command == restore ]]; then
         mapfile -t COMPREPLY < <(compgen -f -- "$word")
     fi

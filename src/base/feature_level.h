@@ -112,4 +112,8 @@
  * members of its own (replica/placement.h). */
 #define TN_FEATURE_HOLDINGS 3U
 
+/* From this feature level on, a member can ask the others for their busiest clients and slow
+ * requests (service/etcd_activity.c). */
+#define TN_FEATURE_ACTIVITY 3U
+
 #endif

@@ -56,12 +56,14 @@ static tn_time time_of(const uint64_t counts[TN_HISTOGRAM_BUCKETS], uint64_t ran
     return begin + (tn_time)((double)(end - begin) * (double)rank / (double)counts[bucket]);
 }
 
-void tn__histogram_read(const struct tn__histogram *histogram, struct tn_latency *latency)
+void tn__histogram_read_since(const struct tn__histogram *histogram,
+                              uint64_t before[TN_HISTOGRAM_BUCKETS], struct tn_latency *latency)
 {
     uint64_t counts[TN_HISTOGRAM_BUCKETS];
     uint64_t all = 0;
     for (uint32_t i = 0; i < TN_HISTOGRAM_BUCKETS; i++) {
-        counts[i] = atomic_load_explicit(&histogram->counts[i], memory_order_relaxed);
+        counts[i] = atomic_load_explicit(&histogram->counts[i], memory_order_relaxed) - before[i];
+        before[i] += counts[i];
         all += counts[i];
     }
     *latency = (struct tn_latency){.count = all};
@@ -70,4 +72,10 @@ void tn__histogram_read(const struct tn__histogram *histogram, struct tn_latency
         latency->p99_ns = time_of(counts, all - all / 100);
         latency->max_ns = time_of(counts, all);
     }
+}
+
+void tn__histogram_read(const struct tn__histogram *histogram, struct tn_latency *latency)
+{
+    uint64_t none[TN_HISTOGRAM_BUCKETS] = {0};
+    tn__histogram_read_since(histogram, none, latency);
 }

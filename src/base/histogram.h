@@ -32,6 +32,11 @@ tn_time tn__histogram_end(uint32_t bucket);
 /* Sum up. Each time is at most an eighth wrong. */
 void tn__histogram_read(const struct tn__histogram *histogram, struct tn_latency *latency);
 
+/* The same of the events since the histogram had the counts `before`, which get the present
+ * ones. */
+void tn__histogram_read_since(const struct tn__histogram *histogram,
+                              uint64_t before[TN_HISTOGRAM_BUCKETS], struct tn_latency *latency);
+
 /* All that a node measures. */
 struct tn__latencies {
 #define TN_LATENCY_HISTOGRAM(name, sentence) struct tn__histogram name;

@@ -44,6 +44,7 @@ struct tn__http_login {
 /* How a client proves who it is, and whom it trusts. */
 struct tn__http_tls {
     const char *ca_file; /* NULL: the system's. All files are read anew for each connection. */
+    bool trusts_system;  /* also the system's authorities, in addition to `ca_file` */
     const char *certificate_file;
     const char *key_file;
     struct tn__http_login *login; /* NULL: the client has no user */

@@ -106,11 +106,16 @@ void tn__cmd_write_visible(FILE *out, const uint8_t *bytes, size_t count)
 
 void tn__cmd_print(FILE *out, const char *format, ...)
 {
-    char *text = NULL;
     va_list arguments;
     va_start(arguments, format);
-    int length = vasprintf(&text, format, arguments);
+    tn__cmd_print_list(out, format, arguments);
     va_end(arguments);
+}
+
+void tn__cmd_print_list(FILE *out, const char *format, va_list arguments)
+{
+    char *text = NULL;
+    int length = vasprintf(&text, format, arguments);
     char *line = length < 0 ? NULL : malloc((size_t)length * SHOWN_BYTES_MAX + 1);
     if (line == NULL) {
         fputs("out of memory\n", out);

@@ -6,6 +6,7 @@
 #ifndef TN_CMD_CMD_PRINT_H
 #define TN_CMD_CMD_PRINT_H
 
+#include <stdarg.h>
 #include <stdint.h>
 #include <stdio.h>
 
@@ -19,5 +20,7 @@ void tn__cmd_write_visible(FILE *out, const uint8_t *bytes, size_t count);
 /* As fprintf(3). Line ends are printed as they are. A stream without a buffer gets one write, so
  * the lines of processes that share a standard error do not mix. */
 __attribute__((format(printf, 2, 3))) void tn__cmd_print(FILE *out, const char *format, ...);
+__attribute__((format(printf, 2, 0))) void tn__cmd_print_list(FILE *out, const char *format,
+                                                              va_list arguments);
 
 #endif

@@ -38,9 +38,10 @@ static bool configure(struct tn__http *http, SSL_CTX *context)
     tn__tls_trust(context);
     SSL_CTX_set_mode(context, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
     const struct tn__http_tls *tls = &http->tls;
-    if (tls->ca_file == NULL) {
+    if (tls->ca_file == NULL || tls->trusts_system) {
         SSL_CTX_set_default_verify_paths(context);
-    } else if (SSL_CTX_load_verify_locations(context, tls->ca_file, NULL) != 1) {
+    }
+    if (tls->ca_file != NULL && SSL_CTX_load_verify_locations(context, tls->ca_file, NULL) != 1) {
         return fail(http, "--ca cannot be used:", tls->ca_file);
     }
     if (tls->certificate_file != NULL &&

@@ -119,7 +119,18 @@ struct tn__etcd_type {
     X(authenticate_request)                                                                        \
     X(authenticate_response)                                                                       \
     X(health_request)                                                                              \
-    X(health_response)
+    X(health_response)                                                                             \
+    X(size)                                                                                        \
+    X(sizes_request)                                                                               \
+    X(sizes_response)                                                                              \
+    X(search_request)                                                                              \
+    X(search_response)                                                                             \
+    X(usage)                                                                                       \
+    X(client)                                                                                      \
+    X(talker)                                                                                      \
+    X(slow_request)                                                                                \
+    X(activity_request)                                                                            \
+    X(activity_response)
 
 #define TN_ETCD_TYPE_DECLARATION(message)                                                          \
     extern const struct tn__etcd_type tn__etcd_##message##_type;

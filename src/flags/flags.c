@@ -325,6 +325,26 @@ static bool is_foreign(const struct tn__flags *options, const char *word)
     return tn__flags_find(options, name) == options->program->options_count;
 }
 
+/* The words after `--` are arguments, or the command to run. A name with a dash may come before
+ * that command: lock -- -name -- COMMAND. */
+static bool read_after_options(struct tn__flags *options, char **words, uint32_t count)
+{
+    for (; count > 0 && (options->command == NULL || !options->command->rest); words++, count--) {
+        if (!read_argument(options, words[0])) {
+            return false;
+        }
+    }
+    if (count > 0 && options->arguments_count == 0 && words[0][0] == '-' &&
+        (count == 1 || strcmp(words[1], "--") == 0)) {
+        options->rest = count > 1 ? words + 2 : NULL;
+        options->rest_count = count > 1 ? count - 2 : 0;
+        return read_argument(options, words[0]);
+    }
+    options->rest = words;
+    options->rest_count = count;
+    return true;
+}
+
 /* The command decides which flags there are, so it is looked up before the flags are read: the
  * first word that is no flag and no flag's value. Commands come first in practice, and flags before
  * them belong to all commands, so reading left to right finds it. */
@@ -340,9 +360,7 @@ static bool read_flags(struct tn__flags *options, int argc, char **argv)
             continue;
         }
         if (over) {
-            options->rest = &argv[at + 1];
-            options->rest_count = (uint32_t)(argc - at - 1);
-            return true;
+            return read_after_options(options, &argv[at + 1], (uint32_t)(argc - at - 1));
         }
         bool is_flag = word[0] == '-' && word[1] != '\0' && (word[1] < '0' || word[1] > '9');
         bool fine = is_flag ? read_flag(options, argc, argv, &at) : read_argument(options, word);
@@ -466,9 +484,6 @@ static bool check_arguments(struct tn__flags *options)
         return tn__flags_refuse(options, "nothing to do: a command is missing");
     }
     if (command == NULL) {
-        if (options->rest != NULL && options->rest_count > 0) {
-            return tn__flags_refuse(options, "%s: one word too many", options->rest[0]);
-        }
         return true;
     }
     if (options->arguments_count < command->arguments_min) {
@@ -478,9 +493,6 @@ static bool check_arguments(struct tn__flags *options)
     }
     if (command->rest && options->rest != NULL && options->rest_count == 0) {
         return tn__flags_refuse(options, "--: the command behind it is missing");
-    }
-    if (!command->rest && options->rest_count > 0) {
-        return tn__flags_refuse(options, "%s: one word too many", options->rest[0]);
     }
     return true;
 }

@@ -7,6 +7,10 @@
  *   Origin  the site that the page is from. Only a page from this very server may call it.
  *   Host    the name that the browser has looked up. A site can let its own name point to 127.0.0.1
  *           ("DNS rebinding"). Then Origin and Host are equal, but the name is the site's.
+ *
+ * A proxy may replace Host, so that the server's own page seems foreign. That page sends the header
+ * X-Requested-With. A browser sends it to another site only after a preflight request, which this
+ * server never grants. It does not rule out a rebinding to the proxy, so it only allows reading.
  */
 #ifndef TN_HTTP_ORIGIN_H
 #define TN_HTTP_ORIGIN_H

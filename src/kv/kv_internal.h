@@ -114,6 +114,11 @@ enum tn__etcd_error tn__kv_permit(const struct tn__kv_store *store,
                                   const struct tn__kv_client *client, uint32_t command,
                                   const void *request);
 
+/* The user whose permissions limit the client. NULL: the client may do everything. */
+enum tn__etcd_error tn__kv_limited_user(const struct tn__kv_store *store,
+                                        const struct tn__kv_client *client,
+                                        const struct tn__kv_user **user);
+
 /* ---- Checkpoints: kv_checkpoint.c. Functions of the state machine. --------------------------- */
 
 void *tn__kv_machine_pin(void *data, uint32_t group);

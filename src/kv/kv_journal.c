@@ -64,8 +64,7 @@ static uint64_t history_of(const struct tn__kv_version *version)
 {
     const struct tn__kv_version *before = version->before;
     return (before != NULL && before->version > 0 ? sizeof(*before) + before->value_count : 0) +
-           (version->version == 0 ? sizeof(*version) + sizeof(*version->key) + version->key->count
-                                  : 0);
+           (version->version == 0 ? sizeof(*version) + TN_KV_KEY_BYTES + version->key->count : 0);
 }
 
 static void add_journal_block(struct tn__kv_journal *journal)

@@ -51,6 +51,16 @@ static enum tn__etcd_error find_rights(const struct tn__kv_store *store,
     return TN_ETCD_ERROR_NONE;
 }
 
+enum tn__etcd_error tn__kv_limited_user(const struct tn__kv_store *store,
+                                        const struct tn__kv_client *client,
+                                        const struct tn__kv_user **user)
+{
+    struct rights rights;
+    enum tn__etcd_error error = find_rights(store, client, &rights);
+    *user = rights.user;
+    return error;
+}
+
 /* ---- Ranges ---------------------------------------------------------------------------------- */
 
 /* Everything from the range's first key up to `end` is allowed. Is that all? */

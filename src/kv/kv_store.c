@@ -47,6 +47,20 @@ static struct tn__kv_place place_of_due(const void *item)
     return (struct tn__kv_place){lease->due, {(const uint8_t *)&lease->id, sizeof(lease->id)}};
 }
 
+/* What a key costs that is not deleted. */
+static uint64_t alive_bytes(const struct tn__kv_version *last)
+{
+    return last == NULL || last->version == 0
+               ? 0
+               : TN_KV_KEY_BYTES + last->key->count + sizeof(*last) + last->value_count;
+}
+
+static struct tn__kv_weight weight_of_key(const void *item)
+{
+    const struct tn__kv_key *key = item;
+    return (struct tn__kv_weight){{alive_bytes(key->last), key->total_bytes}};
+}
+
 /* ---- The whole state ------------------------------------------------------------------------- */
 
 struct tn__kv_store *tn__kv_store_new(const struct tn__memory *memory)
@@ -54,7 +68,7 @@ struct tn__kv_store *tn__kv_store_new(const struct tn__memory *memory)
     struct tn__kv_store *store = memory->allocate(memory->context, NULL, sizeof(*store));
     *store = (struct tn__kv_store){
         .memory = memory,
-        .keys = {.memory = memory, .place_of = place_of_key},
+        .keys = {.memory = memory, .place_of = place_of_key, .weight_of = weight_of_key},
         .attached = {.memory = memory, .place_of = place_of_attached},
         .detached = {.memory = memory, .place_of = place_of_detached},
         .bids = {.memory = memory, .place_of = tn__kv_bid_place},
@@ -75,7 +89,7 @@ static uint64_t spent_bytes(const struct tn__kv_version *version)
         return 0;
     }
     const struct tn__kv_key *key = version->key;
-    return sizeof(*version) + (key->last == version ? sizeof(*key) + key->count : 0);
+    return sizeof(*version) + (key->last == version ? TN_KV_KEY_BYTES + key->count : 0);
 }
 
 static void free_versions(struct tn__kv_store *store, struct tn__kv_version *version)
@@ -92,7 +106,7 @@ static void free_versions(struct tn__kv_store *store, struct tn__kv_version *ver
 static void free_key(struct tn__kv_store *store, struct tn__kv_key *key)
 {
     free_versions(store, key->last);
-    store->bytes -= sizeof(*key) + key->count;
+    store->bytes -= TN_KV_KEY_BYTES + key->count;
     give_back(store, key);
 }
 
@@ -211,13 +225,15 @@ const struct tn__kv_version *tn__kv_find(const struct tn__kv_store *store, struc
 static struct tn__kv_key *new_key(struct tn__kv_store *store, struct tn__span bytes)
 {
     tn_assert(bytes.count <= UINT32_MAX);
-    struct tn__kv_key *key = take_block(store, sizeof(*key) + bytes.count);
+    size_t size = offsetof(struct tn__kv_key, bytes) + bytes.count;
+    struct tn__kv_key *key = take_block(store, tn__larger(size, sizeof(*key)));
     key->last = NULL;
+    key->total_bytes = 0;
     key->count = (uint32_t)bytes.count;
     if (bytes.count > 0) {
         memcpy(key->bytes, bytes.at, bytes.count);
     }
-    store->bytes += sizeof(*key) + key->count;
+    store->bytes += TN_KV_KEY_BYTES + key->count;
     return key;
 }
 
@@ -229,14 +245,6 @@ struct tn__kv_key *tn__kv_need_key(struct tn__kv_store *store, struct tn__span b
         tn__kv_tree_insert_missed(&store->keys, key);
     }
     return key;
-}
-
-/* What a key costs that is not deleted. */
-static uint64_t alive_bytes(const struct tn__kv_version *last)
-{
-    return last == NULL || last->version == 0
-               ? 0
-               : sizeof(*last->key) + last->key->count + sizeof(*last) + last->value_count;
 }
 
 /* Let a new version take the place of the last one, and move the key to the new lease (inv.K3). */
@@ -266,7 +274,12 @@ static void replace(struct tn__kv_store *store, struct tn__kv_key *key, struct t
         tn__kv_tree_mark(&store->keys, key, is_live, last->mod_revision); /* inv.K9 */
         store->keys_count = is_live ? store->keys_count + 1 : store->keys_count - 1;
     }
-    store->bytes_alive += alive_bytes(last) - alive_bytes(before);
+    const struct tn__kv_weight change = {
+        {alive_bytes(last) - alive_bytes(before),
+         sizeof(*last) + last->value_count + (before == NULL ? TN_KV_KEY_BYTES + key->count : 0)}};
+    store->bytes_alive += change.bytes[TN_KV_ALIVE];
+    key->total_bytes += change.bytes[TN_KV_TOTAL];
+    tn__kv_tree_reweigh(&store->keys, key, change); /* inv.K11 */
 }
 
 static struct tn__kv_version *new_version(struct tn__kv_store *store, struct tn__kv_change change,
@@ -403,8 +416,12 @@ static int64_t lowest_read(const struct tn__kv_store *store)
 static void free_replaced(struct tn__kv_store *store, struct tn__kv_version *version)
 {
     if (version->before != NULL) {
+        uint64_t bytes_before = store->bytes;
         free_versions(store, version->before);
         version->before = NULL;
+        const struct tn__kv_weight change = {{0, store->bytes - bytes_before}};
+        version->key->total_bytes += change.bytes[TN_KV_TOTAL];
+        tn__kv_tree_reweigh(&store->keys, version->key, change); /* inv.K11 */
         store->bytes_spent += spent_bytes(version);
     }
 }

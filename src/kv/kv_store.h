@@ -19,7 +19,8 @@
  *  inv.K2  `before` of a version is the one that it has replaced, or NULL if that is swept.
  *  inv.K3  `attached` has exactly the keys whose last version has a lease, and the lease exists.
  *  inv.K4  What is visible at a pinned or not compacted revision is there.
- *  inv.K9  A key is marked in `keys` when it is created or deleted. It is live if it exists. */
+ *  inv.K9  A key is marked in `keys` when it is created or deleted. It is live if it exists.
+ *  inv.K11 The weights in `keys` add up to `bytes_alive` and `bytes`. */
 #ifndef TN_KV_KV_STORE_H
 #define TN_KV_KV_STORE_H
 
@@ -39,9 +40,14 @@
 
 struct tn__kv_key {
     struct tn__kv_version *last;
+    uint64_t total_bytes; /* its part of store->bytes; 0 until it is in the tree with a version */
     uint32_t count;
     uint8_t bytes[];
 };
+
+/* What the quota counts for a key, in addition to its bytes. It is fixed, so that an upgrade does
+ * not fill a store. */
+#define TN_KV_KEY_BYTES 16U
 
 struct tn__kv_version {
     struct tn__kv_version *before;

@@ -24,7 +24,7 @@
 
 struct tn__kv_child {
     struct tn__kv_node *node;
-    uint64_t live; /* items below it */
+    struct tn__kv_sum sum; /* of the items below it */
 };
 
 struct tn__kv_node {
@@ -218,20 +218,31 @@ static void copy(struct tn__kv_node *to, uint32_t to_at, const struct tn__kv_nod
 
 static uint64_t live_at(const struct tn__kv_node *node, uint32_t at)
 {
-    return node->level > 0 ? node->children[at].live : node->marks[at] & 1;
+    return node->level > 0 ? node->children[at].sum.live : node->marks[at] & 1;
+}
+
+static struct tn__kv_sum sum_at(const struct tn__kv_tree *tree, const struct tn__kv_node *node,
+                                uint32_t at)
+{
+    if (node->level > 0) {
+        return node->children[at].sum;
+    }
+    return (struct tn__kv_sum){live_at(node, at), tree->weight_of != NULL
+                                                      ? tree->weight_of(node->items[at])
+                                                      : (struct tn__kv_weight){{0}}};
 }
 
 /* Make anew what an inner node has about a child. */
-static void sum_up(struct tn__kv_node *parent, uint32_t at)
+static void sum_up(const struct tn__kv_tree *tree, struct tn__kv_node *parent, uint32_t at)
 {
     const struct tn__kv_node *child = parent->children[at].node;
-    uint64_t live = 0;
+    struct tn__kv_sum sum = {0};
     uint64_t mark = 0;
     for (uint32_t i = 0; i < child->count; i++) {
-        live += live_at(child, i);
+        sum = tn__kv_sum_plus(sum, sum_at(tree, child, i));
         mark = tn__larger(mark, child->marks[i]);
     }
-    parent->children[at].live = live;
+    parent->children[at].sum = sum;
     parent->marks[at] = mark;
 }
 
@@ -266,7 +277,7 @@ static struct tn__kv_node *add_item(const struct tn__kv_tree *tree, struct tn__k
     node->marks[at] = 0;
     if (node->level > 0) {
         node->children[at].node = child;
-        sum_up(node, at);
+        sum_up(tree, node, at);
     }
     return right;
 }
@@ -324,7 +335,7 @@ static struct tn__kv_node *insert_below(struct tn__kv_tree *tree, struct tn__kv_
     if (right == NULL) {
         return NULL;
     }
-    sum_up(node, at);
+    sum_up(tree, node, at);
     return add_item(tree, node, at + 1, right->items[0], right);
 }
 
@@ -385,8 +396,17 @@ void tn__kv_tree_mark(struct tn__kv_tree *tree, const void *item, bool is_live, 
     for (uint32_t level = 1; level < gap->levels; level++) {
         struct tn__kv_node *node = gap->nodes[level];
         uint32_t at = gap->at[level];
-        node->children[at].live = node->children[at].live + (mark & 1) - before;
+        node->children[at].sum.live += (mark & 1) - before;
         node->marks[at] = tn__larger(node->marks[at], mark);
+    }
+}
+
+void tn__kv_tree_reweigh(struct tn__kv_tree *tree, const void *item, struct tn__kv_weight change)
+{
+    move_gap_behind(tree, item);
+    const struct tn__kv_walk *gap = &tree->gap;
+    for (uint32_t level = 1; level < gap->levels; level++) {
+        tn__kv_weight_add(&gap->nodes[level]->children[gap->at[level]].sum.weight, change);
     }
 }
 
@@ -412,40 +432,46 @@ static void join_neighbours(const struct tn__kv_tree *tree, struct tn__kv_node *
         left->count += right->count;
         make_hints(tree, left);
         free_node(tree, right);
+        parent->children[at].sum =
+            tn__kv_sum_plus(parent->children[at].sum, parent->children[at + 1].sum);
+        parent->marks[at] = tn__larger(parent->marks[at], parent->marks[at + 1]);
         take_out_item(parent, at + 1);
-        sum_up(parent, at);
     }
 }
 
-static void remove_below(const struct tn__kv_tree *tree, struct tn__kv_node *node,
-                         struct tn__kv_place place, const void *item)
+/* Returns the sum of the item. */
+static struct tn__kv_sum remove_below(const struct tn__kv_tree *tree, struct tn__kv_node *node,
+                                      struct tn__kv_place place, const void *item)
 {
     uint32_t at = rank(tree, node, place, true);
     tn_assert(at > 0);
     at -= 1;
     if (node->level == 0) {
         tn_assert(node->items[at] == item && live_at(node, at) == 0);
+        struct tn__kv_sum own = sum_at(tree, node, at);
         take_out_item(node, at);
-        return;
+        return own;
     }
     struct tn__kv_node *child = enter_child(node, at);
-    remove_below(tree, child, place, item);
+    struct tn__kv_sum removed = remove_below(tree, child, place, item);
     if (child->count == 0) {
         free_node(tree, child);
         take_out_item(node, at);
-        return;
+        return removed;
     }
+    node->children[at].sum = tn__kv_sum_minus(node->children[at].sum, removed);
     follow_child(tree, node, at);
     if (child->count < ITEMS_FEW) {
         join_neighbours(tree, node, at);
     }
+    return removed;
 }
 
 void tn__kv_tree_remove(struct tn__kv_tree *tree, const void *item)
 {
     tn_assert(tree->root != NULL);
     tree->gap.levels = 0;
-    remove_below(tree, tree->root, tree->place_of(item), item);
+    (void)remove_below(tree, tree->root, tree->place_of(item), item);
     tree->count -= 1;
     while (tree->root != NULL &&
            (tree->root->count == 0 || (tree->root->level > 0 && tree->root->count == 1))) {
@@ -568,4 +594,39 @@ void *tn__kv_tree_pass(struct tn__kv_walk *walk, const struct tn__kv_walk *end, 
     }
     walk->levels = 0;
     return NULL;
+}
+
+/* ---- Weights --------------------------------------------------------------------------------- */
+
+struct tn__kv_sum tn__kv_tree_sum(const struct tn__kv_tree *tree, const struct tn__kv_place *place)
+{
+    struct tn__kv_sum sum = {0};
+    for (const struct tn__kv_node *node = tree->root; node != NULL;) {
+        uint32_t count = place != NULL ? rank(tree, node, *place, false) : node->count;
+        bool descends = place != NULL && node->level > 0 && count > 0;
+        count -= descends ? 1 : 0;
+        for (uint32_t i = 0; i < count; i++) {
+            sum = tn__kv_sum_plus(sum, sum_at(tree, node, i));
+        }
+        node = descends ? enter_child(node, count) : NULL;
+    }
+    return sum;
+}
+
+void *tn__kv_tree_at_weight(const struct tn__kv_tree *tree, enum tn__kv_scale scale, uint64_t bytes)
+{
+    const struct tn__kv_node *node = tree->root;
+    for (uint32_t at = 0;;) {
+        tn_assert(node != NULL && at < node->count);
+        uint64_t own = sum_at(tree, node, at).weight.bytes[scale];
+        if (own <= bytes) {
+            bytes -= own;
+            at += 1;
+        } else if (node->level == 0) {
+            return node->items[at];
+        } else {
+            node = enter_child(node, at);
+            at = 0;
+        }
+    }
 }

@@ -17,6 +17,9 @@
  * of a read, the child is *settled*: the number holds for the read, too. So a read counts a settled
  * child at once, and skips it if the number is 0.
  *
+ * Weights. In a tree with weight_of(), an inner node also has the sum of the weights below each
+ * child. So the weight of a range, and the item at a given sum, each cost one descent.
+ *
  * Memory: host memory never fails, see kv.h. */
 #ifndef TN_KV_KV_TREE_H
 #define TN_KV_KV_TREE_H
@@ -46,9 +49,47 @@ struct tn__kv_walk {
     uint64_t entered; /* nodes, by the seek and by tn__kv_tree_pass() */
 };
 
+enum tn__kv_scale {
+    TN_KV_ALIVE = 0, /* bytes of a key that exists, with its last version */
+    TN_KV_TOTAL,     /* bytes of a key with all its versions */
+    TN_KV_SCALES_END,
+};
+
+struct tn__kv_weight {
+    uint64_t bytes[TN_KV_SCALES_END];
+};
+
+/* Of some items. */
+struct tn__kv_sum {
+    uint64_t live;
+    struct tn__kv_weight weight;
+};
+
+/* All of these wrap around, so a weight can also be a negative change. */
+static inline void tn__kv_weight_add(struct tn__kv_weight *weight, struct tn__kv_weight more)
+{
+    weight->bytes[TN_KV_ALIVE] += more.bytes[TN_KV_ALIVE];
+    weight->bytes[TN_KV_TOTAL] += more.bytes[TN_KV_TOTAL];
+}
+
+static inline struct tn__kv_sum tn__kv_sum_plus(struct tn__kv_sum a, struct tn__kv_sum b)
+{
+    tn__kv_weight_add(&a.weight, b.weight);
+    return (struct tn__kv_sum){a.live + b.live, a.weight};
+}
+
+static inline struct tn__kv_sum tn__kv_sum_minus(struct tn__kv_sum a, struct tn__kv_sum b)
+{
+    return (struct tn__kv_sum){a.live - b.live,
+                               {{a.weight.bytes[TN_KV_ALIVE] - b.weight.bytes[TN_KV_ALIVE],
+                                 a.weight.bytes[TN_KV_TOTAL] - b.weight.bytes[TN_KV_TOTAL]}}};
+}
+
 struct tn__kv_tree {
     const struct tn__memory *memory;
     struct tn__kv_place (*place_of)(const void *item);
+    /* NULL: items have no weight. An item weighs nothing when it is inserted. */
+    struct tn__kv_weight (*weight_of)(const void *item);
     struct tn__kv_node *root; /* NULL: the tree is empty */
     uint64_t count;
     struct tn__kv_walk gap; /* behind an item of its leaf; no levels: it is not known */
@@ -71,6 +112,10 @@ void tn__kv_tree_insert_missed(struct tn__kv_tree *tree, void *item);
 /* The item is live from this revision on, or no longer. It is in the tree, and no other has its
  * place. */
 void tn__kv_tree_mark(struct tn__kv_tree *tree, const void *item, bool is_live, int64_t revision);
+
+/* The weight of an item has changed by so much. Call this before the next insertion or removal. The
+ * item is in the tree, and no other has its place. */
+void tn__kv_tree_reweigh(struct tn__kv_tree *tree, const void *item, struct tn__kv_weight change);
 
 /* Remove an item that is not live. It is in the tree, and no other has its place. */
 void tn__kv_tree_remove(struct tn__kv_tree *tree, const void *item);
@@ -95,5 +140,12 @@ void *tn__kv_tree_next(struct tn__kv_walk *walk);
  * end of the tree. */
 void *tn__kv_tree_pass(struct tn__kv_walk *walk, const struct tn__kv_walk *end, int64_t revision,
                        uint64_t *live_left);
+
+/* The sum of the items before a place. `place` NULL: of all items. */
+struct tn__kv_sum tn__kv_tree_sum(const struct tn__kv_tree *tree, const struct tn__kv_place *place);
+
+/* The first item that, together with those before it, weighs more than `bytes`. There is one. */
+void *tn__kv_tree_at_weight(const struct tn__kv_tree *tree, enum tn__kv_scale scale,
+                            uint64_t bytes);
 
 #endif

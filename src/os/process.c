@@ -61,7 +61,7 @@ static uint64_t count_files(void)
     return count - 3; /* two dots, and the folder itself */
 }
 
-void tn__process_look(struct tn__process_usage *usage)
+void tn__process_look_quickly(struct tn__process_usage *usage)
 {
     uint64_t fields[STAT_FIELDS];
     struct rlimit files;
@@ -70,9 +70,14 @@ void tn__process_look(struct tn__process_usage *usage)
         .cpu_ns = ticks_to_ns(fields[STAT_USER_TICKS] + fields[STAT_SYSTEM_TICKS]),
         .memory_bytes = fields[STAT_MEMORY_BYTES],
         .resident_bytes = fields[STAT_RESIDENT_PAGES] * (uint64_t)sysconf(_SC_PAGESIZE),
-        .files_count = count_files(),
         .files_max = getrlimit(RLIMIT_NOFILE, &files) == 0 ? files.rlim_cur : 0,
     };
+}
+
+void tn__process_look(struct tn__process_usage *usage)
+{
+    tn__process_look_quickly(usage);
+    usage->files_count = count_files();
 }
 
 uint64_t tn__process_started_at(void)

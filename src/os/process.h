@@ -17,6 +17,9 @@ struct tn__process_usage {
 
 void tn__process_look(struct tn__process_usage *usage);
 
+/* The same without `files_count`, whose cost grows with the connections. */
+void tn__process_look_quickly(struct tn__process_usage *usage);
+
 /* Seconds from the beginning of 1970 to the start of this process, by the present time of day. So
  * ask once and keep the answer. 0: not known. */
 uint64_t tn__process_started_at(void);

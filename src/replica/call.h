@@ -46,7 +46,8 @@ struct tn__call {
     int32_t error;       /* CANCELLING: if the machine drops the call; after it: the outcome */
     tn_time waits_until; /* for the feature level, at the latest; 0: it has not waited */
     uint64_t number;
-    uint64_t slot; /* 0: not known */
+    uint64_t slot;        /* 0: not known */
+    tn_time committed_at; /* when the executor was given its entry; 0: not yet */
     struct tn__call *next;
     struct tn__call *previous;
     struct tn__call *bucket_next;

@@ -37,12 +37,13 @@ struct tn__read {
     struct tn__read *previous; /* valid while it is in a list */
     /* Called once, by the thread that ends the read. */
     void (*ended)(struct tn__read *read, const struct tn_read_result *result);
-    uint64_t number;  /* of its latest round */
-    uint64_t slot;    /* the read may be answered when this slot is executed */
-    tn_time deadline; /* set by the caller */
-    tn_time again_at; /* FAILED: when the next round begins */
-    tn_time age_ns;   /* STALE: of the executed state when the read was submitted */
-    uint32_t kind;    /* enum tn_read_kind; set by the caller */
+    uint64_t number;    /* of its latest round */
+    uint64_t slot;      /* the read may be answered when this slot is executed */
+    tn_time deadline;   /* set by the caller */
+    tn_time again_at;   /* FAILED: when the next round begins */
+    tn_time age_ns;     /* STALE: of the executed state when the read was submitted */
+    tn_time *queued_at; /* gets the time when the executor is given the read; may be NULL */
+    uint32_t kind;      /* enum tn_read_kind; set by the caller */
     _Atomic bool is_ended;
 };
 

@@ -117,6 +117,7 @@ static void *caller_of(void *context, const struct tn_log_entry *entry)
     struct tn__call *call = tn__proposals_caller(group->proposals, entry);
     if (call != NULL) {
         tn_assert(call->begun_at <= replica->now);
+        call->committed_at = replica->now;
         tn__histogram_add(&replica->latencies.commit, replica->now - call->begun_at, 1);
     }
     return call;
@@ -190,6 +191,9 @@ static void end_call(void *context, struct tn__call *call)
 static bool queue_read(void *context, struct tn__read *read)
 {
     struct tn__replica_group *group = context;
+    if (read->queued_at != NULL && !atomic_load(&read->is_ended)) {
+        *read->queued_at = group->replica->now;
+    }
     bool queued = tn__executor_read(group->executor, read->slot, read);
     if (queued) {
         tn__replica_wake_executor(group, true);

@@ -233,6 +233,18 @@ static void end_shared_read(struct tn__etcd_ask *ask, int error)
     }
 }
 
+/* Charge the attempt that has ended to all asks that have shared it. */
+static void take_explanation(struct tn__etcd_ask *first)
+{
+    bool is_shared = first->state == TN_ETCD_ASK_READS;
+    for (struct tn__etcd_ask *ask = first; ask != NULL; ask = is_shared ? ask->after : NULL) {
+        for (uint32_t i = 0; i < TN_PHASES_END; i++) {
+            ask->spent.of[i] += first->explained->of[i];
+        }
+    }
+    first->explained = NULL;
+}
+
 /* The attempt keeps its place until the end, so reads that try again share the next one. */
 static void end_read_attempt(struct tn__etcd_ask *ask, int error)
 {
@@ -339,6 +351,9 @@ void tn__service_outcome(struct tn__etcd_ask *ask, int error, uint64_t slot, tn_
     struct tn__service *service = ask->service;
     tn_assert(ask->state != TN_ETCD_ASK_IDLE);
     tn__etcd_event_begin(service, now);
+    if (ask->explained != NULL) {
+        take_explanation(ask);
+    }
     if (ask->state == TN_ETCD_ASK_READS) {
         end_read_attempt(ask, error);
     } else if (ask->state == TN_ETCD_ASK_KEEPS) {

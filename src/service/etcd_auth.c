@@ -140,6 +140,7 @@ static void ask_password(struct tn__etcd_call *call, struct tn__span text, const
         tn__etcd_fail(call, TN_ETCD_ERROR_AUTH_FAILED);
     } else if (TN__HOST_WITH(call->service, hash_password, call, text, hash)) {
         call->state = TN_ETCD_HASHES;
+        call->ask.begun_at = call->service->now;
     } else {
         tn__etcd_fail(call, TN_ETCD_ERROR_TOO_MANY_REQUESTS);
     }

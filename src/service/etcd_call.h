@@ -14,6 +14,8 @@
  *   etcd_election.c locks and elections; etcd_leader.c finds and observes the leader of a name
  *   etcd_cluster.c  the members: listed, added, changed and removed
  *   etcd_maintenance.c  status, hashes, health and MoveLeader; etcd_snapshot.c sends backups
+ *   etcd_browse.c   sizes of folders, and the search for keys
+ *   etcd_activity.c the busiest clients and slow requests; etcd_account.c records them
  *   access.c        the rights of routes, and which client has them
  *   etcd_auth.c     the user of a call; users, roles and logins
  *
@@ -185,6 +187,17 @@ enum tn__etcd_answer {
     TN_ETCD_ANSWER_GONE,     /* the client has it all, or has gone; the form has left the call */
 };
 
+/* What a call has cost so far (etcd_account.c). */
+struct tn__etcd_account {
+    struct tn__client_origin origin; /* the form sets it; valid until the form has left the call */
+    struct tn__usage usage;          /* the form adds the bytes */
+    struct tn__usage charged;        /* the part of `usage` that is in service->activity */
+    struct tn__span key;             /* the first one that the request names; none: it names none */
+    struct tn__span range_end;
+    struct tn__phases phases; /* without those of its ask; the form adds the time of receiving */
+    tn_time sending_since;    /* when output was written that the client has not taken; 0: none */
+};
+
 /* A form's own struct begins with this one. */
 struct tn__etcd_call {
     struct tn__etcd_ask ask; /* the first member */
@@ -199,6 +212,7 @@ struct tn__etcd_call {
     tn_time queued_at;
     uint32_t code; /* the status of gRPC that the answer has; 0: well */
     struct tn__arena arena;
+    struct tn__etcd_account account;
 
     /* The form sets these before the call is served. */
     const struct tn__etcd_form *form;

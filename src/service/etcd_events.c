@@ -44,7 +44,9 @@ static void write_events(struct tn__etcd_call *call, const struct tn__etcd_watch
 {
     const struct tn__etcd_part part = part_of_events(response, bytes, is_end);
     tn_assert(response->events.count > 0 && !response->created && !response->canceled);
-    call->service->counters.events += tn__etcd_is_open(call) ? response->events.count : 0;
+    size_t count = tn__etcd_is_open(call) ? response->events.count : 0;
+    call->service->counters.events += count;
+    call->account.usage.of[TN_MEASURE_EVENTS] += count;
     tn__etcd_write_part(call, &part);
 }
 
@@ -163,7 +165,9 @@ bool tn__etcd_go_on_long(struct tn__etcd_call *call, struct tn__etcd_long_answer
     if (!answer->is_measured) {
         measure_events(call, answer, &part, false);
     } else if (part.events.count > 0) {
+        const struct tn__usage before = call->account.usage;
         has_room = send_part(call, answer, &part);
+        tn__etcd_account_watcher(call, answer->key, &before);
     }
     tn__arena_clear(&arena);
     if (!has_room) {

@@ -156,6 +156,33 @@ void tn__etcd_call_free(struct tn__etcd_call *call);
 
 void tn__etcd_call_check(const struct tn__etcd_call *call);
 
+/* ---- etcd_account.c -------------------------------------------------------------------------- */
+
+/* The call's request was read. */
+void tn__etcd_account_request(struct tn__etcd_call *call);
+/* Once a second. */
+void tn__etcd_account_tick(struct tn__etcd_call *call);
+/* Charge to a watcher's key what the call has used since its usage was `before`. */
+void tn__etcd_account_watcher(struct tn__etcd_call *call, struct tn__span key,
+                              const struct tn__usage *before);
+/* Run the family's make_more(), and measure its time. */
+void tn__etcd_make_timed(struct tn__etcd_call *call);
+/* The client has the whole response, or has gone. The form has not left the call yet. */
+void tn__etcd_account_end(struct tn__etcd_call *call, tn_time took);
+
+/* ---- etcd_activity.c ------------------------------------------------------------------------- */
+
+/* Kinds of notes, above those of api/v1/api_hints.h and replica/health.h. */
+#define TN_ACTIVITY_QUERY 768U
+#define TN_ACTIVITY_REPORT 769U
+
+bool tn__etcd_is_activity_note(struct tn__span note);
+/* False: it is malformed. */
+bool tn__etcd_take_activity_note(struct tn__service *service, tn_node_id from,
+                                 struct tn__span note);
+tn_time tn__etcd_activity_deadline(const struct tn__service *service);
+void tn__etcd_activity_timer(struct tn__service *service);
+
 /* ---- etcd_auth.c ----------------------------------------------------------------------------- */
 
 /* Does access to the call's method depend on who the user is? If this returns true, the call must
@@ -300,6 +327,10 @@ void tn__etcd_defragment(struct tn__etcd_call *call);
 void tn__etcd_move_leader(struct tn__etcd_call *call);
 void tn__etcd_health_check(struct tn__etcd_call *call);
 void tn__etcd_health_watch(struct tn__etcd_call *call);
+
+void tn__etcd_sizes(struct tn__etcd_call *call);
+void tn__etcd_search(struct tn__etcd_call *call);
+void tn__etcd_activity(struct tn__etcd_call *call);
 
 void tn__etcd_authenticate(struct tn__etcd_call *call);
 void tn__etcd_auth_status(struct tn__etcd_call *call);

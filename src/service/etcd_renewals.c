@@ -158,13 +158,16 @@ bool tn__service_note(struct tn__service *service, tn_node_id from, struct tn__s
                       tn_time now)
 {
     struct tn__note note;
-    if (!tn__note_read(bytes, &note)) {
-        return false;
-    }
+    bool is_valid = true;
     tn__etcd_event_begin(service, now);
-    take_note(service, from, &note);
+    if (tn__note_read(bytes, &note)) {
+        take_note(service, from, &note);
+    } else {
+        is_valid =
+            tn__etcd_is_activity_note(bytes) && tn__etcd_take_activity_note(service, from, bytes);
+    }
     tn__etcd_event_end(service);
-    return true;
+    return is_valid;
 }
 
 /*

@@ -23,13 +23,19 @@ enum tn__etcd_input tn__etcd_next_message(struct tn__etcd_call *call,
                                           const struct tn__etcd_type *type, struct tn__arena *arena,
                                           void *message)
 {
-    return may_write(call) ? call->form->next(call, type, arena, message) : TN_ETCD_INPUT_GONE;
+    enum tn__etcd_input input =
+        may_write(call) ? call->form->next(call, type, arena, message) : TN_ETCD_INPUT_GONE;
+    if (input == TN_ETCD_INPUT_MESSAGE && call->route->request == NULL) { /* of a stream */
+        call->account.usage.of[TN_MEASURE_REQUESTS] += 1;
+    }
+    return input;
 }
 
 void tn__etcd_result(struct tn__etcd_call *call, const struct tn__etcd_type *type,
                      const void *message, bool is_last)
 {
     if (may_write(call)) {
+        call->account.sending_since = call->service->now;
         call->form->write(call, type, message, is_last);
     }
 }
@@ -50,6 +56,7 @@ void tn__etcd_measure_part(struct tn__etcd_call *call, const struct tn__etcd_par
 void tn__etcd_write_part(struct tn__etcd_call *call, const struct tn__etcd_part *part)
 {
     if (may_write(call)) {
+        call->account.sending_since = call->service->now;
         call->form->write_part(call, part);
     }
 }
@@ -406,7 +413,7 @@ static struct tn__etcd_version_count *find_version(const struct tn__etcd_call *c
 }
 
 /* What has no route, like /health, is not counted: its place is behind the last one. */
-static void count_begin(const struct tn__etcd_call *call)
+static void count_begin(struct tn__etcd_call *call)
 {
     uint32_t place = tn__etcd_route_place(call->route);
     tn_assert(call->state == TN_ETCD_NEW && place < TN_ETCD_METHODS_MAX);
@@ -414,6 +421,7 @@ static void count_begin(const struct tn__etcd_call *call)
         find_version(call)->begun[(call->route->traits & TN_ETCD_STREAMS) != 0] += 1;
     }
     call->service->methods[place].begun += 1;
+    call->account.usage.of[TN_MEASURE_REQUESTS] += 1;
 }
 
 /* TN_ETCD_TIMED_END: the request has no such type. */
@@ -453,7 +461,7 @@ static void count_request_time(const struct tn__etcd_call *call, tn_time spent)
     times->spent += spent;
 }
 
-static void count_end(const struct tn__etcd_call *call)
+static void count_end(struct tn__etcd_call *call)
 {
     static const uint16_t borders[TN_ETCD_CALL_BORDERS] = TN_ETCD_CALL_MS;
     struct tn__etcd_method_count *count =
@@ -467,6 +475,7 @@ static void count_end(const struct tn__etcd_call *call)
     count->within[place] += 1;
     count->spent += spent;
     count_request_time(call, spent);
+    tn__etcd_account_end(call, spent);
 }
 
 /* ---- Serving --------------------------------------------------------------------------------- */
@@ -483,7 +492,11 @@ static bool take_request(struct tn__etcd_call *call)
         tn__etcd_fail(call, TN_ETCD_ERROR_TOO_LARGE);
         return false;
     }
-    return tn__etcd_next_message(call, type, &call->arena, call->request) != TN_ETCD_INPUT_GONE;
+    if (tn__etcd_next_message(call, type, &call->arena, call->request) == TN_ETCD_INPUT_GONE) {
+        return false;
+    }
+    tn__etcd_account_request(call);
+    return true;
 }
 
 void tn__etcd_serve_route(struct tn__etcd_call *call)
@@ -538,6 +551,7 @@ void tn__etcd_tick(struct tn__etcd_call *call)
     if (!tn__etcd_is_open(call) || call->route == NULL) {
         return;
     }
+    tn__etcd_account_tick(call);
     if (service->member.is_busy && (call->route->traits & TN_ETCD_PROBE) == 0) {
         call->ask.begun_at = service->now; /* it waits as long as its client does */
     }
@@ -637,7 +651,7 @@ void tn__service_room(struct tn__etcd_call *call, tn_time now)
     tn_assert(call->has_more && call->out.length == 0);
     call->has_more = false;
     if (is_served(call)) {
-        call->family->make_more(call);
+        tn__etcd_make_timed(call);
     }
     tn__etcd_event_end(service);
 }
@@ -681,6 +695,7 @@ void tn__service_hashed(struct tn__etcd_call *call, bool succeeded, const char *
 {
     struct tn__service *service = begin_call_event(call, now);
     tn_assert(call->state == TN_ETCD_HASHES);
+    call->account.phases.of[TN_PHASE_EXECUTION] += service->now - call->ask.begun_at;
     if (tn__etcd_resume(call)) {
         call->family->take_hash(call, succeeded, hash);
     }

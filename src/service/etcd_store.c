@@ -26,6 +26,8 @@ void tn__service_init(struct tn__service *service, const struct tn__service_opti
         options->whole_bytes_max != 0 ? options->whole_bytes_max : TN_ETCD_STEP_BYTES;
     service->options.reads_max = options->reads_max != 0 ? options->reads_max : READS_MAX;
     service->kv = options->kv;
+    service->activity.memory = options->memory;
+    service->activity.seed = options->hash_seed;
     service->tick_at = TN_TIME_NEVER;
     service->member.try_at = TN_TIME_NEVER;
     service->feed.step_at = TN_TIME_NEVER;
@@ -42,6 +44,7 @@ void tn__service_end(struct tn__service *service)
         tn__etcd_unlock(service);
     }
     tn__etcd_renewals_end(service);
+    tn__activity_expire(&service->activity, TN_TIME_NEVER);
 }
 
 void tn__etcd_arena_init(const struct tn__service *service, struct tn__arena *arena)
@@ -231,6 +234,7 @@ tn_time tn__service_deadline(const struct tn__service *service)
     tn_time keeper_at = tn__smaller(service->keeper.chore_at, service->keeper.sweep_at);
     tn_time own_at =
         tn__smaller(tn__smaller(service->tick_at, service->member.try_at), service->feed.step_at);
+    own_at = tn__smaller(own_at, tn__etcd_activity_deadline(service));
     return tn__smaller(own_at, tn__smaller(keeper_at, tn__etcd_renewals_deadline(service)));
 }
 
@@ -240,6 +244,7 @@ static void take_tick(struct tn__service *service)
     if (service->unticked == NULL) {
         service->unticked = service->calls;
         service->ticked_at = service->now;
+        tn__activity_expire(&service->activity, service->now);
         if (service->is_open) {
             tn__etcd_find_fitness(service);
             tn__etcd_feed_tick(service);
@@ -269,6 +274,7 @@ void tn__service_timer(struct tn__service *service, tn_time now)
     }
     tn__etcd_keeper_timer(service);
     tn__etcd_renewals_timer(service);
+    tn__etcd_activity_timer(service);
     tn__etcd_event_end(service);
 }
 

@@ -7,6 +7,7 @@
 #include "etcd/stated_version.h"
 #include "kv/kv.h"
 #include "kv/kv_quota.h"
+#include "service/slow_log.h"
 
 struct tn__service;
 struct tn__etcd_call;
@@ -49,6 +50,10 @@ struct tn__etcd_ask {
     tn_time begun_at;
     bool may_happen; /* an attempt ended with TN_ERROR_UNKNOWN, so it may still commit */
     void *attempt;   /* private data of the I/O layer for the proposal or read in flight */
+    /* Where the time of the attempt that has just ended went, as far as the host knows. The host
+     * may set it before tn__service_outcome(). NULL: nothing is known. */
+    const struct tn__phases *explained;
+    struct tn__phases spent;     /* the sum of these */
     struct tn__etcd_ask *before; /* previous in service->proposed or in the backlog */
     /*
      * The next operation in service->proposed or in the backlog. For a read: the next one in
@@ -138,6 +143,8 @@ struct tn__service_host {
     void (*propose)(void *context, struct tn__etcd_ask *ask, tn_time timeout);
     /* Cancel a running attempt of `ask`. tn__service_outcome() is still called for it. */
     void (*cancel)(void *context, struct tn__etcd_ask *ask);
+    /* Add to `phases` where the time of the running attempt went so far. It may be NULL. */
+    void (*explain)(void *context, const struct tn__etcd_ask *ask, struct tn__phases *phases);
     /* Has the store executed all that is committed? False if that is not known at once. */
     bool (*is_current)(void *context);
     /*
@@ -220,6 +227,7 @@ struct tn__service_options {
     uint32_t step_looks_max; /* work limit per step; 0: TN_ETCD_STEP_WORK */
     /* A write's response above this size is read from the store and sent in parts; 0: 48 KiB. */
     uint32_t whole_bytes_max;
+    uint64_t hash_seed; /* secret */
     uint32_t reads_max; /* read attempts in flight at a time; 0: 1024 */
 };
 

@@ -3,6 +3,7 @@
 #define TN_SERVICE_SERVICE_STATE_H
 
 #include "kv/kv_history.h"
+#include "service/activity.h"
 #include "service/etcd_index.h"
 #include "service/etcd_note.h"
 #include "service/service_host.h"
@@ -404,6 +405,8 @@ struct tn__service {
     struct tn__etcd_call *calls; /* all calls, the newest first */
     /* Calls that wait for a new leader; a list chained through call->link. */
     struct tn__etcd_call *leader_waiters;
+    /* Calls of Activity that wait for reports, the oldest first; chained through call->link. */
+    struct tn__etcd_call *gathering;
     /* Finished calls, which are freed before the current tn__service_*() call returns. */
     struct tn__etcd_call *over;
     /*
@@ -416,6 +419,7 @@ struct tn__service {
 
     struct tn__etcd_counters counters;
     struct tn__etcd_method_count methods[TN_ETCD_METHODS_MAX]; /* by tn__etcd_route_place() */
+    struct tn__activity activity;
 };
 
 #endif

@@ -29,13 +29,10 @@ def visit(window, name, address, pattern):
     window.value("performance.clearResourceTimings()")
     begun = cluster.now()
     window.go(address)
-    listed = cluster.now()
-    found = window.shows("main", pattern) and cluster.wait_for(
-        lambda: "…" not in window.text("main"))
+    found = window.shows("main", pattern)
     sizes = window.value("performance.getEntriesByType('resource')"
                          ".filter(one => one.name.includes('/v3/')).map(one => one.transferSize)")
-    print(f"# {name}: rows after {listed - begun:.2f} s, sizes after {cluster.now() - begun:.2f} s,"
-          f" {len(sizes)} requests, {sum(sizes)} bytes")
+    print(f"# {name}: {cluster.now() - begun:.2f} s, {len(sizes)} requests, {sum(sizes)} bytes")
     suite.check(f"the_console_shows_{name}", found, window.text("body"))
     suite.check("and_reads_little_for_it", len(sizes) < 400 and sum(sizes) < 1000000)
 
@@ -54,8 +51,8 @@ def flood(window, member):
     for i in range(45):
         member.put("/hot/0", f"value {i}")
     window.go("#key?key=/hot/0")
-    suite.check("a_long_history_has_pages", window.shows("#history", "value 44.*value 25\n")
-                and window.follow("Older") and window.shows("#history", "value 24.*value 5\n"),
+    suite.check("a_long_history_has_pages", window.shows("#history", r"value 44.*value 25\s")
+                and window.follow("Older") and window.shows("#history", r"value 24.*value 5\s"),
                 window.text("body"))
 
 
@@ -69,10 +66,12 @@ def main():
         window.open(member.url)
         window.settle()
         window.value("performance.setResourceTimingBufferSize(10000)")
-        visit(window, "a_million_keys", "#keys", r"/big/\s+1,000,000\s+≈ 38 MiB")
+        visit(window, "a_million_keys", "#keys", r"/big/\s+1,000,000\s+38 MiB")
         visit(window, "a_flat_folder", "#keys?prefix=/big/flat/", r"500,000 keys.*000049\s+20 B")
-        visit(window, "fifty_folders", "#keys?prefix=/big/tree/", r"049/\s+1,000\s+≈ 59 KiB")
+        visit(window, "fifty_folders", "#keys?prefix=/big/tree/", r"049/\s+1,000\s+59 KiB")
         visit(window, "one_key", "#key?key=/big/tree/499/999", re.escape("x" * 43))
+        visit(window, "the_map", "#sizes", r"1,000,000 keys.*big/tree/.*big/flat/")
+        visit(window, "a_search", "#search?prefix=499/999", r"1 key found\.")
         flood(window, member)
     finally:
         window.close()

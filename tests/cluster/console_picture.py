@@ -6,27 +6,18 @@ import tempfile
 
 import browser
 import cluster
-from console import Console, Member, encoded
+from console import Console, Member
 
 PICTURE = cluster.SOURCE / "docs" / "pictures" / "status_page.png"
 
 
 def fill(member):
-    member.put_all((f"/shop/orders/{i:05}", "x" * 310) for i in range(12840))
-    member.put_all((f"/shop/stock/{i:04}", "x" * 40) for i in range(412))
-    member.put_all((f"/shop/flags/{name}", "on") for name in ("checkout", "reviews", "search"))
-    member.put_all((f"/shop/servers/web{i}", f"10.0.0.{i}:8080") for i in range(1, 7))
-    member.put("/shop/config", '{"currency": "EUR", "cart_items_max": 50}')
-
-
-def change(member, window):
-    cluster.wait_for(lambda: member.put("/shop/primary", "db1")
-                     and "primary" in window.text("#changes"))
-    member.put("/shop/orders/12840", "x" * 310)
-    member.put("/shop/stock/0217", "x" * 40)
-    member.call("kv/deleterange", key=encoded("/shop/servers/web3"))
-    member.put("/shop/flags/reviews", "off")
-    member.put("/shop/primary", "db2")
+    for folder, count, size in (
+            ("pods/shop", 900, 4100), ("pods/kube-system", 300, 5200), ("pods/ci", 420, 3000),
+            ("events/shop", 2600, 600), ("events/ci", 1500, 600), ("minions", 120, 9000),
+            ("secrets/shop", 300, 2500), ("configmaps/shop", 200, 1800),
+            *3 * [("configmaps/ci", 120, 16000)], *8 * [("leases/kube-node-lease", 120, 500)]):
+        member.put_all([(f"/registry/{folder}/{i:05}", "x" * size) for i in range(count)], 50)
 
 
 def main(scratch):
@@ -35,13 +26,12 @@ def main(scratch):
     fill(member)
     window = Console(program, scratch / "browser")
     try:
-        window.pretend(1000, "light", 570)
+        window.pretend(1000, "light", 686)
         window.call("/goog/cdp/execute", {"cmd": "Emulation.setScrollbarsHidden",
                                           "params": {"hidden": True}})
-        window.open(f"{member.url}/#keys?prefix=/shop/")
+        window.open(f"{member.url}/#sizes?prefix=/registry/")
         window.settle()
-        change(member, window)
-        if not (window.shows("#keys", r"13,263 keys, ≈.*servers/\s+5\s+155 B")
+        if not (window.shows("#sizes", "6,580 keys")
                 and window.shows("#verdict", "All is well")):
             sys.exit(window.text("body"))
         window.picture(PICTURE)

@@ -18,7 +18,7 @@ PROGRAMS = {
                [[]] + [[c] for c in
                        ("lock unlock who locks hand-over leader status top log get put del watch "
                         "txn lease bench backup restore auth user role migrate members init "
-                        "recover compact alarm").split()]),
+                        "recover compact alarm groups du").split()]),
     "tenure-sim": ("man/tenure-sim.1", [["explore"], ["run"], ["play"]]),
 }
 suite = tap.Suite()
@@ -36,14 +36,25 @@ def options_of_help(program, commands):
     return found
 
 
-def completed(program, words):
+def offers(program, words, begun):
     """What bash offers behind these words."""
     script = (f"source {cluster.SOURCE}/packaging/completion/{program}.bash; "
-              f"COMP_WORDS=({' '.join([program, *words])} --); COMP_CWORD={len(words) + 1}; "
+              f"COMP_WORDS=({' '.join([program, *words])} '{begun}'); "
+              f"COMP_CWORD={len(words) + 1}; "
               f"_{program.replace('-', '_')}; printf '%s\\n' \"${{COMPREPLY[@]}}\"")
-    _, out, _ = cluster.run(["bash", "-c", script])
-    return set(re.findall(r"^--([a-z0-9-]+)$", out, re.MULTILINE))
+    return cluster.run(["bash", "-c", script])[1]
 
+
+def completed(program, words):
+    return set(re.findall(r"^--([a-z0-9-]+)$", offers(program, words, "--"), re.MULTILINE))
+
+
+for command in "leader members groups log lease alarm bench auth user role".split():
+    usage = cluster.run([cluster.TENURE, command, "--help"])[1]
+    subcommands = offers("tenure", ["--endpoints", "a", ":", "1", command, "--json"], "").split()
+    suite.check(f"tenure {command}: completion offers subcommands that --help names",
+                subcommands and all(one in usage for one in subcommands), subcommands)
+suite.check("a_second_subcommand_is_not_offered", not offers("tenure", ["lease", "grant"], "").split())
 
 for name, (page, every) in PROGRAMS.items():
     if not (cluster.BUILD / "bin" / name).exists():

@@ -7,6 +7,7 @@ import contextlib
 import os
 import pathlib
 import re
+import shutil
 import signal
 import sys
 import tempfile
@@ -53,7 +54,7 @@ def headers_and_text():
     suite.check("browsers_get_html", headers["Content-Type"].startswith("text/html"), headers)
     suite.check("the_page_runs_nothing_else", "default-src 'none'" in policy
                 and "unsafe" not in policy and "frame-ancestors 'none'" in policy, policy)
-    suite.check("it_loads_nothing", not re.search(r'\b(src|href)="(?!data:|/v1/)', text))
+    suite.check("it_loads_nothing", not re.search(r'\b(src|href)="(?!data:|v1/)', text))
     headers, text = get("*/*")
     suite.check("others_get_a_few_lines", headers["Content-Type"].startswith("text/plain")
                 and text.startswith("n1 of cluster tenure") and len(text) < 500, text)
@@ -149,7 +150,7 @@ def keys():
     check("names_a_compaction", window.shows("#history", r"Value\s+5\s+changed.*A compaction"))
     window.go("#keys?prefix=/")
     check("counts_and_measures_folders", window.shows(
-        "#keys", r"app/\s+2\s+69 B.*many/\s+800\s+≈ 254 KiB.*secret/\s+2\s+30 B.*solo\s+6 B"))
+        "#keys", r"app/\s+2\s+69 B.*many/\s+800\s+254 KiB.*secret/\s+2\s+30 B.*solo\s+6 B"))
     check("shows_changes_as_they_happen", cluster.wait_for(
         lambda: first.put("/app/new", "12") and "app/new" in window.text("#changes"))
         and window.shows("#keys", r"app/\s+3\s+79 B"))
@@ -187,13 +188,85 @@ def other_views():
     window.follow("Locks", "#tabs")
     check("shows_the_holders_at_all_members", cluster.wait_for(lambda: lock_both() and re.search(
         r"(?s)nightly\s+<b>me</b>.*n1.*w{64}\s+elsewhere.*n2", window.text("#locks"))))
-    check("leads_to_the_locks_of_etcd", window.shows("#locks", "etcd's API.*Leases"))
+    for lease, name in ((0xa1, "holder"), (0xa0, "waiter")):
+        first.call("lease/grant", ID=str(lease), TTL="3600")
+        first.put(f"job/{lease:x}", name, lease)
+    check("shows_a_durable_lock", window.shows(
+        "#durable", r"etcd's API.*job\s+holder\s+exclusive, token \d+.*waiter"))
+    check("shows_its_key_as_a_lock", window.follow("waiter")
+          and window.shows("#durable", r"job\s+holder"))
+    for lease in (0xa1, 0xa0):
+        first.call("lease/revoke", ID=str(lease))
     window.follow("Overview", "#tabs")
     check("shows_locks_and_logs_in_the_overview", window.shows("#locks", "nightly")
           and window.shows("#groups", r"key-value store\s+n\d"))
     check("shows_versions_and_lags", window.shows("#members", r"(n\d\s.*\d\.\d.*0 slots.*){3}"))
     check("filters_events", window.follow("Events", "#tabs") and window.follow("Alarms")
           and window.shows("#events tbody", r"^[^\n]*has ended(?!.*Member)"))
+
+
+def field(number, value):
+    return bytes([number << 3 | 2, len(value)]) + value
+
+
+def values():
+    for replicas in (2, 3):
+        first.put("web", b"k8s\0" + field(1, field(1, b"apps/v1") + field(2, b"Deployment")) + field(
+            2, field(1, field(1, MARKUP.encode())) + field(2, bytes([8, replicas]))))
+    window.go("#key?key=web")
+    check("reads_a_value_of_kubernetes", window.shows("dl", r"Kind\s+Deployment.*apps/v1")
+          and window.shows("pre", rf'^1 metadata {{\n  1 name: "{re.escape(MARKUP)}"\n}}\n2 {{'))
+    check("shows_a_difference", window.follow("What has changed?")
+          and window.shows("del", r"^-\s+1: 2$") and window.shows("ins", r"^\+\s+1: 3$"))
+    lines = window.value("differenceOf('a\\nb\\nc\\nd', 'b\\nx\\nd\\ne').map(l => l.sign + l.text)")
+    suite.check("a_difference_keeps_common_lines", lines == ["-a", " b", "-c", "+x", " d", "+e"],
+                lines)
+    window.go("#keys?prefix=B19")
+    check("finds_a_part_of_a_name", window.follow("Contains")
+          and window.shows("#found", r"10 keys found\..*/many/b190.*/many/b199"))
+    window.go("#search?prefix=many")
+    check("a_search_stops_and_goes_on", window.shows("#found", r"200 keys found, and \d+ are not")
+          and window.follow("Go on") and window.shows("#found", "400 keys found"))
+
+
+def questions():
+    window.go("#overview")
+    check("names_the_largest_folder_and_the_client", window.shows("#largest", r"Share\s+/many/")
+          and window.shows("#busiest", r"127\.0\.0\.1"))
+    check("has_charts_from_before_it_was_opened", cluster.wait_for(lambda: window.value(
+        "$('figures').querySelector('path').getAttribute('d').includes('L')"
+        " && $('figures').querySelectorAll('line.change').length > 0")))
+    check("has_a_map", window.follow("Map of the store") and window.shows("#sizes", r"/many/\s+3")
+          and window.value("[...$('map').querySelectorAll('text')].some(t => /many/.test(t.innerHTML))"))
+    slow_write()
+    check("lists_slow_requests", window.follow("Activity", "#tabs")
+          and window.shows("main", r"Put /solo\s+127\.0\.0\.1.*\d ms.*(network|waiting) \d+ %"))
+
+
+def behind_nginx():
+    """With nginx's defaults: below a path, with another Host, and with buffering."""
+    if not shutil.which("nginx"):
+        suite.skip("the_console_works_behind_nginx", "no nginx: tools/unpack.sh nginx")
+        return
+    port = cluster.free_ports(1)[0]
+    folders = "".join(f"{name}_temp_path {SCRATCH};"
+                      for name in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
+    (SCRATCH / "nginx.conf").write_text(f"""
+        daemon off; master_process off; pid {SCRATCH}/nginx.pid; events {{}}
+        http {{ access_log off; {folders} server {{ listen 127.0.0.1:{port};
+            location /ops/tenure/ {{ proxy_pass {first.url}/; }}
+            location /bare/ {{ proxy_pass {first.url}/; proxy_set_header X-Requested-With ""; }}
+        }} }}""")
+    cluster.start(["nginx", "-e", SCRATCH / "nginx.log", "-c", SCRATCH / "nginx.conf"])
+    cluster.wait_for((SCRATCH / "nginx.pid").exists)
+    window.open(f"http://127.0.0.1:{port}/ops/tenure/#keys?prefix=/")
+    check("works_behind_nginx", window.shows("#keys", r"many/\s+800") and cluster.wait_for(
+        lambda: first.put("/solo", "1") and "solo" in window.text("#changes")))
+    window.open(f"http://127.0.0.1:{port}/bare/#keys")
+    check("names_the_line_that_a_proxy_lacks",
+          window.shows("body", r"add the line: proxy_set_header X-Requested-With"))
+    window.open(first.url)
+    window.settle()
 
 
 def add_users():
@@ -256,7 +329,7 @@ def few_rights():
     window.errors()
     log_in("ann", "secret")
     check("shows_a_user_its_own_keys",
-          window.shows("#keys", r"3 keys.*Revision\s+app/\s+2\s+69 B\s+solo\s+6 B\s+\d+\s+Sizes"))
+          window.shows("#keys", r"3 keys.*Revision\s+app/\s+2\s+69 B[\s\dB]+solo\s+6 B[\s\dB]+Sizes"))
     check("follows_all_ranges_of_a_user", cluster.wait_for(
         lambda: first.put("/app/config", "3") and first.put("/solo", "3")
         and all(key in window.text("#changes") for key in ("app/config", "solo"))))
@@ -264,6 +337,10 @@ def few_rights():
     window.go("#leases")
     check("shows_a_user_its_own_leases", window.shows("#leases", f"1 lease.*{LEASE:x}.*/app/web/1")
           and "secret" not in window.text("main"))
+    for address in ("#sizes", "#activity", "#search?prefix=e"):
+        window.go(address)
+        check(f"hides_foreign_keys_in_{address[1:].split('?')[0]}", window.shows("main", "app/")
+              and not re.search(r"secret|many|127\.0", window.text("main")))
     window.go("#users")
     check("shows_a_user_its_own_roles", window.shows("#roles", "write keys that begin with /secret")
           and not re.search("root|other", window.text("#users") + window.text("#roles")))
@@ -318,12 +395,16 @@ def look():
     keys()
     odd = hostile_bytes()
     other_views()
+    values()
+    questions()
+    behind_nginx()
     add_users()
     window.follow("Users", "#tabs")
     check("lists_users_and_roles", window.shows(
         "main", rf"ann\s+{re.escape(MARKUP)}\s+app.*root.*app\s+read keys that begin with /app/"))
     layouts(["#overview", "#keys?prefix=/", "#keys?prefix=odd/", "#key?key=/app/config", odd,
-             f"#key?key=odd/{'w' * 300}&as=hex", "#leases", "#locks", "#users", "#events"])
+             f"#key?key=odd/{'w' * 300}&as=hex", "#leases", "#locks", "#users", "#events",
+             "#sizes", "#sizes?prefix=odd/", "#activity", "#search?prefix=odd", "#key?key=web"])
     # On a slow machine a request may be refused while the members choose a leader.
     errors = [error for error in window.errors() if error.get("source") != "network"]
     suite.check("its_script_has_no_errors", not errors, errors)

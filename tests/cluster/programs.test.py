@@ -344,6 +344,17 @@ def secure_clients():
     suite.check("certificates_on_both_sides_are_accepted", ready, (folder / "log").read_text())
     expect("a_command_runs_under_a_lock_over_tls",
            [TENURE, "lock", "x", *at, *own, "--", "true"], 0)
+    expect("etcdctls_name_for_the_authority_is_accepted",
+           [TENURE, "status", *at, "--cacert", *own[1:]], 0)
+    of_etcdctl = cluster.environment(ETCDCTL_CACERT=own[1], ETCDCTL_CERT=own[3], ETCDCTL_KEY=own[5])
+    expect("so_are_its_variables", [TENURE, "status", "--endpoints", f"https://{at[1]}"], 0,
+           env=of_etcdctl)
+    expect("they_do_not_turn_tls_on", [TENURE, "status", *at], 1, err="write https://",
+           env=of_etcdctl)
+    expect("two_dashes_end_the_options", [TENURE, "put", *at, *own, "--", "--json", "-v"], 0)
+    expect("so_a_key_can_begin_with_a_dash", [TENURE, "get", *at, *own, "--", "--json"], 0, out="-v")
+    expect("and_so_can_a_lock", [TENURE, "lock", *at, *own, "--", "-x", "--", "echo", "--", "ran"],
+           0, out="-- ran")
     expect("the_store_is_measured_over_tls",
            [TENURE, "bench", "watch", "--clients", "3", "--count", "50", *at, *own], 0,
            out="a second, with 3 clients")

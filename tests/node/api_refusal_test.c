@@ -260,6 +260,8 @@ static void web_pages_of_other_sites_are_refused(void **state)
         {"Host: localhost:2379\r\nOrigin: http://localhost:2379\r\n", 200},
         {"Host: shop.example:2379\r\nOrigin: http://shop.example:2379\r\n", 403}, /* rebinding */
         {"Host: shop.example\r\n", 403},
+        {"Host: 127.0.0.1\r\nOrigin: https://proxy.example\r\nX-Requested-With: tenure\r\n", 200},
+        {"Host: shop.example\r\nX-Requested-With: tenure\r\n", 403},
         {"Host: 127.0.0.1.shop.example\r\n", 403},
         {"Host: localhost\r\nHost: shop.example\r\n", 400},
         {"Host: 127.0.0.1:2379\r\n", 200},
@@ -279,6 +281,15 @@ static void web_pages_of_other_sites_are_refused(void **state)
     }
     const char *elsewhere = "GET http://shop.example/v1/status HTTP/1.1\r\nHost: localhost\r\n\r\n";
     assert_int_equal(send_raw(elsewhere), 400);
+    assert_int_equal(send_raw("POST /v1/acquire HTTP/1.1\r\nHost: 127.0.0.1\r\n"
+                              "Origin: https://proxy.example\r\nX-Requested-With: tenure\r\n"
+                              "Content-Length: 12\r\n\r\n{\"name\":\"a\"}"),
+                     403);
+    assert_int_equal(send_raw("OPTIONS /v1/status HTTP/1.1\r\nHost: 127.0.0.1\r\n"
+                              "Origin: https://shop.example\r\n"
+                              "Access-Control-Request-Headers: x-requested-with\r\n\r\n") /
+                         100,
+                     4);
 }
 
 static void kubernetes_is_told_each_check(void **state)

@@ -64,6 +64,7 @@ static struct {
     enum link links[MEMBERS][MEMBERS];
     struct flight flights[4096];
     uint32_t flights_count;
+    uint64_t draws;
     tn_time now;
     tn_time promised_until;
     tn_time credit_max; /* by which outages may have prolonged LEASE since its promise */
@@ -173,7 +174,36 @@ static void host_send(void *context, tn_node_id to, struct tn__span note)
     }
 }
 
+static void host_log(void *context, bool is_warning, const char *line)
+{
+    (void)context;
+    (void)is_warning;
+    (void)line;
+}
+
+static void host_charge(void *context, uint32_t looks_count)
+{
+    (void)context;
+    (void)looks_count;
+}
+
+static uint64_t host_random(void *context)
+{
+    (void)context;
+    return ++world.draws;
+}
+
+static void host_contact(void *context, uint32_t place, struct tn__service_contact *contact)
+{
+    *contact = (struct tn__service_contact){
+        .is_connected = world.members[place].is_up && world.links[place_of(context)][place] != CUT};
+}
+
 static const struct tn__service_host host = {
+    .log = host_log,
+    .charge = host_charge,
+    .random = host_random,
+    .contact = host_contact,
     .report_open = host_report_open,
     .view = host_view,
     .hold = stage_lock,
@@ -445,7 +475,8 @@ static inline void restart(uint32_t at)
 static int begin_at_level(uint32_t level)
 {
     memset(&world, 0, sizeof(world));
-    world.kv_host = (struct tn__kv_host){.memory = &memory, .txn_ops_max = 128};
+    world.kv_host = (struct tn__kv_host){
+        .context = &world.members[A], .now = stage_now, .memory = &memory, .txn_ops_max = 128};
     world.quota = tn__kv_quota_of(1ULL << 30, 0, 0);
     world.level = 1;
     world.owner = NOBODY;

@@ -8,6 +8,8 @@
 
 #include "kv_stage.h"
 
+#include <stdio.h>
+
 #include "etcd/protobuf.h"
 #include "service/etcd_call.h"
 
@@ -35,6 +37,8 @@ static struct {
     uint64_t charged_count; /* units of work */
     uint32_t yields_count;  /* how often a call was deferred to the next loop iteration */
     struct tn__service_backup *backup;
+    uint32_t lines_count; /* in the operator's log */
+    char line[1024];      /* the last one */
 } world;
 
 static void host_open(void *context)
@@ -152,7 +156,23 @@ static struct tn__service_backup *host_begin_backup(void *context, struct tn__ar
     return world.backup;
 }
 
+static void host_log(void *context, bool is_warning, const char *line)
+{
+    (void)context;
+    (void)is_warning;
+    world.lines_count += 1;
+    (void)snprintf(world.line, sizeof(world.line), "%s", line);
+}
+
+static uint64_t host_random(void *context)
+{
+    (void)context;
+    return 4;
+}
+
 static const struct tn__service_host host = {
+    .log = host_log,
+    .random = host_random,
     .yield = host_yield,
     .begin_backup = host_begin_backup,
     .open = host_open,
@@ -228,7 +248,8 @@ static inline int begin_closed(void **state)
     memset(&world, 0, sizeof(world));
     stage_open(&world.stage);
     world.stage.level = 1;
-    world.kv_host = (struct tn__kv_host){.memory = &memory, .txn_ops_max = 128};
+    world.kv_host = (struct tn__kv_host){
+        .context = &world.stage, .now = stage_now, .memory = &memory, .txn_ops_max = 128};
     world.quota = tn__kv_quota_of(1ULL << 30, 0, 0);
     world.leader = SELF;
     const struct tn__service_options options = {
@@ -260,6 +281,7 @@ static inline int end(void **state)
 {
     (void)state;
     assert_true(world.ask == NULL && world.service.calls == NULL && !world.is_followed);
+    tn__service_end(&world.service);
     stage_close(&world.stage);
     assert_int_equal(blocks, 0);
     return 0;

@@ -130,7 +130,7 @@ static void a_compaction_cancels_a_watcher_that_leaves_its_events(void **state)
     tell_change();
     WATCH(&late, .key = text("busy"), .start_revision = 50); /* though the pin still keeps it */
     assert_true(late.cancels_count == 1 && late.puts_count == 0);
-    int64_t before = blocks;
+    int64_t before = blocks + 1; /* the first tick takes one for service->activity */
     pass(3 * TN_SECOND);
     assert_true(blocks <= before - 99);
     take_turns(&slow);

@@ -12,6 +12,7 @@
  *   api_refusal.c   why a lock can't be had
  *   api_look.c      who, leases, status, metrics                                 L1
  *   api_events.c    what has happened
+ *   history.c       the main figures of the last hour
  *   api_hints.c     what only other members know
  *   api_probes.c    /livez, /readyz, /health
  *   api_waiting.c   what a node answers that is no member yet
@@ -44,6 +45,7 @@
 #include <jansson.h>
 
 #include "api/monitor/api_probes.h"
+#include "api/monitor/history.h"
 #include "api/v1/api_hints.h"
 #include "base/shares.h"
 #include "base/text.h"
@@ -53,6 +55,7 @@
 #include "locks/lease_clients.h"
 #include "node/node_front.h"
 #include "service/access.h"
+#include "service/activity.h"
 
 /* ---- Bounds ------------------------------------------------------------------------------ */
 
@@ -127,6 +130,8 @@
 
 /* The longest name in a certificate that can be a client's: a DNS name. */
 #define TN_API_CLIENT_BYTES_MAX 255
+
+#define TN_API_ADDRESS_BYTES 48U /* an IPv6 address as text */
 
 #define TN_API_LEASES_MAX 1000U /* that may be asked for */
 #define TN_API_LEASES_DEFAULT 100U
@@ -264,6 +269,8 @@ struct tn__connection {
      * stands for it where clients are compared. */
     char client[TN_API_CLIENT_BYTES_MAX + 1];
     uint64_t client_key;
+    char address[TN_API_ADDRESS_BYTES];     /* of the client, without the port */
+    uint64_t origin_hash;                   /* of `address`, and of `client` if it is `certified` */
     char user[TN_API_CLIENT_BYTES_MAX + 1]; /* of the store, named by the certificate; "": none */
     struct tn__http_request request;
 };
@@ -317,6 +324,8 @@ struct tn__api {
     struct tn__api_counters counters;
     struct tn__api_probes probes;
     struct tn__api_hints hints;
+    struct tn__usage usage_without_store; /* with a store, the service's activity has it */
+    struct tn__history history;
 };
 
 /* ---- api_connections.c ------------------------------------------------------------------- */
@@ -328,6 +337,13 @@ void tn__api_on_accept_monitor(void *owner, struct tn__net *net, uv_stream_t *li
 /* A connection for one request of the carrier's client. NULL: no memory, or no place. */
 struct tn__connection *tn__api_open_inner(const struct tn__connection *carrier,
                                           struct tn__exchange *exchange);
+
+static inline struct tn__client_origin tn__api_origin(const struct tn__connection *connection)
+{
+    return (struct tn__client_origin){connection->address,
+                                      connection->certified ? connection->client : NULL,
+                                      connection->origin_hash};
+}
 
 /* End connections that are over their time limits. One call looks at TN_API_SWEPT_MAX slots. */
 void tn__api_sweep(struct tn__api *api, tn_time now);

@@ -68,7 +68,14 @@ static bool is_from_etcd_client(const struct tn__api_call *call)
            tn__etcd_is_asked(call->api, &call->target);
 }
 
-static bool refuse_pages(struct tn__api_call *call)
+/* Is it a read of the node's own page, through a proxy that has replaced Host? */
+static bool is_read_of_own_page(const struct tn__http_request *request, enum tn__right right)
+{
+    return request->given[TN__HTTP_FIELD_REQUESTED_WITH] &&
+           (right == TN_RIGHT_PUBLIC || right == TN_RIGHT_READ || right == TN_RIGHT_ROOT_READ);
+}
+
+static bool refuse_pages(struct tn__api_call *call, enum tn__right right)
 {
     struct tn__http_request *request = &call->connection->request;
     char *host = request->host;
@@ -82,10 +89,12 @@ static bool refuse_pages(struct tn__api_call *call)
                      "the request target names another host than the header Host");
         return false;
     }
-    if (request->given[TN__HTTP_FIELD_ORIGIN] && !tn__http_origin_is_host(request->origin, host)) {
+    if (request->given[TN__HTTP_FIELD_ORIGIN] && !tn__http_origin_is_host(request->origin, host) &&
+        !is_read_of_own_page(request, right)) {
         tn__api_fail(call->connection, TN_API_ERROR_FORBIDDEN, NULL,
-                     "a web page of \"%.100s\" may not call this node; programs leave out the "
-                     "header Origin",
+                     "a web page of \"%.80s\" may not call this node; programs leave out the "
+                     "header Origin. A proxy must pass on the header X-Requested-With. For nginx, "
+                     "add the line: proxy_set_header X-Requested-With $http_x_requested_with;",
                      request->origin);
         return false;
     }
@@ -94,7 +103,8 @@ static bool refuse_pages(struct tn__api_call *call)
         !is_from_etcd_client(call) && !is_own_name(call->api, host)) {
         tn__api_fail(call->connection, TN_API_ERROR_FORBIDDEN, NULL,
                      "\"%.100s\" is not known as a name of this machine: call it as localhost, by "
-                     "its address, or as --advertise-client says",
+                     "its address, or as --advertise-client says. Behind nginx, use the line: "
+                     "proxy_set_header Host $proxy_host;",
                      host);
         return false;
     }
@@ -168,7 +178,7 @@ const char *tn__api_spare_refusal(const struct tn__connection *connection)
 enum tn__api_admission tn__api_admit(struct tn__api_call *call, enum tn__right right, bool vital)
 {
     struct tn__connection *connection = call->connection;
-    if (!refuse_pages(call)) {
+    if (!refuse_pages(call, right)) {
         return TN_API_REFUSED;
     }
     if (connection->spare && !vital) {

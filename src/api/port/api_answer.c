@@ -125,6 +125,7 @@ void tn__api_stream_begin(struct tn__connection *connection)
         .status = 200,
         .keep_alive = connection->request.keep_alive,
         .streamed = true,
+        .headers = "X-Accel-Buffering: no\r\n", /* nginx would hold the lines back */
         .minor = connection->request.minor,
         .type = "application/json",
     };

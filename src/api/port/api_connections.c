@@ -97,6 +97,8 @@ static void set_key(struct tn__connection *connection)
 {
     connection->client_key =
         tn__api_client_key(connection->api, connection->client, strlen(connection->client));
+    connection->origin_hash = XXH3_64bits_withSeed(connection->address, strlen(connection->address),
+                                                   connection->client_key);
 }
 
 /* ---- Ends -------------------------------------------------------------------------------- */
@@ -266,6 +268,10 @@ static void accept_client(struct tn__api *api, struct tn__net *net, uv_stream_t 
     }
     tn__address_client(tn__stream_remote(connection->stream), connection->client,
                        sizeof(connection->client));
+    struct tn__address remote;
+    bool has_port = tn__address_parse(&remote, tn__stream_remote(connection->stream), NULL, 0) == 0;
+    snprintf(connection->address, sizeof(connection->address), "%.47s",
+             has_port ? remote.host : connection->client);
     set_key(connection);
     if (!take_place(connection)) {
         tn__stream_close(connection->stream);
@@ -303,6 +309,8 @@ struct tn__connection *tn__api_open_inner(const struct tn__connection *carrier,
     inner->monitors = carrier->monitors;
     inner->certified = carrier->certified;
     inner->client_key = carrier->client_key;
+    inner->origin_hash = carrier->origin_hash;
+    memcpy(inner->address, carrier->address, sizeof(inner->address));
     memcpy(inner->client, carrier->client, sizeof(inner->client));
     memcpy(inner->user, carrier->user, sizeof(inner->user));
     if (!take_place(inner)) {

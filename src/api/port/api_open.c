@@ -30,6 +30,7 @@ static tn_time front_deadline(void *context)
     tn_time service_at =
         api->store != NULL ? tn__service_deadline(&api->store->service) : TN_TIME_NEVER;
     due = service_at < due ? service_at : due;
+    due = api->clients != NULL && api->history.sample_at < due ? api->history.sample_at : due;
     due = api->probes.announces && api->probes.look_at < due ? api->probes.look_at : due;
     return api->queued_count > 0 ? 0 : due;
 }
@@ -50,6 +51,9 @@ static void front_timer(void *context, tn_time now)
     }
     if (api->store != NULL && tn__service_deadline(&api->store->service) <= now) {
         tn__service_timer(&api->store->service, now);
+    }
+    if (api->clients != NULL && api->history.sample_at <= now) {
+        tn__history_sample(api, now);
     }
     tn__api_serve_queues(api);
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "api/port/api.h"
+#include "api/v3/etcd_host.h"
 #include "base/assert.h"
 #include "base/plain.h"
 
@@ -67,6 +68,7 @@ static const struct route routes[] = {
      false},
     {TN__HTTP_POST, "/v1/groups/dissolve", tn__api_group_dissolve, {GROUP_FIELDS}, CLUSTER, false},
     {TN__HTTP_GET, "/v1/members", tn__api_members, {"ask"}, READ, true},
+    {TN__HTTP_GET, "/v1/history", tn__api_history, {"seconds"}, READ, false},
     {TN__HTTP_GET, "/v1/events", tn__api_events, {NULL}, READ, false},
     {TN__HTTP_POST,
      "/v1/members/remove",
@@ -472,7 +474,11 @@ static const struct route *take_route(struct tn__api_call *call)
                      is_post ? "POST" : "GET", other->path);
     } else if (route == NULL) {
         tn__api_fail(connection, TN_API_ERROR_NOT_FOUND, NULL,
-                     "there is no such path: see the documentation of the client port");
+                     "there is no such path: see the documentation of the client port%s",
+                     tn__api_wants_page(call)
+                         ? ". A proxy must take its own path off. For nginx, end the address with "
+                           "a slash: proxy_pass http://MEMBER:2379/;"
+                         : "");
     } else if (connection->monitors && !is_for_monitors(route)) {
         tn__api_fail(connection, TN_API_ERROR_NOT_FOUND, NULL,
                      "this port is for monitors, and has only /metrics, /health, /livez and "
@@ -526,6 +532,20 @@ static void send_elsewhere(struct tn__api_call *call)
     json_decref(urls);
 }
 
+/* A request that changes something counts for its client, such as one for a lock. Polls do not. */
+static void count_change(const struct tn__api_call *call)
+{
+    const struct tn__usage usage = {
+        {[TN_MEASURE_REQUESTS] = 1, [TN_MEASURE_RECEIVED] = call->connection->request.body_length}};
+    const struct tn__client_origin origin = tn__api_origin(call->connection);
+    if (call->api->store != NULL) {
+        tn__activity_count_client(&call->api->store->service.activity, &origin,
+                                  tn__span_of(call->connection->user), &usage, call->now);
+    } else {
+        tn__usage_add(&call->api->usage_without_store, &usage);
+    }
+}
+
 void tn__api_serve(struct tn__connection *connection, tn_time now)
 {
     struct tn__api_call call = {.connection = connection, .api = connection->api, .now = now};
@@ -555,6 +575,9 @@ void tn__api_serve(struct tn__connection *connection, tn_time now)
         return;
     }
     if (route->method == TN__HTTP_POST) {
+        if (!is_authorized) {
+            count_change(&call);
+        }
         call.body = parse_body(&call, route);
         if (call.body == NULL) {
             return;

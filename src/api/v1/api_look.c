@@ -325,10 +325,11 @@ static json_t *size_of(struct tn__etcd_store *store)
     tn__kv_status(store->kv, &status);
     tn__etcd_unlock(&store->service);
     uint64_t quota = tn__kv_quota_bytes(&store->quota.rule);
-    return json_pack("{s:I, s:I, s:o, s:I, s:I}", "bytes", (json_int_t)status.bytes, "bytes_in_use",
-                     (json_int_t)status.bytes_alive, "quota_bytes",
+    return json_pack("{s:I, s:I, s:o, s:I, s:I, s:I}", "bytes", (json_int_t)status.bytes,
+                     "bytes_in_use", (json_int_t)status.bytes_alive, "quota_bytes",
                      quota >= INT64_MAX ? json_null() : json_integer((json_int_t)quota), "keys",
-                     (json_int_t)status.keys_count, "revision", (json_int_t)status.revision);
+                     (json_int_t)status.keys_count, "revision", (json_int_t)status.revision,
+                     "watchers", (json_int_t)store->service.watch_count.watchers);
 }
 
 /* Why this member keeps the feature level from rising, as far as this node knows. NULL: it does

@@ -183,6 +183,7 @@ void tn__etcd_call_init(struct tn__etcd_port_call *port, const struct tn__etcd_f
                         struct tn__connection *connection)
 {
     port->call.form = form;
+    port->call.account.origin = tn__api_origin(connection);
     port->connection = connection;
     port->next = connection->calls;
     port->listed_at = &connection->calls;

@@ -230,6 +230,7 @@ static enum tn__etcd_input next(struct tn__etcd_call *call, const struct tn__etc
     size_t length = TN__GRPC_PREFIX_BYTES + (size_t)prefix.length;
     own->in_at += length;
     call->service->counters.received_bytes += length;
+    call->account.usage.of[TN_MEASURE_RECEIVED] += length;
     (void)nghttp2_session_consume_stream(own->grpc->session, own->id, length);
     tn__api_charge(tn__etcd_connection(call)->api,
                    1 + (uint32_t)(length / TN_API_GRPC_BYTES_PER_COST));
@@ -342,6 +343,7 @@ static void end_message(struct tn__etcd_call *call, size_t from, bool is_last)
         tn__etcd_refuse_unread(call);
         return;
     }
+    call->account.usage.of[TN_MEASURE_SENT] += call->out.length - from;
     call->answer = is_last ? TN_ETCD_ANSWER_WRITTEN : TN_ETCD_ANSWER_OPEN;
     send_out(own);
 }
@@ -524,6 +526,11 @@ void tn__grpc_feed(struct tn__grpc_call *own, const uint8_t *bytes, size_t lengt
     if (make_room(&own->port.call, &own->in, length)) {
         memcpy(own->in.bytes + own->in.length, bytes, length);
         own->in.length += length;
+    }
+    if (!own->is_begun) {
+        struct tn__etcd_call *call = &own->port.call;
+        tn_time now = tn__node_time_of(own->port.connection->api->node);
+        call->account.phases.of[TN_PHASE_NETWORK] = now > call->begun_at ? now - call->begun_at : 0;
     }
     if (!count(own)) {
         tn__etcd_reject(&own->port.call, TN_ETCD_ERROR_TOO_MANY_REQUESTS);

@@ -10,6 +10,7 @@
 #include "api/v3/etcd_form.h"
 #include "backup/backup.h"
 #include "base/assert.h"
+#include "base/numbers.h"
 #include "base/random.h"
 #include "os/clock.h"
 #include "os/entropy.h"
@@ -106,8 +107,39 @@ struct attempt {
     struct tn_proposal *proposal; /* NULL for a read, or if tn_group_propose() failed */
     int error;
     uint64_t slot;
-    tn_time begun_at; /* when the proposal was submitted; 0 for a read */
+    tn_time begun_at;
+    tn_time confirmed_at; /* of a read: see tn__node_group_read() */
 };
+
+/* Shorter attempts are not worth an explanation. */
+#define EXPLAINED_NS_MIN (10 * TN_MILLISECOND)
+
+/* Until the commit, the time is the disk's or the network's. Without a leader it is neither. */
+static void explain_attempt(const struct attempt *attempt, tn_time now, struct tn__phases *phases)
+{
+    tn_time committed_at = attempt->proposal != NULL ? tn__node_committed_at(attempt->proposal)
+                                                     : attempt->confirmed_at;
+    tn_time until = committed_at != 0 ? tn__larger(committed_at, attempt->begun_at) : now;
+    tn_time disk =
+        attempt->proposal != NULL ? tn__node_disk_time(attempt->node, attempt->begun_at, until) : 0;
+    bool is_led = committed_at != 0 || (attempt->error != TN_ERROR_CANCELLED &&
+                                        tn__node_group_leader(attempt->node, TN_STORE_GROUP) != 0);
+    phases->of[TN_PHASE_DISK] += disk;
+    phases->of[TN_PHASE_NETWORK] += is_led ? until - attempt->begun_at - disk : 0;
+    phases->of[TN_PHASE_EXECUTION] += now - tn__smaller(now, until);
+}
+
+/* The thread that ends the attempt may be writing its other fields. */
+static void explain(void *context, const struct tn__etcd_ask *ask, struct tn__phases *phases)
+{
+    const struct attempt *attempt = ask->attempt;
+    (void)context;
+    explain_attempt(&(struct attempt){.node = attempt->node,
+                                      .proposal = attempt->proposal,
+                                      .begun_at = attempt->begun_at,
+                                      .confirmed_at = attempt->confirmed_at},
+                    tn__clock_now(), phases);
+}
 
 static void give_outcome(struct tn__errand *errand)
 {
@@ -116,6 +148,12 @@ static void give_outcome(struct tn__errand *errand)
     free(errand);
     if (over.proposal != NULL) {
         tn__node_event_if_slow(over.node, TN_NODE_EVENT_SLOW_WRITE, over.begun_at, now);
+    }
+    struct tn__phases phases;
+    if (now >= over.begun_at + EXPLAINED_NS_MIN && over.error != TN_ERROR_CLOSED) {
+        phases = (struct tn__phases){{0}};
+        explain_attempt(&over, now, &phases);
+        over.ask->explained = &phases;
     }
     tn_proposal_free(over.proposal);
     over.ask->attempt = NULL;
@@ -213,7 +251,9 @@ static void read_latest(void *context, struct tn__etcd_ask *ask, tn_time timeout
 {
     const struct tn__etcd_store *store = context;
     struct attempt *attempt = begin_attempt(store, ask);
-    int error = tn_group_read(store->group, TN_READ_LATEST, timeout, on_read, attempt);
+    attempt->begun_at = store->service.now;
+    int error =
+        tn__node_group_read(store->group, timeout, on_read, attempt, &attempt->confirmed_at);
     if (error != 0) {
         end_attempt(attempt, error);
     }
@@ -454,6 +494,7 @@ const struct tn__service_host tn__etcd_host = {
     .report_alarm = report_alarm,
     .propose = propose,
     .cancel = cancel,
+    .explain = explain,
     .is_current = is_current,
     .read = read_latest,
     .contact = contact_of,

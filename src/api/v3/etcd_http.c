@@ -72,6 +72,7 @@ static bool read_message(struct http_call *http, const struct tn__etcd_type *typ
         tn__etcd_refuse(&http->port.call, 3, why);
         return false;
     }
+    http->port.call.account.usage.of[TN_MEASURE_RECEIVED] += used;
     http->rest += used;
     http->rest_bytes -= used;
     return true;
@@ -161,6 +162,7 @@ static void begin_message(struct tn__etcd_call *call)
 static void answer_whole(struct tn__etcd_call *call, uint16_t status, const char *text,
                          size_t length)
 {
+    call->account.usage.of[TN_MEASURE_SENT] += length;
     tn__api_answer_text(tn__etcd_leave(call), status, "application/json", text, length);
 }
 
@@ -206,6 +208,7 @@ static void send_added(struct tn__etcd_call *call, size_t length, bool is_last)
         refuse_long(call);
         return;
     }
+    call->account.usage.of[TN_MEASURE_SENT] += length;
     if (!http->streams) {
         http->streams = true;
         tn__api_stream_begin(connection);

@@ -5,11 +5,41 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/assert.h"
 #include "cmd/tenure/tool_auth.h"
 #include "os/clock.h"
 #include "os/journal.h"
+
+static const char *file_of_etcdctl(const char *variable)
+{
+    const char *file = getenv(variable);
+    if (file != NULL && *file != '\0' && access(file, R_OK) != 0) {
+        tn__cmd_print(stderr, "tenure: %s is not used: %s can't be read\n", variable, file);
+        return NULL;
+    }
+    return file != NULL && *file != '\0' ? file : NULL;
+}
+
+/* etcdctl's variables may be meant for another cluster. So they never turn TLS on, never replace an
+ * option, and their authority is trusted in addition to those of the system. */
+static void take_files_of_etcdctl(struct tn__tool *tool, const char *endpoints)
+{
+    char item[512];
+    bool is_for_tls = tool->tls.ca_file == NULL && tool->tls.certificate_file == NULL &&
+                      tn__flag_item(&tool->options, endpoints, 0, item, sizeof(item));
+    for (uint32_t i = 0; tn__flag_item(&tool->options, endpoints, i, item, sizeof(item)); i++) {
+        is_for_tls = is_for_tls && strncmp(item, "https://", strlen("https://")) == 0;
+    }
+    if (is_for_tls) {
+        const char *certificate = file_of_etcdctl("ETCDCTL_CERT");
+        tool->tls.ca_file = file_of_etcdctl("ETCDCTL_CACERT");
+        tool->tls.trusts_system = true;
+        tool->tls.key_file = certificate != NULL ? file_of_etcdctl("ETCDCTL_KEY") : NULL;
+        tool->tls.certificate_file = tool->tls.key_file != NULL ? certificate : NULL;
+    }
+}
 
 bool tn__tool_open_at(struct tn__tool *tool, const char *endpoints, const char *ca,
                       const char *certificate, const char *key)
@@ -25,6 +55,7 @@ bool tn__tool_open_at(struct tn__tool *tool, const char *endpoints, const char *
                       key);
         return false;
     }
+    take_files_of_etcdctl(tool, endpoints);
     for (uint32_t i = 0; tn__flag_item(options, endpoints, i, item, sizeof(item)); i++) {
         if (i == TN_TOOL_ENDPOINTS_MAX) {
             tn__tool_fail(tool, TN_CMD_USAGE, "usage", "--%s: at most 16 are used", endpoints);
@@ -150,9 +181,8 @@ static int call_node(struct tn__http *node, const char *method, const char *path
         json_decref(answer->json);
         answer->json = NULL;
         snprintf(node->why, sizeof(node->why),
-                 "%s does not answer like tenured: is it the "
-                 "client port?",
-                 node->endpoint);
+                 "%s does not answer like tenured: is it the client port%s?", node->endpoint,
+                 got.status == 404 ? ", and of this version" : "");
         return TN_ERROR_MALFORMED;
     }
     return TN_OK;

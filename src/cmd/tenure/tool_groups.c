@@ -8,6 +8,7 @@
 #include <tenure/error.h>
 #include <tenure/limits.h>
 
+#include "cmd/cmd_table.h"
 #include "cmd/tenure/tool.h"
 #include "node/node_front.h"
 #include "os/clock.h"
@@ -16,11 +17,6 @@
 #define REPEAT_NS (50 * TN_MILLISECOND)
 
 /* ---- Showing --------------------------------------------------------------------------------- */
-
-static void print_heading(void)
-{
-    tn__cmd_print(stdout, "%5s  %-9s %-16s %s\n", "GROUP", "STATE", "LEADER", "MEMBERS");
-}
 
 static const char *remark_on(const json_t *member)
 {
@@ -51,28 +47,45 @@ static const char *state_of(const json_t *group)
                                              : "changing";
 }
 
-static void print_group(const json_t *group)
+static void add_group(struct tn__table *table, const json_t *group)
 {
     const json_t *members = json_object_get(group, "members");
     const json_t *member;
     size_t i;
-    bool is_placed = tn__tool_flag(group, "placed");
-    tn__cmd_print(stdout, "%5lld  %-9s %-16s %s", (long long)tn__tool_number(group, "group", 0),
-                  state_of(group), tn__tool_text(json_object_get(group, "leader"), "name", "-"),
-                  !is_placed                      ? "all: "
+    tn__table_add(table, "%lld", (long long)tn__tool_number(group, "group", 0));
+    tn__table_add(table, "%s", state_of(group));
+    tn__table_add(table, "%s", tn__tool_text(json_object_get(group, "leader"), "name", "-"));
+    tn__table_add(table, "%s",
+                  !tn__tool_flag(group, "placed") ? "all: "
                   : json_array_size(members) == 0 ? "-"
                                                   : "");
     json_array_foreach(members, i, member)
     {
         const char *remark = remark_on(member);
-        tn__cmd_print(stdout, "%s%s", i > 0 ? ", " : "", tn__tool_text(member, "name", "?"));
+        tn__table_append(table, "%s%s", i > 0 ? ", " : "", tn__tool_text(member, "name", "?"));
         if (remark != NULL) {
-            tn__cmd_print(stdout, " (%s)", remark);
+            tn__table_append(table, " (%s)", remark);
         }
     }
-    tn__cmd_print(stdout, "%s\n",
-                  tn__tool_number(group, "group", 0) == TN_STORE_GROUP ? " (the key-value store)"
-                                                                       : "");
+    if (tn__tool_number(group, "group", 0) == TN_STORE_GROUP) {
+        tn__table_append(table, " (the key-value store)");
+    }
+}
+
+static void print_groups(const json_t *groups)
+{
+    static const struct tn__column columns[] = {
+        {"GROUP", .piped_bytes = 5, .more_blanks = 1, .is_number = true},
+        {"STATE", .piped_bytes = 9},
+        {"LEADER", .piped_bytes = 16},
+        {.title = "MEMBERS"},
+        {0}};
+    struct tn__table table;
+    tn__table_init(&table, columns);
+    for (size_t i = 0; i < json_array_size(groups); i++) {
+        add_group(&table, json_array_get(groups, i));
+    }
+    tn__table_print(&table);
 }
 
 static bool is_busy(const struct tn__tool_answer *answer)
@@ -116,8 +129,6 @@ static int fetch_members(struct tn__tool *tool, uint32_t first, bool is_one, jso
 static int show_groups(struct tn__tool *tool, uint32_t first, bool is_one)
 {
     json_t *groups = json_array();
-    const json_t *group;
-    size_t i;
     int status = fetch_members(tool, first, is_one, groups);
     if (status == TN_CMD_DONE && is_one &&
         tn__tool_number(json_array_get(groups, 0), "group", -1) != first) {
@@ -126,11 +137,7 @@ static int show_groups(struct tn__tool *tool, uint32_t first, bool is_one)
     } else if (status == TN_CMD_DONE && tool->json) {
         tn__tool_print(json_pack("{s:O}", "groups", groups));
     } else if (status == TN_CMD_DONE) {
-        print_heading();
-        json_array_foreach(groups, i, group)
-        {
-            print_group(group);
-        }
+        print_groups(groups);
     }
     json_decref(groups);
     return status;
@@ -177,9 +184,9 @@ static int request_change(struct tn__tool *tool, const char *path, json_t *body)
     if (tool->json) {
         tn__tool_print(answer.json);
     } else {
-        print_heading();
-        print_group(answer.json);
-        json_decref(answer.json);
+        json_t *groups = json_pack("[o]", answer.json);
+        print_groups(groups);
+        json_decref(groups);
     }
     return TN_CMD_DONE;
 }

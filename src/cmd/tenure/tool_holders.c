@@ -253,20 +253,21 @@ void tn__holders_ask_owner(struct tn__tool *tool, const char *url, const json_t 
     }
 }
 
-void tn__holders_print_waiters(const json_t *lock, const char *first, const char *between)
+void tn__holders_print_waiters(struct tn__table *table, const json_t *lock, const char *first,
+                               const char *between)
 {
     const json_t *waiters = json_object_get(lock, "waiters");
     size_t named = json_array_size(waiters);
     for (size_t i = 0; i < named; i++) {
         const json_t *waiter = json_array_get(waiters, i);
         const char *label = tn__tool_text(waiter, "label", "");
-        tn__cmd_print(stdout, "%s%s at %s through member %s", i == 0 ? first : between,
-                      *label == '\0' ? "a client" : label, tn__tool_text(waiter, "address", "?"),
-                      tn__tool_text(waiter, "member", "?"));
+        tn__table_append(table, "%s%s at %s through member %s", i == 0 ? first : between,
+                         *label == '\0' ? "a client" : label, tn__tool_text(waiter, "address", "?"),
+                         tn__tool_text(waiter, "member", "?"));
     }
     long long unnamed = tn__tool_number(lock, "waiting", 0) - (long long)named;
     if (unnamed > 0) {
-        tn__cmd_print(stdout, "%s%lld %sclient%s", named == 0 ? first : between, unnamed,
-                      named == 0 ? "" : "more ", unnamed == 1 ? "" : "s");
+        tn__table_append(table, "%s%lld %sclient%s", named == 0 ? first : between, unnamed,
+                         named == 0 ? "" : "more ", unnamed == 1 ? "" : "s");
     }
 }

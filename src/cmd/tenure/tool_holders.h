@@ -9,10 +9,8 @@
 #ifndef TN_CMD_TOOL_HOLDERS_H
 #define TN_CMD_TOOL_HOLDERS_H
 
+#include "cmd/cmd_table.h"
 #include "cmd/tenure/tool.h"
-
-/* The printf format of the columns that `tenure locks` prints before the holder. */
-#define TN_TOOL_LOCK_COLUMNS "%-32s %-6s %-16s %-20s %-8s "
 
 /* The current endpoint's answer to /v1/status. An empty object if there is none. */
 json_t *tn__holders_status(struct tn__tool *tool);
@@ -40,7 +38,9 @@ void tn__holders_ask_owners(struct tn__tool *tool, const char *url, const json_t
 void tn__holders_ask_owner(struct tn__tool *tool, const char *url, const json_t *collected,
                            json_t *lock);
 
-/* Print the waiters of a lock: `first` before the first one, `between` before each other one. */
-void tn__holders_print_waiters(const json_t *lock, const char *first, const char *between);
+/* Print the waiters of a lock: `first` before the first one, `between` before each other one. They
+ * go where tn__table_append() puts them. */
+void tn__holders_print_waiters(struct tn__table *table, const json_t *lock, const char *first,
+                               const char *between);
 
 #endif

@@ -18,6 +18,7 @@
 #include "os/memory.h"
 #include "store/checkpoint.h"
 #include "store/node_file.h"
+#include "cmd/cmd_table.h"
 #include "store/wal_scan.h"
 
 struct log_segment {
@@ -325,18 +326,28 @@ static void print_json(const struct log_view *view)
 
 static void print_segments(const struct log_view *view)
 {
-    printf("%-14s %12s %12s %10s %10s %s\n", "SEGMENT", "BYTES", "USED", "BATCHES", "RECORDS",
-           "SEQUENCE");
+    static const struct tn__column columns[] = {{"SEGMENT", .piped_bytes = 14},
+                                                {"BYTES", .piped_bytes = 12, .is_number = true},
+                                                {"USED", .piped_bytes = 12, .is_number = true},
+                                                {"BATCHES", .piped_bytes = 10, .is_number = true},
+                                                {"RECORDS", .piped_bytes = 10, .is_number = true},
+                                                {.title = "SEQUENCE"},
+                                                {0}};
+    struct tn__table table;
+    tn__table_init(&table, columns);
     for (uint64_t i = 0; i < view->scan.segments_count; i++) {
         const struct tn__wal_scan_segment *found = &view->scan.segments[i];
         const struct log_segment none = {0};
         const struct log_segment *said = view->segments == NULL ? &none : &view->segments[i];
-        printf("%08llu.wal   %12llu %12llu %10llu %10llu %llu to %llu\n",
-               (unsigned long long)found->number, (unsigned long long)found->bytes,
-               (unsigned long long)found->end, (unsigned long long)said->batches,
-               (unsigned long long)said->records, (unsigned long long)said->sequence_first,
-               (unsigned long long)said->sequence_last);
+        tn__table_add(&table, "%08llu.wal", (unsigned long long)found->number);
+        tn__table_add(&table, "%llu", (unsigned long long)found->bytes);
+        tn__table_add(&table, "%llu", (unsigned long long)found->end);
+        tn__table_add(&table, "%llu", (unsigned long long)said->batches);
+        tn__table_add(&table, "%llu", (unsigned long long)said->records);
+        tn__table_add(&table, "%llu to %llu", (unsigned long long)said->sequence_first,
+                      (unsigned long long)said->sequence_last);
     }
+    tn__table_print(&table);
 }
 
 static void print_gaps(const struct log_view *view)

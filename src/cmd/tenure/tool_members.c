@@ -11,6 +11,7 @@
 
 #include "base/feature_level.h"
 #include "cmd/cmd_progress.h"
+#include "cmd/cmd_table.h"
 #include "cmd/tenure/tool_restore.h"
 #include "cmd/tenure/tool_store.h"
 #include "node/disk/node_found.h"
@@ -116,19 +117,31 @@ static int show_etcd(struct tn__tool *tool)
         tn__tool_print(json_pack("{s:o}", "members", members));
         return TN_CMD_DONE;
     }
-    tn__cmd_print(stdout, "%-16s %-16s  %-8s %-13s %-6s %-8s %-10s %s\n", "MEMBER", "ID", "ROLE",
-                  "STATE", "LEADER", "VERSION", "SIZE", "ADDRESS");
+    static const struct tn__column columns[] = {{"MEMBER", .piped_bytes = 16},
+                                                {"ID", .piped_bytes = 17},
+                                                {"ROLE", .piped_bytes = 8},
+                                                {"STATE", .piped_bytes = 13},
+                                                {"LEADER", .piped_bytes = 6},
+                                                {"VERSION", .piped_bytes = 8, .is_optional = true},
+                                                {"SIZE", .piped_bytes = 10},
+                                                {.title = "ADDRESS"},
+                                                {0}};
+    struct tn__table table;
+    tn__table_init(&table, columns);
     json_array_foreach(members, i, member)
     {
         char size[32];
         tn__progress_bytes(size, sizeof(size), (uint64_t)tn__tool_number(member, "db_size", 0));
-        tn__cmd_print(stdout, "%-16s %-16s  %-8s %-13s %-6s %-8s %-10s %s\n",
-                      tn__tool_text(member, "name", "?"), tn__tool_text(member, "id", "?"),
-                      tn__tool_text(member, "role", "?"), state_of(member),
-                      tn__tool_flag(member, "leader") ? "yes" : "no",
-                      tn__tool_text(member, "version", "?"), size,
-                      tn__tool_text(member, "address", ""));
+        tn__table_add(&table, "%s", tn__tool_text(member, "name", "?"));
+        tn__table_add(&table, "%s", tn__tool_text(member, "id", "?"));
+        tn__table_add(&table, "%s", tn__tool_text(member, "role", "?"));
+        tn__table_add(&table, "%s", state_of(member));
+        tn__table_add(&table, "%s", tn__tool_flag(member, "leader") ? "yes" : "no");
+        tn__table_add(&table, "%s", tn__tool_text(member, "version", "?"));
+        tn__table_add(&table, "%s", size);
+        tn__table_add(&table, "%s", tn__tool_text(member, "address", ""));
     }
+    tn__table_print(&table);
     json_decref(members);
     return TN_CMD_DONE;
 }
@@ -308,6 +321,36 @@ static void fill_in_first_level(json_t *answer)
     }
 }
 
+static void print_members(const json_t *members, int64_t level)
+{
+    static const struct tn__column columns[] = {
+        {"MEMBER", .piped_bytes = 16},
+        {"ID", .piped_bytes = 5, .more_blanks = 1, .is_number = true},
+        {"ROLE", .piped_bytes = 8},
+        {"STATE", .piped_bytes = 13},
+        {"MAY STOP", .piped_bytes = 8},
+        {"ADDRESS", .piped_bytes = 21},
+        {"VERSION", .piped_bytes = 8},
+        {"LEVEL", .is_optional = true},
+        {0}};
+    struct tn__table table;
+    const json_t *member;
+    size_t i;
+    tn__table_init(&table, columns);
+    json_array_foreach(members, i, member)
+    {
+        tn__table_add(&table, "%s", tn__tool_text(member, "name", "?"));
+        tn__table_add(&table, "%lld", (long long)tn__tool_number(member, "node", 0));
+        tn__table_add(&table, "%s", role_of(member));
+        tn__table_add(&table, "%s", state_of(member));
+        tn__table_add(&table, "%s", tn__tool_flag(member, "may_stop") ? "yes" : "no");
+        tn__table_add(&table, "%s", tn__tool_text(member, "address", ""));
+        tn__table_add(&table, "%s", tn__tool_text(member, "version", "?"));
+        tn__table_add(&table, "%lld", (long long)level);
+    }
+    tn__table_print(&table);
+}
+
 static int show(struct tn__tool *tool)
 {
     struct tn__tool_answer answer;
@@ -335,19 +378,7 @@ static int show(struct tn__tool *tool)
         tn__tool_print(answer.json);
         return TN_CMD_DONE;
     }
-    const json_t *member;
-    size_t i;
-    tn__cmd_print(stdout, "%-16s %5s  %-8s %-13s %-8s %-21s %-8s %s\n", "MEMBER", "ID", "ROLE",
-                  "STATE", "MAY STOP", "ADDRESS", "VERSION", "LEVEL");
-    json_array_foreach(members, i, member)
-    {
-        tn__cmd_print(stdout, "%-16s %5lld  %-8s %-13s %-8s %-21s %-8s %lld\n",
-                      tn__tool_text(member, "name", "?"),
-                      (long long)tn__tool_number(member, "node", 0), role_of(member),
-                      state_of(member), tn__tool_flag(member, "may_stop") ? "yes" : "no",
-                      tn__tool_text(member, "address", ""), tn__tool_text(member, "version", "?"),
-                      (long long)tn__tool_number(answer.json, "level", 0));
-    }
+    print_members(members, tn__tool_number(answer.json, "level", 0));
     show_copies(answer.json);
     warn_of_unasked(members);
     json_decref(answer.json);

@@ -130,10 +130,16 @@ static const struct tn__flags_command command_table[] = {
          .epilogue =
              "Status: 0 all endpoints have answered, 1 one has not, or has no "
              "majority, 2 wrong\nusage, 3 the store has an alarm, 124 time limit passed.\n"},
-    [TN_TOOL_TOP] = {.name = "top",
-                     .arguments = "[NAME]",
-                     .help = "show members and the owner of a lock, live",
-                     .arguments_max = 1},
+    [TN_TOOL_TOP] =
+        {.name = "top",
+         .arguments = "[NAME]",
+         .help = "show the busiest clients and slow requests, live",
+         .arguments_max = 1,
+         .epilogue =
+             "It shows the members, and with NAME the owner of that lock. Without NAME it\n"
+             "adds the largest folders, the busiest clients and prefixes, and the "
+             "slowest\nrequests of the whole cluster. "
+             "In a pipe it prints only changes of members and\nof the owner: use --once there.\n"},
     [TN_TOOL_LOG] = {.name = "log",
                      .arguments = "list|dump|verify DIR",
                      .help = "read the replicated log in a data directory",
@@ -195,6 +201,14 @@ static const struct tn__flags_command command_table[] = {
          .arguments_max = 2,
          .epilogue = "keep-alive renews the lease until it is stopped. ID is decimal, or 0x and\n"
                      "hexadecimal digits.\n" STORE_STATUSES("no such lease, 4 lease lost")},
+    [TN_TOOL_DU] =
+        {.name = "du",
+         .arguments = "[PREFIX]",
+         .help = "show which keys fill the store",
+         .arguments_max = 1,
+         .epilogue =
+             "CURRENT is the bytes of keys and values. HISTORY is what tenure compact would\n"
+             "free. TOTAL is what the quota counts: both, and 72 bytes for each key.\n"},
     [TN_TOOL_COMPACT] =
         {.name = "compact",
          .arguments = "[REVISION]",
@@ -341,6 +355,11 @@ static const struct tn__flag option_table[] = {
             .commands = ON(TN_TOOL_GET) | ON(TN_TOOL_WATCH)),
     TN_FLAG(NUMBER, "limit", "at most so many keys [all]", .most = INT64_MAX,
             .commands = ON(TN_TOOL_GET)),
+    TN_FLAG(NUMBER, "limit",
+            "leave out what takes less than 1/N of the total,\nunless there are at most N entries",
+            .fallback = "50", .least = 1, .most = 200, .commands = ON(TN_TOOL_DU)),
+    TN_FLAG(TEXT, "delimiter", "the byte that ends the name of a folder", .argument = "BYTE",
+            .fallback = "/", .commands = ON(TN_TOOL_DU)),
     TN_FLAG(SWITCH, "keys-only", "print no values", .commands = ON(TN_TOOL_GET)),
     TN_FLAG(SWITCH, "serializable",
             "print what the member has. This may be old, and\nworks without a majority",
@@ -369,6 +388,11 @@ static const struct tn__flag option_table[] = {
     TN_FLAG(SWITCH, "groups",
             "show the replicated logs of each member too,\nand how long their work takes",
             .commands = ON(TN_TOOL_STATUS)),
+    TN_FLAG(SWITCH, "once", "print the folders, clients, prefixes and slow\nrequests, and end",
+            .commands = ON(TN_TOOL_TOP)),
+    TN_FLAG(NUMBER, "minutes",
+            "count clients and prefixes for so many minutes,\nand for the present one",
+            .fallback = "15", .least = 1, .most = 15, .commands = ON(TN_TOOL_TOP)),
     TN_FLAG(TEXT, "control",
             "write \"kill MEMBER\", \"restart\" there when the\nkeys k and r are pressed",
             .commands = ON(TN_TOOL_TOP)),
@@ -398,6 +422,7 @@ static const struct tn__flag option_table[] = {
             .commands = ASKS_MEMBERS),
     TN_FLAG(SWITCH, "json", "print JSON, one object a line"),
     TN_FLAG(TEXT, "ca", "CA certificate (PEM). Turns TLS on", .commands = ASKS_MEMBERS),
+    TN_FLAG(TEXT, "cacert", "etcdctl's name for --ca", .means = "ca", .commands = ASKS_MEMBERS),
     TN_FLAG(TEXT, "cert", "certificate of this client (PEM)", .commands = ASKS_MEMBERS),
     TN_FLAG(TEXT, "key", "private key of --cert (PEM)", .commands = ASKS_MEMBERS),
     TN_FLAG(TEXT, "from-user", "user of the source, if its authentication is on",

@@ -4,6 +4,7 @@
 #define TN_CMD_TOOL_QUEUE_H
 
 #include "cmd/tenure/tool.h"
+#include "cmd/cmd_table.h"
 #include "locks/durable_queue.h"
 
 #define TN_QUEUE_MODE_BYTES 24U
@@ -50,7 +51,7 @@ int tn__queue_find(struct tn__tool *tool, const char *name, bool is_prefix, cons
 /* Print a lock from tn__queue_find(): as sentences for `tenure who`, or as table rows for `tenure
  * locks`. */
 void tn__queue_print(const json_t *lock);
-void tn__queue_print_rows(const json_t *lock);
+void tn__queue_add_rows(struct tn__table *table, const json_t *lock);
 
 /* ---- tool_queue_unlock.c --------------------------------------------------------------------- */
 

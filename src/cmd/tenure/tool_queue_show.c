@@ -221,14 +221,14 @@ int tn__queue_find(struct tn__tool *tool, const char *name, bool is_prefix, cons
 
 /* ---- Text ------------------------------------------------------------------------------------ */
 
-static void print_client(const json_t *client)
+static void print_client(struct tn__table *table, const json_t *client)
 {
     const char *label = tn__tool_text(client, "label", NULL);
     if (label == NULL) {
-        tn__cmd_print(stdout, "the key %s (no lock)", tn__tool_text(client, "key", "?"));
+        tn__table_append(table, "the key %s (no lock)", tn__tool_text(client, "key", "?"));
     } else {
-        tn__cmd_print(stdout, "%s (durable, %s, lease %s)", *label == '\0' ? "a client" : label,
-                      tn__tool_text(client, "mode", "?"), tn__tool_text(client, "lease", "?"));
+        tn__table_append(table, "%s (durable, %s, lease %s)", *label == '\0' ? "a client" : label,
+                         tn__tool_text(client, "mode", "?"), tn__tool_text(client, "lease", "?"));
     }
 }
 
@@ -241,31 +241,33 @@ void tn__queue_print(const json_t *lock)
         bool is_client = json_object_get(holder, "lease") != NULL;
         tn__cmd_print(stdout, "%s is %s by ", tn__tool_text(lock, "name", "?"),
                       is_client ? "locked" : "blocked");
-        print_client(holder);
+        print_client(NULL, holder);
         tn__cmd_print(stdout, "%s%s\n", is_client ? "; fencing token " : "",
                       is_client ? tn__tool_text(holder, "token_text", "?") : "");
     }
     for (size_t i = 0; i < json_array_size(waiters); i++) {
         tn__cmd_print(stdout, "  waiting: ");
-        print_client(json_array_get(waiters, i));
+        print_client(NULL, json_array_get(waiters, i));
         tn__cmd_print(stdout, "\n");
     }
 }
 
-void tn__queue_print_rows(const json_t *lock)
+void tn__queue_add_rows(struct tn__table *table, const json_t *lock)
 {
     const json_t *holders = json_object_get(lock, "holders");
     const json_t *waiters = json_object_get(lock, "waiters");
     size_t count = json_array_size(holders);
     for (size_t i = 0; i < count; i++) {
         const json_t *holder = json_array_get(holders, i);
-        tn__cmd_print(stdout, TN_TOOL_LOCK_COLUMNS, tn__tool_text(lock, "name", "?"), "held", "-",
-                      tn__tool_text(holder, "token_text", "-"), "-");
-        print_client(holder);
-        for (size_t j = 0; i + 1 == count && j < json_array_size(waiters); j++) {
-            tn__cmd_print(stdout, "%s", j == 0 ? "; waiting: " : ", ");
-            print_client(json_array_get(waiters, j));
+        const char *const cells[] = {tn__tool_text(lock, "name", "?"),         "held", "-",
+                                     tn__tool_text(holder, "token_text", "-"), "-",    ""};
+        for (size_t j = 0; j < sizeof(cells) / sizeof(cells[0]); j++) {
+            tn__table_add(table, "%s", cells[j]);
         }
-        tn__cmd_print(stdout, "\n");
+        print_client(table, holder);
+        for (size_t j = 0; i + 1 == count && j < json_array_size(waiters); j++) {
+            tn__table_append(table, "%s", j == 0 ? "; waiting: " : ", ");
+            print_client(table, json_array_get(waiters, j));
+        }
     }
 }

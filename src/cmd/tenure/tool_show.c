@@ -286,7 +286,7 @@ static void print_holder(char *text, size_t size, const json_t *lock, const char
              address);
 }
 
-static void show_lock(const json_t *lock, const struct tn__tool_list *list)
+static void show_lock(struct tn__table *table, const json_t *lock, const struct tn__tool_list *list)
 {
     char holder[256];
     char remaining[32] = "-";
@@ -296,14 +296,15 @@ static void show_lock(const json_t *lock, const struct tn__tool_list *list)
                                 (tn_time)milliseconds * TN_MILLISECOND);
     }
     print_holder(holder, sizeof(holder), lock, list->no_label);
-    tn__cmd_print(stdout, TN_TOOL_LOCK_COLUMNS "%s", tn__tool_text(lock, "name", "?"),
-                  tn__tool_text(lock, "state", "?"),
-                  tn__tool_text(json_object_get(lock, "owner"), "name", "-"),
-                  tn__tool_text(lock, "token_text", "-"), remaining, holder);
+    tn__table_add(table, "%s", tn__tool_text(lock, "name", "?"));
+    tn__table_add(table, "%s", tn__tool_text(lock, "state", "?"));
+    tn__table_add(table, "%s", tn__tool_text(json_object_get(lock, "owner"), "name", "-"));
+    tn__table_add(table, "%s", tn__tool_text(lock, "token_text", "-"));
+    tn__table_add(table, "%s", remaining);
+    tn__table_add(table, "%s", holder);
     if (list->is_complete) {
-        tn__holders_print_waiters(lock, *holder == '\0' ? "waiting: " : "; waiting: ", ", ");
+        tn__holders_print_waiters(table, lock, *holder == '\0' ? "waiting: " : "; waiting: ", ", ");
     }
-    tn__cmd_print(stdout, "\n");
 }
 
 static void show_who(const json_t *lock)
@@ -441,7 +442,7 @@ int tn__tool_who(struct tn__tool *tool)
     if (durable == NULL || has_waiters ||
         strcmp(tn__tool_text(answer.json, "state", ""), "free") != 0) {
         show_who(answer.json);
-        tn__holders_print_waiters(answer.json, "  waiting: ", "\n  waiting: ");
+        tn__holders_print_waiters(NULL, answer.json, "  waiting: ", "\n  waiting: ");
         tn__cmd_print(stdout, "%s", has_waiters ? "\n" : "");
     }
     tn__queue_print(durable);
@@ -511,9 +512,10 @@ static struct tn__http *begin_watch(struct tn__tool *tool, const char *url, int 
 struct listing {
     struct tn__tool *tool;
     const struct tn__tool_list *list;
-    json_t *status;    /* of the member that lists its own locks; NULL: none has */
-    json_t *collected; /* the clients at other members (tool_holders.h) */
-    json_t *all;       /* with --json: the locks so far */
+    json_t *status;         /* of the member that lists its own locks; NULL: none has */
+    json_t *collected;      /* the clients at other members (tool_holders.h) */
+    json_t *all;            /* with --json: the locks so far */
+    struct tn__table table; /* without --json */
 };
 
 static void list_lock(struct listing *listing, json_t *lock)
@@ -522,7 +524,7 @@ static void list_lock(struct listing *listing, json_t *lock)
     if (listing->tool->json) {
         json_array_append(listing->all, lock);
     } else {
-        show_lock(lock, listing->list);
+        show_lock(&listing->table, lock, listing->list);
     }
 }
 
@@ -582,16 +584,25 @@ int tn__tool_list_locks(struct tn__tool *tool, const char *prefix, const struct 
     char url[URL_BYTES] = "/v1/leases?limit=1000";
     add_query(url, "table", table);
     add_query(url, "prefix", prefix);
+    const struct tn__column columns[] = {{"NAME", .piped_bytes = 32},
+                                         {"STATE", .piped_bytes = 6},
+                                         {list->member, .piped_bytes = 16},
+                                         {"TOKEN", .piped_bytes = 20},
+                                         {"LEFT", .piped_bytes = 8},
+                                         {.title = list->holder},
+                                         {0}};
     if (!tool->json) {
-        tn__cmd_print(stdout, TN_TOOL_LOCK_COLUMNS "%s\n", "NAME", "STATE", list->member, "TOKEN",
-                      "LEFT", list->holder);
+        tn__table_init(&listing.table, columns);
     }
     int status = wants_durable(&tool->options) ? TN_CMD_DONE : list_own_locks(&listing, url);
     if (status == TN_CMD_DONE && list->is_complete && table == NULL) {
         status = tn__queue_find(tool, prefix == NULL ? "" : prefix, true, listing.status, durable);
     }
     for (size_t i = 0; !tool->json && i < json_array_size(durable); i++) {
-        tn__queue_print_rows(json_array_get(durable, i));
+        tn__queue_add_rows(&listing.table, json_array_get(durable, i));
+    }
+    if (!tool->json) {
+        tn__table_print(&listing.table);
     }
     if (tool->json && status == TN_CMD_DONE) {
         tn__tool_print(json_pack("{s:O, s:O*}", list->field, listing.all, "durable",

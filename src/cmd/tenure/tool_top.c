@@ -2,7 +2,7 @@
  *
  * Each round asks every endpoint for its status and for the name. Events are the differences
  * between rounds. A member that reports itself as the owner is the owner. What other members report
- * is shown as a hint. */
+ * is shown as a hint. Without a name, the terminal also has the report of tool_report.h. */
 #define _GNU_SOURCE
 #include "cmd/tenure/tool_top.h"
 
@@ -15,10 +15,14 @@
 #include <unistd.h>
 
 #include "cmd/cmd_signals.h"
+#include "cmd/tenure/tool_report.h"
+#include "node/node_front.h"
 #include "os/clock.h"
 
 #define ROUND_NS (100 * TN_MILLISECOND)
 #define ANSWER_NS (250 * TN_MILLISECOND)
+
+#define REPORT_NS (2 * TN_SECOND)
 
 /* A server that has just been started gets so long before it counts as missing. */
 #define START_NS TN_SECOND
@@ -176,6 +180,64 @@ static void tell_owner(struct tn__top *top)
     top->lost_at = 0;
 }
 
+/* NULL: the member has not given the answer. top->no_report has the reason. */
+static json_t *ask_for_report(struct tn__top *top, struct tn__http *http, const char *method,
+                              const char *path, json_t *body)
+{
+    struct tn__tool_answer answer;
+    int result = tn__tool_call_node(http, method, path, body, tn__clock_now() + REPORT_NS, &answer);
+    if (result == TN_OK && answer.status == 200) {
+        return answer.json;
+    }
+    const char *why = result != TN_OK ? http->why : tn__tool_text(answer.json, "message", "?");
+    snprintf(top->no_report, sizeof(top->no_report), "No folders and clients are shown: %.120s",
+             strstr(why, "user name is empty") != NULL ? "log in by --user NAME" : why);
+    json_decref(answer.json);
+    return NULL;
+}
+
+/* A call of etcd's API would create the store. So this first asks whether it has a log. */
+static void read_report(struct tn__top *top, struct tn__http *http)
+{
+    char path[64];
+    snprintf(path, sizeof(path), "/v1/groups?limit=1&after=%u", TN_STORE_GROUP);
+    json_t *groups = ask_for_report(top, http, "GET", path, NULL);
+    bool has_store = tn__tool_number(json_array_get(json_object_get(groups, "groups"), 0), "group",
+                                     0) == TN_STORE_GROUP;
+    json_decref(groups);
+    json_t *sizes = has_store ? ask_for_report(top, http, "POST", TN_REPORT_SIZES_PATH,
+                                               tn__tool_report_sizes_request())
+                              : NULL;
+    json_int_t minutes = (json_int_t)tn__flag_number(&top->tool->options, "minutes");
+    json_t *activity = sizes != NULL ? ask_for_report(top, http, "POST", TN_REPORT_ACTIVITY_PATH,
+                                                      json_pack("{s:I}", "minutes", minutes))
+                                     : NULL;
+    if (activity != NULL) {
+        top->sizes = tn__tool_report_sizes(json_incref(sizes));
+        top->activity = tn__tool_report_activity(activity);
+    }
+    json_decref(sizes);
+}
+
+static void drop_report(struct tn__top *top)
+{
+    json_decref(top->sizes);
+    json_decref(top->activity);
+    top->sizes = top->activity = NULL;
+    top->no_report[0] = '\0';
+}
+
+static void renew_report(struct tn__top *top)
+{
+    drop_report(top);
+    for (uint32_t i = 0; i < top->tool->nodes_count && top->sizes == NULL; i++) {
+        if (top->nodes[i].reachable) {
+            read_report(top, &top->tool->nodes[i]);
+        }
+    }
+    top->report_at = tn__clock_now() + REPORT_NS;
+}
+
 /* Write the key's command for the program that runs the nodes (--control). */
 static void control(struct tn__top *top, enum tn__top_key key)
 {
@@ -206,6 +268,9 @@ static void rounds(struct tn__top *top, const char *who, tn_time end)
         }
         if (top->name != NULL && tn__signals_noted() == 0) {
             tell_owner(top);
+        }
+        if (top->name == NULL && top->on_terminal && top->report_at <= tn__clock_now()) {
+            renew_report(top);
         }
         tn_time now = tn__clock_now();
         tn_time wait = next > now ? next - now : 0;
@@ -245,6 +310,12 @@ int tn__tool_top(struct tn__tool *tool)
 {
     const struct tn__flags *options = &tool->options;
     char who[512] = "/v1/who?name=";
+    if (tn__flag_switch(options, "once")) {
+        return tool->name == NULL
+                   ? tn__tool_report_once(tool)
+                   : tn__tool_fail(tool, TN_CMD_USAGE, "usage",
+                                   "--once is about the store. For a lock, use tenure who NAME");
+    }
     struct tn__top *top = calloc(1, sizeof(*top));
     if (top == NULL) {
         return tn__tool_fail(tool, TN_CMD_FAILED, "memory", "out of memory");
@@ -260,6 +331,9 @@ int tn__tool_top(struct tn__tool *tool)
     for (uint32_t i = 0; i < tool->nodes_count; i++) {
         snprintf(top->nodes[i].name, sizeof(top->nodes[i].name), "%.63s", tool->nodes[i].endpoint);
     }
+    if (top->name == NULL && !tool->json && isatty(STDOUT_FILENO)) {
+        (void)tn__tool_login(tool, "user"); /* after a failure, the members are still shown */
+    }
     tn__signals_note(); /* the terminal must be put back */
     top->on_terminal = !tool->json && tn__screen_open();
     rounds(top, who,
@@ -270,6 +344,7 @@ int tn__tool_top(struct tn__tool *tool)
         tn__screen_close();
     }
     int status = conclude(top);
+    drop_report(top);
     free(top);
     return status;
 }

@@ -41,6 +41,10 @@ struct tn__top {
     tn_time lost_at;  /* when an owner was seen last, while there is none */
     int64_t lease_ms; /* of the table, for the bar */
     bool on_terminal;
+    json_t *sizes; /* both as in tool_report.h; NULL: there is no report */
+    json_t *activity;
+    char no_report[TN_TOP_TEXT_BYTES]; /* why not; "": the store is not in use */
+    tn_time report_at;                 /* when it is read again */
 };
 
 enum tn__top_key { TN_TOP_NO_KEY, TN_TOP_QUIT, TN_TOP_KILL, TN_TOP_RESTART };
@@ -51,7 +55,8 @@ void tn__screen_close(void);
 
 void tn__screen_draw(const struct tn__top *top);
 
-/* Wait for a key for so long; also returns early on a signal. */
+/* Wait for a key for so long; also returns early on a signal. After Ctrl-Z it returns when the
+ * program is continued. */
 enum tn__top_key tn__screen_key(tn_time wait);
 
 #endif

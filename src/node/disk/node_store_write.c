@@ -252,6 +252,7 @@ static void finish(struct tn__store *store, int error, enum tn__log_job owed)
         if (now >= tn__pause_explains_until(&store->groups->node->pause, store->begun_at)) {
             tn__node_event_if_slow(store->groups->node, TN_NODE_EVENT_SLOW_DISK, store->begun_at,
                                    now);
+            tn__write_times_add(&store->times, store->begun_at, now);
         }
         pthread_mutex_lock(&store->index);
         error = tn__wal_index(store->wal, batch->wal);
@@ -279,6 +280,14 @@ static void finish(struct tn__store *store, int error, enum tn__log_job owed)
         batch->groups_count = 0;
     }
     tn__node_leave(store->groups->node);
+}
+
+tn_time tn__node_disk_time(const struct tn_node *node, tn_time from, tn_time until)
+{
+    const struct tn__store *store = &node->groups->store;
+    bool is_busy = store->writer.job != TN_LOG_JOB_NONE;
+    return tn__write_times_between(&store->times, is_busy ? store->begun_at : TN_TIME_NEVER, from,
+                                   until);
 }
 
 void tn__store_told(struct tn__store *store)

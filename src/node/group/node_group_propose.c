@@ -309,6 +309,11 @@ void tn_proposal_free(struct tn_proposal *proposal)
     }
 }
 
+tn_time tn__node_committed_at(const struct tn_proposal *proposal)
+{
+    return proposal->call.committed_at;
+}
+
 /* ---- Reading --------------------------------------------------------------------------------- */
 
 static void on_read_ended(struct tn__read *ended, const struct tn_read_result *result)
@@ -322,8 +327,8 @@ static void on_read_ended(struct tn__read *ended, const struct tn_read_result *r
     read->done(read->data, result);
 }
 
-int tn_group_read(struct tn_group *group, enum tn_read_kind kind, tn_time timeout_ns,
-                  tn_read_callback done, void *data)
+static int begin_read(struct tn_group *group, enum tn_read_kind kind, tn_time timeout_ns,
+                      tn_read_callback done, void *data, tn_time *confirmed_at)
 {
     if ((kind != TN_READ_LATEST && kind != TN_READ_STALE) || done == NULL) {
         return TN_ERROR_INVALID;
@@ -347,6 +352,7 @@ int tn_group_read(struct tn_group *group, enum tn_read_kind kind, tn_time timeou
     read->read.kind = kind;
     read->read.ended = on_read_ended;
     read->read.deadline = timeout_ns;
+    read->read.queued_at = confirmed_at;
     read->op.kind = TN_OP_READ;
     read->group = group;
     read->done = done;
@@ -357,6 +363,18 @@ int tn_group_read(struct tn_group *group, enum tn_read_kind kind, tn_time timeou
         return TN_ERROR_CLOSED;
     }
     return 0;
+}
+
+int tn_group_read(struct tn_group *group, enum tn_read_kind kind, tn_time timeout_ns,
+                  tn_read_callback done, void *data)
+{
+    return begin_read(group, kind, timeout_ns, done, data, NULL);
+}
+
+int tn__node_group_read(struct tn_group *group, tn_time timeout_ns, tn_read_callback done,
+                        void *data, tn_time *confirmed_at)
+{
+    return begin_read(group, TN_READ_LATEST, timeout_ns, done, data, confirmed_at);
 }
 
 /* The order of the three loads is explained in latest.h. */

@@ -32,6 +32,7 @@
 #include "node/group/node_relief.h"
 #include "os/file_ring.h"
 #include "wire/log_codec.h"
+#include "store/write_times.h"
 
 /* ---- What other threads leave for the loop --------------------------------------------------- */
 
@@ -183,7 +184,8 @@ struct tn__store {
     struct tn__file_ring *ring; /* NULL: the kernel offers none, or the writes are not direct */
     uv_poll_t ring_poll;
     bool ring_polled;
-    tn_time begun_at;         /* when the job under way was begun */
+    tn_time begun_at; /* when the job under way was begun */
+    struct tn__write_times times;
     tn_time doubted_since;    /* the begin of a long wait that a pause explains so far; 0: none */
     uint32_t doubted_leader;  /* key of a group that leads on in that wait, or TN_NO_GROUP */
     struct tn__reading moves; /* records of the oldest segment, to be written again */

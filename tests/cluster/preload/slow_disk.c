@@ -1,5 +1,6 @@
-/* A library for LD_PRELOAD that delays each write and sync while the file SLOW_FILE exists. With
- * NO_RING the kernel seems to have no io_uring, so a thread writes the log by these calls. */
+/* A library for LD_PRELOAD that delays each write and sync while the file SLOW_FILE exists, by
+ * SLOW_MS [20]. With NO_RING the kernel seems to have no io_uring, so a thread writes the log by
+ * these calls. */
 /* The C library's headers give parameters reserved names. */
 /* NOLINTBEGIN(readability-inconsistent-declaration-parameter-name) */
 #define _GNU_SOURCE
@@ -14,7 +15,8 @@ static void delay(void)
 {
     const char *path = getenv("SLOW_FILE");
     if (path != NULL && access(path, F_OK) == 0) {
-        nanosleep(&(struct timespec){.tv_nsec = 20000000L}, NULL);
+        const char *ms = getenv("SLOW_MS");
+        nanosleep(&(struct timespec){.tv_nsec = (ms ? strtol(ms, NULL, 10) : 20) * 1000000}, NULL);
     }
 }
 

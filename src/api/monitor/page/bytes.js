@@ -114,16 +114,6 @@ function rangeOfPrefix(prefix) {
  */
 const rangeOfKey = key => ({from: key, end: `${key}\0`});
 
-/**
- * The length of their common prefix.
- * @type {(one: Bytes, other: Bytes) => number}
- */
-function commonLength(one, other) {
-    let length = 0;
-    while (length < one.length && one[length] === other[length]) length++;
-    return length;
-}
-
 /** @type {<T>(one: T, other: T) => number} */
 const compare = (one, other) => one < other ? -1 : one > other ? 1 : 0;
 

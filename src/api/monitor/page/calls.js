@@ -17,8 +17,8 @@
 
 const PATIENCE_MS = 10000;
 
-/** Requests of this page so far, which the charts leave out. */
-let asked = 0;
+/** A proxy may serve the page below a path. */
+const BASE = location.origin + location.pathname.replace(/\/$/, "");
 
 /** The member has answered with an error. */
 class Refusal extends Error {
@@ -27,7 +27,7 @@ class Refusal extends Error {
      * @param {number} [status] of HTTP
      */
     constructor(body, status) {
-        super(String(body.message).replace(/^etcdserver: (mvcc: )?/, ""));
+        super(String(body.reason ?? body.message).replace(/^etcdserver: (mvcc: )?/, ""));
         /** @type {number | undefined} of gRPC */
         this.code = body.code ?? body.grpc_code ?? (status === 401 ? CODES.token : undefined);
     }
@@ -44,26 +44,24 @@ const isRefusal = (error, code) => error instanceof Refusal && error.code === co
  */
 async function send(path, options) {
     options.signal?.throwIfAborted();
-    asked++;
-    const answer = await fetch(path, {...options, cache: "no-store",
-        headers: session.token ? {Authorization: session.token} : {}});
+    /* The first header: see src/http/origin.h. The second leaves Authorization to a proxy. */
+    const answer = await fetch(BASE + path, {...options, cache: "no-store", headers: {
+        "X-Requested-With": "tenure", ...session.token && {"Grpc-Metadata-Token": session.token}}});
     if (answer.ok) return answer;
     const isJson = answer.headers.get("Content-Type")?.includes("json");
-    throw new Refusal(isJson ? await answer.json() : {message: `${path} answers ${answer.status}`},
-        answer.status);
+    const message = `${BASE}${path} answers ${answer.status}. A proxy must pass on all that is ` +
+        "below the page. For nginx: location /tenure/ { proxy_pass http://MEMBER:2379/; }";
+    throw new Refusal(isJson ? await answer.json() : {message}, isJson ? answer.status : undefined);
 }
 
 /** @returns {AbortSignal} TypeScript 4.8 does not know timeout() */
 const patience = () => /** @type {any} */ (AbortSignal).timeout(PATIENCE_MS);
 
-/** @param {string} path */
-const get = path => send(path, {signal: patience()});
-
 /**
  * @param {string} path
  * @returns {Promise<Json>}
  */
-const getJson = async path => (await get(path)).json();
+const getJson = async path => (await send(path, {signal: patience()})).json();
 
 /** @type {(path: string, messages: Json[], signal: AbortSignal) => Promise<Response>} */
 const post = (path, messages, signal) => send(`/v3/${path}`, {
@@ -103,11 +101,9 @@ const requestOf = ({from, end}) => end === `${from}\0` ? {key: btoa(from)}
 async function scan(range, options, signal) {
     const answers = await Promise.all(readableParts(range).map(
         part => call("kv/range", {...requestOf(part), ...options, serializable: true}, signal)));
-    if (options.sort_order === "DESCEND") answers.reverse();
     return {pairs: answers.flatMap(answer => answer.kvs ?? []).slice(0, options.limit).map(pairOf),
         count: answers.reduce((sum, answer) => sum + Number(answer.count ?? 0), 0)};
 }
 
-/** The options of scan() for the first key and for the last one. */
+/** The options of scan() for the first key, without its value. */
 const FIRST_KEY = {limit: 1, keys_only: true};
-const LAST_KEY = {...FIRST_KEY, sort_order: "DESCEND", sort_target: "KEY"};

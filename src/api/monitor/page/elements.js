@@ -29,6 +29,17 @@ function element(tag, content, classes = "", attributes = {}) {
     return made;
 }
 
+/**
+ * An element of SVG.
+ * @type {(tag: string, attributes: Record<string, string | number>, parts?: Part[]) => Element}
+ */
+function drawn(tag, attributes, parts = []) {
+    const made = document.createElementNS("http://www.w3.org/2000/svg", tag);
+    for (const [name, value] of Object.entries(attributes)) made.setAttribute(name, String(value));
+    made.append(...parts);
+    return made;
+}
+
 /** @param {Content} content */
 const quiet = content => element("span", content, "quiet");
 /** @param {Content} content */

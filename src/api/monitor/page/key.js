@@ -5,7 +5,8 @@
  * that the store keeps. The store has no times, only revisions.
  *
  * Fields: `key`; `before`: the history below this revision; `revision`: the value that is shown;
- * `as`: its format; `whole`: a long value is not cut. */
+ * `against`: the revision that it is compared with; `as`: its format; `whole`: a long value is not
+ * cut. */
 
 const VERSIONS_ON_PAGE = 20, VALUE_BYTES_SHOWN = 16 << 10;
 
@@ -19,22 +20,38 @@ const verbOf = pair => pair.version === 0n ? element("span", "deleted", "bad")
  */
 const revisionOf = field => /^\d{1,19}$/.test(field ?? "") ? BigInt(field ?? 0) : 0n;
 
-/** @type {(value: Bytes, fields: Fields) => Part[]} */
-function valueParts(value, fields) {
-    const json = indentJson(value);
-    const isBinary = value.slice(0, 512).includes("\0");
-    const formats = json === null ? ["Text", "Hex"] : ["Text", "JSON", "Hex"];
-    const format = formats.find(one => one.toLowerCase() === fields.as) ??
-        (isBinary ? "Hex" : /^\s*[[{]/.test(json ?? "") ? "JSON" : "Text");
-    const all = format === "JSON" ? json ?? "" : value;
-    const part = fields.whole ? all : all.slice(0, VALUE_BYTES_SHOWN);
-    const shown = value === "" ? quiet("The value is empty.")
-        : format === "Hex" ? hexDump(part, innerWidth < 700 ? 8 : 16)
-        : shownBytes(part, "\n\t", "");
+/**
+ * The value in each format that fits it, and the best of these.
+ * @param {Bytes} value
+ */
+function formatsOf(value) {
+    const json = indentJson(value), tree = kubernetesTree(value);
+    const best = tree !== null ? "Protobuf" : value.slice(0, 512).includes("\0") ? "Hex"
+        : /^\s*[[{]/.test(json ?? "") ? "JSON" : "Text";
+    /** @type {[string, Bytes | null][]} */
+    const all = [["Protobuf", tree], ["Text", value], ["JSON", json], ["Hex", value]];
+    return {best,
+        texts: new Map(all.flatMap(([name, text]) => text === null ? [] : [[name, text]]))};
+}
+
+/** @type {(value: Bytes, fields: Fields, other?: Bytes) => Part[]} `other`: to compare it with */
+function valueParts(value, fields, other) {
+    const {best, texts} = formatsOf(value), formats = [...texts.keys()];
+    const format = formats.find(one => one.toLowerCase() === fields.as) ?? best;
+    const all = texts.get(format) ?? "", most = fields.whole ? Infinity : VALUE_BYTES_SHOWN;
+    const width = innerWidth < 700 ? 8 : 16;
+    /** @param {Bytes} text */
+    const asLines = text => format === "Hex" ? hexDump(text, width) : text;
+    const {parts, isCut} = other === value ? {parts: [quiet("The values are equal.")], isCut: false}
+        : other !== undefined
+            ? differenceParts(asLines(formatsOf(other).texts.get(format) ?? other),
+                asLines(all), most)
+            : {isCut: all.length > most, parts: [value === "" ? quiet("The value is empty.")
+                : shownBytes(asLines(all.slice(0, most)), "\n\t", "")]};
     return [choices("Format", formats.map(
         one => link(one, "key", {...fields, as: one.toLowerCase()}, one === format))),
-    element("pre", shown, format.toLowerCase(), {tabindex: "0"}),
-    part.length === all.length ? "" : remark([`These are the first ${size(part.length)}. `,
+    element("pre", parts, format.toLowerCase(), {tabindex: "0"}),
+    !isCut ? "" : remark([`These are the first ${size(most)}. `,
         link("Show all", "key", {...fields, whole: "1"})])];
 }
 
@@ -106,29 +123,41 @@ class KeyHistory {
         const revision = revisionOf(visit.fields.revision);
         const chosen = revision === 0n ? this.versions[0]
             : this.versions.find(pair => pair.changed === revision) ?? await this.at(revision);
-        visit.show(element("div", [
-            section("value", crumbs(range.from), this.valueOfVersion(chosen)),
-            section("history", "History", this.historyParts(chosen))], "columns"));
+        const against = revisionOf(visit.fields.against);
+        const other = against === 0n ? undefined
+            : this.versions.find(pair => pair.changed === against) ?? await this.at(against);
+        visit.show([await lockOfKey(this.versions[0], visit.signal), element("div", [
+            section("value", crumbs(range.from), this.valueOfVersion(chosen, other)),
+            section("history", "History", this.historyParts(chosen))], "columns")]);
     }
 
     /**
      * @param {Pair | null | undefined} pair
+     * @param {Pair | null | undefined} other the version that it is compared with
      * @returns {Part[]}
      */
-    valueOfVersion(pair) {
+    valueOfVersion(pair, other) {
         if (!pair || pair.version === 0n) {
             return [remark(pair ? `This key was deleted at revision ${pair.changed}.`
                 : pair === null || this.isCompacted ? "A compaction has removed this version."
                 : this.before !== 0n ? "This key did not exist then." : "There is no such key.")];
         }
+        const fields = this.visit.fields;
+        const comparison = other ? [`Changes from revision ${other.changed} to ${pair.changed}. `,
+            link("Show the whole value", "key", {...fields, against: ""})]
+            : fields.against ? "The version to compare with is not in the store."
+            : pair.version > 1n ? link("What has changed?", "key",
+                {...fields, revision: String(pair.changed),
+                    against: String(pair.changed - 1n)}) : "";
         const isLatest = this.before === 0n && pair.changed === this.versions[0]?.changed;
         return [isLatest ? "" : element("p", ["This is an earlier value. ",
             link("Show the latest", "key", {key: pair.key})], "warn"),
-        facts([[isLatest ? "Last change" : "Changed", `revision ${pair.changed}`],
+        facts([...kubernetesFacts(pair.value),
+            [isLatest ? "Last change" : "Changed", `revision ${pair.changed}`],
             ["Created", `revision ${pair.created}`], ["Version", number(pair.version)],
             ["Value", size(pair.value.length)],
             ["Lease", pair.lease === 0n ? "none" : leaseLink(pair.lease)]]),
-        ...valueParts(pair.value, this.visit.fields)];
+        remark(comparison), ...valueParts(pair.value, fields, other?.value)];
     }
 
     /** @param {Pair | null | undefined} chosen */
@@ -139,10 +168,17 @@ class KeyHistory {
         const rows = this.versions.map(pair => [
             link(String(pair.changed), "key", {key, before, as, revision: String(pair.changed)},
                 pair.changed === chosen?.changed),
-            [verbOf(pair), pair.at ? small(clock(pair.at)) : ""], shownShort(pair.value, 48)]);
-        return [table([["Revision", "tight"], ["Change", "tight"], ["Value"]], rows,
+            [verbOf(pair), pair.at ? small(clock(pair.at)) : ""],
+            pair.value.startsWith(KUBERNETES_MAGIC) ? size(pair.value.length)
+                : shownShort(pair.value, 48),
+            !chosen?.version || !pair.version || pair.changed === chosen.changed ? ""
+                : link("compare", "key",
+                    {key, before, as, revision: String(chosen.changed),
+                        against: String(pair.changed)})]);
+        return [table([["Revision", "tight"], ["Change", "tight"], ["Value"], ["", "tight"]], rows,
             "No change of this key was found so far."),
         remark(this.isCompacted && !isFull ? "A compaction has removed earlier versions." : ""),
+        remark(this.watch.isHeldBack ? HELD_BACK : ""),
         choices("Pages", [before ? link("Newest", "key", {key, as}) : "",
             hasMore ? link(isFull ? "Older" : "Look for older changes", "key",
                 {key, as, before: String(oldest.changed)}) : ""])];

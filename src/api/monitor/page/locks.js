@@ -1,4 +1,4 @@
-/* The view of tenure's own locks. This member asks their owners for the holders. */
+/* The view of locks. For tenure's own locks, this member asks their owners for the holders. */
 
 const LOCK_REQUESTS_MAX = 20;
 
@@ -33,22 +33,29 @@ async function getLocks({table, prefix, from}, most = ROWS_ON_PAGE) {
     return {locks: locks.sort((one, other) => compare(one.name, other.name)), next};
 }
 
+/** @type {(fields: Fields) => Promise<HTMLElement>} */
+async function ownLocks(fields) {
+    const {locks, next} = await getLocks(fields);
+    /** @type {Bytes[]} */
+    const tables = cluster.status.tables.map((/** @type {Json} */ one) => toBytes(one.name));
+    return section("locks", "Locks",
+        tables.length < 2 ? "" : choices("Tables", tables.map(name => link(shownBytes(name),
+            "locks", {prefix: fields.prefix, table: name}, name === (fields.table ?? tables[0])))),
+        table(LOCK_COLUMNS, locks.map(lockRow), next ? "None on this page."
+            : fields.prefix ? "No lock begins like this." : "No lock is known here."),
+        pager("locks", fields, next));
+}
+
 /** @type {View} */
 const locksView = {
     title: "Locks",
     search: "Name begins with",
-    open: visit => async () => {
-        const fields = visit.fields, {locks, next} = await getLocks(fields);
-        /** @type {Bytes[]} */
-        const tables = cluster.status.tables.map((/** @type {Json} */ one) => toBytes(one.name));
-        visit.show(section("locks", "Locks",
-            tables.length < 2 ? "" : choices("Tables", tables.map(name => link(shownBytes(name),
-                "locks", {prefix: fields.prefix, table: name},
-                name === (fields.table ?? tables[0])))),
-            table(LOCK_COLUMNS, locks.map(lockRow), next ? "None on this page."
-                : fields.prefix ? "No lock begins like this." : "No lock is known here."),
-            pager("locks", fields, next),
-            remark(["Locks and elections of etcd's API are keys with leases: see ",
-                link("Leases", "leases"), "."])));
+    open(visit) {
+        const durable = new DurableLocks(visit);
+        return async () => visit.show([await ownLocks(visit.fields),
+            section("durable", "Durable locks and elections",
+                remark(["These are keys with leases, as in etcd's API: see also ",
+                    link("Leases", "leases"), "."]),
+                await ofStore(() => durable.read(), []))]);
     },
 };

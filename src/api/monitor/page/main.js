@@ -15,8 +15,9 @@
 const PERIOD_MS = 2000, PAUSE_MS = 300;
 
 /** @type {Map<string, View>} */
-const VIEWS = new Map(Object.entries({overview, keys: keysView, key: keyView, leases: leasesView,
-    locks: locksView, users: usersView, events: eventsView}));
+const VIEWS = new Map(Object.entries({overview, keys: keysView, key: keyView, search: searchView,
+    sizes: sizesView, activity: activityView, leases: leasesView, locks: locksView,
+    users: usersView, events: eventsView}));
 
 /** @param {number} ms */
 const sleep = ms => new Promise(resolve => setTimeout(resolve, ms));
@@ -143,7 +144,9 @@ function beginVisit(takesFocus) {
 function changeUser(user, token, needsLogin) {
     setLogin(user, token);
     session.needsLogin = needsLogin;
+    lastSearch = undefined;
     update($("view"), []);
+    update($("below"), []);
     beginVisit(token !== "");
 }
 
@@ -176,7 +179,6 @@ async function readCluster() {
         /** @type {Json[]} */
         const all = next ? [...groups, ...(await getJson(`/v1/groups?after=${STORE}`)).groups
             .filter((/** @type {Json} */ group) => group.group >= Number(next))] : groups;
-        addToCharts(readMetrics(await (await get("/metrics")).text()));
         Object.assign(cluster,
             {members, copies, groups: all, store: all.find(one => one.group === STORE)});
         say($("about"), `tenured ${status.version}, up ${span(status.up_ms)}`);
@@ -204,7 +206,6 @@ function lockOut(refusal) {
     if (session.isLockedOut && !session.token) return;
     session.isLockedOut = true;
     Object.assign(cluster, {status: {}, members: [], groups: [], store: undefined});
-    update($("below"), []);
     $("main").hidden = false;
     $("tabs").hidden = true;
     changeUser("", "", true);
@@ -229,7 +230,6 @@ async function runRound() {
             const reason = error instanceof Refusal ? ` ${sentence(error.message)}.` : "";
             tell(["bad", `This member has not answered since ${lostSince}.${reason} ` +
                 "What is below is old. The page goes on by itself."]);
-            addToCharts(null);
         }
     }
     document.body.classList.toggle("stale", lostSince !== "");

@@ -127,11 +127,30 @@ function groupRow(group) {
 
 function storeRemark() {
     const store = cluster.status.store;
-    const watchers = lastMetrics?.samples.get("etcd_debugging_mvcc_watcher_total") ?? 0;
     return !store || !cluster.store ? "" : remark(
         `Key-value store: ${plural(store.keys, "key")}, revision ${number(store.revision)}, ` +
         `${size(store.bytes)}${store.quota_bytes ? ` of ${size(store.quota_bytes)}` : ""}, ` +
-        `${plural(watchers, "watcher")} here.`);
+        `${plural(store.watchers, "watcher")} here.`);
+}
+
+/**
+ * The first two questions in an outage.
+ * @param {Visit} visit
+ */
+async function whoAndWhat(visit) {
+    const [largest, activity] = await Promise.all([largestFolders(visit, ROWS_IN_OVERVIEW),
+        call("maintenance/activity", {}, visit.signal)]);
+    const [title, talkers] =
+        activity.is_partial ? ["Prefix", activity.prefixes] : ["Client", activity.clients];
+    /** @type {Json[]} */
+    const slow = activity.slow_requests ?? [];
+    return [element("div", [section("largest", "What fills the store", largest),
+        section("busiest", `Who is busy, last ${span(1000 * figure(activity, "seconds"))}`,
+            talkersTable(title, talkers ?? [], undefined, ROWS_IN_OVERVIEW),
+            missingRemark(activity),
+            element("p", link("All clients, prefixes and slow requests", "activity")))], "halves"),
+    slow.length === 0 ? ""
+        : section("slowest", "Slowest requests, last hour", slowTable(slow.slice(0, 3)))];
 }
 
 /** @type {View} */
@@ -139,17 +158,19 @@ const overview = {
     title: "Overview",
     open: visit => async () => {
         const events = await getEvents();
-        const {locks, next} = await getLocks({}, ROWS_IN_OVERVIEW);
+        const {locks} = await getLocks({}, ROWS_IN_OVERVIEW);
+        const history = await getJson("/v1/history");
+        const answers = await ofStore(() => whoAndWhat(visit), []);
         const lastLeader = events.find(event => event.kind === "leader");
         const latest = events.filter((event, i) => i < ROWS_IN_OVERVIEW || event === lastLeader);
         visit.show(section("members", "Members",
             table(MEMBER_COLUMNS, cluster.members.map(memberRow)), copiesLine()), [
-            chartsSection(),
+            chartsSection(history, events), element("div", answers),
             section("latest", "What has happened", eventsTable(latest),
                 events.length > latest.length ? element("p", link("All events", "events")) : ""),
             section("locks", "Locks",
                 table(LOCK_COLUMNS, locks.map(lockRow), "No lock is known here."),
-                next && locks.length > 0 ? element("p", link("All locks", "locks")) : ""),
+                element("p", link("All locks, with durable ones and elections", "locks"))),
             section("groups", "Replicated logs", table(GROUP_COLUMNS, cluster.groups.map(groupRow),
                 "None. The key-value store begins one when it is first used."), storeRemark())]);
     },

@@ -102,3 +102,18 @@ const readableParts = range => session.ranges
 
 const readsAllKeys = () =>
     session.ranges.some(({from, end}) => from === ALL_KEYS.from && end === ALL_KEYS.end);
+
+/**
+ * Read a part of the store for a view that also works without it.
+ * @template T
+ * @param {() => Promise<T>} read
+ * @param {T} otherwise the result while the store is not in use, or needs a login
+ * @returns {Promise<T | Part[]>}
+ */
+async function ofStore(read, otherwise) {
+    if (cluster.store === undefined || session.needsLogin || session.readAt === 0) return otherwise;
+    return read().catch(error => {
+        if (asksForLogin(error) || !(error instanceof Refusal)) throw error;
+        return [remark(`This can't be read: ${error.message}.`)];
+    });
+}

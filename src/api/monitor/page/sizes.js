@@ -1,69 +1,176 @@
-/* The bytes of keys and values in a folder.
- *
- * The store counts the keys of a range without a walk, but has no sum of their bytes. So a small
- * folder is read whole. A large one is cut into parts with exact counts, and the first pairs of
- * each part are its sample. */
-
-/** @typedef {{first: Bytes, last: Bytes, count: number}} Keys the keys from first to last */
-/** @typedef {{each: number, isExact: boolean}} Measure `each`: the mean bytes of a pair */
-
-const EXACT_KEYS_MAX = 500, EXACT_BYTES_MAX = 1 << 20, SAMPLE_PAIRS = 4;
-
-/** @param {Pair[]} pairs */
-const bytesOfPairs = pairs =>
-    pairs.reduce((sum, {key, value}) => sum + key.length + value.length, 0);
+/* The view of what fills the store: a map of the folders by size, and the same as a table. */
 
 /**
- * @param {Keys} keys
- * @returns {KeyRange}
+ * @typedef {object} Size of one key, or of all keys that begin with `path`
+ * @property {Bytes} path
+ * @property {boolean} isKey
+ * @property {number} keys
+ * @property {number} bytes of the keys that exist, and their values
+ * @property {number} history
+ * @property {number} total what the quota counts
+ * @property {string} revision of a key
+ * @property {number} depth
+ * @property {Size[]} parts the large entries of a folder
  */
-const rangeOfKeys = ({first, last}) => ({from: first, end: `${last}\0`});
+/** @typedef {{x: number, y: number, width: number, height: number}} Box */
+
+const MAP_ENTRIES = 100, LABEL_HEIGHT = 19, LETTER_WIDTH = 7;
+
+/** @type {(entry: Json) => Size} */
+const sizeOf = entry => ({
+    path: atob(entry.path ?? ""), isKey: entry.is_key ?? false, keys: Number(entry.keys ?? 0),
+    bytes: Number(entry.bytes ?? 0), history: Number(entry.history_bytes ?? 0),
+    total: Number(entry.total_bytes ?? 0), revision: entry.mod_revision ?? "",
+    depth: entry.depth ?? 0, parts: []});
 
 /**
- * The page size grows while the pairs read so far suggest that the byte limit will hold.
- * @type {(keys: Keys, signal: AbortSignal) => Promise<Measure | null>} null: it is too large
+ * @param {Bytes} prefix
+ * @param {Json} options of the method Sizes
+ * @param {AbortSignal} signal
  */
-async function measureWhole(keys, signal) {
-    const range = rangeOfKeys(keys);
-    for (let read = 0, bytes = 0; bytes * keys.count <= EXACT_BYTES_MAX * read;) {
-        const {pairs, count} = await scan(range, {limit: SAMPLE_PAIRS + 4 * read}, signal);
-        read += pairs.length;
-        bytes += bytesOfPairs(pairs);
-        if (pairs.length === count) return {each: bytes / (read || 1), isExact: true};
-        range.from = `${pairs[pairs.length - 1].key}\0`;
+async function readSizes(prefix, options, signal) {
+    const answer = await call("maintenance/sizes", {prefix: btoa(prefix), ...options}, signal);
+    /** @type {Size[]} */
+    const entries = (answer.entries ?? []).map(sizeOf), path = [sizeOf(answer.total)];
+    for (const entry of entries) {
+        path[entry.depth].parts.push(entry);
+        path[entry.depth + 1] = entry;
     }
-    return null;
+    return {all: path[0], entries, next: answer.next ? atob(answer.next) : undefined};
+}
+
+/** @type {(part: Size, all: Size) => string} */
+const shareOf = (part, all) => `${number(100 * part.total / (all.total || 1))} %`;
+
+/** @param {Size} entry */
+const addressOfSize = entry =>
+    entry.isKey ? addressOf("key", {key: entry.path}) : addressOf("sizes", {prefix: entry.path});
+
+/** @type {(entry: Size, name: Bytes) => Content} */
+const sizeLink = (entry, name) => [
+    element("a", shownShort(name), entry.isKey ? "" : "folder", {href: addressOfSize(entry)}),
+    entry.keys === 0 ? quiet(" deleted") : ""];
+
+/* ---- The map ---- */
+
+/**
+ * Divide a box into nearly square ones with these areas, which fill it (a squarified treemap).
+ * @type {(areas: number[], box: Box) => Box[]}
+ */
+function divide(areas, box) {
+    if (areas.length === 0) return [];
+    const isWide = box.width >= box.height, side = isWide ? box.height : box.width;
+    /** @param {number[]} row */
+    const thickness = row => row.reduce((sum, area) => sum + area, 0) / side;
+    /** @param {number[]} row */
+    const worst = row => Math.max(...row.map(area => area / thickness(row) ** 2)
+        .map(ratio => Math.max(ratio, 1 / ratio)));
+    let count = 1;
+    while (count < areas.length &&
+        worst(areas.slice(0, count + 1)) <= worst(areas.slice(0, count))) count++;
+    const thick = thickness(areas.slice(0, count));
+    let offset = 0;
+    const row = areas.slice(0, count).map(area => {
+        const at = offset, length = area / thick;
+        offset += length;
+        return isWide ? {x: box.x, y: box.y + at, width: thick, height: length}
+            : {x: box.x + at, y: box.y, width: length, height: thick};
+    });
+    return [...row, ...divide(areas.slice(count), isWide
+        ? {...box, x: box.x + thick, width: box.width - thick}
+        : {...box, y: box.y + thick, height: box.height - thick})];
+}
+
+/** @type {(entry: Size, name: string, box: Box, isOpen: boolean) => Element[]} */
+function labelsOf(entry, name, {x, y, width, height}, isOpen) {
+    const most = Math.floor((width - 8) / LETTER_WIDTH), letters = [...name];
+    const lines = isOpen || height < 2 * LABEL_HEIGHT ? [`${name} ${size(entry.total)}`]
+        : [name, size(entry.total)];
+    if (lines[0].length > most) {
+        lines[0] = letters.length <= most ? name : `${letters.slice(0, most - 1).join("")}\u2026`;
+    }
+    return height < LABEL_HEIGHT || most < 4 ? [] : lines
+        .filter((line, i) => i === 0 || line.length <= most)
+        .map((line, i) => drawn("text", {x: x + 4, y: y + 14 + 16 * i}, [line]));
 }
 
 /**
- * Two parts, cut in the middle of the first byte in which the keys differ.
- * @type {(keys: Keys, signal: AbortSignal) => Promise<Keys[]>}
+ * The entries of a folder. Its small ones together are the area that stays empty.
+ * @type {(folder: Size, box: Box) => Element[]}
  */
-async function halve({first, last}, signal) {
-    const at = commonLength(first, last), low = at < first.length ? first.charCodeAt(at) : -1;
-    const middle = last.slice(0, at) + String.fromCharCode((low + last.charCodeAt(at) + 1) >> 1);
-    const [below, above] = await Promise.all([scan({from: first, end: middle}, LAST_KEY, signal),
-        scan({from: middle, end: `${last}\0`}, FIRST_KEY, signal)]);
-    return [...below.pairs.map(({key}) => ({first, last: key, count: below.count})),
-        ...above.pairs.map(({key}) => ({first: key, last, count: above.count}))];
+function mapParts(folder, box) {
+    const rest = folder.parts.reduce((left, part) => left - part.total, folder.total);
+    const boxes = divide([...folder.parts.map(part => part.total), ...rest > 0 ? [rest] : []]
+        .map(total => total / folder.total * box.width * box.height), box);
+    return folder.parts.flatMap((entry, i) => {
+        const {x, y, width, height} = boxes[i];
+        const isOpen = entry.parts.length > 0 && width > 60 && height > 3 * LABEL_HEIGHT;
+        const name = toTyped(entry.path.slice(folder.path.lastIndexOf("/") + 1).slice(0, 200));
+        const old = isOpen ? 0 : height * entry.history / entry.total;
+        return [drawn("a", {href: addressOfSize(entry), tabindex: -1}, [
+            drawn("title", {}, [`${toTyped(entry.path.slice(0, 200))}: ${size(entry.total)}, ` +
+                `${plural(entry.keys, "key")}, ${size(entry.history)} of history`]),
+            drawn("rect", {...boxes[i], class: isOpen ? "open" : "current"}),
+            drawn("rect", {x, y: y + height - old, width, height: old, class: "history"}),
+            ...labelsOf(entry, name, boxes[i], isOpen),
+            ...width > 130 && old > LABEL_HEIGHT && height > 3 * LABEL_HEIGHT ? [drawn("text",
+                {x: x + 4, y: y + height - 6}, [`history ${size(entry.history)}`])] : []]),
+        ...isOpen ? mapParts(entry, {x: x + 3, y: y + LABEL_HEIGHT, width: width - 6,
+            height: height - LABEL_HEIGHT - 3}) : []];
+    });
 }
 
-/** @type {(keys: Keys, partsMax: number, signal: AbortSignal) => Promise<Measure>} */
-async function measure(keys, partsMax, signal) {
-    const whole = keys.count <= EXACT_KEYS_MAX ? await measureWhole(keys, signal) : null;
-    if (whole) return whole;
-    const parts = [keys];
-    for (let i = 1; i < partsMax && parts[0]?.count > SAMPLE_PAIRS; i++) {
-        parts.splice(0, 1, ...await halve(parts[0], signal));
-        parts.sort((one, other) => other.count - one.count);
-    }
-    const samples = await Promise.all(parts.map(
-        part => scan(rangeOfKeys(part), {limit: SAMPLE_PAIRS}, signal)));
-    let bytes = 0, all = 0;
-    for (const {pairs, count} of samples) {
-        bytes += count * bytesOfPairs(pairs) / (pairs.length || 1);
-        all += count;
-    }
-    const isExact = samples.every(({pairs, count}) => pairs.length === count);
-    return {each: bytes / (all || 1), isExact};
+/** @param {Size} all */
+function mapOf(all) {
+    const width = $("main").clientWidth || 800, height = 380;
+    return drawn("svg", {id: "map", viewBox: `0 0 ${width} ${height}`, "aria-hidden": "true"},
+        mapParts(all, {x: 0, y: 0, width, height}));
 }
+
+/* ---- Tables ---- */
+
+/**
+ * For the overview: the folders with the most bytes that are in none of their large subfolders.
+ * @type {(visit: Visit, most: number) => Promise<Part[]>}
+ */
+async function largestFolders(visit, most) {
+    const {all, entries} = await readSizes("", {limit: 50, by_size: true}, visit.signal);
+    /** @param {Size} folder */
+    const own = folder => folder.parts.reduce(
+        (left, part) => left - (part.isKey ? 0 : part.total), folder.total);
+    const largest = entries.filter(entry => entry.depth === 0 || !entry.isKey)
+        .filter(entry => 3 * own(entry) >= entry.total)
+        .sort((one, other) => own(other) - own(one));
+    return [table([["Name"], ["Total", "number"], ["Share", "number"]], largest.slice(0, most).map(
+        entry => [sizeLink(entry, entry.path), size(entry.total), shareOf(entry, all)]),
+    all.total === 0 ? "There are no keys." : "No folder is large."),
+    element("p", link("Map of the store", "sizes"))];
+}
+
+/** @type {View} */
+const sizesView = {
+    title: "Sizes",
+    search: "Key begins with",
+    needsStore: true,
+    open: visit => async () => {
+        const prefix = visit.fields.prefix ?? "";
+        const {all, entries} =
+            await readSizes(prefix, {limit: MAP_ENTRIES, by_size: true}, visit.signal);
+        const rest = all.parts.reduce((left, part) => left - part.total, all.total);
+        const rows = entries.map(entry => [
+            element("div", sizeLink(entry, entry.path.slice(prefix.lastIndexOf("/") + 1) ||
+                entry.path), `depth-${entry.depth}`), size(entry.total), shareOf(entry, all),
+            number(entry.keys), size(entry.bytes), size(entry.history)]);
+        visit.show(section("sizes", crumbs(prefix, "sizes"),
+            remark([`${size(all.total)} in ${plural(all.keys, "key")}` +
+                `${readsAllKeys() ? "" : " that you may read"}, of which ${size(all.history)} ` +
+                "are history. ", link("List the keys", "keys", {prefix})]),
+            entries.length === 0 ? "" : mapOf(all),
+            table([["Name"], ["Total", "number"], ["Share", "number"], ["Keys", "number wide"],
+                ["Current", "number wide"], ["History", "number wide"]], rows),
+            remark(rest > 0 ? `Entries below 1 % take ${size(rest)} together.` : ""),
+            remark("All figures are exact. Current: keys and values. History, orange in the map: " +
+                "what a compaction would free. Total: what the quota counts, which is both and " +
+                "72 bytes for each key.")));
+    },
+};

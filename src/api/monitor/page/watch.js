@@ -4,7 +4,10 @@
  * period, and the next poll restarts it. A live watch then misses changes. A watch of the
  * history resumes where it stopped. */
 
-const WATCH_BYTES_MAX = 4 << 20;
+const WATCH_BYTES_MAX = 4 << 20, WATCH_PATIENCE_MS = 4000;
+
+const HELD_BACK = "Changes do not arrive. A proxy may be holding them back. For nginx, add the " +
+    "line: proxy_buffering off;";
 
 class Watch {
     /**
@@ -20,6 +23,8 @@ class Watch {
         this.next = next;
         /** A request was aborted because it exceeded the byte limit. */
         this.wasFlooded = false;
+        /** The member's first answer has not come in time. */
+        this.isHeldBack = false;
         /** The time before which no further request begins; Infinity: one is under way. */
         this.restsUntil = 0;
         this.isOver = visit.signal.aborted;
@@ -35,18 +40,27 @@ class Watch {
 
     /**
      * Begin a request, unless one is in flight or the watch is backing off.
-     * @returns {Promise<boolean>} true: it has begun or failed now, and may have missed changes
+     * @returns {Promise<boolean>} true: it may have missed changes
      */
     async tend() {
         const parts = readableParts(this.range);
-        if (this.isOver || Date.now() < this.restsUntil || parts.length === 0) return false;
+        if (this.isOver || Date.now() < this.restsUntil || parts.length === 0) {
+            return this.isHeldBack;
+        }
         this.restsUntil = Infinity;
         const ending = this.ending = new AbortController();
         return new Promise(resolve => {
-            this.read(parts, () => resolve(true)).catch(error => {
+            const timer = setTimeout(() => resolve(this.isHeldBack = true), WATCH_PATIENCE_MS);
+            const onCreated = () => {
+                clearTimeout(timer);
+                this.isHeldBack = false;
+                resolve(true);
+            };
+            this.read(parts, onCreated).catch(error => {
                 if (!this.isOver) this.visit.fail(error);
             }).finally(() => {
                 this.restsUntil = Date.now() + (this.wasFlooded ? PERIOD_MS : 0);
+                clearTimeout(timer);
                 ending.abort();
                 resolve(true);
             });
@@ -60,7 +74,9 @@ class Watch {
         const reader = /** @type {ReadableStream} */ (answer.body)
             .pipeThrough(new TextDecoderStream()).getReader();
         for (let rest = "", bytes = 0, since = Date.now(), created = 0; ;) {
-            const {value, done} = await reader.read();
+            /* A proxy cuts a quiet stream after some time. The next poll begins it anew. */
+            const {value, done} = await reader.read().catch(() => ({value: "", done: true}));
+            if (done && created > 0) return;
             if (done) throw new Error("the member has ended the watch");
             const lines = value.split("\n");
             lines[0] = rest + lines[0];

@@ -1,0 +1,26 @@
+/* What fills the store, and who uses it: the answers of Sizes and Activity
+ * (etcd/operator_messages.h), for `tenure du` and `tenure top`. */
+#ifndef TN_CMD_TOOL_REPORT_H
+#define TN_CMD_TOOL_REPORT_H
+
+#include "cmd/tenure/tool.h"
+
+#define TN_REPORT_SIZES_PATH "/v3/maintenance/sizes"
+#define TN_REPORT_ACTIVITY_PATH "/v3/maintenance/activity"
+
+/* The answers as --json prints them: with all fields, numbers as numbers, and each key both as
+ * text and as NAME_base64. Both take over the answer. */
+json_t *tn__tool_report_sizes(json_t *answer);
+json_t *tn__tool_report_activity(json_t *answer);
+
+/* Print the tables of `top`, each with at most `rows_max` rows. `width`: see tn__table_write(). */
+void tn__tool_report_write(const json_t *sizes, const json_t *activity, uint32_t rows_max,
+                           uint32_t width, FILE *out);
+
+/* `top --once`. */
+int tn__tool_report_once(struct tn__tool *tool);
+
+/* The request for the sizes that `top` shows. */
+json_t *tn__tool_report_sizes_request(void);
+
+#endif

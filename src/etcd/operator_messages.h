@@ -1,0 +1,114 @@
+/* The messages of tenure's own methods for operators: Sizes, Search and Activity. They follow the
+ * conventions of messages.h, and docs/api.md describes them for clients. */
+#ifndef TN_ETCD_OPERATOR_MESSAGES_H
+#define TN_ETCD_OPERATOR_MESSAGES_H
+
+#include "etcd/messages.h"
+
+/* ---- Sizes and Search ------------------------------------------------------------------------ */
+
+/* Of one key, or of all keys that begin with `path`. */
+struct tn__etcd_size {
+    struct tn__span path;
+    uint64_t keys;
+    uint64_t bytes;         /* of the keys that exist, and their values */
+    uint64_t history_bytes; /* what earlier versions and deleted keys take of the quota */
+    uint64_t total_bytes;   /* what all of it takes of the quota */
+    bool is_key;
+    int64_t mod_revision; /* valid if `is_key` */
+    uint32_t depth;       /* how many of the entries before it are folders around it */
+};
+
+struct tn__etcd_sizes_request {
+    struct tn__span prefix;
+    struct tn__span from;      /* only keys from this one on */
+    struct tn__span end;       /* only keys before this one; none: no such bound */
+    struct tn__span delimiter; /* the one byte that ends a folder's name; none: "/" */
+    uint32_t limit;            /* of the entries with depth 0; 0: only the total */
+    bool by_size;
+};
+
+struct tn__etcd_sizes_response {
+    struct tn__etcd_header *header;
+    struct tn__etcd_size *total;
+    TN__ETCD_LIST(struct tn__etcd_size) entries;
+    struct tn__span next; /* `from` of the next page; none: this is the last one */
+};
+
+struct tn__etcd_search_request {
+    struct tn__span prefix;
+    struct tn__span from;
+    struct tn__span text;
+    bool only_locks; /* only keys that end with their lease, as those of durable locks do */
+};
+
+struct tn__etcd_search_response {
+    struct tn__etcd_header *header;
+    TN__ETCD_LIST(struct tn__span) keys;
+    struct tn__span next; /* `from` of the next step; none: this was the last one */
+    uint64_t left;        /* keys from `next` on */
+};
+
+/* ---- Activity -------------------------------------------------------------------------------- */
+
+struct tn__etcd_usage {
+    uint64_t requests;
+    uint64_t received_bytes;
+    uint64_t sent_bytes;
+    uint64_t events;
+};
+
+struct tn__etcd_client {
+    struct tn__span address;
+    struct tn__span user;
+    struct tn__span certificate;
+};
+
+/* A busy client or prefix. Its true usage is between `usage` and `usage` + `error`. */
+struct tn__etcd_talker {
+    struct tn__etcd_client *client;
+    struct tn__span prefix;
+    struct tn__etcd_usage *usage;
+    struct tn__etcd_usage *error;
+};
+
+struct tn__etcd_slow_request {
+    struct tn__span member;
+    uint64_t ago_ms; /* since its end */
+    struct tn__span method;
+    struct tn__span key;
+    struct tn__span range_end;
+    bool is_cut; /* `key` or `range_end` was longer */
+    struct tn__etcd_client *client;
+    uint64_t count; /* slow requests of this client, method and prefix that it stands for */
+    uint32_t code;  /* of gRPC */
+    uint64_t received_bytes;
+    uint64_t sent_bytes;
+    uint64_t total_us; /* the sum of the following five */
+    uint64_t waiting_us;
+    uint64_t disk_us;
+    uint64_t network_us;
+    uint64_t execution_us;
+    uint64_t sending_us;
+};
+
+struct tn__etcd_activity_request {
+    uint32_t minutes; /* 0: as many as are kept */
+    uint32_t limit;   /* of clients and of prefixes, for each kind of usage; 0: the most */
+};
+
+struct tn__etcd_activity_response {
+    struct tn__etcd_header *header;
+    uint64_t seconds; /* that the usage covers */
+    TN__ETCD_LIST(struct tn__span) members;
+    TN__ETCD_LIST(struct tn__span) missing; /* full members that have not reported */
+    struct tn__etcd_usage *total;
+    TN__ETCD_LIST(struct tn__etcd_talker) clients;
+    struct tn__etcd_usage *unlisted_client; /* no client that is not listed has used more */
+    TN__ETCD_LIST(struct tn__etcd_talker) prefixes;
+    struct tn__etcd_usage *unlisted_prefix;
+    TN__ETCD_LIST(struct tn__etcd_slow_request) slow_requests; /* the slowest first */
+    bool is_partial; /* the user is not root, and gets only what concerns its keys */
+};
+
+#endif

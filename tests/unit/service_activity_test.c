@@ -1,0 +1,81 @@
+/* What the service charges to a call, and to which phase it assigns the time of a slow one. */
+#include "service_stage.h"
+
+static const struct tn__etcd_slow_request *only_slow_request(void)
+{
+    static struct tn__etcd_activity_response report;
+    tn__activity_report(&world.service.activity, 1, world.stage.now, &world.stage.arena, &report);
+    assert_int_equal(report.slow_requests.count, 1);
+    return report.slow_requests.at;
+}
+
+static void a_slow_write_has_its_key_and_phases_but_no_value(void **state)
+{
+    (void)state;
+    static const struct tn__phases explained = {
+        {[TN_PHASE_DISK] = 200 * TN_MILLISECOND, [TN_PHASE_NETWORK] = 30 * TN_MILLISECOND}};
+    struct tn__etcd_put_request put = {.key = text("/a/b/c"), .value = text("secret")};
+    struct tn__etcd_request_op op = {TN_ETCD_OP_PUT, .request_put = &put};
+    struct client client;
+    call_put(&client);
+    commit();
+    leave(&client);
+    assert_int_equal(world.lines_count, 0);
+
+    call(&client, "kv/txn", &(struct tn__etcd_txn_request){.success = {&op, 1}});
+    pass(250 * TN_MILLISECOND);
+    world.ask->explained = &explained;
+    commit();
+    pass(5 * TN_MILLISECOND);
+    leave(&client);
+    const struct tn__etcd_slow_request *slow = only_slow_request();
+    assert_true(is_text(slow->method, "Txn") && is_text(slow->key, "/a/b/c"));
+    assert_true(slow->total_us == 255000 && slow->disk_us == 200000 && slow->network_us == 30000);
+    assert_true(slow->waiting_us == 20000 && slow->sending_us == 5000);
+    assert_true(world.lines_count == 1 && strstr(world.line, "/a/b/c") != NULL);
+    assert_null(strstr(world.line, "secret"));
+}
+
+static void a_write_without_a_leader_has_waited(void **state)
+{
+    (void)state;
+    struct client client;
+    world.leader = 0;
+    call_put(&client);
+    pass(400 * TN_MILLISECOND);
+    world.leader = SELF;
+    commit();
+    leave(&client);
+    assert_int_equal(only_slow_request()->waiting_us, 400000);
+}
+
+static void a_watch_is_never_slow_and_its_events_count_for_its_prefix(void **state)
+{
+    (void)state;
+    struct tn__etcd_watch_create_request create = {.key = text("/a/"), .range_end = text("/a0")};
+    struct tn__etcd_activity_response report = {0};
+    struct client client;
+    call(&client, "watch", &(struct tn__etcd_watch_request){.which = 1, .create_request = &create});
+    take_turns(&client);
+    (void)put(&world.stage, "/a/1", "v");
+    (void)put(&world.stage, "/a/2", "v");
+    tell_change();
+    take_turns(&client);
+    pass(2 * TN_SECOND);
+    tn__activity_report(&world.service.activity, 1, world.stage.now, &world.stage.arena, &report);
+    assert_true(report.clients.count == 1 && report.clients.at[0].usage->events == 2);
+    assert_true(report.prefixes.count == 1 && is_text(report.prefixes.at[0].prefix, "/a/"));
+    assert_int_equal(report.prefixes.at[0].usage->events, 2);
+    leave(&client);
+    assert_int_equal(world.lines_count, 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        OPEN(a_slow_write_has_its_key_and_phases_but_no_value),
+        OPEN(a_write_without_a_leader_has_waited),
+        OPEN(a_watch_is_never_slow_and_its_events_count_for_its_prefix),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
