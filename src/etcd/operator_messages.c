@@ -23,6 +23,7 @@ static const struct tn__etcd_field sizes_response_rows[] = {
     ROW(sizes_response, 2, total, MESSAGE(size)),
     ROW(sizes_response, 3, entries, LIST(MESSAGE(size))),
     ROW(sizes_response, 4, next, BYTES),
+    ROW(sizes_response, 5, is_partial, BOOL),
 };
 TYPE(sizes_response);
 
@@ -58,10 +59,9 @@ static const struct tn__etcd_field client_rows[] = {
 TYPE(client);
 
 static const struct tn__etcd_field talker_rows[] = {
-    ROW(talker, 1, client, MESSAGE(client)),
-    ROW(talker, 2, prefix, BYTES),
-    ROW(talker, 3, usage, MESSAGE(usage)),
-    ROW(talker, 4, error, MESSAGE(usage)),
+    ROW(talker, 1, client, MESSAGE(client)), ROW(talker, 2, prefix, BYTES),
+    ROW(talker, 3, usage, MESSAGE(usage)),   ROW(talker, 4, error, MESSAGE(usage)),
+    ROW(talker, 5, prefix_bytes, UINT64),
 };
 TYPE(talker);
 

@@ -33,6 +33,7 @@ struct tn__etcd_sizes_response {
     struct tn__etcd_size *total;
     TN__ETCD_LIST(struct tn__etcd_size) entries;
     struct tn__span next; /* `from` of the next page; none: this is the last one */
+    bool is_partial; /* the user may not read all keys with the prefix; the others are left out */
 };
 
 struct tn__etcd_search_request {
@@ -67,9 +68,10 @@ struct tn__etcd_client {
 /* A busy client or prefix. Its true usage is between `usage` and `usage` + `error`. */
 struct tn__etcd_talker {
     struct tn__etcd_client *client;
-    struct tn__span prefix;
+    struct tn__span prefix; /* with a client: its main one, if `prefix_bytes` is not 0 */
     struct tn__etcd_usage *usage;
     struct tn__etcd_usage *error;
+    uint64_t prefix_bytes; /* at least so many of the client's bytes were for that prefix */
 };
 
 struct tn__etcd_slow_request {

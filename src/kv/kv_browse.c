@@ -115,16 +115,17 @@ static void list_by_name(struct sizing *sizing, const struct sized_entry *folder
     }
 }
 
-/* Find the entries of at least `stride` bytes, the largest first. Returns their number, or more
- * than `capacity` if there are more. */
+/* Probe with a stride, and keep the entries of at least `least` bytes, the largest first. Returns
+ * their number, or more than `capacity` if there are more. */
 static size_t find_large(const struct sizing *sizing, const struct sized_entry *folder,
-                         uint64_t stride, struct sized_entry *found, size_t capacity)
+                         uint64_t stride, uint64_t least, struct sized_entry *found,
+                         size_t capacity)
 {
     size_t count = 0;
     for (uint64_t offset = folder->begin; offset < folder->end;) {
         const struct sized_entry entry = probe_entry(sizing, folder->size.path.count, offset);
         offset = tn__larger(entry.end, offset + stride);
-        if (entry.size.total_bytes < stride) {
+        if (entry.size.total_bytes < least) {
             continue;
         }
         if (count == capacity) {
@@ -143,9 +144,14 @@ static void list_by_size(struct sizing *sizing, const struct sized_entry *folder
 {
     size_t capacity = depth == 0 ? sizing->limit : folder->size.total_bytes / sizing->stride;
     struct sized_entry *found = tn__kv_take(sizing->arena, capacity * sizeof(*found));
-    size_t count = depth == 0 ? find_large(sizing, folder, 1, found, capacity) : SIZE_MAX;
+    size_t count = depth == 0 ? find_large(sizing, folder, 1, 1, found, capacity) : SIZE_MAX;
     if (count > capacity) {
-        count = find_large(sizing, folder, sizing->stride, found, capacity);
+        count = find_large(sizing, folder, sizing->stride, sizing->stride, found, capacity);
+    }
+    if (count == 0 && depth == 0) {
+        uint64_t samples = tn__smaller(capacity, TN_KV_SIZES_SAMPLES);
+        count =
+            find_large(sizing, folder, (folder->end + samples - 1) / samples, 1, found, capacity);
     }
     tn_assert(count <= capacity);
     for (size_t i = 0; i < count && sizing->paths_bytes <= BROWSED_BYTES_MAX; i++) {
@@ -180,6 +186,7 @@ enum tn__etcd_error tn__kv_sizes(struct tn__kv *kv, const struct tn__kv_client *
                                     sizing.readable.sum.weight.bytes[sizing.scale], 0};
     response->total = tn__kv_take(arena, sizeof(*response->total));
     *response->total = all.size;
+    response->is_partial = !tn__kv_may_read_prefix(kv, client, request->prefix, arena);
     if (request->limit == 0 || all.end == 0) {
         return TN_ETCD_ERROR_NONE;
     }

@@ -11,6 +11,7 @@
 
 #define TN_KV_SIZES_LIMIT_MAX 200U
 #define TN_KV_SIZES_DEPTH_MAX 4U
+#define TN_KV_SIZES_SAMPLES 10U
 
 /*
  * An *entry* is a key directly in the folder of request->prefix, or one of its subfolders. A folder
@@ -20,7 +21,7 @@
  *
  * By size, it has all entries if these are at most `limit`. Otherwise it has those that take at
  * least 1/limit of the total. The largest is first, and each is followed by its own entries that
- * take so much.
+ * take so much. If no entry is so large, it has a few at equal distances as examples.
  *
  * Errors: as tn__kv_may_read(). The request has a limit of at most TN_KV_SIZES_LIMIT_MAX.
  */

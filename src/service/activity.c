@@ -99,9 +99,27 @@ static struct tn__activity_minute *minute_at(struct tn__activity *activity, tn_t
     return *place;
 }
 
+/* Returns the hash of the prefix. */
+static uint64_t charge_prefix(struct tn__hitters *prefixes, uint64_t seed, struct tn__span key,
+                              const struct tn__usage *usage)
+{
+    struct tn__span prefix = tn__activity_prefix(key);
+    uint64_t hash = XXH3_64bits_withSeed(prefix.at, prefix.count, seed);
+    struct tn__hitter *item = tn__hitters_find(prefixes, hash);
+    item = item != NULL ? item : tn__hitters_insert(prefixes, hash, prefix);
+    tn__usage_add(&item->count, usage);
+    return hash;
+}
+
+void tn__activity_count_key(struct tn__activity *activity, struct tn__span key,
+                            const struct tn__usage *usage, tn_time now)
+{
+    (void)charge_prefix(&minute_at(activity, now)->prefixes, activity->seed, key, usage);
+}
+
 void tn__activity_count_client(struct tn__activity *activity,
                                const struct tn__client_origin *origin, struct tn__span user,
-                               const struct tn__usage *usage, tn_time now)
+                               struct tn__span key, const struct tn__usage *usage, tn_time now)
 {
     struct tn__activity_minute *minute = minute_at(activity, now);
     uint64_t hash =
@@ -116,17 +134,11 @@ void tn__activity_count_client(struct tn__activity *activity,
     tn__usage_add(&item->count, usage);
     tn__usage_add(&minute->total, usage);
     tn__usage_add(&activity->total, usage);
-}
-
-void tn__activity_count_key(struct tn__activity *activity, struct tn__span key,
-                            const struct tn__usage *usage, tn_time now)
-{
-    struct tn__hitters *prefixes = &minute_at(activity, now)->prefixes;
-    struct tn__span prefix = tn__activity_prefix(key);
-    uint64_t hash = XXH3_64bits_withSeed(prefix.at, prefix.count, activity->seed);
-    struct tn__hitter *item = tn__hitters_find(prefixes, hash);
-    item = item != NULL ? item : tn__hitters_insert(prefixes, hash, prefix);
-    tn__usage_add(&item->count, usage);
+    if (key.count > 0) {
+        uint64_t prefix = charge_prefix(&minute->prefixes, activity->seed, key, usage);
+        uint64_t bytes = usage->of[TN_MEASURE_RECEIVED] + usage->of[TN_MEASURE_SENT];
+        tn__majority_add(&item->subject, (struct tn__majority){prefix, bytes});
+    }
 }
 
 /* ---- Tables as messages ---------------------------------------------------------------------- */
@@ -172,17 +184,22 @@ static struct tn__activity_minute *new_summary(struct tn__arena *arena)
     return take_for_report(arena, NULL, sizeof(struct tn__activity_minute));
 }
 
-static struct tn__etcd_talker *talkers_of(const struct tn__hitters *hitters, bool are_clients,
-                                          struct tn__arena *arena)
+/* `prefixes`: for the subjects of clients; NULL: the items are prefixes. */
+static struct tn__etcd_talker *talkers_of(const struct tn__hitters *hitters,
+                                          struct tn__hitters *prefixes, struct tn__arena *arena)
 {
     struct tn__etcd_talker *talkers =
         take_for_report(arena, NULL, hitters->count * sizeof(*talkers));
     for (uint32_t i = 0; i < hitters->count; i++) {
         const struct tn__hitter *item = &hitters->items[i];
-        if (are_clients) {
+        const struct tn__hitter *prefix = item;
+        if (prefixes != NULL) {
+            prefix = tn__hitters_find(prefixes, item->subject.candidate);
             talkers[i].client = message_of_client(arena, item->name, item->name_bytes);
-        } else {
-            talkers[i].prefix = span_for_report(arena, item->name, item->name_bytes);
+            talkers[i].prefix_bytes = prefix != NULL ? item->subject.lead : 0;
+        }
+        if (prefix != NULL) {
+            talkers[i].prefix = span_for_report(arena, prefix->name, prefix->name_bytes);
         }
         talkers[i].usage = message_of_usage(arena, item->count);
         talkers[i].error = message_of_usage(arena, tn__hitters_error(hitters, item));
@@ -194,12 +211,12 @@ static void report_summary(struct tn__activity_minute *summary, uint32_t limit,
                            struct tn__arena *arena, struct tn__etcd_activity_response *report)
 {
     tn__hitters_truncate(&summary->clients, limit);
-    tn__hitters_truncate(&summary->prefixes, limit);
-    report->total = message_of_usage(arena, summary->total);
-    report->clients.at = talkers_of(&summary->clients, true, arena);
+    report->total = report->is_partial ? NULL : message_of_usage(arena, summary->total);
+    report->clients.at = talkers_of(&summary->clients, &summary->prefixes, arena);
     report->clients.count = summary->clients.count;
     report->unlisted_client = message_of_usage(arena, summary->clients.floor);
-    report->prefixes.at = talkers_of(&summary->prefixes, false, arena);
+    tn__hitters_truncate(&summary->prefixes, limit);
+    report->prefixes.at = talkers_of(&summary->prefixes, NULL, arena);
     report->prefixes.count = summary->prefixes.count;
     report->unlisted_prefix = message_of_usage(arena, summary->prefixes.floor);
 }
@@ -245,7 +262,7 @@ void tn__activity_report(const struct tn__activity *activity, uint32_t minutes, 
             tn__hitters_merge(&summary->prefixes, activity->seed, &minute->prefixes);
         }
     }
-    report->seconds = (now - begun_at + TN_SECOND - 1) / TN_SECOND;
+    report->seconds = tn__larger((now - begun_at + TN_SECOND - 1) / TN_SECOND, 1);
     report_summary(summary, TN_ACTIVITY_TALKERS_MAX, arena, report);
 
     const struct tn__slow_request *slow[TN_ACTIVITY_SLOW_MAX];
@@ -277,7 +294,10 @@ static void merge_talker(struct tn__hitters *hitters, uint64_t seed, struct tn__
 {
     const struct tn__usage count = usage_of_message(talker->usage);
     const struct tn__usage slack = tn__usage_minus(usage_of_message(talker->error), floor);
-    tn__hitters_merge_item(hitters, seed, name, &count, &slack);
+    const struct tn__majority subject = {
+        XXH3_64bits_withSeed(talker->prefix.at, talker->prefix.count, seed), talker->prefix_bytes};
+    tn__majority_add(&tn__hitters_merge_item(hitters, seed, name, &count, &slack)->subject,
+                     subject);
 }
 
 static void merge_report(struct tn__activity_minute *summary, uint64_t seed,

@@ -16,7 +16,7 @@
 #define TN_ACTIVITY_MINUTES 15U /* whole ones, in addition to the present one */
 #define TN_ACTIVITY_PREFIX_BYTES_MAX 64U
 #define TN_ACTIVITY_TALKERS_MAX 16U /* of each measure, in a report */
-#define TN_ACTIVITY_SLOW_MAX 32U    /* in a report */
+#define TN_ACTIVITY_SLOW_MAX 24U    /* in a report */
 
 /* Where a client's connection comes from. */
 struct tn__client_origin {
@@ -50,9 +50,11 @@ struct tn__etcd_client tn__client_of_name(struct tn__span name);
 struct tn__etcd_client tn__client_of_origin(const struct tn__client_origin *origin,
                                             struct tn__span user);
 
+/* Charge a client, and the prefix of `key` unless that is empty. */
 void tn__activity_count_client(struct tn__activity *activity,
                                const struct tn__client_origin *origin, struct tn__span user,
-                               const struct tn__usage *usage, tn_time now);
+                               struct tn__span key, const struct tn__usage *usage, tn_time now);
+/* Charge only the prefix. */
 void tn__activity_count_key(struct tn__activity *activity, struct tn__span key,
                             const struct tn__usage *usage, tn_time now);
 

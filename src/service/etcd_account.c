@@ -86,11 +86,8 @@ static void charge_call(struct tn__etcd_call *call)
     struct tn__etcd_account *account = &call->account;
     const struct tn__usage usage = tn__usage_minus(account->usage, &account->charged);
     account->charged = account->usage;
-    tn__activity_count_client(&service->activity, &account->origin, call->client.user, &usage,
-                              service->now);
-    if (account->key.count > 0) {
-        tn__activity_count_key(&service->activity, account->key, &usage, service->now);
-    }
+    tn__activity_count_client(&service->activity, &account->origin, call->client.user, account->key,
+                              &usage, service->now);
 }
 
 void tn__etcd_account_tick(struct tn__etcd_call *call)

@@ -33,7 +33,7 @@
 /* A number takes at most 11 bytes, and a nested message or a text 3 in addition to its bytes. */
 _Static_assert(TN_FRAME_HEADER_BYTES + 512 +
                        TN_MEASURES_END * TN_ACTIVITY_TALKERS_MAX *
-                           (TN_HITTER_NAME_BYTES_MAX + TN_ACTIVITY_PREFIX_BYTES_MAX + 224) +
+                           (TN_HITTER_NAME_BYTES_MAX + 2 * TN_ACTIVITY_PREFIX_BYTES_MAX + 224) +
                        TN_ACTIVITY_SLOW_MAX *
                            (TN_HITTER_NAME_BYTES_MAX + 2 * TN_SLOW_KEY_BYTES_MAX + 200) <=
                    TN_FRAME_BYTES_MAX,

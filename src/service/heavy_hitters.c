@@ -95,6 +95,7 @@ struct tn__hitter *tn__hitters_insert(struct tn__hitters *hitters, uint64_t hash
     struct tn__hitter *item = &hitters->items[hitters->count];
     item->hash = hash;
     item->count = item->slack = (struct tn__usage){{0}};
+    item->subject = (struct tn__majority){0};
     item->name_bytes = (uint8_t)name.count;
     if (name.count > 0) {
         memcpy(item->name, name.at, name.count);
@@ -103,22 +104,26 @@ struct tn__hitter *tn__hitters_insert(struct tn__hitters *hitters, uint64_t hash
     return item;
 }
 
-void tn__hitters_merge_item(struct tn__hitters *hitters, uint64_t seed, struct tn__span name,
-                            const struct tn__usage *count, const struct tn__usage *slack)
+struct tn__hitter *tn__hitters_merge_item(struct tn__hitters *hitters, uint64_t seed,
+                                          struct tn__span name, const struct tn__usage *count,
+                                          const struct tn__usage *slack)
 {
     uint64_t hash = XXH3_64bits_withSeed(name.at, name.count, seed);
     struct tn__hitter *item = tn__hitters_find(hitters, hash);
     item = item != NULL ? item : tn__hitters_insert(hitters, hash, name);
     tn__usage_add(&item->count, count);
     tn__usage_add(&item->slack, slack);
+    return item;
 }
 
 void tn__hitters_merge(struct tn__hitters *hitters, uint64_t seed, const struct tn__hitters *other)
 {
     for (uint32_t i = 0; i < other->count; i++) {
         const struct tn__hitter *item = &other->items[i];
-        tn__hitters_merge_item(hitters, seed, (struct tn__span){item->name, item->name_bytes},
-                               &item->count, &item->slack);
+        struct tn__hitter *sum =
+            tn__hitters_merge_item(hitters, seed, (struct tn__span){item->name, item->name_bytes},
+                                   &item->count, &item->slack);
+        tn__majority_add(&sum->subject, item->subject);
     }
     tn__usage_add(&hitters->floor, &other->floor);
 }

@@ -45,6 +45,24 @@ static inline struct tn__usage tn__usage_minus(struct tn__usage usage, const str
     return usage;
 }
 
+/* A weighted majority vote (Boyer and Moore). The candidate has had at least `lead` of the weight.
+ * A candidate with more than half of the weight wins. Two votes can be added. */
+struct tn__majority {
+    uint64_t candidate;
+    uint64_t lead;
+};
+
+static inline void tn__majority_add(struct tn__majority *vote, struct tn__majority more)
+{
+    if (vote->candidate == more.candidate) {
+        vote->lead += more.lead;
+    } else if (vote->lead >= more.lead) {
+        vote->lead -= more.lead;
+    } else {
+        *vote = (struct tn__majority){more.candidate, more.lead - vote->lead};
+    }
+}
+
 #define TN_HITTERS_MAX 256U
 #define TN_HITTERS_KEPT 32U
 #define TN_HITTER_NAME_BYTES_MAX 143U
@@ -52,7 +70,8 @@ static inline struct tn__usage tn__usage_minus(struct tn__usage usage, const str
 struct tn__hitter {
     uint64_t hash; /* stands for the name: equal hashes are one item */
     struct tn__usage count;
-    struct tn__usage slack; /* the error minus the table's floor; it wraps around */
+    struct tn__usage slack;      /* the error minus the table's floor; it wraps around */
+    struct tn__majority subject; /* of a client: the hash of the prefix with most of its bytes */
     uint8_t name_bytes;
     uint8_t name[TN_HITTER_NAME_BYTES_MAX];
 };
@@ -92,8 +111,9 @@ static inline struct tn__usage tn__hitters_error(const struct tn__hitters *hitte
 
 /* To merge another summary, call this for each of its items, and then add its floor to
  * hitters->floor. `slack` is the item's error minus that floor. `seed` is the same in all calls. */
-void tn__hitters_merge_item(struct tn__hitters *hitters, uint64_t seed, struct tn__span name,
-                            const struct tn__usage *count, const struct tn__usage *slack);
+struct tn__hitter *tn__hitters_merge_item(struct tn__hitters *hitters, uint64_t seed,
+                                          struct tn__span name, const struct tn__usage *count,
+                                          const struct tn__usage *slack);
 
 /* Merge all of another table. */
 void tn__hitters_merge(struct tn__hitters *hitters, uint64_t seed, const struct tn__hitters *other);

@@ -233,6 +233,9 @@ def questions():
     window.go("#overview")
     check("names_the_largest_folder_and_the_client", window.shows("#largest", r"Share\s+/many/")
           and window.shows("#busiest", r"127\.0\.0\.1"))
+    check("names_the_main_prefix_of_a_client", window.value(
+        "[33, 34].map(bytes => mainPrefix({prefix: btoa('/a/'), prefix_bytes: bytes,"
+        " usage: {sent_bytes: 100}}).textContent ?? '')") == ["", "mainly at /a/"])
     check("has_charts_from_before_it_was_opened", cluster.wait_for(lambda: window.value(
         "$('figures').querySelector('path').getAttribute('d').includes('L')"
         " && $('figures').querySelectorAll('line.change').length > 0")))

@@ -54,6 +54,7 @@ def fill():
                                      "value": encoded("b" * 30000)} for i in range(40)])
     send_from(LISTER, 1, "kv/range", 20 * [{"key": encoded("/app/"),
                                             "range_end": encoded("/app0")}])
+    first.call("kv/range", key=encoded("a:c"))  # du reads the member's own state
 
 
 def sizes():
@@ -70,6 +71,9 @@ def sizes():
         r"(?m)^ *1\.1 MiB +9\d% +10 +293\.1 KiB +88\d\.\d KiB +/app/builds/$", text), text)
     text = tool("du", "a:", "--delimiter", ":")[1]
     suite.check("another_delimiter_makes_folders", re.search(r" 2 +10 B +0 B +a:b:\n", text), text)
+    text = tool("du", "/app/pods/")[1]
+    suite.check("many_small_keys_have_examples", len(re.findall(r"/app/pods/\d+", text)) == 10, text)
+    suite.check("a_mistyped_prefix_is_named", "No key begins with app" in tool("du", "app")[1])
     for words, error in ((["--delimiter", "::"], "single byte"), (["--limit", "201"], "200")):
         status, _, text = tool("du", *words)
         suite.check(f"a_wrong{words[0].replace('--', '_')}_is_refused",
@@ -96,8 +100,16 @@ def busiest():
                 and usage[FILLER]["received_bytes"] > 40 * 30000, activity)
     text = tool("top", "--once")[1]
     suite.check("top_names_the_folder_the_clients_and_the_prefixes", re.search(
-        rf"(?s)LARGEST.*\n/app/builds/ .*CLIENTS[^\n]*\n{LISTER} +20 .*\n{FILLER} +40 .*"
+        rf"(?s)LARGEST.*\n/app/builds/ .*CLIENTS[^\n]*\n{LISTER} +20 [^\n]* /app/\n"
+        rf".*{FILLER} +40 [^\n]* /app/builds/\n.*"
         r"PREFIXES[^\n]*\n/app/ +2\d .*\n/app/builds/ +40 ", text), text)
+
+
+def equal_subfolders():
+    first.put_all(((f"/wide/{i % 20}/{i}", "w" * 20000) for i in range(200)), 50)
+    text = tool("top", "--once")[1]
+    suite.check("a_folder_of_equal_subfolders_is_named",
+                re.search(r"\(all keys\).*\n/wide/ ", text), text)
 
 
 def slow_put(key):
@@ -150,7 +162,8 @@ def rights():
     tool("get", "/app/pods/001", "--user", "app:unsaid")
     text = tool("top", "--once", "--user", "app:unsaid")[1] + tool("du", "--user", "app:unsaid")[1]
     suite.check("a_user_sees_its_keys_and_no_client", "Put /app/disk/1" in text and "/app/pods/"
-                in text and not re.search(r"secret|builds|127\.0|a:b", text), text)
+                in text and "Only keys that you may read" in text
+                and not re.search(r"secret|builds|127\.0|a:b", text), text)
     text = tool("top", "--once", "--user", "root:unsaid")[1]
     suite.check("root_sees_users", "app@127.0.0.1" in text and "/secret/network/1" in text, text)
     suite.check("no_password_is_shown", "unsaid" not in text + members.log(0))
@@ -165,7 +178,7 @@ def main():
     with mock.patch.dict(os.environ, slow):
         members.start_all()
     members.wait_ready()
-    for part in (fill, sizes, busiest, slow_requests, history, rights):
+    for part in (fill, sizes, busiest, equal_subfolders, slow_requests, history, rights):
         part()
 
 

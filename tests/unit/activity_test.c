@@ -73,8 +73,8 @@ static void count(uint32_t member, const char *key, uint64_t sent_bytes, tn_time
 {
     const struct tn__usage usage = {{[TN_MEASURE_REQUESTS] = 1, [TN_MEASURE_SENT] = sent_bytes}};
     const struct tn__client_origin origin = {"10.0.0.1", "backup", 1};
-    tn__activity_count_key(&members[member], tn__span_of(key), &usage, now);
-    tn__activity_count_client(&members[member], &origin, tn__span_of(key), &usage, now);
+    tn__activity_count_client(&members[member], &origin, tn__span_of(key), tn__span_of(key), &usage,
+                              now);
 }
 
 /* ---- The busiest ----------------------------------------------------------------------------- */
@@ -109,6 +109,21 @@ static void few_names_are_counted_exactly(void **state)
     assert_true(sum.prefixes.at[0].error->sent_bytes == 0 && sum.unlisted_prefix->requests == 0);
     assert_true(is_text(sum.clients.at[0].client->address, "10.0.0.1"));
     assert_true(is_text(sum.clients.at[0].client->certificate, "backup"));
+}
+
+static void a_client_has_the_prefix_with_most_of_its_bytes(void **state)
+{
+    (void)state;
+    static const char *const keys[] = {"/a/1", "/b/1", "/large/1"};
+    const struct tn__client_origin origin = {"10.0.0.1", NULL, 1};
+    for (uint32_t i = 0; i < 90; i++) {
+        const struct tn__usage usage = {{1, [TN_MEASURE_RECEIVED] = i % 3 == 2 ? 80 : 10}};
+        tn__activity_count_client(&members[i / 7 % 3], &origin, (struct tn__span){0},
+                                  tn__span_of(keys[i % 3]), &usage, i * 4 * TN_SECOND);
+    }
+    const struct tn__etcd_activity_response sum = sum_of_all(15, 6 * MINUTE, NULL);
+    assert_true(sum.clients.count == 1 && is_text(sum.clients.at[0].prefix, "/large/"));
+    assert_in_range(sum.clients.at[0].prefix_bytes, 30 * 60, 30 * 80);
 }
 
 /* Name 0 has a tenth of the requests. Name 1 has few, but a tenth of the bytes. */
@@ -255,7 +270,7 @@ static void a_user_sees_only_its_keys_and_no_client(void **state)
     add_slow(1, slow(3, 200, MINUTE, ""));
     add_slow(2, cut);
     const struct tn__etcd_activity_response sum = sum_of_all(1, MINUTE, &filter);
-    assert_true(sum.is_partial && sum.clients.count == 0 && sum.total->requests == 0);
+    assert_true(sum.is_partial && sum.clients.count == 0 && sum.total == NULL);
     assert_true(sum.prefixes.count == 1 && is_text(sum.prefixes.at[0].prefix, "/mine/"));
     assert_true(sum.slow_requests.count == 1 && is_text(sum.slow_requests.at[0].key, "/mine/1"));
     assert_null(sum.slow_requests.at[0].client);
@@ -282,6 +297,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         STAGED(a_key_counts_for_its_first_two_folders),
         STAGED(few_names_are_counted_exactly),
+        STAGED(a_client_has_the_prefix_with_most_of_its_bytes),
         STAGED(among_many_names_the_stated_error_holds),
         STAGED(old_minutes_are_left_out_and_freed),
         STAGED(one_client_cannot_push_out_the_others),

@@ -202,6 +202,8 @@ static void expect_largest(const struct tn__kv_client *client, struct tn__span p
     const struct tn__etcd_sizes_response response = sizes(
         client, (struct tn__etcd_sizes_request){.prefix = prefix, .limit = limit, .by_size = true});
     uint64_t before = UINT64_MAX;
+    assert_int_equal(response.entries.count > 0, response.total->total_bytes > 0);
+    assert_true(client == &reader ? response.is_partial || prefix.count > 0 : !response.is_partial);
     for (size_t i = 0; i < response.entries.count; i++) {
         const struct tn__etcd_size *size = &response.entries.at[i];
         expect_exact(client, size);

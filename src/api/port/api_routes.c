@@ -540,7 +540,8 @@ static void count_change(const struct tn__api_call *call)
     const struct tn__client_origin origin = tn__api_origin(call->connection);
     if (call->api->store != NULL) {
         tn__activity_count_client(&call->api->store->service.activity, &origin,
-                                  tn__span_of(call->connection->user), &usage, call->now);
+                                  tn__span_of(call->connection->user), (struct tn__span){0}, &usage,
+                                  call->now);
     } else {
         tn__usage_add(&call->api->usage_without_store, &usage);
     }

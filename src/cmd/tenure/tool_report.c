@@ -190,10 +190,15 @@ static void print_tree(const json_t *sizes)
     }
     if (number_of(rest, "total_bytes") > 0) {
         add_size(&table, rest, total);
-        tn__table_add(&table, "  (smaller entries)");
+        tn__table_add(&table, "  (other entries)");
     }
     tn__table_print(&table);
     json_decref(rest);
+    if (tn__tool_flag(sizes, "is_partial")) {
+        puts("Only keys that you may read are counted.");
+    } else if (*prefix != '\0' && number_of(total, "total_bytes") == 0) {
+        tn__cmd_print(stdout, "No key begins with %s\n", prefix);
+    }
 }
 
 int tn__tool_du(struct tn__tool *tool)
@@ -223,8 +228,7 @@ int tn__tool_du(struct tn__tool *tool)
     return TN_CMD_DONE;
 }
 
-/* A folder ranks by the bytes that are in none of its listed subfolders. If these are less than a
- * third, its subfolders stand for it. */
+/* A folder is left out if one subfolder has two thirds of it. */
 static void write_largest(const json_t *sizes, uint32_t rows_max, uint32_t width, FILE *out)
 {
     static const struct tn__column columns[] = {{.title = "LARGEST FOLDERS"}, SIZE_COLUMNS, {0}};
@@ -238,12 +242,10 @@ static void write_largest(const json_t *sizes, uint32_t rows_max, uint32_t width
         last_at_depth[depth] = i;
         if (depth == 0 || !tn__tool_flag(entry, "is_key")) {
             ranks[i] = (double)number_of(entry, "total_bytes");
-            ranks[depth > 0 ? last_at_depth[depth - 1] : i] -= depth > 0 ? ranks[i] : 0;
         }
-    }
-    for (size_t i = 0; i < ranked_count(entries); i++) {
-        double all = (double)number_of(json_array_get(entries, i), "total_bytes");
-        ranks[i] = 3 * ranks[i] < all ? 0 : ranks[i];
+        if (depth > 0 && 3 * ranks[i] >= 2 * ranks[last_at_depth[depth - 1]]) {
+            ranks[last_at_depth[depth - 1]] = 0;
+        }
     }
     struct tn__table table;
     tn__table_init(&table, columns);
@@ -296,15 +298,25 @@ static void add_usage(struct tn__table *table, const json_t *talker)
     }
 }
 
+/* Were at least a third of the client's bytes for one prefix? */
+static bool has_main_prefix(const json_t *talker)
+{
+    const json_t *usage = json_object_get(talker, "usage");
+    return 3 * number_of(talker, "prefix_bytes") >
+           number_of(usage, "received_bytes") + number_of(usage, "sent_bytes");
+}
+
 /* Returns true if a figure is approximate. */
 static bool write_talkers(const json_t *talkers, const char *title, uint32_t rows_max,
                           uint32_t width, FILE *out)
 {
+    bool are_clients = json_object_get(json_array_get(talkers, 0), "client") != NULL;
     const struct tn__column columns[] = {{.title = title},
                                          {"REQUESTS", .is_number = true},
                                          {"RECEIVED", .is_number = true},
                                          {"SENT", .is_number = true},
-                                         {"EVENTS", .is_number = true},
+                                         {"EVENTS", .is_number = true, .is_optional = true},
+                                         {.title = are_clients ? "MAINLY AT" : NULL},
                                          {0}};
     double ranks[RANKS_MAX] = {0};
     bool is_approximate = false;
@@ -314,12 +326,15 @@ static bool write_talkers(const json_t *talkers, const char *title, uint32_t row
     for (int at; rows_max-- > 0 && (at = take_highest(ranks, ranked_count(talkers))) >= 0;) {
         const json_t *talker = json_array_get(talkers, (size_t)at);
         const char *prefix = tn__tool_text(talker, "prefix", "");
-        if (json_object_get(talker, "client") != NULL) {
+        prefix = *prefix != '\0' ? prefix : "(all keys)";
+        if (are_clients) {
             add_client(&table, json_object_get(talker, "client"));
+            add_usage(&table, talker);
+            tn__table_add(&table, "%s", has_main_prefix(talker) ? prefix : "-");
         } else {
-            tn__table_add(&table, "%s", *prefix != '\0' ? prefix : "(all keys)");
+            tn__table_add(&table, "%s", prefix);
+            add_usage(&table, talker);
         }
-        add_usage(&table, talker);
         for (size_t i = 0; i < MEASURES_COUNT; i++) {
             is_approximate |= number_of(json_object_get(talker, "error"), measures[i]) > 0;
         }
@@ -343,15 +358,21 @@ static void add_slow_request(struct tn__table *table, const json_t *slow)
         longest = number_of(slow, name) > longest_us ? phases[i] : longest;
         longest_us = number_of(slow, name) > longest_us ? number_of(slow, name) : longest_us;
     }
-    tn__table_add(table, "%s%s%s%s%s", tn__tool_text(slow, "method", "?"), *key != '\0' ? " " : "",
-                  key, *tn__tool_text(slow, "range_end", "") != '\0' ? "..." : "",
-                  number_of(slow, "code") != 0 ? " (failed)" : "");
+    tn__table_add(table, "%s%s%s%s", tn__tool_text(slow, "method", "?"),
+                  *tn__tool_text(slow, "range_end", "") != '\0' ? " from "
+                  : *key != '\0'                                ? " "
+                                                                : "",
+                  key, number_of(slow, "code") != 0 ? " (failed)" : "");
     add_client(table, json_object_get(slow, "client"));
     tn__table_add(table, "%lld ms", total / 1000);
     tn__table_add(table, "%s %lld%%", longest, total > 0 ? 100 * longest_us / total : 0);
     tn__table_add(table, "%lld %s", ago < 120 ? ago : ago / 60, ago < 120 ? "s" : "min");
     add_bytes(table, number_of(slow, "received_bytes") + number_of(slow, "sent_bytes"));
-    tn__table_add(table, "%lld", number_of(slow, "count") > 0 ? number_of(slow, "count") : 1);
+    if (number_of(slow, "count") > 0) {
+        tn__table_add(table, "%lld", number_of(slow, "count"));
+    } else {
+        tn__table_add(table, "-");
+    }
     tn__table_add(table, "%s", tn__tool_text(slow, "member", "?"));
 }
 
@@ -392,8 +413,8 @@ void tn__tool_report_write(const json_t *sizes, const json_t *activity, uint32_t
     write_largest(sizes, rows_max, width, out);
     if (!tn__tool_flag(activity, "is_partial")) {
         snprintf(title, sizeof(title), "BUSIEST CLIENTS, LAST %s", span);
-        is_approximate =
-            write_talkers(json_object_get(activity, "clients"), title, rows_max, width, out);
+        is_approximate = write_talkers(json_object_get(activity, "clients"), title,
+                                       rows_max < 3 ? 3 : rows_max, width, out);
     }
     snprintf(title, sizeof(title), "BUSIEST PREFIXES, LAST %s", span);
     is_approximate |=

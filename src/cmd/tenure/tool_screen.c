@@ -184,9 +184,11 @@ static void draw_all(const struct tn__top *top, uint32_t width, uint32_t height,
     fputs(top->sizes != NULL ? "  what happened\n" : "\n  what happened\n", out);
     for (uint32_t i = top->events_count > events ? top->events_count - events : 0;
          i < top->events_count; i++) {
-        fprintf(out, "  %8.2f s  %s\n",
+        const char *text = top->events[i].text;
+        bool is_cut = width > 20 && strlen(text) > width - 14;
+        fprintf(out, "  %8.2f s  %.*s%s\n",
                 (double)(top->events[i].at - top->started) / (double)TN_SECOND,
-                top->events[i].text);
+                (int)(is_cut ? width - 17 : strlen(text)), text, is_cut ? "..." : "");
     }
     fputc('\n', out);
     if (top->sizes != NULL) {

@@ -190,8 +190,13 @@ static json_t *ask_for_report(struct tn__top *top, struct tn__http *http, const 
         return answer.json;
     }
     const char *why = result != TN_OK ? http->why : tn__tool_text(answer.json, "message", "?");
+    if (strstr(why, "user name is empty") != NULL) {
+        why = tn__flag_given(&top->tool->options, "user")
+                  ? "no login. Wrong password, or no quorum?"
+                  : "log in by --user NAME";
+    }
     snprintf(top->no_report, sizeof(top->no_report), "No folders and clients are shown: %.120s",
-             strstr(why, "user name is empty") != NULL ? "log in by --user NAME" : why);
+             why);
     json_decref(answer.json);
     return NULL;
 }

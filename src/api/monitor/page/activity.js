@@ -22,6 +22,14 @@ const clientName = client => !client ? NONE : [shownName(client.address ?? "unkn
 const prefixLink = prefix => link(prefix ? shownShort(prefix) : "All keys", "sizes", {prefix});
 
 /**
+ * The prefix of a client, if at least a third of its bytes were for that.
+ * @param {Json} talker
+ */
+const mainPrefix = talker => 3 * figure(talker, "prefix_bytes") >
+    figure(talker.usage, "received_bytes") + figure(talker.usage, "sent_bytes")
+    ? small(["mainly at ", prefixLink(atob(talker.prefix ?? ""))]) : "";
+
+/**
  * Without `by`, a row ranks by its highest share of any measure.
  * @type {(title: string, talkers: Json[], by: string | undefined, most: number) => HTMLElement}
  */
@@ -34,7 +42,7 @@ function talkersTable(title, talkers, by, most) {
     const rank = talker => Math.max(
         ...MEASURES.map(([measure], i) => !by || by === measure ? share(talker, i) : 0));
     const rows = [...talkers].sort((one, other) => rank(other) - rank(one)).slice(0, most).map(
-        talker => [talker.client ? clientName(talker.client)
+        talker => [talker.client ? [clientName(talker.client), mainPrefix(talker)]
             : prefixLink(atob(talker.prefix ?? "")),
             ...MEASURES.map(([measure, , show], i) => [
                 element(share(talker, i) > 0.5 && talkers.length > 1 ? "strong" : "span",

@@ -130,17 +130,14 @@ function mapOf(all) {
 /* ---- Tables ---- */
 
 /**
- * For the overview: the folders with the most bytes that are in none of their large subfolders.
+ * For the overview: the largest folders. One is left out if a subfolder has two thirds of it.
  * @type {(visit: Visit, most: number) => Promise<Part[]>}
  */
 async function largestFolders(visit, most) {
     const {all, entries} = await readSizes("", {limit: 50, by_size: true}, visit.signal);
-    /** @param {Size} folder */
-    const own = folder => folder.parts.reduce(
-        (left, part) => left - (part.isKey ? 0 : part.total), folder.total);
     const largest = entries.filter(entry => entry.depth === 0 || !entry.isKey)
-        .filter(entry => 3 * own(entry) >= entry.total)
-        .sort((one, other) => own(other) - own(one));
+        .filter(entry => entry.parts.every(part => part.isKey || 3 * part.total < 2 * entry.total))
+        .sort((one, other) => other.total - one.total);
     return [table([["Name"], ["Total", "number"], ["Share", "number"]], largest.slice(0, most).map(
         entry => [sizeLink(entry, entry.path), size(entry.total), shareOf(entry, all)]),
     all.total === 0 ? "There are no keys." : "No folder is large."),
@@ -165,10 +162,11 @@ const sizesView = {
             remark([`${size(all.total)} in ${plural(all.keys, "key")}` +
                 `${readsAllKeys() ? "" : " that you may read"}, of which ${size(all.history)} ` +
                 "are history. ", link("List the keys", "keys", {prefix})]),
-            entries.length === 0 ? "" : mapOf(all),
+            entries.length === 0 ? "" : rest > 0 && entries[0].total * MAP_ENTRIES < all.total
+                ? remark("No entry has 1 % of it. Here are some examples.") : mapOf(all),
             table([["Name"], ["Total", "number"], ["Share", "number"], ["Keys", "number wide"],
                 ["Current", "number wide"], ["History", "number wide"]], rows),
-            remark(rest > 0 ? `Entries below 1 % take ${size(rest)} together.` : ""),
+            remark(rest > 0 ? `Other entries below 1 % take ${size(rest)} together.` : ""),
             remark("All figures are exact. Current: keys and values. History, orange in the map: " +
                 "what a compaction would free. Total: what the quota counts, which is both and " +
                 "72 bytes for each key.")));
