@@ -361,7 +361,7 @@ int tn__recovery_begin(const struct tn__recovery *recovery, const struct tn__rec
         recovered->damaged = recovered->damaged == 0 ? 1 : recovered->damaged;
         begin_at(state, recovered);
     }
-    if (!group->is_proven || !is_there) {
+    if (!group->is_proven || !is_there || group->recovered.committed < state->slot) {
         recovered->configurations = state->configurations;
         learn_changes(group, state->slot + 1, recovered->committed, &recovered->configurations);
     }

@@ -247,6 +247,18 @@ static void G2_a_restart_does_not_go_back_to_the_first_members(void **state)
     assert_int_equal(recovered.configurations.list[1].first_slot, 499999 + 16);
 }
 
+/* The group was closed just when a checkpoint of another member had been stored. */
+static void G2_a_checkpoint_ahead_of_a_closed_group_has_the_members(void **state)
+{
+    (void)state;
+    struct log log;
+    ahead(&log, CHECKPOINT - 2);
+    log.group->is_proven = true;
+    log.group->recovered.configurations = log.state.configurations;
+    log.state.configurations.list[0].version = 7;
+    assert_int_equal(begin(&log).configurations.list[0].version, 7);
+}
+
 /* The lost part of the log may have had this very deletion, and votes in the next group. */
 static void V4_who_may_have_lost_promises_has_no_vote_after_a_deletion(void **state)
 {
@@ -336,6 +348,7 @@ int main(void)
         cmocka_unit_test(a_single_node_accepts_the_loss_of_the_end_only),
         cmocka_unit_test(G2_a_change_that_was_refused_governs_nothing_after_a_restart),
         cmocka_unit_test(G2_a_restart_does_not_go_back_to_the_first_members),
+        cmocka_unit_test(G2_a_checkpoint_ahead_of_a_closed_group_has_the_members),
         cmocka_unit_test(V4_who_may_have_lost_promises_has_no_vote_after_a_deletion),
         cmocka_unit_test(P1_a_damaged_log_behind_its_checkpoint_hands_on_nothing_unproven),
         cmocka_unit_test(W3_a_damaged_group_that_was_stopped_stays_damaged),
