@@ -216,12 +216,13 @@ bool tn__placement_has_changed(const struct tn__placement *placement,
 }
 
 tn_member_set tn__placement_needed(const struct tn__placement *placement,
-                                   const struct tn__roster *roster)
+                                   const struct tn__roster *roster, bool has_successor)
 {
     tn_member_set full = placement->voters & ~roster->witnesses;
     tn_member_set staying = placement->members & ~placement->leaving & ~find_voteless(roster);
     tn_member_set needed = tn__members_in(full) == 1 ? full : 0;
-    for (tn_member_set left = staying & ~roster->witnesses; left != 0; left &= left - 1) {
+    for (tn_member_set left = has_successor ? 0 : staying & ~roster->witnesses; left != 0;
+         left &= left - 1) {
         needed |= can_govern(roster, staying & ~lowest_of(left)) ? 0 : lowest_of(left);
     }
     return needed;

@@ -79,9 +79,10 @@ bool tn__placement_has_changed(const struct tn__placement *placement,
                                const struct tn__roster *roster, tn_member_set added,
                                tn_member_set removed);
 
-/* G11: the members that the group can't lose, whoever replaces them. */
+/* G11: the members that the group can't lose. `has_successor`: a full voter takes their place, so
+ * witnesses do not become a majority. */
 tn_member_set tn__placement_needed(const struct tn__placement *placement,
-                                   const struct tn__roster *roster);
+                                   const struct tn__roster *roster, bool has_successor);
 
 /* Is this the configuration that the placement demands? */
 bool tn__placement_governs(const struct tn__placement *placement, const struct tn__roster *roster,

@@ -88,10 +88,11 @@ static bool is_only_copy(const struct tn__replica_group *group, uint32_t member,
     return (copies.holders | copies.awaited) == tn__member_bit(member) || (is_away && is_unsure);
 }
 
-uint32_t tn__replica_only_copy(const struct tn__replica *replica, uint32_t member)
+uint32_t tn__replica_only_copy(const struct tn__replica *replica, uint32_t member,
+                               bool has_successor)
 {
     const struct tn__roster *roster = &replica->members.roster;
-    uint32_t placed = tn__replica_placed_only_on(replica, member);
+    uint32_t placed = tn__replica_placed_only_on(replica, member, has_successor);
     if (placed != TN_NO_GROUP || roster->witnesses == 0 || tn__roster_is_witness(roster, member)) {
         return placed;
     }
@@ -106,11 +107,13 @@ uint32_t tn__replica_only_copy(const struct tn__replica *replica, uint32_t membe
     return is_away ? tn__replica_closed_group(replica) : TN_NO_GROUP;
 }
 
-struct tn__members_view tn__replica_view_with_copies(const struct tn__replica *replica)
+struct tn__members_view tn__replica_view_with_copies(const struct tn__replica *replica,
+                                                     bool has_successor)
 {
     struct tn__members_view view = tn__replica_view(replica);
     for (uint32_t i = 0; i < replica->members.roster.count; i++) {
-        view.needed |= tn__replica_only_copy(replica, i) != TN_NO_GROUP ? tn__member_bit(i) : 0;
+        view.needed |=
+            tn__replica_only_copy(replica, i, has_successor) != TN_NO_GROUP ? tn__member_bit(i) : 0;
     }
     return view;
 }

@@ -122,6 +122,6 @@ bool tn__replica_may_stop(const struct tn__replica *replica, uint32_t member)
     }
     bool votes = (tn__roster_voters(roster) >> member & 1U) != 0;
     return has_possible_leader(replica, member, view) && (!votes || replica->members.is_followed) &&
-           tn__replica_only_copy(replica, member) == TN_NO_GROUP &&
+           tn__replica_only_copy(replica, member, false) == TN_NO_GROUP &&
            tn__replica_placements_spare(replica, member, view.connected);
 }

@@ -42,7 +42,8 @@ int tn__replica_admit(struct tn__replica *replica, const struct tn__newcomer *ne
                       uint64_t random)
 {
     tn__replica_enter(replica, now, random);
-    const struct tn__members_view view = tn__replica_view_with_copies(replica);
+    const struct tn__members_view view =
+        tn__replica_view_with_copies(replica, !newcomer->is_witness && !newcomer->follows);
     const struct tn__roster *roster = &replica->members.roster;
     struct tn__roster next;
     if (newcomer->is_witness && tn__replica_level(replica) < TN_FEATURE_HOLDINGS) {
@@ -77,7 +78,7 @@ int tn__replica_remove_member(struct tn__replica *replica, tn_node_id id, uint32
                               tn_time now, uint64_t random)
 {
     tn__replica_enter(replica, now, random);
-    const struct tn__members_view view = tn__replica_view_with_copies(replica);
+    const struct tn__members_view view = tn__replica_view_with_copies(replica, false);
     const struct tn__roster *roster = &replica->members.roster;
     int32_t place = tn__roster_find(roster, id);
     struct tn__roster next;
@@ -111,7 +112,7 @@ int tn__replica_obey(struct tn__replica *replica, struct tn__members_order *orde
 {
     tn__replica_enter(replica, now, random);
     const struct tn__replica_members *members = &replica->members;
-    const struct tn__members_view view = tn__replica_view_with_copies(replica);
+    const struct tn__members_view view = tn__replica_view_with_copies(replica, false);
     struct tn__roster next;
     tn_assert(tn__replica_level(replica) >= TN_FEATURE_MEMBER_ORDERS);
     if (members->roster.version == 0 || members->is_gone) {

@@ -86,13 +86,15 @@ struct tn__placed_members tn__replica_placed_members(const struct tn__replica *r
     return all;
 }
 
-uint32_t tn__replica_placed_only_on(const struct tn__replica *replica, uint32_t member)
+uint32_t tn__replica_placed_only_on(const struct tn__replica *replica, uint32_t member,
+                                    bool has_successor)
 {
     const struct tn__replica_members *members = &replica->members;
     for (const struct tn__placement_value *at = members->placements; at != NULL; at = at->next) {
         const struct tn__placement placement =
             tn__placement_resolve(&at->placement, &members->roster);
-        if ((tn__placement_needed(&placement, &members->roster) >> member & 1U) != 0) {
+        if ((tn__placement_needed(&placement, &members->roster, has_successor) >> member & 1U) !=
+            0) {
             return placement.key;
         }
     }

@@ -91,7 +91,8 @@ struct tn__placed_members {
 struct tn__placed_members tn__replica_placed_members(const struct tn__replica *replica);
 
 /* The key of a group that can't lose this member; TN_NO_GROUP: there is none. */
-uint32_t tn__replica_placed_only_on(const struct tn__replica *replica, uint32_t member);
+uint32_t tn__replica_placed_only_on(const struct tn__replica *replica, uint32_t member,
+                                    bool has_successor);
 
 /* Can each placed group go on without this member? `fit`: the members that work. */
 bool tn__replica_placements_spare(const struct tn__replica *replica, uint32_t member,

@@ -118,12 +118,17 @@ static void G11_the_only_full_member_is_needed(void **state)
     const struct tn__roster roster = cluster_of(4, D);
     struct tn__placement placement = placed_on(A | D, A | D, 0);
     struct tn__placement next;
-    assert_int_equal(tn__placement_needed(&placement, &roster), A);
+    assert_int_equal(tn__placement_needed(&placement, &roster, true), A);
     assert_int_equal(tn__placement_change(&placement, &roster, 0, A, &next), TN_ERROR_ONLY_COPY);
     assert_int_equal(tn__placement_change(&placement, &roster, B, A, &next), TN_OK);
-    assert_int_equal(tn__placement_needed(&next, &roster) & A, A); /* b has nothing yet */
+    assert_int_equal(tn__placement_needed(&next, &roster, true) & A, A); /* b has nothing yet */
     placement = placed_on(A | B | D, A | B | D, 0);
-    assert_int_equal(tn__placement_needed(&placement, &roster), 0);
+    assert_int_equal(tn__placement_needed(&placement, &roster, false), 0);
+
+    const struct tn__roster two_witnesses = cluster_of(4, C | D);
+    placement = placed_on(A | B | C | D, A | B | C | D, 0);
+    assert_int_equal(tn__placement_needed(&placement, &two_witnesses, false), A | B);
+    assert_int_equal(tn__placement_needed(&placement, &two_witnesses, true), 0);
 }
 
 static void G11_a_successor_takes_over_and_a_survivor_goes_on_alone(void **state)

@@ -116,8 +116,8 @@ static void refuse(struct tn__connection *connection, int error, tn_node_id id, 
         reason = "without it the witnesses would be a majority. Add a full member first, or remove "
                  "a witness";
     } else if (error == TN_ERROR_ONLY_COPY && place >= 0) {
-        uint32_t key = tn__replica_only_copy(replica, (uint32_t)place);
-        bool is_placed = key == tn__replica_placed_only_on(replica, (uint32_t)place);
+        uint32_t key = tn__replica_only_copy(replica, (uint32_t)place, false);
+        bool is_placed = key == tn__replica_placed_only_on(replica, (uint32_t)place, false);
         snprintf(text, sizeof(text), "it has the only copy of %s%s. %s",
                  tn__group_name(key & TN_GROUP_ID_MAX).text,
                  is_placed && replica->members.roster.witnesses != 0
