@@ -220,6 +220,7 @@ tn_member_set tn__placement_needed(const struct tn__placement *placement,
 {
     tn_member_set full = placement->voters & ~roster->witnesses;
     tn_member_set staying = placement->members & ~placement->leaving & ~find_voteless(roster);
+    staying &= placement->voters | ~roster->witnesses; /* X2: a surplus witness stays a learner */
     tn_member_set needed = tn__members_in(full) == 1 ? full : 0;
     for (tn_member_set left = has_successor ? 0 : staying & ~roster->witnesses; left != 0;
          left &= left - 1) {

@@ -243,15 +243,12 @@ static bool is_surplus(const struct tn__roster *roster, uint32_t place, tn_membe
 }
 
 /* The member in this place, or a witness that is in the way of its removal: a learner if there is
- * one. A witness that never started can be in the way in a group with members of its own. */
-static uint32_t first_to_remove(const struct tn__faults *faults, const struct tn__roster *roster,
-                                uint32_t place)
+ * one. */
+static uint32_t first_to_remove(const struct tn__roster *roster, uint32_t place)
 {
     tn_member_set surplus = 0;
     for (uint32_t i = 0; i < roster->count; i++) {
-        bool is_absent =
-            ((roster->witnesses & ~roster->voters) >> i & 1U) != 0 && is_orphan(faults, roster, i);
-        surplus |= is_absent || is_surplus(roster, i, 1U << place) ? 1U << i : 0;
+        surplus |= is_surplus(roster, i, 1U << place) ? 1U << i : 0;
     }
     surplus = (surplus & ~roster->voters) != 0 ? surplus & ~roster->voters : surplus;
     return surplus != 0 ? (uint32_t)__builtin_ctz(surplus) : place;
@@ -273,7 +270,7 @@ static void remove_useless(struct tn__faults *faults)
         cluster->mute_looks += stays && is_mute;
         if (is_orphan(faults, roster, i) || is_surplus(roster, i, 0) ||
             (stays && is_mute && cluster->mute_looks > MUTE_LOOKS)) {
-            cluster->leaver[0] = roster->names[first_to_remove(faults, roster, i)][0];
+            cluster->leaver[0] = roster->names[first_to_remove(roster, i)][0];
             cluster->mute_looks = 0;
         }
     }

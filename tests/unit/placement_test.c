@@ -129,6 +129,8 @@ static void G11_the_only_full_member_is_needed(void **state)
     placement = placed_on(A | B | C | D, A | B | C | D, 0);
     assert_int_equal(tn__placement_needed(&placement, &two_witnesses, false), A | B);
     assert_int_equal(tn__placement_needed(&placement, &two_witnesses, true), 0);
+    placement = placed_on(A | B | C | D, A | C, 0); /* X2: d would get no vote without b */
+    assert_int_equal(tn__placement_needed(&placement, &two_witnesses, false), A);
 }
 
 static void G11_a_successor_takes_over_and_a_survivor_goes_on_alone(void **state)
