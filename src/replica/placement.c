@@ -134,7 +134,8 @@ static tn_member_set find_candidates(const struct tn__placement *placement,
     return takes_witness ? learners : learners & ~roster->witnesses;
 }
 
-/* The first of `leavers` without whose vote the group can go on, and keeps its state. */
+/* The first of `leavers` without whose vote the group can go on, and keeps its state at a member
+ * that can lead. */
 static tn_member_set find_dispensable(const struct tn__placement *placement,
                                       const struct tn__roster *roster,
                                       const struct tn__placement_view *view, tn_member_set leavers)
@@ -142,7 +143,7 @@ static tn_member_set find_dispensable(const struct tn__placement *placement,
     for (; leavers != 0; leavers &= leavers - 1) {
         tn_member_set rest = placement->voters & ~lowest_of(leavers);
         if (can_govern(roster, rest) && tn__quorum_reached(view->able & rest, rest) &&
-            (rest & view->caught_up & ~roster->witnesses) != 0) {
+            (rest & view->caught_up & roster->voters & ~roster->witnesses) != 0) {
             return lowest_of(leavers);
         }
     }

@@ -79,6 +79,20 @@ static void G9_a_newcomer_learns_and_votes_before_the_one_it_replaces_leaves(voi
     assert_int_equal(next.voters, B | C);
 }
 
+/* Member b has left the cluster's voters, so it can't have the leader's lease. */
+static void G9_the_last_voter_that_can_lead_goes_last(void **state)
+{
+    (void)state;
+    struct tn__roster roster = cluster_of(4, 0);
+    roster.voters = A | C;
+    const struct tn__placement now = placed_on(A | B | D, A | B, A | B);
+    struct tn__placement_view view = sound_view(now.voters);
+    struct tn__placement next;
+    view.connected = A | B | C;
+    assert_true(tn__placement_step(&now, &roster, &view, &next));
+    assert_int_equal(next.voters, A);
+}
+
 static void G10_a_change_ends_only_when_the_voters_have_stored_it(void **state)
 {
     (void)state;
@@ -244,6 +258,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(G9_a_newcomer_learns_and_votes_before_the_one_it_replaces_leaves),
+        cmocka_unit_test(G9_the_last_voter_that_can_lead_goes_last),
         cmocka_unit_test(G10_a_change_ends_only_when_the_voters_have_stored_it),
         cmocka_unit_test(G10_a_member_that_has_a_later_configuration_deletes_nothing),
         cmocka_unit_test(G11_the_only_full_member_is_needed),
