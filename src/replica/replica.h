@@ -617,6 +617,9 @@ void tn__replica_disk(struct tn__replica *replica, enum tn__log_disk disk, tn_ti
 /* A group of this member that the disk holds, and that is not open; TN_NO_GROUP: there is none. */
 uint32_t tn__replica_closed_group(const struct tn__replica *replica);
 
+/* Is such a group on all members? Only those follow the roster's voters. */
+bool tn__replica_lacks_group_of_all(const struct tn__replica *replica);
+
 /* Has every group of the log got back what damage may have taken (W3)? False as well if a group of
  * the log is not open. */
 bool tn__replica_is_whole(const struct tn__replica *replica);

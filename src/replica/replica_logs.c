@@ -621,17 +621,35 @@ static bool has_left(const struct tn__replica *replica, uint32_t key)
            tn__placement_excludes(&placement, replica->frames.options.self);
 }
 
-uint32_t tn__replica_closed_group(const struct tn__replica *replica)
+static bool has_placement(const struct tn__replica *replica, uint32_t key)
+{
+    const struct tn__replica_members *members = &replica->members;
+    return tn__replica_knows_placements(replica) &&
+           tn__placements_find(members->placements, &members->roster, key).version != 0;
+}
+
+static uint32_t find_closed_group(const struct tn__replica *replica, bool counts_placed)
 {
     const struct tn__recovery *recovery = replica->recovery;
     for (uint32_t id = 0; recovery != NULL && id < recovery->groups_count; id++) {
         const struct tn__recovery_group *known = recovery->groups[id];
         if (known != NULL && !tn__recovery_is_empty(known) &&
-            tn__replica_here(replica, known->key) == NULL && !has_left(replica, known->key)) {
+            tn__replica_here(replica, known->key) == NULL && !has_left(replica, known->key) &&
+            (counts_placed || !has_placement(replica, known->key))) {
             return known->key;
         }
     }
     return TN_NO_GROUP;
+}
+
+uint32_t tn__replica_closed_group(const struct tn__replica *replica)
+{
+    return find_closed_group(replica, true);
+}
+
+bool tn__replica_lacks_group_of_all(const struct tn__replica *replica)
+{
+    return find_closed_group(replica, false) != TN_NO_GROUP;
 }
 
 /* ---- Damage ---------------------------------------------------------------------------------- */

@@ -500,7 +500,7 @@ static bool has_caught_up(const struct tn__replica *replica)
 {
     const struct tn__roster *roster = &replica->members.roster;
     uint32_t self = self_of(replica);
-    if (cluster_group(replica) == NULL || tn__replica_closed_group(replica) != TN_NO_GROUP ||
+    if (cluster_group(replica) == NULL || tn__replica_lacks_group_of_all(replica) ||
         !tn__replica_knows_placements(replica)) {
         return false;
     }
@@ -548,8 +548,7 @@ static bool has_changed(const struct tn__replica *replica, uint32_t place)
 {
     const struct tn__roster *roster = &replica->members.roster;
     bool is_voter = (roster->voters & tn__member_bit(place)) != 0;
-    if (tn__replica_closed_group(replica) != TN_NO_GROUP ||
-        !tn__replica_knows_placements(replica)) {
+    if (tn__replica_lacks_group_of_all(replica) || !tn__replica_knows_placements(replica)) {
         return false;
     }
     for (uint32_t i = 0; i < replica->groups_count; i++) {
@@ -736,8 +735,7 @@ static struct following follow_all(struct tn__replica *replica, const struct tn_
 {
     bool coordinates = is_coordinator(replica, view);
     bool are_current = tn__replica_knows_placements(replica);
-    struct following all = {.roster =
-                                are_current && tn__replica_closed_group(replica) == TN_NO_GROUP,
+    struct following all = {.roster = are_current && !tn__replica_lacks_group_of_all(replica),
                             .settings = true,
                             .placements = true};
     for (uint32_t i = 0; i < replica->groups_count; i++) {

@@ -142,12 +142,19 @@ def the_only_member_of_a_group_stays():
     expect("its_member_can_not_be_removed", tool("members", "remove", "c"), 1,
            "only copy of group 2")
     expect("the_group_is_given_up", tool("groups", "dissolve", "2", typed="yes\n"), 0, "dissolved")
+    closed = [nodes[name].group(Counter(), 7, members="a,b,d") for name in "abd"]
+    for group in closed:
+        group.propose(b"", PATIENCE)
+    for group in closed:  # it does not have c, so it holds up nothing
+        group.close()
     nodes["a"].found_group(6, "a,b,c", PATIENCE)
     expect("a_removal_names_the_group_that_is_open_nowhere",
            tool("members", "remove", "c", "--within", "1s"), 124, "still needed in group 6")
     nodes["a"].dissolve_group(6, PATIENCE)
     suite.check("then_it_leaves",
-                wait_for(lambda: "c" not in [one.name for one in nodes["a"].members()]))
+                wait_for(lambda: "c" not in [one.name for one in nodes["a"].members()]),
+                tool("members"))
+    nodes["a"].dissolve_group(7, PATIENCE)
     nodes["a"].add_member("e", f"127.0.0.1:{ports[8]}")
     suite.check("a_program_adds_a_member", "e" in [one.name for one in nodes["a"].members()])
 
