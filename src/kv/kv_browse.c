@@ -148,7 +148,7 @@ static void list_by_size(struct sizing *sizing, const struct sized_entry *folder
     if (count > capacity) {
         count = find_large(sizing, folder, sizing->stride, sizing->stride, found, capacity);
     }
-    if (count == 0 && depth == 0) {
+    if (count == 0 && depth == 0 && capacity > 0) {
         uint64_t samples = tn__smaller(capacity, TN_KV_SIZES_SAMPLES);
         count =
             find_large(sizing, folder, (folder->end + samples - 1) / samples, 1, found, capacity);

@@ -54,7 +54,8 @@ for command in "leader members groups log lease alarm bench auth user role".spli
     subcommands = offers("tenure", ["--endpoints", "a", ":", "1", command, "--json"], "").split()
     suite.check(f"tenure {command}: completion offers subcommands that --help names",
                 subcommands and all(one in usage for one in subcommands), subcommands)
-suite.check("a_second_subcommand_is_not_offered", not offers("tenure", ["lease", "grant"], "").split())
+suite.check("a_second_subcommand_is_not_offered",
+            not offers("tenure", ["lease", "grant"], "").split())
 
 for name, (page, every) in PROGRAMS.items():
     if not (cluster.BUILD / "bin" / name).exists():

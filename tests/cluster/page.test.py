@@ -211,8 +211,9 @@ def field(number, value):
 
 def values():
     for replicas in (2, 3):
-        first.put("web", b"k8s\0" + field(1, field(1, b"apps/v1") + field(2, b"Deployment")) + field(
-            2, field(1, field(1, MARKUP.encode())) + field(2, bytes([8, replicas]))))
+        kind = field(1, b"apps/v1") + field(2, b"Deployment")
+        body = field(1, field(1, MARKUP.encode())) + field(2, bytes([8, replicas]))
+        first.put("web", b"k8s\0" + field(1, kind) + field(2, body))
     window.go("#key?key=web")
     check("reads_a_value_of_kubernetes", window.shows("dl", r"Kind\s+Deployment.*apps/v1")
           and window.shows("pre", rf'^1 metadata {{\n  1 name: "{re.escape(MARKUP)}"\n}}\n2 {{'))
@@ -240,7 +241,7 @@ def questions():
         "$('figures').querySelector('path').getAttribute('d').includes('L')"
         " && $('figures').querySelectorAll('line.change').length > 0")))
     check("has_a_map", window.follow("Map of the store") and window.shows("#sizes", r"/many/\s+3")
-          and window.value("[...$('map').querySelectorAll('text')].some(t => /many/.test(t.innerHTML))"))
+          and window.value("/many/.test($('map').textContent)"))
     slow_write()
     check("lists_slow_requests", window.follow("Activity", "#tabs")
           and window.shows("main", r"Put /solo\s+127\.0\.0\.1.*\d ms.*(network|waiting) \d+ %"))
@@ -332,7 +333,8 @@ def few_rights():
     window.errors()
     log_in("ann", "secret")
     check("shows_a_user_its_own_keys",
-          window.shows("#keys", r"3 keys.*Revision\s+app/\s+2\s+69 B[\s\dB]+solo\s+6 B[\s\dB]+Sizes"))
+          window.shows("#keys",
+                       r"3 keys.*Revision\s+app/\s+2\s+69 B[\s\dB]+solo\s+6 B[\s\dB]+Sizes"))
     check("follows_all_ranges_of_a_user", cluster.wait_for(
         lambda: first.put("/app/config", "3") and first.put("/solo", "3")
         and all(key in window.text("#changes") for key in ("app/config", "solo"))))

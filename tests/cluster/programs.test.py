@@ -352,7 +352,7 @@ def secure_clients():
     expect("they_do_not_turn_tls_on", [TENURE, "status", *at], 1, err="write https://",
            env=of_etcdctl)
     expect("two_dashes_end_the_options", [TENURE, "put", *at, *own, "--", "--json", "-v"], 0)
-    expect("so_a_key_can_begin_with_a_dash", [TENURE, "get", *at, *own, "--", "--json"], 0, out="-v")
+    expect("so_a_key_may_begin_with_them", [TENURE, "get", *at, *own, "--", "--json"], 0, out="-v")
     expect("and_so_can_a_lock", [TENURE, "lock", *at, *own, "--", "-x", "--", "echo", "--", "ran"],
            0, out="-- ran")
     expect("the_store_is_measured_over_tls",
