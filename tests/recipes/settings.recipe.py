@@ -34,7 +34,7 @@ def three_machines_with_the_same_list_found_a_cluster(world):
     world.go_into_service()
 
 
-@OPERATIONS.tests("Monitoring", "The status page")
+@OPERATIONS.tests("Monitoring")
 @COMPATIBILITY.tests("The log behind it")
 def the_probes_and_the_status_page_answer(world):
     first, *others = world.members
