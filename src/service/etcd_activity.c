@@ -63,7 +63,7 @@ static bool may_see_range(void *context, struct tn__span key, struct tn__span ra
     return tn__kv_may_read(call->service->kv, &call->client, key, range_end) == TN_ETCD_ERROR_NONE;
 }
 
-/* Fill in who has reported and who has not, and give each report the name of its member. */
+/* List the members with and without a report, and give each report its member's name. */
 static void name_reporters(struct tn__etcd_call *call, struct tn__span names[2][TN_MEMBERS_MAX],
                            struct tn__etcd_activity_response *sum)
 {
@@ -226,7 +226,7 @@ static void send_activity(struct tn__service *service, tn_node_id to, uint64_t i
     tn__arena_clear(&arena);
 }
 
-/* False: the report is malformed. One that nobody awaits is ignored. */
+/* False: the report is malformed. A report that no call awaits is ignored. */
 static bool take_activity(struct tn__service *service, tn_node_id from, uint64_t id,
                           struct tn__span bytes)
 {

@@ -194,7 +194,7 @@ struct tn__etcd_account {
     struct tn__usage charged;        /* the part of `usage` that is in service->activity */
     struct tn__span key;             /* the first one that the request names; none: it names none */
     struct tn__span range_end;
-    struct tn__phases phases; /* without those of its ask; the form adds the time of receiving */
+    struct tn__phases phases; /* without ask.spent; the transport adds the time of receiving */
     tn_time sending_since;    /* when output was written that the client has not taken; 0: none */
 };
 

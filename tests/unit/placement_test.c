@@ -232,7 +232,7 @@ static void G11_a_leaver_goes_first_if_G1_keeps_its_successor_from_voting(void *
     roster.leaving = C;
     assert_true(tn__members_next_voters(&roster, &view, &voters));
     assert_int_equal(voters, A | B | D);
-    view.last_placed_voters = C; /* nobody else could lead its group */
+    view.last_placed_voters = C; /* no other member could lead its group */
     assert_false(tn__members_next_voters(&roster, &view, &voters));
 }
 
