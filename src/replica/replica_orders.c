@@ -6,8 +6,8 @@
  * in the replicated log of the membership, and the caller repeats the request until it gets a final
  * result.
  *
- * Because the caller repeats its request, the replica keeps no state about it. replica_members.c
- * carries out the changes that a committed roster requires.
+ * Because the caller repeats its request, the replica keeps no state about it.
+ * replica_reconfigure.c carries out the changes that a committed roster requires.
  */
 #include <tenure/error.h>
 

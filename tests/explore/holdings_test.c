@@ -233,7 +233,7 @@ static bool step_placement(const struct search *search, struct group *group)
     return true;
 }
 
-/* As follow_roster() in replica_members.c. */
+/* As follow_roster() in replica_reconfigure.c. */
 static bool propose(const struct search *search, struct group *group)
 {
     tn_member_set voters = group->placed.voters;
