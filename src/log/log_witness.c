@@ -132,6 +132,31 @@ tn_member_set tn__log_may_get_vote(const struct tn_log *log)
     return members;
 }
 
+static bool has_configuration(const struct tn_log *log, const struct tn__log_queue *queue)
+{
+    for (uint64_t i = queue->head; i < queue->tail; i++) {
+        const struct tn__log_waiting *waiting = tn__log_waiting_at(log, queue, i);
+        if (waiting->state != TN__LOG_GONE && waiting->value.kind == TN_LOG_VALUE_CONFIGURATION) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool tn__log_is_changing(const struct tn_log *log)
+{
+    const struct tn__log_proposer *proposer = &log->proposer;
+    uint64_t last =
+        proposer->phase == TN__LOG_LEADING ? tn__larger(proposer->next - 1, proposer->reported) : 0;
+    for (uint64_t slot = tn__log_committed(log) + 1; slot <= last; slot++) {
+        if (tn__log_proposal_at(proposer, tn__log_proposals(log), slot)->value.kind ==
+            TN_LOG_VALUE_CONFIGURATION) {
+            return true;
+        }
+    }
+    return has_configuration(log, &log->own) || has_configuration(log, &log->guests);
+}
+
 /* X4, in each configuration that is known. */
 static bool may_rest(const struct tn_log *log)
 {

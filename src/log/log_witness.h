@@ -96,6 +96,10 @@ tn_member_set tn__log_resting(const struct tn_log *log);
  * configuration. */
 tn_member_set tn__log_may_get_vote(const struct tn_log *log);
 
+/* Leader: does a configuration wait for a slot, or for its commit? Then tn__log_may_get_vote() is
+ * no answer for a further one, which would follow that configuration and not the present one. */
+bool tn__log_is_changing(const struct tn_log *log);
+
 /* X6: the witnesses that have dropped slots which this member lacks. `unheard` gets those that have
  * not sent their position yet. */
 tn_member_set tn__log_witnesses_ahead(const struct tn_log *log, tn_member_set *unheard);

@@ -199,6 +199,17 @@ bool tn__placement_step(const struct tn__placement *from, const struct tn__roste
     return to->voters != from->voters || (from->is_followed == 0 && view->is_stored);
 }
 
+/* A damaged voter comes back with the help of the present voters only (W3). */
+bool tn__placement_may_follow(const struct tn__placement *placement,
+                              const struct tn__roster *roster,
+                              const struct tn__placement_view *view)
+{
+    tn_member_set promoted = placement->voters & ~view->voters & ~roster->leaving;
+    bool has_all_copies = roster->witnesses == 0 && placement->version == 0;
+    return tn__quorum_reached(view->able & placement->voters, placement->voters) &&
+           (has_all_copies || (!view->is_changing && (promoted & ~view->caught_up) == 0));
+}
+
 /* ---- Questions ------------------------------------------------------------------------------- */
 
 bool tn__placement_is_settled(const struct tn__placement *placement,
@@ -228,6 +239,16 @@ tn_member_set tn__placement_needed(const struct tn__placement *placement,
         needed |= can_govern(roster, staying & ~lowest_of(left)) ? 0 : lowest_of(left);
     }
     return needed;
+}
+
+void tn__placed_members_add(struct tn__placed_members *all, const struct tn__placement *placement,
+                            const struct tn__roster *roster)
+{
+    all->members |= placement->members;
+    all->voters |= placement->voters;
+    if ((placement->voters & ~roster->leaving & ~roster->witnesses) == 0) {
+        all->last_voters |= placement->voters;
+    }
 }
 
 /* An earlier configuration may have the same members. While a step is open, only the version shows

@@ -36,6 +36,7 @@ struct tn__placement {
 struct tn__placement_view {
     bool is_followed;        /* as in the placement */
     bool is_stored;          /* J10: a majority of the voters has stored that */
+    bool is_changing;        /* a configuration is proposed, and not committed yet */
     tn_member_set voters;    /* of the newest configuration */
     tn_member_set connected; /* the leader included */
     tn_member_set able;      /* connected, and not damaged */
@@ -70,6 +71,12 @@ void tn__placement_abandon(const struct tn__placement *from, const struct tn__ro
 bool tn__placement_step(const struct tn__placement *from, const struct tn__roster *roster,
                         const struct tn__placement_view *view, struct tn__placement *to);
 
+/* G2, X8: may the group's leader propose the configuration of this placement now? It may also be
+ * that of a group on all members. */
+bool tn__placement_may_follow(const struct tn__placement *placement,
+                              const struct tn__roster *roster,
+                              const struct tn__placement_view *view);
+
 /* Is no step left, now or later? */
 bool tn__placement_is_settled(const struct tn__placement *placement,
                               const struct tn__roster *roster);
@@ -83,6 +90,16 @@ bool tn__placement_has_changed(const struct tn__placement *placement,
  * witnesses do not become a majority. */
 tn_member_set tn__placement_needed(const struct tn__placement *placement,
                                    const struct tn__roster *roster, bool has_successor);
+
+/* What all placements together demand of the roster (G11). */
+struct tn__placed_members {
+    tn_member_set members;
+    tn_member_set voters;
+    tn_member_set last_voters; /* of the groups whose full voters all leave the cluster */
+};
+
+void tn__placed_members_add(struct tn__placed_members *all, const struct tn__placement *placement,
+                            const struct tn__roster *roster);
 
 /* Is this the configuration that the placement demands? */
 bool tn__placement_governs(const struct tn__placement *placement, const struct tn__roster *roster,

@@ -77,11 +77,7 @@ struct tn__placed_members tn__replica_placed_members(const struct tn__replica *r
     for (const struct tn__placement_value *at = members->placements; at != NULL; at = at->next) {
         const struct tn__placement placement =
             tn__placement_resolve(&at->placement, &members->roster);
-        all.members |= placement.members;
-        all.voters |= placement.voters;
-        if ((placement.voters & ~members->roster.leaving & ~members->roster.witnesses) == 0) {
-            all.last_voters |= placement.voters;
-        }
+        tn__placed_members_add(&all, &placement, &members->roster);
     }
     return all;
 }

@@ -82,12 +82,7 @@ bool tn__replica_step_placements(struct tn__replica *replica);
 int tn__replica_propose_placement(struct tn__replica *replica,
                                   const struct tn__placement_value *value);
 
-/* What all placements together demand of the roster (G11). */
-struct tn__placed_members {
-    tn_member_set members;
-    tn_member_set voters;
-    tn_member_set last_voters; /* of the groups whose full voters all leave the cluster */
-};
+/* Of all groups. While the placements are not current, each member is in each set. */
 struct tn__placed_members tn__replica_placed_members(const struct tn__replica *replica);
 
 /* The key of a group that can't lose this member; TN_NO_GROUP: there is none. */

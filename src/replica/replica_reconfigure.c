@@ -172,15 +172,14 @@ static bool follow_roster(struct tn__replica_group *group, bool is_coordinator_n
         value.learners = newest.learners;
         value.version = newest.version;
     }
-    /* A damaged voter comes back with the help of the present voters only (W3). */
-    bool may_change =
-        may_lead || (agree && tn__quorum_reached(status.able & value.voters, value.voters));
-    tn_member_set promoted = value.voters & ~newest.voters & ~roster->leaving;
-    may_change = may_change && ((roster->witnesses == 0 && placement.version == 0) || /* X8 */
-                                (promoted & ~tn__log_may_get_vote(group->log)) == 0);
+    const struct tn__placement_view view = {.is_changing = tn__log_is_changing(group->log),
+                                            .voters = newest.voters,
+                                            .able = status.able,
+                                            .caught_up = tn__log_may_get_vote(group->log)};
+    bool may_change = leads && agree && tn__placement_may_follow(&placement, roster, &view);
     /* What waits for a leader need not be proposed again. At a leader, proposals of programs may
      * wait all the time. */
-    if (in_force && may_change && (leads || (may_lead && status.waiting == 0))) {
+    if (in_force && (may_change || (may_lead && status.waiting == 0))) {
         tn__replica_propose_value(group, &value);
     }
     return follows && in_force;

@@ -289,6 +289,28 @@ static void X8_a_learner_gets_no_vote_for_what_it_has_only_in_memory(void **stat
     cluster_free(cluster);
 }
 
+static void X8_the_leader_knows_of_a_configuration_in_a_slot_and_in_its_queue(void **state)
+{
+    (void)state;
+    for (uint32_t values = 0; values <= RING; values += RING) {
+        struct log_cluster *cluster = led(7);
+        const struct tn_log *log = cluster->nodes[A].log;
+        const struct tn_log_value change = {
+            .voters = BIT(A) | BIT(W), .learners = BIT(B), .version = 2};
+        for (uint32_t i = 0; i < values; i++) { /* no message arrives, so they fill the window */
+            cluster_propose(cluster, A, 1);
+        }
+        assert_false(tn__log_is_changing(log));
+        cluster_propose_configuration(cluster, A, &change);
+        assert_int_equal(log_cluster_status(cluster, A).waiting > 0, values > 0);
+        assert_true(tn__log_is_changing(log));
+        pass(cluster, 5 * TN_SECOND);
+        assert_int_equal(log_cluster_status(cluster, A).configuration, 2);
+        assert_false(tn__log_is_changing(log));
+        cluster_free(cluster);
+    }
+}
+
 static void X1_it_does_not_lead_even_with_the_lease(void **state)
 {
     (void)state;
@@ -356,6 +378,7 @@ int main(void)
         cmocka_unit_test(X5_a_slot_that_is_committed_only_in_memory_is_not_offered),
         cmocka_unit_test(X6_only_full_voters_count_as_having_stored),
         cmocka_unit_test(X8_a_learner_gets_no_vote_for_what_it_has_only_in_memory),
+        cmocka_unit_test(X8_the_leader_knows_of_a_configuration_in_a_slot_and_in_its_queue),
         cmocka_unit_test(X1_it_does_not_lead_even_with_the_lease),
         cmocka_unit_test(X10_its_chain_of_checksums_stops_no_member),
         cmocka_unit_test(a_position_with_wrong_configurations_is_refused),
