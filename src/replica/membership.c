@@ -327,18 +327,19 @@ static tn_member_set kept_for_groups(const struct tn__roster *from,
 {
     for (tn_member_set left = from->ready & ~from->held; left != 0; left &= left - 1) {
         if (!keeps_lists(from, view, from->voters | lowest(left))) {
-            return view->last_placed_voters & ~from->witnesses;
+            return view->last_placed & ~from->witnesses;
         }
     }
-    return view->placed_voters & ~from->witnesses;
+    return view->placed & ~from->witnesses;
 }
 
-/* Replace a dead member by removing it first, a living one by adding the new one first. */
+/* Replace a dead member by removing it first, a living one by adding the new one first. One that
+ * alone can lead a group may come back, and then needs its vote (G11). */
 bool tn__members_next_voters(const struct tn__roster *from, const struct tn__members_view *view,
                              tn_member_set *voters)
 {
     tn_member_set leavers = keeping_full_majorities(from, view, from->voters & from->leaving);
-    tn_member_set dead = leavers & ~view->connected;
+    tn_member_set dead = leavers & ~view->connected & ~(view->last_placed & ~from->witnesses);
     leavers &= ~kept_for_groups(from, view);
     tn_member_set ready = ready_to_vote(from, view);
     tn_member_set gone = lowest(dead != 0 ? dead : leavers);

@@ -69,10 +69,10 @@ struct tn__members_view {
     tn_member_set damaged;   /* left out of `connected` as they can't vote. Their lists are known */
     tn_member_set lost;      /* not connected for TN_MEMBER_LOST_NS */
     tn_member_set needed;    /* X6: each has the only copy of a part of some group */
-    tn_member_set placed_voters;      /* G11: they vote in a group with members of its own */
-    tn_member_set last_placed_voters; /* of these: no full voter stays in such a group */
-    uint32_t places;                  /* that members can have: up to TN_MEMBERS_MAX */
-    const struct tn__listed *lists;   /* by place (old_lists.h); NULL: none counts */
+    tn_member_set placed;    /* G11: they are in a group with members of its own */
+    tn_member_set last_placed;      /* of these: perhaps no other member can lead that group */
+    uint32_t places;                /* that members can have: up to TN_MEMBERS_MAX */
+    const struct tn__listed *lists; /* by place (old_lists.h); NULL: none counts */
 };
 
 /* After so long without a connection a member may be replaced from another address. */

@@ -241,14 +241,13 @@ tn_member_set tn__placement_needed(const struct tn__placement *placement,
     return needed;
 }
 
+/* The group's log may lack the last step, and so have one voter more or less. */
 void tn__placed_members_add(struct tn__placed_members *all, const struct tn__placement *placement,
                             const struct tn__roster *roster)
 {
+    uint32_t staying = tn__members_in(placement->voters & ~roster->leaving & ~roster->witnesses);
     all->members |= placement->members;
-    all->voters |= placement->voters;
-    if ((placement->voters & ~roster->leaving & ~roster->witnesses) == 0) {
-        all->last_voters |= placement->voters;
-    }
+    all->last |= staying + placement->is_followed < 2 ? placement->members : 0;
 }
 
 /* An earlier configuration may have the same members. While a step is open, only the version shows

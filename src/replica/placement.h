@@ -94,8 +94,7 @@ tn_member_set tn__placement_needed(const struct tn__placement *placement,
 /* What all placements together demand of the roster (G11). */
 struct tn__placed_members {
     tn_member_set members;
-    tn_member_set voters;
-    tn_member_set last_voters; /* of the groups whose full voters all leave the cluster */
+    tn_member_set last; /* of the groups whose log may have no full voter that stays */
 };
 
 void tn__placed_members_add(struct tn__placed_members *all, const struct tn__placement *placement,

@@ -72,7 +72,7 @@ struct tn__placed_members tn__replica_placed_members(const struct tn__replica *r
     const struct tn__replica_members *members = &replica->members;
     struct tn__placed_members all = {0};
     if (!tn__replica_knows_placements(replica)) {
-        return (struct tn__placed_members){UINT32_MAX, UINT32_MAX, UINT32_MAX};
+        return (struct tn__placed_members){UINT32_MAX, UINT32_MAX};
     }
     for (const struct tn__placement_value *at = members->placements; at != NULL; at = at->next) {
         const struct tn__placement placement =

@@ -302,8 +302,8 @@ static bool next_voters(const struct tn__replica *replica, const struct tn__memb
     able.damaged = view->connected & ~status.able;
     if (replica->members.roster.leaving != 0) {
         const struct tn__placed_members placed = tn__replica_placed_members(replica);
-        able.placed_voters = placed.voters;
-        able.last_placed_voters = placed.last_voters;
+        able.placed = placed.members;
+        able.last_placed = placed.last;
     }
     return status.able != 0 && tn__members_next_voters(&replica->members.roster, &able, voters);
 }

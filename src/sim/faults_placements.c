@@ -4,7 +4,8 @@
  *     a program whose member has left a group opens it again, so that it can come back
  *     a program whose list of founders can't found the group gets another list
  *
- * After all faults, the operator adds members to the groups while a change can't end. */
+ * After all faults, the operator adds members to the groups while a change can't end, or while the
+ * removal of a lost member is refused for them (G11). */
 #include <string.h>
 
 #include "replica/replica_placements.h"
@@ -122,15 +123,20 @@ static tn_member_set pick_some(struct tn__faults *faults, tn_member_set members)
     return is_one ? some & (~some + 1) : some;
 }
 
+static tn_member_set find_lost(const struct tn__faults *faults)
+{
+    tn_member_set lost = 0;
+    for (uint32_t i = 0; i < faults->nodes_count; i++) {
+        lost |= faults->world->processes[i].has_left ? 1U << i : 0;
+    }
+    return lost;
+}
+
 /* Those whom a group of two voters can't bear. W3: a restart may find the damage again, and of two
  * none can be repaired. A machine that is lost for good looks sound until a time-out passes. */
 static tn_member_set find_unsound(const struct tn__faults *faults)
 {
-    tn_member_set unsound = faults->hurt;
-    for (uint32_t i = 0; i < faults->nodes_count; i++) {
-        unsound |= faults->world->processes[i].has_left ? 1U << i : 0;
-    }
-    return unsound;
+    return faults->hurt | find_lost(faults);
 }
 
 static void move_group(struct tn__faults *faults, uint32_t process)
@@ -142,6 +148,7 @@ static void move_group(struct tn__faults *faults, uint32_t process)
     tn_member_set members = tn__roster_members(roster);
     tn_member_set staying = members & placement.members & ~placement.leaving;
     bool is_stuck = !tn__placement_is_settled(&placement, roster) && placement.version != 0;
+    bool needs_lost = (tn__placement_needed(&placement, roster, false) & find_lost(faults)) != 0;
     if (is_pending(faults, call)) {
         return;
     }
@@ -152,7 +159,8 @@ static void move_group(struct tn__faults *faults, uint32_t process)
         bool is_risky =
             (find_unsound(faults) & (rest | added)) != 0 && __builtin_popcount(rest) < 3;
         order_change(faults, call, process, group, added, is_risky ? 0 : removed);
-    } else if (faults->is_calm && placement.version != 0 && !tn__faults_placements_rest(faults) &&
+    } else if (faults->is_calm && placement.version != 0 &&
+               (needs_lost || !tn__faults_placements_rest(faults)) &&
                ++faults->stuck_polls > STUCK_POLLS) {
         faults->stuck_polls = is_stuck ? 0 : STUCK_POLLS / 8 * 7; /* soon it tries another group */
         order_change(faults, call, process, group,

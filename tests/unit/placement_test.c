@@ -210,7 +210,7 @@ static void G11_only_a_full_member_keeps_its_vote_in_the_cluster_for_its_groups(
 {
     (void)state;
     struct tn__roster roster = cluster_of(4, D);
-    const struct tn__members_view view = {.connected = ALL, .placed_voters = ALL};
+    const struct tn__members_view view = {.connected = ALL, .placed = ALL};
     tn_member_set voters;
     roster.leaving = C;
     assert_false(tn__members_next_voters(&roster, &view, &voters));
@@ -224,7 +224,7 @@ static void G11_a_leaver_goes_first_if_G1_keeps_its_successor_from_voting(void *
     (void)state;
     const struct tn__listed list = {2, {tn__crc32c(0, "a", 1), tn__crc32c(0, "b", 1)}};
     const struct tn__listed lists[5] = {list, list};
-    struct tn__members_view view = {.connected = UINT32_MAX, .placed_voters = ALL, .lists = lists};
+    struct tn__members_view view = {.connected = UINT32_MAX, .placed = ALL, .lists = lists};
     struct tn__roster roster = cluster_of(5, 0);
     tn_member_set voters;
     roster.ready = roster.voters - ALL;
@@ -232,8 +232,31 @@ static void G11_a_leaver_goes_first_if_G1_keeps_its_successor_from_voting(void *
     roster.leaving = C;
     assert_true(tn__members_next_voters(&roster, &view, &voters));
     assert_int_equal(voters, A | B | D);
-    view.last_placed_voters = C; /* no other member could lead its group */
+    view.last_placed = C; /* no other member could lead its group */
     assert_false(tn__members_next_voters(&roster, &view, &voters));
+}
+
+/* A leaves the cluster. Do the next voters lack it? */
+static bool loses_its_vote(struct tn__placement placement, tn_member_set connected)
+{
+    struct tn__roster roster = cluster_of(4, D);
+    struct tn__placed_members placed = {0};
+    tn_member_set voters;
+    roster.leaving = A;
+    placement.is_followed = 0;
+    tn__placed_members_add(&placed, &placement, &roster);
+    const struct tn__members_view view = {
+        .connected = connected, .placed = placed.members, .last_placed = placed.last};
+    return tn__members_next_voters(&roster, &view, &voters) && (voters & A) == 0;
+}
+
+static void G11_a_leaver_keeps_its_vote_while_the_log_of_its_group_may_need_it(void **state)
+{
+    (void)state;
+    assert_false(loses_its_vote(placed_on(A | B | D, B | D, A), ALL));
+    assert_false(loses_its_vote(placed_on(A | B, A | B, A), ALL & ~A)); /* B may not vote yet */
+    assert_true(loses_its_vote(placed_on(A | B | C, A | B | C, A), ALL & ~A));
+    assert_true(loses_its_vote(placed_on(B | D, B | D, 0), ALL));
 }
 
 static void an_added_member_replaces_none_and_leaves_a_place_for_its_node(void **state)
@@ -268,6 +291,7 @@ int main(void)
         cmocka_unit_test(X2_a_witness_waits_while_a_full_voter_may_have_to_be_removed),
         cmocka_unit_test(G11_only_a_full_member_keeps_its_vote_in_the_cluster_for_its_groups),
         cmocka_unit_test(G11_a_leaver_goes_first_if_G1_keeps_its_successor_from_voting),
+        cmocka_unit_test(G11_a_leaver_keeps_its_vote_while_the_log_of_its_group_may_need_it),
         cmocka_unit_test(an_added_member_replaces_none_and_leaves_a_place_for_its_node),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
