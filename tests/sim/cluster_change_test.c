@@ -122,25 +122,48 @@ static void G6_an_order_that_can_still_commit_is_not_refused(void **state)
     story_end(&story);
 }
 
-/* The member gets its vote by itself, while the operator's call waits. */
+/* A fourth member gets its vote by itself. Stop when the first member knows that. */
+static uint32_t join_until_it_votes(struct story *story)
+{
+    story_begin_unjudged(story, 3, 0);
+    set_level(story, TN_FEATURE_LEVEL);
+    story->judge = tn__log_judge_new(story->world);
+    story_start(story, 3);
+    story_await_voters(story, 3);
+    story_write_at(story, 0);
+    uint32_t d = story_join(story, "d");
+    for (uint32_t i = 0; i < 600000 && (tn__world_roster(story->world, 0)->voters >> d & 1U) == 0;
+         i++) {
+        tn__world_run(story->world, story->world->now + MS / 10);
+        tn__world_keep_connections(story->world);
+    }
+    assert_false(story->world->processes[0].replica->members.is_followed);
+    return d;
+}
+
+static void G6_a_member_that_has_just_started_answers_no_promotion(void **state)
+{
+    (void)state;
+    struct story story;
+    uint32_t d = join_until_it_votes(&story);
+    struct tn__members_order order = {.kind = TN_ORDER_PROMOTE,
+                                      .member = story.world->processes[d].id};
+    tn__world_crash(story.world, 1, TN_SIM_DISK_LOSE_ALL, 0); /* the groups can't follow */
+    tn__world_crash(story.world, 2, TN_SIM_DISK_LOSE_ALL, 0);
+    story_pass(&story, 100 * MS);
+    tn__world_crash(story.world, 0, TN_SIM_DISK_LOSE_ALL, 0);
+    assert_int_equal(tn__world_start(story.world, 0), TN_OK);
+    assert_true((tn__world_roster(story.world, 0)->voters >> d & 1U) != 0);
+    assert_int_equal(tn__world_obey(story.world, 0, &order), TN_ERROR_BUSY);
+    story_end(&story);
+}
+
 static void G6_a_promotion_is_answered_when_the_groups_have_the_vote(void **state)
 {
     (void)state;
     struct story story;
     struct tn_log_status status;
-    story_begin_unjudged(&story, 3, 0);
-    set_level(&story, TN_FEATURE_LEVEL);
-    story.judge = tn__log_judge_new(story.world);
-    story_start(&story, 3);
-    story_await_voters(&story, 3);
-    story_write_at(&story, 0);
-    uint32_t d = story_join(&story, "d");
-    for (uint32_t i = 0; i < 600000 && (tn__world_roster(story.world, 0)->voters >> d & 1U) == 0;
-         i++) {
-        tn__world_run(story.world, story.world->now + MS / 10);
-        tn__world_keep_connections(story.world);
-    }
-    assert_false(story.world->processes[0].replica->members.is_followed);
+    uint32_t d = join_until_it_votes(&story);
     struct tn__members_order order = {.kind = TN_ORDER_PROMOTE,
                                       .member = story.world->processes[d].id};
     int error = TN_ERROR_BUSY;
@@ -686,6 +709,7 @@ int main(void)
         cmocka_unit_test(G2_a_member_that_may_stop_can_be_lost),
         cmocka_unit_test(G1_newcomers_get_no_majority_beside_an_old_list),
         cmocka_unit_test(G6_an_order_that_can_still_commit_is_not_refused),
+        cmocka_unit_test(G6_a_member_that_has_just_started_answers_no_promotion),
         cmocka_unit_test(G6_a_promotion_is_answered_when_the_groups_have_the_vote),
         cmocka_unit_test(G5_a_group_begins_with_the_members_of_its_time),
         cmocka_unit_test(a_lease_outlives_every_change),
