@@ -37,9 +37,12 @@ def config_map(name, **more):
 
 
 class Bed:
-    """The store, the API server, and the names of the config maps that were created."""
+    """The store, the API server, and the names of the config maps that were created. The API
+    server runs on `machine`, a hosts.Host; None: on the test's own."""
 
-    def __init__(self, store):
+    def __init__(self, store, machine=None):
+        self.machine = machine
+        self.address = machine.address if machine else "127.0.0.1"
         self.folder = store.folder
         self.store = store
         self.port, = free_ports(1)
@@ -52,25 +55,27 @@ class Bed:
         run(["openssl", "genrsa", "-out", str(key), "2048"])
         run(["openssl", "rsa", "-in", str(key), "-pubout", "-out", str(public)])
         (self.folder / "tokens.csv").write_text(f"{TOKEN},admin,admin,system:masters\n")
+        launch = self.machine.start if self.machine else start
         with open(self.folder / "kube-apiserver.log", "a", encoding="utf-8") as log:
-            start(["kube-apiserver",
-                   "--etcd-servers",
-                   ",".join(f"{scheme}://{host}" for host in self.store.full_hosts()),
-                   "--etcd-compaction-interval", "5s", "--event-ttl", "10s",
-                   "--bind-address", "127.0.0.1", "--advertise-address", "127.0.0.1",
-                   "--secure-port", str(self.port), "--cert-dir", str(self.folder / "certificates"),
-                   "--endpoint-reconciler-type", "none",
-                   "--authorization-mode", "AlwaysAllow",
-                   "--token-auth-file", str(self.folder / "tokens.csv"),
-                   "--service-account-issuer", "https://kubernetes.default.svc",
-                   "--service-account-key-file", str(public),
-                   "--service-account-signing-key-file", str(key),
-                   "--service-cluster-ip-range", "10.0.0.0/24", *more],
-                  stdout=log, stderr=log, cwd=self.folder)
+            launch(["kube-apiserver",
+                    "--etcd-servers",
+                    ",".join(f"{scheme}://{host}" for host in self.store.full_hosts()),
+                    "--etcd-compaction-interval", "5s", "--event-ttl", "10s",
+                    "--bind-address", self.address, "--advertise-address", self.address,
+                    "--secure-port", str(self.port),
+                    "--cert-dir", str(self.folder / "certificates"),
+                    "--endpoint-reconciler-type", "none",
+                    "--authorization-mode", "AlwaysAllow",
+                    "--token-auth-file", str(self.folder / "tokens.csv"),
+                    "--service-account-issuer", "https://kubernetes.default.svc",
+                    "--service-account-key-file", str(public),
+                    "--service-account-signing-key-file", str(key),
+                    "--service-cluster-ip-range", "10.96.0.0/24", *more],
+                   stdout=log, stderr=log, cwd=self.folder)
 
     def start_controllers(self):
         """They make the objects that others ask for, and lead by a lease in the store."""
-        address = {"server": f"https://127.0.0.1:{self.port}",
+        address = {"server": f"https://{self.address}:{self.port}",
                    "certificate-authority": str(self.folder / "certificates" / "apiserver.crt")}
         access = self.folder / "controllers.json"
         access.write_text(json.dumps({
@@ -87,7 +92,7 @@ class Bed:
                 stdout=log, stderr=log, cwd=self.folder)
 
     def command(self, *arguments):
-        return ["kubectl", "--server", f"https://127.0.0.1:{self.port}", "--token", TOKEN,
+        return ["kubectl", "--server", f"https://{self.address}:{self.port}", "--token", TOKEN,
                 "--certificate-authority", str(self.folder / "certificates" / "apiserver.crt"),
                 "--cache-dir", str(self.folder / "cache"), *arguments]
 

@@ -33,10 +33,12 @@ suite = tap.Suite()
 
 
 class Node:
-    """One PostgreSQL server and its Patroni."""
+    """One PostgreSQL server and its Patroni. `machine` is a hosts.Host; None: the test's own."""
 
-    def __init__(self, name, folder, programs, hosts):
+    def __init__(self, name, folder, programs, hosts, machine):
         self.name = name
+        self.machine = machine
+        self.address = machine.address if machine else "127.0.0.1"
         self.folder = folder / name
         self.programs = programs  # of PostgreSQL
         self.rest, self.port = free_ports(2)
@@ -61,8 +63,8 @@ class Node:
         access = {"username": "postgres", "password": "secret"}
         return {
             "scope": "test", "name": self.name,
-            "restapi": {"listen": f"127.0.0.1:{self.rest}",
-                        "connect_address": f"127.0.0.1:{self.rest}"},
+            "restapi": {"listen": f"{self.address}:{self.rest}",
+                        "connect_address": f"{self.address}:{self.rest}"},
             "etcd3": {"hosts": hosts},
             "bootstrap": {
                 "dcs": {"ttl": 20, "loop_wait": 2, "retry_timeout": 3, "synchronous_mode": True,
@@ -71,12 +73,12 @@ class Node:
                 "initdb": [{"encoding": "UTF8"}, {"locale": "C"}, {"auth": "trust"}, "no-sync"],
             },
             "postgresql": {
-                "listen": f"127.0.0.1:{self.port}", "connect_address": f"127.0.0.1:{self.port}",
+                "listen": f"{self.address}:{self.port}",
+                "connect_address": f"{self.address}:{self.port}",
                 "data_dir": str(self.folder / "data"), "bin_dir": str(self.programs),
                 "pgpass": str(self.folder / "pgpass"),
                 "authentication": {"superuser": access, "replication": access, "rewind": access},
-                "pg_hba": ["host all all 127.0.0.1/32 trust",
-                           "host replication all 127.0.0.1/32 trust"],
+                "pg_hba": ["host all all samenet trust", "host replication all samenet trust"],
                 # Processes are killed here, not machines, so nothing has to reach the disk.
                 "parameters": {"fsync": "off", "unix_socket_directories": "", "max_connections": 30,
                                "shared_buffers": "16MB"},
@@ -84,10 +86,11 @@ class Node:
         }
 
     def start(self):
+        launch = self.machine.start if self.machine else start
         with open(self.folder / "patroni.log", "a", encoding="utf-8") as log:
-            self.patroni = start([*self.user, "patroni", str(self.folder / "patroni.json")],
-                                 stdout=log, stderr=log, cwd=self.folder,
-                                 env=environment(HOME=str(self.folder)))
+            self.patroni = launch([*self.user, "patroni", str(self.folder / "patroni.json")],
+                                  stdout=log, stderr=log, cwd=self.folder,
+                                  env=environment(HOME=str(self.folder)))
 
     def crash(self):
         """Patroni first, as it would start PostgreSQL again."""
@@ -102,16 +105,16 @@ class Node:
             pass  # it does not run
 
     def is_role(self, role):
-        return ask(f"http://127.0.0.1:{self.rest}/{role}")[0] == 200
+        return ask(f"http://{self.address}:{self.rest}/{role}")[0] == 200
 
     def last_seen(self):
         """When this Patroni has last reached a server of the store, in seconds since 1970."""
-        status, text = ask(f"http://127.0.0.1:{self.rest}/patroni")
+        status, text = ask(f"http://{self.address}:{self.rest}/patroni")
         return json.loads(text).get("dcs_last_seen", 0) if status else 0
 
     def sql(self, text):
         """What psql prints; None: it failed, or took too long."""
-        address = f"host=127.0.0.1 port={self.port} user=postgres dbname=postgres connect_timeout=3"
+        address = f"postgresql://postgres@{self.address}:{self.port}/postgres?connect_timeout=3"
         try:
             done = subprocess.run(
                 [str(self.programs / "psql"), "-XAtq", "-v", "ON_ERROR_STOP=1", "-c", text,
@@ -125,10 +128,10 @@ class Node:
 class Bed:
     """All of it, and the rows that were acknowledged."""
 
-    def __init__(self, store, programs):
+    def __init__(self, store, programs, machines=(None, None)):
         self.store = store
-        self.nodes = [Node(name, store.folder, programs, store.full_hosts())
-                      for name in ("p1", "p2")]
+        self.nodes = [Node(name, store.folder, programs, store.full_hosts(), machine)
+                      for name, machine in zip(("p1", "p2"), machines)]
         self.rows = []
         self.last_row = 0
 
@@ -150,8 +153,9 @@ class Bed:
 
     def missing(self, node):
         """Acknowledged rows that the node does not have; None: it does not answer."""
+        rows = set(self.rows)
         found = node.sql("SELECT row FROM kept")
-        return None if found is None else set(self.rows) - set(map(int, found.split()))
+        return None if found is None else rows - set(map(int, found.split()))
 
     def has_all(self, node):
         return self.missing(node) == set()
@@ -203,7 +207,7 @@ def test_crash(bed):
 def test_switchover(bed):
     former = bed.primary()
     candidate = bed.other(former)
-    status, text = ask(f"http://127.0.0.1:{former.rest}/switchover",
+    status, text = ask(f"http://{former.address}:{former.rest}/switchover",
                        {"leader": former.name, "candidate": candidate.name})
     suite.check("a_switchover_is_accepted", status == 200, text)
     bed.check("the_candidate_leads", lambda: bed.primary() == candidate)

@@ -1,54 +1,8 @@
 #!/usr/bin/env python3
 """Two machines and a witness: the setup, each failure, a recovery, and the change of roles."""
-from manual_world import ManualWorld
 from pages import RECOVERY, WITNESS
-from world import eventually, expect, play
-
-
-class WitnessWorld(ManualWorld):
-    """`members` are the full members that work. Host c is the witness, or the third of them."""
-
-    def host(self, name):
-        return next(host for host in self.network.hosts if host.short == name)
-
-    def await_roles(self, role_of_c):
-        def have_roles():
-            for host in self.network.hosts:
-                rows = [line.split() for line in self.sh(host, "tenure members").splitlines()]
-                shown = sorted((row[0], *row[2:5]) for row in rows if row[0] in ("a", "b", "c"))
-                expect(shown == [(name, role, "connected", "yes") for name, role in
-                                 zip("abc", ("voter", "voter", role_of_c))], "all may stop", rows)
-            return True
-
-        eventually(f"c is a {role_of_c}", have_roles)
-        self.members = self.network.hosts[:2 if role_of_c == "witness" else 3]
-
-    def await_output(self, host, command, words):
-        def shows():
-            out = self.attempt(host, command)[1]
-            expect(words in out, f"{command} on {host.name} shows \"{words}\"", out)
-            return True
-
-        eventually("a command has its output", shows)
-
-    def lose(self, name):
-        self.members = [host for host in self.members if host.short != name] or self.members
-        self.host(name).crash()
-
-
-@WITNESS.tests("Set it up")
-def two_servers_and_a_witness_become_a_cluster(world):
-    world.prepare_three()
-    world.sh(world.host("c"), WITNESS.block("on c.example only"))
-    init, enable = WITNESS.block("tenure init --name a").splitlines()
-    world.sh(world.host("a"), init)
-    world.everywhere(enable)
-    world.await_roles("witness")
-    last_line = WITNESS.block("MAY STOP").splitlines()[-1]
-    world.await_output(world.host("a"), WITNESS.block("tenure put /hello"), last_line)
-    refusal = world.attempt(world.host("c"), "tenure get /hello")
-    expect(refusal[0] == 1 and WITNESS.inline("witness") in refusal[1], "it refuses", refusal)
-    world.go_into_service()
+from witness_world import WitnessWorld, two_servers_and_a_witness_become_a_cluster
+from world import play
 
 
 @WITNESS.tests("When one fails")

@@ -236,6 +236,17 @@ static void G11_a_leaver_goes_first_if_G1_keeps_its_successor_from_voting(void *
     assert_false(tn__members_next_voters(&roster, &view, &voters));
 }
 
+static void X8_no_configuration_is_proposed_while_another_one_is_undecided(void **state)
+{
+    (void)state;
+    const struct tn__roster roster = cluster_of(4, 0);
+    const struct tn__placement placement = placed_on(A | B | C, A | B | C, 0);
+    struct tn__placement_view view = sound_view(A | B);
+    assert_true(tn__placement_may_follow(&placement, &roster, &view));
+    view.is_changing = true;
+    assert_false(tn__placement_may_follow(&placement, &roster, &view));
+}
+
 /* A leaves the cluster. Do the next voters lack it? */
 static bool loses_its_vote(struct tn__placement placement, tn_member_set connected)
 {
@@ -291,6 +302,7 @@ int main(void)
         cmocka_unit_test(X2_a_witness_waits_while_a_full_voter_may_have_to_be_removed),
         cmocka_unit_test(G11_only_a_full_member_keeps_its_vote_in_the_cluster_for_its_groups),
         cmocka_unit_test(G11_a_leaver_goes_first_if_G1_keeps_its_successor_from_voting),
+        cmocka_unit_test(X8_no_configuration_is_proposed_while_another_one_is_undecided),
         cmocka_unit_test(G11_a_leaver_keeps_its_vote_while_the_log_of_its_group_may_need_it),
         cmocka_unit_test(an_added_member_replaces_none_and_leaves_a_place_for_its_node),
     };

@@ -1,0 +1,71 @@
+"""Two servers and a witness, set up as in witness.md."""
+import types
+
+from manual_world import ManualWorld
+from pages import WITNESS
+from world import SHARED, eventually, expect, hosts
+
+
+class WitnessWorld(ManualWorld):
+    """`members` are the full members that work. Host c is the witness, or the third of them."""
+
+    def host(self, name):
+        return next(host for host in self.network.hosts if host.short == name)
+
+    def await_roles(self, role_of_c):
+        def have_roles():
+            for host in self.network.hosts:
+                rows = [line.split() for line in self.sh(host, "tenure members").splitlines()]
+                shown = sorted((row[0], *row[2:5]) for row in rows if row[0] in ("a", "b", "c"))
+                expect(shown == [(name, role, "connected", "yes") for name, role in
+                                 zip("abc", ("voter", "voter", role_of_c))], "all may stop", rows)
+            return True
+
+        eventually(f"c is a {role_of_c}", have_roles)
+        self.members = self.network.hosts[:2 if role_of_c == "witness" else 3]
+
+    def await_output(self, host, command, words):
+        def shows():
+            out = self.attempt(host, command)[1]
+            expect(words in out, f"{command} on {host.name} shows \"{words}\"", out)
+            return True
+
+        eventually("a command has its output", shows)
+
+    def store_for(self, name):
+        """What a program of tests/cluster needs: a folder, and the addresses of the servers."""
+        folder = SHARED / name
+        folder.mkdir()
+        return types.SimpleNamespace(folder=folder, full_hosts=lambda: [
+            f"{self.host(server).address}:2379" for server in "ab"])
+
+    def share_folders(self, host):
+        """Until its next boot, the host has the folders of store_for() at the test's path."""
+        self.sh(host, f"ln -sfn {hosts.MACHINE}{hosts.ROOTS} {hosts.ROOTS}")
+
+    def lose(self, name):
+        self.members = [host for host in self.members if host.short != name] or self.members
+        self.host(name).crash()
+
+
+@WITNESS.tests("Set it up")
+def two_servers_and_a_witness_become_a_cluster(world):
+    world.prepare_three()
+    world.sh(world.host("c"), WITNESS.block("on c.example only"))
+    init, enable = WITNESS.block("tenure init --name a").splitlines()
+    world.sh(world.host("a"), init)
+    world.everywhere(enable)
+    world.await_roles("witness")
+    last_line = WITNESS.block("MAY STOP").splitlines()[-1]
+    world.await_output(world.host("a"), WITNESS.block("tenure put /hello"), last_line)
+    refusal = world.attempt(world.host("c"), "tenure get /hello")
+    expect(refusal[0] == 1 and WITNESS.inline("witness") in refusal[1], "it refuses", refusal)
+    world.go_into_service()
+
+
+def the_servers_take_remote_clients(world):
+    for host in world.members:
+        world.set(host, "TENURED_LISTEN_CLIENT", "0.0.0.0:2379")
+        world.set(host, "TENURED_INSECURE", "true")
+        world.sh(host, "systemctl restart tenured")
+        world.await_roles("witness")
