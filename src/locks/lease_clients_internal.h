@@ -183,6 +183,10 @@ struct tn__client_answer *tn__clients_answer(struct tn__clients_turn *turn,
 void tn__clients_tell_time(struct tn__clients_turn *turn, const struct tn__clients_name *name,
                            struct tn__client *holder);
 
+/* Take the waiter in this slot out of the queue. */
+void tn__clients_dequeue(struct tn__clients_turn *turn, struct tn__clients_name *name,
+                         uint32_t slot);
+
 /* The holder's lock is over, or the waiter leaves the queue: the name goes on. */
 void tn__clients_end_holding(struct tn__clients_turn *turn, uint32_t name);
 void tn__clients_end_waiting(struct tn__clients_turn *turn, uint32_t waiter);

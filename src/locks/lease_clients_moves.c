@@ -5,8 +5,9 @@
  *                    |                                                          |
  *                    +-- the client asks: it waits for the node to own it ------+--> GRANTED
  *
- * The client finds its lock by the id of its request: it repeats the request at the next member. A
- * client that knows no other member waits for its own. When that is back, it gets the lock back. */
+ * The client finds its lock by the id of its request: it repeats the request at the next member,
+ * perhaps before the lock is there. A client that knows no other member waits for its own. When
+ * that is back, it gets the lock back. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -123,6 +124,49 @@ static struct tn__client_acquire client_of(const struct tn__moved_lock *lock,
     };
 }
 
+/* The waiter that has repeated the request of this lock, or TN__NO_CLIENT. */
+static uint32_t find_early(const struct tn__lease_clients *clients,
+                           const struct tn__client_acquire *acquire, uint32_t name)
+{
+    uint32_t next = name != TN__NO_CLIENT ? tn__clients_name(clients, name)->queue.first : 0;
+    while (next != 0 && acquire->request != 0) {
+        const struct tn__client *waiter = tn__clients_client(clients, next - 1);
+        if (waiter->request == acquire->request && waiter->certified == acquire->certified &&
+            (acquire->certified == 0 || waiter->owner == acquire->client)) {
+            return next - 1;
+        }
+        next = waiter->link.next;
+    }
+    return TN__NO_CLIENT;
+}
+
+/* The slot for the holder of a lock that arrives: that of its client if it waits here, else a new
+ * one. Returns as tn__clients_add(). */
+static enum tn__client_verdict seat_holder(struct tn__clients_turn *turn,
+                                           const struct tn__client_acquire *acquire, uint32_t name,
+                                           tn_node_id from, uint32_t *slot)
+{
+    struct tn__lease_clients *clients = turn->clients;
+    *slot = find_early(clients, acquire, name);
+    struct tn__client *client = *slot != TN__NO_CLIENT ? tn__clients_client(clients, *slot) : NULL;
+    if (client != NULL && client->verdict == TN__CLIENT_OK) {
+        tn__clients_dequeue(turn, tn__clients_name(clients, name), *slot);
+        client->tries = 0;
+        client->awaited_by = TN__AWAITED_BY_CLIENT;
+        return TN__CLIENT_OK;
+    }
+    if (client != NULL) { /* it is about to be refused, and may ask again */
+        tn__clients_forget_request(clients, *slot);
+    }
+    enum tn__client_verdict verdict = tn__clients_add(clients, acquire, slot);
+    if (verdict == TN__CLIENT_OK) {
+        client = tn__clients_client(clients, *slot);
+        tn__clients_describe(client, acquire);
+        client->from = from;
+    }
+    return verdict;
+}
+
 enum tn__client_verdict tn__lease_clients_take(struct tn__lease_clients *clients,
                                                const struct tn__moved_lock *lock,
                                                const struct tn__client_keys *keys, tn_node_id from,
@@ -138,7 +182,7 @@ enum tn__client_verdict tn__lease_clients_take(struct tn__lease_clients *clients
         return TN__CLIENT_ENDING; /* Q4 */
     }
     uint32_t added = TN__NO_CLIENT;
-    enum tn__client_verdict verdict = tn__clients_add(clients, &acquire, &added);
+    enum tn__client_verdict verdict = seat_holder(&turn, &acquire, slot, from, &added);
     if (verdict != TN__CLIENT_OK) {
         return verdict;
     }
@@ -147,10 +191,8 @@ enum tn__client_verdict tn__lease_clients_take(struct tn__lease_clients *clients
     }
     struct tn__clients_name *name = tn__clients_name(clients, slot);
     struct tn__client *holder = tn__clients_client(clients, added);
-    tn__clients_describe(holder, &acquire);
     holder->name = slot;
     holder->inherited = TN__CLIENT_INHERITS;
-    holder->from = from;
     holder->ttl_ns = lock->ttl_ns;
     holder->since = turn.now > 0 ? turn.now : 1;
     holder->told = turn.now + lengthen(lock->remaining, clients->options.drift_ppm);

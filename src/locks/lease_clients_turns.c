@@ -113,7 +113,8 @@ void tn__clients_tell_time(struct tn__clients_turn *turn, const struct tn__clien
     holder->told = tn__larger(holder->told, tn__smaller(wanted, name->node_deadline));
 }
 
-static void dequeue(struct tn__clients_turn *turn, struct tn__clients_name *name, uint32_t slot)
+void tn__clients_dequeue(struct tn__clients_turn *turn, struct tn__clients_name *name,
+                         uint32_t slot)
 {
     const struct tn__client *client = tn__clients_client(turn->clients, slot);
     tn__index_list_remove(&name->queue, tn__clients_links(turn->clients), slot);
@@ -142,7 +143,7 @@ static void grant_to_next(struct tn__clients_turn *turn, uint32_t slot)
     tn_assert(name->node_deadline != 0 && name->priority == 0); /* C5 */
     uint32_t next = tn__index_list_first(&name->queue);
     struct tn__client *client = tn__clients_client(turn->clients, next);
-    dequeue(turn, name, next);
+    tn__clients_dequeue(turn, name, next);
     name->holder = next;
     name->phase = TN__CLIENTS_HELD;
     client->tries = 0;
@@ -203,7 +204,7 @@ void tn__clients_end_waiting(struct tn__clients_turn *turn, uint32_t waiter)
     tn_assert(!tn__lock_is_none(client->id) && client->since == 0);
     uint32_t slot = client->name;
     struct tn__clients_name *name = tn__clients_name(turn->clients, slot);
-    dequeue(turn, name, waiter);
+    tn__clients_dequeue(turn, name, waiter);
     tn__clients_drop(turn->clients, waiter);
     if (name->waiting == 0 && name->holder == TN__NO_CLIENT) {
         tn__clients_turn_over(turn, slot);

@@ -514,6 +514,27 @@ static void C9_the_client_gets_its_lock_when_the_node_owns_the_name(void **state
     }
 }
 
+static void C9_a_client_that_comes_before_its_lock_does_not_wait_behind_it(void **state)
+{
+    struct stage *stage = *state;
+    for (uint32_t i = 0; i < 4; i++) {
+        struct tn__client_place place;
+        struct tn__client_acquire call = mover(stage, 5, i % 2 == 1);
+        call.wait_ns = i / 2 * LEASE;
+        assert_int_equal(
+            tn__lease_clients_acquire(stage->clients, &call, &place, &stage->refused, &stage->out),
+            TN__CLIENT_OK);
+        taken(stage, LEASE, i % 2 == 1);
+        tells(stage, 0, NOBODY);
+        notice(stage, TN_NOTICE_OPENED, 12 + i, LEASE, 0);
+        assert_int_equal(tells(stage, TN__CLIENT_GRANTED, place.lock)->cookie, call.cookie);
+        assert_int_equal(
+            tn__lease_clients_release(stage->clients, place.lock, 5, stage->now, &stage->out),
+            TN__CLIENT_OK);
+        asks(stage, "r");
+    }
+}
+
 static void C9_no_other_client_gets_the_name_before_the_old_time_is_over(void **state)
 {
     struct stage *stage = *state;
@@ -609,6 +630,7 @@ int main(void)
         STORY(C9_a_lock_without_the_id_of_a_request_stays),
         STORY(Q4_a_lock_that_outlasts_the_lease_time_is_not_taken_over),
         STORY(C9_the_client_gets_its_lock_when_the_node_owns_the_name),
+        STORY(C9_a_client_that_comes_before_its_lock_does_not_wait_behind_it),
         STORY(C9_no_other_client_gets_the_name_before_the_old_time_is_over),
         STORY(C9_a_lock_goes_back_until_its_client_has_come),
         STORY(C9_a_lock_goes_back_to_a_member_that_was_quicker_than_this_node),
