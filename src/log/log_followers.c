@@ -43,6 +43,7 @@ void tn__log_peer_reset(struct tn__log_turn *turn, uint32_t member)
     struct tn_log *log = turn->log;
     struct tn__log_peer *peer = &log->peers[member];
     tn_assert(member < log->options.nodes_count);
+    peer->votes = 0; /* until it answers: a new process may have found damage (W3) */
     peer->told = 0;
     peer->silent = 0;
     peer->silent_at = 0;

@@ -311,6 +311,19 @@ static void X8_the_leader_knows_of_a_configuration_in_a_slot_and_in_its_queue(vo
     }
 }
 
+static void X6_a_member_that_is_back_counts_only_when_it_has_answered(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(7);
+    kill_member(cluster, B);
+    log_cluster_start(cluster, B); /* it might find its log damaged */
+    log_cluster_connect(cluster, A, B);
+    assert_int_equal(log_cluster_status(cluster, A).able, BIT(A) | BIT(W));
+    cluster_deliver_all(cluster);
+    assert_int_equal(log_cluster_status(cluster, A).able, 7);
+    cluster_free(cluster);
+}
+
 static void X1_it_does_not_lead_even_with_the_lease(void **state)
 {
     (void)state;
@@ -379,6 +392,7 @@ int main(void)
         cmocka_unit_test(X6_only_full_voters_count_as_having_stored),
         cmocka_unit_test(X8_a_learner_gets_no_vote_for_what_it_has_only_in_memory),
         cmocka_unit_test(X8_the_leader_knows_of_a_configuration_in_a_slot_and_in_its_queue),
+        cmocka_unit_test(X6_a_member_that_is_back_counts_only_when_it_has_answered),
         cmocka_unit_test(X1_it_does_not_lead_even_with_the_lease),
         cmocka_unit_test(X10_its_chain_of_checksums_stops_no_member),
         cmocka_unit_test(a_position_with_wrong_configurations_is_refused),
