@@ -407,12 +407,13 @@ struct tn__world_process {
     struct tn__replica *replica; /* NULL: down */
     struct tn_lease *lease;      /* NULL: down, or there are no leases */
     struct tn__world_group groups[TN_WORLD_GROUPS_MAX];
-    struct tn__etcd_witness witness; /* X7 */
-    struct tn__crash_notes notes;    /* for its reporter, which outlives it (replica/crash.h) */
-    struct tn__memory memory;        /* of payloads */
-    uint32_t blocks;                 /* of it, not freed yet */
-    uint32_t lease_event;            /* of this turn: enum tn_event_kind; 0: none */
-    uint32_t crash_in;               /* effects until a crash; 0: none is armed */
+    uint64_t dropped_while_full[TN_WORLD_GROUPS_MAX]; /* K1: below this slot no record is owed */
+    struct tn__etcd_witness witness;                  /* X7 */
+    struct tn__crash_notes notes; /* for its reporter, which outlives it (replica/crash.h) */
+    struct tn__memory memory;     /* of payloads */
+    uint32_t blocks;              /* of it, not freed yet */
+    uint32_t lease_event;         /* of this turn: enum tn_event_kind; 0: none */
+    uint32_t crash_in;            /* effects until a crash; 0: none is armed */
     enum tn__sim_disk_crash crash_disk;
 
     struct tn__world_clock clock;

@@ -496,6 +496,7 @@ void tn__sim_store_finish(struct tn__world_process *process)
 void tn__sim_store_crash(struct tn__world_process *process)
 {
     enum tn__log_job owed;
+    memset(process->dropped_while_full, 0, sizeof(process->dropped_while_full));
     if (process->writer.job != TN_LOG_JOB_NONE) {
         tn_maybe(tn__log_writer_carry_out(process->wal, process->writer.job, written(process)->wal,
                                           &owed) == TN_OK);
@@ -508,7 +509,9 @@ void tn__sim_store_give_up(void *context, uint32_t group, uint64_t slot, uint64_
     struct tn_log_recovered durable;
     if (!process->is_dying) {
         (void)tn__wal_found(process->wal, group, &durable);
-        if (durable.committed + 1 < slot && process->writer.disk == TN_LOG_DISK_SOUND) {
+        uint64_t *excused = &process->dropped_while_full[group & TN_GROUP_ID_MAX];
+        *excused = process->writer.disk != TN_LOG_DISK_SOUND ? slot : *excused;
+        if (durable.committed + 1 < slot && slot > *excused) {
             tn__world_object(process->world, process->index, "K1",
                              "the log is dropped and does not say that it was committed");
         }

@@ -119,7 +119,8 @@ class Monitor:
         if self.obstacle:
             self.suite.skip(name, self.obstacle)
             return
-        wanted = {"MemberDown", "NoLeader", "TenureMemberDown", "TenureNoLeader",
-                  "TenureNoMajority", "TenureScrapeFails"}
+        wanted = {"MemberDown", "TenureMemberDown", "TenureNoMajority", "TenureScrapeFails"}
+        # The third server is left. A witness has no store, so it reports nothing of a leader.
+        wanted |= {"TenureOneCopy"} if self.store.has_witness else {"NoLeader", "TenureNoLeader"}
         self.suite.check(name, wait_for(
             lambda: wanted <= {alert["alertname"] for alert in self.raised()}), self.raised())
