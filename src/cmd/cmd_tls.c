@@ -80,42 +80,50 @@ bool tn__http_check(struct tn__http *http)
 }
 
 /* OpenSSL's own socket BIO uses write(). Then a server that has ended would end this program by
- * SIGPIPE. */
-static int send_without_signal(BIO *bio, const char *bytes, int length)
+ * SIGPIPE. So it only reads, and is the data of a second BIO that writes. */
+static int send_without_signal(BIO *writer, const char *bytes, int length)
 {
-    ssize_t sent = send((int)BIO_get_fd(bio, NULL), bytes, (size_t)length, MSG_NOSIGNAL);
-    BIO_clear_retry_flags(bio);
+    int socket = (int)BIO_get_fd(BIO_get_data(writer), NULL);
+    ssize_t sent = send(socket, bytes, (size_t)length, MSG_NOSIGNAL);
+    BIO_clear_retry_flags(writer);
     if (sent < 0 && (errno == EAGAIN || errno == EINTR)) {
-        BIO_set_retry_write(bio);
+        BIO_set_retry_write(writer);
     }
     return (int)sent;
 }
 
-static BIO_METHOD *socket_method; /* NULL: there was no memory */
-
-static void make_socket_method(void)
+/* Nothing is buffered, so a flush succeeds. */
+static long control_writer(BIO *writer, int command, long number, void *pointer)
 {
-    const BIO_METHOD *usual = BIO_s_socket();
-    socket_method = BIO_meth_new(BIO_TYPE_SOCKET, "socket");
-    if (socket_method != NULL) {
-        BIO_meth_set_create(socket_method, BIO_meth_get_create(usual));
-        BIO_meth_set_destroy(socket_method, BIO_meth_get_destroy(usual));
-        BIO_meth_set_ctrl(socket_method, BIO_meth_get_ctrl(usual));
-        BIO_meth_set_read(socket_method, BIO_meth_get_read(usual));
-        BIO_meth_set_write(socket_method, send_without_signal);
+    (void)writer;
+    (void)number;
+    (void)pointer;
+    return command == BIO_CTRL_FLUSH;
+}
+
+static BIO_METHOD *writer_method; /* NULL: there was no memory */
+
+static void make_writer_method(void)
+{
+    writer_method = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "socket writer");
+    if (writer_method != NULL) {
+        BIO_meth_set_ctrl(writer_method, control_writer);
+        BIO_meth_set_write(writer_method, send_without_signal);
     }
 }
 
 static bool attach_socket(SSL *session, int socket)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
-    pthread_once(&once, make_socket_method);
-    BIO *bio = socket_method != NULL ? BIO_new(socket_method) : NULL;
-    if (bio != NULL) {
-        BIO_set_fd(bio, socket, BIO_NOCLOSE);
-        SSL_set_bio(session, bio, bio);
+    pthread_once(&once, make_writer_method);
+    BIO *reader = BIO_new_socket(socket, BIO_NOCLOSE);
+    BIO *writer = writer_method != NULL ? BIO_new(writer_method) : NULL;
+    SSL_set_bio(session, reader, writer); /* the session frees both */
+    if (writer != NULL) {
+        BIO_set_data(writer, reader);
+        BIO_set_init(writer, 1);
     }
-    return bio != NULL;
+    return reader != NULL && writer != NULL;
 }
 
 bool tn__http_tls_begin(struct tn__http *http)

@@ -76,8 +76,10 @@ system_is_made() {
 
 make_run_shows_an_owner() {
     system builder make && git archive --prefix=tenure/ HEAD | tar -x -C "$folder/builder/root" &&
-        inside builder 'cd tenure && make run DURATION=9' >"$folder/output" &&
-        cat "$folder/output" && printed 'demo.*token [1-9]'
+        inside builder 'cd tenure && make run DURATION=9' >"$folder/output"
+    local status=$?
+    grep -v '^\[' "$folder/output"
+    [ $status -eq 0 ] && printed 'demo.*token [1-9]'
 }
 
 make_test_and_make_lint_pass() {
