@@ -639,6 +639,12 @@ struct tn__proposals *tn__replica_proposals(const struct tn__replica *replica, u
 
 /* ---- Shared by replica*.c -------------------------------------------------------------------- */
 
+/* The place of this member. */
+static inline uint32_t tn__replica_self(const struct tn__replica *replica)
+{
+    return replica->frames.options.self;
+}
+
 /* An event begins. */
 void tn__replica_enter(struct tn__replica *replica, tn_time now, uint64_t random);
 

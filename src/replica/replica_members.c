@@ -18,19 +18,14 @@
 /* How long a proposal may take before the next one. */
 #define PROPOSAL_NS (500 * TN_MILLISECOND)
 
-static uint32_t self_of(const struct tn__replica *replica)
-{
-    return replica->frames.options.self;
-}
-
 struct tn__members_view tn__replica_view(const struct tn__replica *replica)
 {
     const struct tn__replica_members *members = &replica->members;
-    struct tn__members_view view = {.connected = tn__member_bit(self_of(replica)),
+    struct tn__members_view view = {.connected = tn__member_bit(tn__replica_self(replica)),
                                     .places = members->places};
     view.lists = tn__replica_level(replica) >= TN_FEATURE_OLD_LISTS ? replica->world.lists : NULL;
     for (uint32_t i = 0; i < members->roster.count; i++) {
-        if (i == self_of(replica) || members->roster.ids[i] == 0) {
+        if (i == tn__replica_self(replica) || members->roster.ids[i] == 0) {
             continue;
         }
         bool connected = (replica->frames.connected[TN_CHANNEL_CONTROL] >> i & 1U) != 0;
@@ -98,7 +93,7 @@ void tn__replica_show_members(struct tn__replica_group *group)
 {
     struct tn__replica *replica = group->replica;
     for (uint32_t i = 0; i < TN_MEMBERS_MAX && replica->members.roster.version > 1; i++) {
-        if (i != self_of(replica)) {
+        if (i != tn__replica_self(replica)) {
             show_member(group, i);
         }
     }
@@ -157,7 +152,7 @@ static void change_voters(struct tn__replica *replica)
                                    .now = replica->now,
                                    .random = tn__random_next(&replica->random),
                                    .request = &request};
-    if (((roster->voters | roster->leaving) & tn__member_bit(self_of(replica))) == 0) {
+    if (((roster->voters | roster->leaving) & tn__member_bit(tn__replica_self(replica))) == 0) {
         replica->members.learner_in = roster->voter_version;
     }
     tn__replica_lease(replica, &event);
@@ -166,7 +161,7 @@ static void change_voters(struct tn__replica *replica)
 static void learn(struct tn__replica *replica, const struct tn__roster *roster)
 {
     struct tn__replica_members *members = &replica->members;
-    uint32_t self = self_of(replica);
+    uint32_t self = tn__replica_self(replica);
     if (members->roster.version == 0 ||
         members->is_gone || /* for good: its place may be another's */
         roster->version <= members->roster.version) {

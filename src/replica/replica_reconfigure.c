@@ -38,11 +38,6 @@
 /* A member that has left and is not connected for so long will not come back for its farewell. */
 #define FAREWELL_NS (10 * TN_SECOND)
 
-static uint32_t self_of(const struct tn__replica *replica)
-{
-    return replica->frames.options.self;
-}
-
 /* ---- Groups follow (G2) ---------------------------------------------------------------------- */
 
 /* The newest configuration that a group has decided. */
@@ -57,7 +52,7 @@ static bool coordinates_among(const struct tn__replica *replica,
                               const struct tn__members_view *view, tn_member_set voters)
 {
     const struct tn__replica_members *members = &replica->members;
-    tn_member_set own = tn__member_bit(self_of(replica));
+    tn_member_set own = tn__member_bit(tn__replica_self(replica));
     tn_member_set full = voters & ~members->roster.witnesses; /* X9 */
     tn_member_set before = full & view->connected & (own - 1);
     return (full & own) != 0 &&
@@ -74,7 +69,7 @@ static bool is_coordinator(const struct tn__replica *replica, const struct tn__m
 static bool has_moved(const struct tn__replica *replica, char own[TN_ADDRESS_BYTES_MAX + 1])
 {
     const struct tn__replica_members *members = &replica->members;
-    uint32_t self = self_of(replica);
+    uint32_t self = tn__replica_self(replica);
     memcpy(own, members->address, sizeof(members->address));
     if (tn__replica_level(replica) < TN_FEATURE_ADDRESS_LISTS) {
         own[strcspn(own, ",")] = '\0';
@@ -164,7 +159,7 @@ static bool follow_roster(struct tn__replica_group *group, bool is_coordinator_n
     if (follows && !is_silent(group, &status)) {
         return in_force;
     }
-    bool leads = status.leader == roster->ids[self_of(replica)];
+    bool leads = status.leader == roster->ids[tn__replica_self(replica)];
     bool may_lead = status.mode == TN_LOG_MODE_FREE && status.leader == 0 && is_coordinator_now;
     if (may_lead &&
         !leads) { /* only a leader knows who votes: a proposal without effect makes one */
@@ -199,7 +194,7 @@ static bool is_dormant(const struct tn__replica_group *group)
 static bool has_caught_up(const struct tn__replica *replica)
 {
     const struct tn__roster *roster = &replica->members.roster;
-    uint32_t self = self_of(replica);
+    uint32_t self = tn__replica_self(replica);
     if (tn__replica_cluster_group(replica) == NULL || tn__replica_lacks_group_of_all(replica) ||
         !tn__replica_knows_placements(replica)) {
         return false;
@@ -235,7 +230,8 @@ static bool is_proof(const struct tn__replica *replica, uint32_t place,
                      const struct tn_log_configuration *newest, const struct tn_log_status *status)
 {
     const struct tn__replica_members *members = &replica->members;
-    if (place == self_of(replica) && members->learner_in == members->roster.voter_version) {
+    if (place == tn__replica_self(replica) &&
+        members->learner_in == members->roster.voter_version) {
         return true; /* it has never had one */
     }
     return newest->version >= members->roster.version ||
@@ -320,7 +316,7 @@ static bool next_of_learner(struct tn__replica *replica, struct tn__roster *next
 {
     struct tn__replica_members *members = &replica->members;
     const struct tn__roster *roster = &members->roster;
-    uint32_t self = self_of(replica);
+    uint32_t self = tn__replica_self(replica);
     tn_member_set own = tn__member_bit(self);
     if ((roster->held & own) != 0 && !(has_caught_up(replica) && is_past_restart_wait(replica))) {
         tn__members_fall_behind(roster, self, next);
@@ -348,8 +344,9 @@ static int32_t find_promoted(const struct tn__replica *replica, const struct tn_
     const struct tn__roster *roster = &replica->members.roster;
     struct tn_lease_status lease;
     tn_lease_status(replica->lease, replica->now, &lease);
-    tn_member_set own =
-        lease.configuration == roster->voter_version ? tn__member_bit(self_of(replica)) : 0;
+    tn_member_set own = lease.configuration == roster->voter_version
+                            ? tn__member_bit(tn__replica_self(replica))
+                            : 0;
     tn_member_set away = is_coordinator(replica, view) ? ~view->connected | roster->witnesses : 0;
     tn_member_set promoted = roster->wanted & roster->voters & ((own & ~roster->witnesses) | away);
     int32_t place = promoted != 0 ? __builtin_ctz(promoted) : -1;
@@ -362,7 +359,8 @@ static bool next_with_url(const struct tn__replica *replica, struct tn__roster *
     const struct tn__replica_members *members = &replica->members;
     return members->client_url != NULL && !tn__replica_is_alone(replica) &&
            tn__replica_level(replica) >= TN_FEATURE_MEMBER_ORDERS &&
-           tn__members_publish(&members->roster, self_of(replica), members->client_url, next);
+           tn__members_publish(&members->roster, tn__replica_self(replica), members->client_url,
+                               next);
 }
 
 /* The next roster, if this node has to propose one. */
@@ -370,7 +368,7 @@ static bool next_roster(struct tn__replica *replica, const struct tn__members_vi
                         bool groups_follow, struct tn__roster *next)
 {
     const struct tn__roster *roster = &replica->members.roster;
-    uint32_t self = self_of(replica);
+    uint32_t self = tn__replica_self(replica);
     if (next_of_learner(replica, next)) {
         return true;
     }
