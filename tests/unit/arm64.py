@@ -21,8 +21,8 @@ from tidy import PURE  # noqa: E402
 BUILD = SOURCE / "build" / "arm64"
 LIBRARIES = SOURCE / "build/unpacked/arm64/usr/lib/aarch64-linux-gnu"
 FOLDERS = (*PURE, "sim", "check")  # the last two have the simulated disk and the checkers
-OF_THE_RUNTIME = re.compile(
-    r"os/(?!memory\.h)|(net|flags|node|api|cmd)/|tenure/(tenure|node|group)\.h")
+OTHERS = "|".join(path.name for path in (SOURCE / "src").iterdir() if path.name not in FOLDERS)
+OF_THE_RUNTIME = re.compile(rf"(?!os/memory\.h)({OTHERS})/|tenure/(tenure|node|group)\.h")
 QEMU = f"qemu-aarch64 -L /usr/aarch64-linux-gnu -E LD_LIBRARY_PATH={LIBRARIES}"
 TEST_SECONDS = 3600
 RULES = f"""
