@@ -61,7 +61,8 @@ system() { # system NAME PACKAGE...: a fresh one, with these packages
 
 block() { # block PAGE TITLE N: the Nth block of code behind this title
     awk -v title="$2" -v n="$3" '$0 == title { on = 1 } on && /^```/ { fences++; next }
-                                 fences == 2 * n - 1' "$1"
+                                 fences == 2 * n - 1
+                                 END { if (!on) print "no title " title > "/dev/stderr" }' "$1"
 }
 
 first_example() { # first_example SYSTEM: README.md, "Try it", with the programs in the PATH
@@ -130,7 +131,7 @@ python_locks() { # the page leaves three things to its reader: the servers, part
     system python python3 && cp python/*.py "$folder/python/root/" &&
         cp "$built/build/static/tenured" "$folder/python/usr/local/bin/" && {
         echo 'parts, store = [1], lambda part, token: print("token", token)'
-        block docs/python.md '# Locks from Python' 1 | sed 's/db1:.*db3:/localhost:/'
+        block docs/python.md '# tenure from Python' 1 | sed 's/db1:.*db3:/localhost:/'
     } >"$folder/python/root/example.py" &&
         offline python 'tenured --lease 1s & sleep 2; timeout 30 python3 example.py' &&
         printed '^token [1-9]'

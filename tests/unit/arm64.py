@@ -51,7 +51,7 @@ def is_pure(path, seen=()):
 
 def compile_all(tests):
     shared = [path for folder in FOLDERS for path in sorted(SOURCE.glob(f"src/{folder}/*.c"))]
-    shared += [SOURCE / f"src/os/{name}.c" for name in ("assert", "memory", "shortage")]
+    shared += [SOURCE / f"src/os/{name}.c" for name in ("assert", "journal", "memory", "shortage")]
     shared += filter(is_pure, sorted(SOURCE.glob("tests/support/*.c")))
     objects = {path: f"{path.parent.name}/{path.stem}.o" for path in (*shared, *tests)}
     lines = [f"build {name}: compile {path}" for path, name in objects.items()]
