@@ -614,7 +614,9 @@ bool tn__explore_log_reads_print_event(uint32_t event, struct tn__text *text)
     case TN_EXPLORE_LOG_MOMENT:
         tn__text_add(text, "a moment passes on the clocks");
         for (uint32_t i = 0; argument >> i != 0; i++) {
-            tn__text_add(text, (argument >> i & 1U) != 0 ? " n%u" : "", i + 1);
+            if ((argument >> i & 1U) != 0) {
+                tn__text_add(text, " n%u", i + 1);
+            }
         }
         return true;
     case TN_EXPLORE_LOG_WINS:

@@ -5,11 +5,11 @@
 
 #define SIZE(n, p, b, s, a)                                                                        \
     .nodes = (n), .proposers = (p), .ballots = (b), .slots = (s), .window = (a)
-#define FREE_MODE .attempts = {{0, 1, 0, 1}, {0, 1, 1, 2}, {0, 2, 0, 1}, {0, 2, 1, 2}}
+#define FREE_MODE .attempts = {{0, 1, 0, 1, 0}, {0, 1, 1, 2, 0}, {0, 2, 0, 1, 0}, {0, 2, 1, 2, 0}}
 /* Tenure 1 of the first, tenure 2 of the second. */
-#define LEASED_MODE .attempts = {{1, 1, 0, 1}, {1, 2, 0, 1}, {2, 1, 1, 2}, {2, 2, 1, 2}}
+#define LEASED_MODE .attempts = {{1, 1, 0, 1, 0}, {1, 2, 0, 1, 0}, {2, 1, 1, 2, 0}, {2, 2, 1, 2, 0}}
 #define READS TN_EXPLORE_LOG_READS
-#define TWINS .attempts = {{0, 1, 0, 1}, {0, 1, 1, 1}, {0, 2, 0, 1}, {0, 2, 1, 1}}
+#define TWINS .attempts = {{0, 1, 0, 1, 0}, {0, 1, 1, 1, 0}, {0, 2, 0, 1, 0}, {0, 2, 1, 1, 0}}
 #define FOLLOW TN_EXPLORE_LOG_FOLLOW
 #define FETCH TN_EXPLORE_LOG_FETCH
 #define LEARN (FOLLOW | FETCH)
@@ -105,39 +105,39 @@ static const struct tn__explore_log_config rows[] = {
      .features = LEARN, .seconds = 80},
     {"log-reads", "R1 to R7: a read lease, two tenures",
      SIZE(3, 2, 2, 1, 1), .page = 3, .voters = 7, .holders = 4, .tenure = 2,
-     .attempts = {{1, 1, 0, 1}, {2, 1, 1, 2}},
+     .attempts = {{1, 1, 0, 1, 0}, {2, 1, 1, 2, 0}},
      .features = LEARN | READS, .seconds = 2},
     {"log-reads-retry", "R3, R4: two ballots of one tenure",
      SIZE(3, 1, 2, 1, 1), .page = 3, .voters = 7, .holders = 2, .tenure = 4,
-     .attempts = {{1, 1, 0, 1}, {1, 2, 0, 1}},
+     .attempts = {{1, 1, 0, 1, 0}, {1, 2, 0, 1, 0}},
      .features = LEARN | READS, .seconds = 15},
     {"log-reads-again", "R6: a leader lets go, and wins again",
      SIZE(3, 1, 2, 1, 1), .page = 3, .voters = 7, .holders = 2, .tenure = 2,
-     .attempts = {{1, 1, 0, 1}, {2, 1, 0, 1}},
+     .attempts = {{1, 1, 0, 1, 0}, {2, 1, 0, 1, 0}},
      .features = LEARN | READS, .seconds = 1},
     {"log-reads-two-slots", "R2, R7: a read lease, two tenures, two slots at once",
      SIZE(3, 2, 2, 2, 2), .page = 3, .voters = 7, .holders = 4, .tenure = 2,
-     .attempts = {{1, 1, 0, 1}, {2, 1, 1, 2}},
+     .attempts = {{1, 1, 0, 1, 0}, {2, 1, 1, 2, 0}},
      .features = LEARN | READS, .seconds = 25},
     {"log-reads-everywhere", "R1 to R7: every node asks for a read lease",
      SIZE(3, 2, 2, 1, 1), .page = 3, .voters = 7, .holders = 7, .tenure = 2,
-     .attempts = {{1, 1, 0, 1}, {2, 1, 1, 2}},
+     .attempts = {{1, 1, 0, 1, 0}, {2, 1, 1, 2, 0}},
      .features = LEARN | READS, .seconds = 80},
     {"log-reads-crash", "R3: a restart forgets votes and requests",
      SIZE(3, 2, 2, 1, 1), .page = 3, .voters = 7, .holders = 4, .tenure = 2, .crashes = 1,
-     .attempts = {{1, 1, 0, 1}, {2, 1, 1, 2}},
+     .attempts = {{1, 1, 0, 1, 0}, {2, 1, 1, 2, 0}},
      .features = LEARN | READS | POWER, .seconds = 5},
     {"log-reads-change", "R2: ready in the next configuration; three voters become one",
      SIZE(3, 2, 2, 2, 1), .page = 3, .voters = 7, .voters_next = 1, .holders = 4, .tenure = 2,
-     .attempts = {{1, 1, 0, 1}, {2, 1, 1, 2}},
+     .attempts = {{1, 1, 0, 1, 0}, {2, 1, 1, 2, 0}},
      .features = LEARN | READS, .seconds = 55},
     {"log-reads-removed", "R4: a holder leaves the configuration",
      SIZE(3, 1, 1, 2, 1), .page = 3, .voters = 7, .voters_next = 3, .holders = 4, .tenure = 2,
-     .attempts = {{1, 1, 0, 1}},
+     .attempts = {{1, 1, 0, 1, 0}},
      .features = LEARN | READS, .seconds = 5},
     {"log-reads-free", "R7: the group needs no lease any more",
      SIZE(3, 2, 2, 2, 1), .page = 3, .voters = 7, .voters_next = 7, .free_next = 1,
-     .holders = 4, .tenure = 2, .attempts = {{1, 1, 0, 1}, {0, 1, 1, 2, 1}},
+     .holders = 4, .tenure = 2, .attempts = {{1, 1, 0, 1, 0}, {0, 1, 1, 2, 1}},
      .features = LEARN | READS, .seconds = 5},
 };
 /* clang-format on */

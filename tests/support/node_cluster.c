@@ -21,12 +21,25 @@
 #include "support/temporary.h"
 
 #if defined(__SANITIZE_THREAD__)
-/* The thread sanitizer does not see libuv close its sockets. A file that gets such a number next is
- * taken for a race with the socket that had it; both files below have no state of their own. */
-const char *__tsan_default_suppressions(void);
-const char *__tsan_default_suppressions(void)
+#include <dlfcn.h>
+#include <sys/syscall.h>
+
+/* libuv closes by syscall(), which the thread sanitizer does not see. It would take the next user
+ * of such a descriptor for a race with the former one. */
+__attribute__((visibility("default"))) long syscall(long number, ...)
 {
-    return "race:src/os/file_posix.c\nrace:src/os/file_probe.c\n";
+    long words[6];
+    long (*next)(long, ...);
+    va_list list;
+    va_start(list, number);
+    for (int i = 0; i < 6; i++) {
+        words[i] = va_arg(list, long);
+    }
+    va_end(list);
+    *(void **)&next = dlsym(RTLD_NEXT, "syscall");
+    return number == SYS_close
+               ? close((int)words[0])
+               : next(number, words[0], words[1], words[2], words[3], words[4], words[5]);
 }
 #endif
 

@@ -133,7 +133,7 @@ static int count_up(void *data, const struct tn_execution *execution)
     }
     char text[64];
     uint8_t amount = 0;
-    memcpy(&amount, execution->bytes, execution->bytes_count > 0);
+    memcpy(&amount, execution->bytes, execution->bytes_count > 0 ? 1 : 0);
     int length = snprintf(text, sizeof(text), "%llu", (unsigned long long)member->sum + amount);
     if (tn_execution_reply(execution, text, (size_t)length) != TN_OK) {
         member->retries_seen++;

@@ -3,6 +3,7 @@
 #define _GNU_SOURCE
 #include "api/port/api.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,6 +17,7 @@
 #include "node/node_lobby.h"
 #include "os/clock.h"
 #include "os/entropy.h"
+#include "os/file_posix.h"
 #include "os/memory.h"
 #include "os/process.h"
 
@@ -247,7 +249,7 @@ static int open_store(struct tn__api *api)
         return 0;
     }
     api->store = tn__etcd_store_new(api);
-    return api->store != NULL ? 0 : TN_ERROR_NO_MEMORY;
+    return api->store != NULL ? 0 : tn__file_posix_error(errno);
 }
 
 /* ---- Opening ----------------------------------------------------------------------------- */

@@ -145,17 +145,12 @@ static int open_group(struct tn__etcd_store *store)
     return error;
 }
 
-static int directory_of(const struct tn__etcd_store *store)
-{
-    return (int)tn__node_file_of(store->node)->directory;
-}
-
 /* Open the store's replicated log, on a background thread. False: that failed, and the thread calls
  * this function again later. */
 static bool try_to_open(void *context)
 {
     struct tn__etcd_store *store = context;
-    store->was_recovered = faccessat(directory_of(store), RECOVERED, F_OK, 0) == 0;
+    store->was_recovered = faccessat(store->directory, RECOVERED, F_OK, 0) == 0;
     if (!store->was_recovered && errno != ENOENT) {
         tn__node_log(store->node, TN_LEVEL_ERROR,
                      "the key-value store can't be opened: the data directory can't be read (%s). "
@@ -176,7 +171,7 @@ static bool try_to_open(void *context)
 static bool end_opening(void *context)
 {
     struct tn__etcd_store *store = context;
-    if (store->was_recovered && unlinkat(directory_of(store), RECOVERED, 0) != 0) {
+    if (store->was_recovered && unlinkat(store->directory, RECOVERED, 0) != 0) {
         tn__node_log(store->node, TN_LEVEL_ERROR,
                      "the file '" RECOVERED "' in the data directory can't be removed (%s). Remove "
                      "it, or the next start raises the store's revision again",
@@ -210,6 +205,11 @@ struct tn__etcd_store *tn__etcd_store_new(struct tn__api *api)
     struct tn_node *node = api->node;
     struct tn__etcd_store *store = calloc(1, sizeof(*store));
     if (store == NULL) {
+        return NULL;
+    }
+    store->directory = fcntl((int)tn__node_file_of(node)->directory, F_DUPFD_CLOEXEC, 0);
+    if (store->directory < 0) {
+        free(store);
         return NULL;
     }
     const struct tn_lease_options *lease = &tn__node_config_of(node)->lease;
@@ -300,5 +300,6 @@ void tn__etcd_store_free(struct tn__etcd_store *store)
     tn__kv_free(store->kv);
     pthread_mutex_destroy(&store->mutex);
     pthread_mutex_destroy(&store->gate);
+    close(store->directory);
     free(store);
 }

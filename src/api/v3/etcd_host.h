@@ -49,9 +49,9 @@ struct tn__etcd_store {
      * task `opened`. The event loop uses the field only after it has run that task. */
     struct tn_group *group;
     /* True if `tenure recover` has left a marker file, which means that the store's revision must
-     * be raised. The thread that opens the store sets this field, then notifies the event loop. The
-     * loop reads the field only after that notification. */
-    bool was_recovered;
+     * be raised. The thread that opens the store sets this field, then notifies the event loop. */
+    _Atomic bool was_recovered;
+    int directory; /* for that thread, which may still run when the loop has closed the node's */
     struct tn__backup_schedule backups; /* started by the opener thread */
     struct tn__etcd_quota quota;
     struct tn__shrink shrink;
@@ -98,7 +98,7 @@ static inline struct tn_node *tn__etcd_node_of(const struct tn__etcd_call *call)
 /* ---- etcd_host.c ----------------------------------------------------------------------------- */
 
 /* Create the store, without opening its replicated log. This may be called before the event loop
- * has started. NULL: out of memory. */
+ * has started. NULL: errno says why. */
 struct tn__etcd_store *tn__etcd_store_new(struct tn__api *api);
 /* Start opening the store's replicated log if the store has data on disk. Call this while the event
  * loop is running, but not on the loop's thread. */
