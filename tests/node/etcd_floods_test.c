@@ -433,11 +433,18 @@ static void answers_beyond_the_share_wait_until_the_client_reads(void **state)
     http2_close(&client);
 }
 
+/* A call times out after some seconds, and ThreadSanitizer makes the server ten times slower. */
+#if defined(__SANITIZE_THREAD__)
+#define BURST_CALLS 4032
+#else
+#define BURST_CALLS 20160
+#endif
+
 /* More calls than the group takes at once, and than the client's share of memory holds. Each has
  * the key "b". Returns how many are answered with a message. */
 static uint32_t send_burst(const char *path)
 {
-    enum { CLIENTS = 3, COUNT = 6720 };
+    enum { CLIENTS = 3, COUNT = BURST_CALLS / CLIENTS };
     static const uint8_t request[] = {0, 0, 0, 0, 3, 0x0a, 1, 'b'};
     static struct http2_client clients[CLIENTS];
     uint32_t served_count = 0;
@@ -465,11 +472,13 @@ static uint32_t send_burst(const char *path)
 static void a_burst_of_puts_or_reads_is_served(void **state)
 {
     (void)state;
-    assert_int_equal(send_burst("/etcdserverpb.KV/Put"), 20160);
+    assert_int_equal(send_burst("/etcdserverpb.KV/Put"), BURST_CALLS);
     struct http_answer answer = client_port_call(0, "/v3/kv/range", "{\"key\":\"Yg==\"}");
-    assert_non_null(strstr(answer.text, "\"version\":\"20160\""));
+    char version[32];
+    snprintf(version, sizeof(version), "\"version\":\"%d\"", BURST_CALLS);
+    assert_non_null(strstr(answer.text, version));
     http_answer_free(&answer);
-    assert_int_equal(send_burst("/etcdserverpb.KV/Range"), 20160);
+    assert_int_equal(send_burst("/etcdserverpb.KV/Range"), BURST_CALLS);
 }
 
 struct future {
