@@ -42,9 +42,9 @@ PURE = ("base", "wire", "store", "http", "etcd", "lease", "log", "kv", "convert"
 
 # ---- which headers from outside a folder may use
 
-VALUE_HEADERS = set("""assert.h inttypes.h limits.h stdalign.h stdarg.h stdbool.h stddef.h stdint.h
+VALUE_HEADERS = set("""assert.h limits.h stdalign.h stdarg.h stdbool.h stddef.h stdint.h
     stdio.h string.h""".split())
-SYSTEM_HEADERS = VALUE_HEADERS | set("""
+SYSTEM_HEADERS = VALUE_HEADERS | set("""inttypes.h
     arpa/inet.h ctype.h dirent.h errno.h fcntl.h getopt.h grp.h ifaddrs.h locale.h malloc.h math.h
     net/if.h netdb.h netinet/in.h netinet/tcp.h poll.h pthread.h pwd.h sched.h semaphore.h
     signal.h spawn.h stdatomic.h stdlib.h strings.h sys/epoll.h sys/eventfd.h sys/file.h
@@ -70,13 +70,14 @@ OUTSIDE = {
     "os": SYSTEM_HEADERS | {"liburing.h"},
     "net": SYSTEM_HEADERS | {"uv.h", "openssl/"},
     "check": VALUE_HEADERS | {"errno.h", "math.h", "pthread.h", "sched.h", "stdatomic.h",
-                              "stdlib.h", "sys/mman.h", "time.h", "unistd.h", "xxhash.h"},
+                              "inttypes.h", "stdlib.h", "sys/mman.h", "time.h", "unistd.h",
+                              "xxhash.h"},
     "node": SYSTEM_HEADERS | {"uv.h", "openssl/", "xxhash.h"},
     "harness": SYSTEM_HEADERS | {"ftw.h", "sys/sendfile.h", "xxhash.h"},
     "backup": SYSTEM_HEADERS | {"openssl/"},
     "api": SYSTEM_HEADERS | {"uv.h", "openssl/", "jansson.h", "nghttp2/", "xxhash.h", "zlib.h",
                                "crypt.h"},
-    "sim": VALUE_HEADERS | {"errno.h", "math.h", "stdlib.h", "xxhash.h"},
+    "sim": VALUE_HEADERS | {"errno.h", "inttypes.h", "math.h", "stdlib.h", "xxhash.h"},
     "flags": SYSTEM_HEADERS | {"yaml.h"},
     "cmd": SYSTEM_HEADERS | {"uv.h", "openssl/", "jansson.h", "nghttp2/", "ares.h"},
 }

@@ -1,8 +1,6 @@
 /* See slow_log.h. */
 #include "service/slow_log.h"
 
-#include <inttypes.h>
-
 #include "base/assert.h"
 #include "base/plain.h"
 #include "service/activity.h"
@@ -87,14 +85,15 @@ bool tn__slow_log_line(struct tn__slow_log *log, const struct tn__slow_request *
         return false;
     }
     log->lines_count += 1;
-    tn__text_add(line, "slow request: %s took %" PRIu64 " ms (", request->method,
-                 (uint64_t)(request->took / TN_MILLISECOND));
+    tn__text_add(line, "slow request: %s took %llu ms (", request->method,
+                 (unsigned long long)(request->took / TN_MILLISECOND));
     for (uint32_t i = 0; i < TN_PHASES_END; i++) {
-        tn__text_add(line, "%s%s %" PRIu64, i > 0 ? ", " : "", phases[i],
-                     (uint64_t)(request->phases.of[i] / TN_MILLISECOND));
+        tn__text_add(line, "%s%s %llu", i > 0 ? ", " : "", phases[i],
+                     (unsigned long long)(request->phases.of[i] / TN_MILLISECOND));
     }
-    tn__text_add(line, "), received %" PRIu64 " bytes, sent %" PRIu64, request->received_bytes,
-                 request->sent_bytes);
+    tn__text_add(line, "), received %llu bytes, sent %llu",
+                 (unsigned long long)request->received_bytes,
+                 (unsigned long long)request->sent_bytes);
     if (request->code != 0) {
         tn__text_add(line, ", gRPC status %u", request->code);
     }
@@ -104,7 +103,8 @@ bool tn__slow_log_line(struct tn__slow_log *log, const struct tn__slow_request *
     add_client_part(line, ", user ", client.user);
     add_client_part(line, ", certificate ", client.certificate);
     if (log->omitted_count > 0) {
-        tn__text_add(line, ", after %" PRIu64 " slow requests without a line", log->omitted_count);
+        tn__text_add(line, ", after %llu slow requests without a line",
+                     (unsigned long long)log->omitted_count);
         log->omitted_count = 0;
     }
     add_slow_key(line, ", key ", &request->key);
