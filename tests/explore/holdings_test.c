@@ -10,6 +10,7 @@
 
 #include "model/holdings_model.h"
 #include "support/search.h"
+#include "support/slow_build.h"
 
 enum { A = 1, B = 2, C = 4, D = 8, E = 16, ON_ALL = 0 };
 
@@ -89,7 +90,7 @@ static void assert_sound(struct holdings first, bool has_list)
                                           {5, D | E, ON_ALL},
                                           {5, D | E, A | B | D},
                                           {5, D | E, A | B | D | E}};
-    for (uint32_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
+    for (uint32_t i = 0; i < (TN_SLOW_BUILD ? 5 : sizeof(all) / sizeof(all[0])); i++) {
         first.listed_count = (uint8_t)(has_list ? all[i].count : 0);
         assert_string_equal(explore(all[i], first), "none");
     }
