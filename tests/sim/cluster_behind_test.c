@@ -14,6 +14,7 @@
 
 static bool are_logs_stuck;   /* no member catches up in group 0 */
 static bool are_leases_stuck; /* no member gets a lease, so group 0 gets no leader */
+static uint32_t deaf;         /* these members get no frame of a log */
 
 static bool is_catch_up(const struct story *story, const struct tn__world_frame *frame)
 {
@@ -28,7 +29,8 @@ static void frame_sent(void *context, struct tn__world_frame *frame)
 {
     const struct story *story = context;
     bool is_lost = frame->of_lease ? are_leases_stuck && frame->kind == TN_MESSAGE_PREPARE
-                                   : are_logs_stuck && is_catch_up(story, frame);
+                                   : (deaf >> frame->to & 1U) != 0 ||
+                                         (are_logs_stuck && is_catch_up(story, frame));
     if (is_lost) {
         tn__world_drop_frame(story->world, frame);
     } else {
@@ -39,6 +41,7 @@ static void frame_sent(void *context, struct tn__world_frame *frame)
 static void begin(struct story *story)
 {
     are_logs_stuck = are_leases_stuck = false;
+    deaf = 0;
     story_begin_unjudged(story, 3, 0);
     for (uint32_t i = 0; i < STORY_PLACES; i++) {
         story->world->processes[i].level = TN_FEATURE_LEVEL;
@@ -84,8 +87,12 @@ static void G6_a_configuration_from_before_its_vote_does_not_let_a_member_go(voi
     for (uint32_t i = 0; i < 600000 && (story_roster(&story)->voters >> d & 1U) == 0; i++) {
         tn__world_run(story.world, story.world->now + MS / 10);
         tn__world_keep_connections(story.world);
+        for (uint32_t k = 0; k < 3; k++) {
+            deaf |= tn__world_roster(story.world, k)->ready;
+        }
     }
     tn__world_crash(story.world, d, TN_SIM_DISK_LOSE_ALL, 0);
+    deaf = 0;
     write_often(&story);
     story_pass(&story, 20 * TN_SECOND);
     are_logs_stuck = true;
@@ -98,7 +105,10 @@ static void G6_a_configuration_from_before_its_vote_does_not_let_a_member_go(voi
     story_pass(&story, 60 * TN_SECOND);
     assert_int_equal(story_roster(&story)->voters, 7);
     assert_true(votes_in_group(&story, 0, d));
-    assert_true(tn__world_is_up(story.world, d) && !votes_in_group(&story, d, d));
+    assert_true(tn__world_is_up(story.world, d));
+    struct tn_log_configurations known;
+    tn_log_configurations(story.world->processes[d].groups[0].log, &known);
+    assert_int_equal(known.list[known.count - 1].voters, 7);
     are_logs_stuck = are_leases_stuck = false;
     restart(&story, 4);
     story_await_voters(&story, 3);
