@@ -709,9 +709,9 @@ bool tn__replica_is_mute(const struct tn__replica *replica);
 bool tn__replica_is_alone(const struct tn__replica *replica);
 /* Look at `when` or earlier what is to be done about the members. */
 void tn__replica_look_at_members(struct tn__replica *replica, tn_time when);
-/* Between two looks while something is to be done. */
+/* The interval of tn__replica_do_members() while a change is under way. */
 #define TN_MEMBERS_LOOK_NS (100 * TN_MILLISECOND)
-/* A look begins: take the placements and the roster that the cluster log has executed. */
+/* Take the placements and the roster that the cluster log has executed. */
 void tn__replica_take_members(struct tn__replica *replica);
 /* The group of the cluster log; NULL: it is not open. */
 struct tn__replica_group *tn__replica_cluster_group(const struct tn__replica *replica);

@@ -9,7 +9,7 @@
  *                 the coordinator the next change of the voters, when J6 allows it and the present
  *                                 ones govern each group; a member that has left and is not
  *                                 connected: it is gone
- *                 a former voter  that nobody needs any more: it is gone
+ *                 a former voter  that no group needs any more: it is gone
  *                 a wanted voter  whose vote each group has: its promotion is over
  *
  * The coordinator is the full voter with the lowest place that this node sees connected. The next
@@ -127,7 +127,7 @@ void tn__replica_compare_members(struct tn__replica_group *group)
 {
     const struct tn__replica_members *members = &group->replica->members;
     if (members->roster.version == 0 || members->look_at != TN_TIME_NEVER) {
-        return; /* the members are fixed, or a look comes anyway */
+        return; /* the members are fixed, or the next check is planned already */
     }
     const struct tn_log_configuration newest = newest_of(group);
     const struct tn__settings *own = &group->comparison.own;
@@ -183,7 +183,7 @@ static bool follow_roster(struct tn__replica_group *group, bool is_coordinator_n
 /* ---- What is to be done ---------------------------------------------------------------------- */
 
 /* A witness does not know which of its groups the programs have deleted, and needs nothing of a
- * group that nobody leads. */
+ * group without a leader. */
 static bool is_dormant(const struct tn__replica_group *group)
 {
     return group->is_witnessed && !tn__log_hears_leader(group->log, group->replica->now);
@@ -450,7 +450,7 @@ static struct following follow_all(struct tn__replica *replica, const struct tn_
             all.roster =
                 (is_dormant(group) || follow_roster(group, coordinates, agree)) && all.roster;
         }
-        tn__replica_look(replica, group, replica->now); /* who has a vote now may lead */
+        tn__replica_look(replica, group, replica->now); /* a new voter may lead */
     }
     return all;
 }

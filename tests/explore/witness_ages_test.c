@@ -36,7 +36,7 @@ struct cluster {
     uint8_t voters;
     uint8_t leader;
     uint8_t is_surveying;
-    uint8_t told;       /* who has answered the leader's survey */
+    uint8_t told;       /* the voters that have answered the leader's survey */
     uint8_t lowest_age; /* of their answers */
     uint8_t is_holding; /* the leader awaits answers to its HOLD */
     uint8_t held;
