@@ -44,7 +44,8 @@ import test_plan
 
 TIMEOUT_SECONDS = 300
 REPEATED_COMMENTS_MAX = 8
-SANITIZED_SLOWNESS = 4
+SANITIZED_SLOWNESS = 4  # at most: for timeouts
+SANITIZED_COST = 2  # on average, since a script and the kernel compute no slower: for the order
 PROCESSORS = len(os.sched_getaffinity(0))
 LOAD_OF_PROCESSOR = 1.25  # above 1, so that no processor is idle while a program waits
 QUIET_LOAD_OF_PROCESSOR = 0.5
@@ -462,7 +463,8 @@ def main():
     for program in programs:
         if program.plain and sets[program.name] == "ci-asan":
             sets[program.name] = "ci"  # no sanitizer can run it
-        program.cost = costs.get(program.name, program.cost).slowed(runner.slowness)
+        program.cost = costs.get(program.name, program.cost).slowed(
+            min(runner.slowness, SANITIZED_COST))
     programs = [p for p in programs if selected(p.name, arguments.only)
                 and sets[p.name] in (arguments.set or test_plan.SETS)]
     if is_sanitized(runner.build):

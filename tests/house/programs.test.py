@@ -2,7 +2,7 @@
 """A C test that is linked into a shared program exports only its main(), so it cannot affect other
 tests."""
 # build: plain
-# needs: test_links
+# needs: test_programs
 import json
 import os
 import pathlib

@@ -187,6 +187,19 @@ static void N4_a_copy_that_comes_after_its_sender_has_left_and_returned_is_not_t
     copy_comes_late(member_leaves_and_returns);
 }
 
+static void N4_a_forward_is_not_lost_when_its_sender_is_told_a_member_that_it_knows(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(NULL);
+    uint64_t number = cluster_propose(cluster, 1, 1);
+    struct tn_log_event leader = {
+        .kind = TN_LOG_EVENT_MEMBER, .from = 0, .number = cluster->nodes[1].options.nodes[0]};
+    cluster_step(cluster, 1, &leader);
+    cluster_run(cluster, cluster->now + 100 * MS);
+    assert_int_equal(cluster->nodes[1].proposals[number].fate, CLUSTER_ASSIGNED);
+    cluster_free(cluster);
+}
+
 /* A member was started again, and the leader has opened its group again. First comes something that
  * the member's former process has sent: it says nothing about the present one. */
 static void N4_a_late_word_of_a_former_process_forgets_no_forward(void **state)
@@ -604,6 +617,7 @@ int main(void)
         cmocka_unit_test(N4_a_copy_that_comes_after_the_leaders_restart_is_not_taken),
         cmocka_unit_test(N4_a_copy_that_comes_after_the_group_was_opened_again_is_not_taken),
         cmocka_unit_test(N4_a_copy_that_comes_after_its_sender_has_left_and_returned_is_not_taken),
+        cmocka_unit_test(N4_a_forward_is_not_lost_when_its_sender_is_told_a_member_that_it_knows),
         cmocka_unit_test(N4_a_late_word_of_a_former_process_forgets_no_forward),
         cmocka_unit_test(N4_a_forward_of_a_former_process_is_not_taken_after_the_group_was_opened),
         cmocka_unit_test(N4_an_answer_to_a_forward_of_an_earlier_incarnation_is_not_taken),
