@@ -11,6 +11,7 @@
 #include "base/plain.h"
 #include "http/grpc.h"
 #include "os/clock.h"
+#include "os/memory.h"
 
 /* Calls at once on a connection. A client waits with further ones, also with the call that would
  * release a lock which the others wait for. So many take half of a client's share of memory. */
@@ -329,6 +330,29 @@ static int on_over(nghttp2_session *session, int32_t id, uint32_t code, void *da
 
 /* ---- Connections ----------------------------------------------------------------------------- */
 
+/* A session does not survive a failed allocation: nghttp2 1.52 then frees a frame twice, even if
+ * the session is only deleted. So its allocations succeed, or the process ends. */
+static void *resize_block(void *block, size_t bytes, void *context)
+{
+    return tn__memory_certain.allocate(context, block, bytes > 0 ? bytes : 1);
+}
+
+static void *take_block(size_t bytes, void *context)
+{
+    return resize_block(NULL, bytes, context);
+}
+
+static void *take_zeros(size_t count, size_t bytes, void *context)
+{
+    tn_assert(bytes == 0 || count <= SIZE_MAX / bytes);
+    return memset(take_block(count * bytes, context), 0, count * bytes);
+}
+
+static void free_block(void *block, void *context)
+{
+    (void)tn__memory_certain.allocate(context, block, 0);
+}
+
 /* The library's rules for headers refuse what clients of etcd send as `:authority`: a URL, or
  * "#initially=[HOST:PORT]". So they are off, and on_header() and on_frame() keep those that matter.
  * Nothing depends on the others: calls ignore `:authority`, `:scheme` and `content-length`, and a
@@ -361,7 +385,9 @@ static int make_session(struct tn__grpc *grpc)
     nghttp2_option_set_no_http_messaging(option, 1);
     nghttp2_option_set_max_outbound_ack(option, ACKS_MAX);
     nghttp2_option_set_stream_reset_rate_limit(option, UINT64_MAX, 0);
-    int error = nghttp2_session_server_new2(&grpc->session, callbacks, grpc, option);
+    nghttp2_mem memory = {
+        .malloc = take_block, .free = free_block, .calloc = take_zeros, .realloc = resize_block};
+    int error = nghttp2_session_server_new3(&grpc->session, callbacks, grpc, option, &memory);
     nghttp2_option_del(option);
     nghttp2_session_callbacks_del(callbacks);
     if (error == 0) {
