@@ -116,4 +116,8 @@
  * requests (service/etcd_activity.c). */
 #define TN_FEATURE_ACTIVITY 3U
 
+/* A program that knows this feature level can have a connection that the member with the lower id
+ * has made (net/peers.h). No message differs, so the cluster's level does not matter. */
+#define TN_FEATURE_EITHER_DIALS 3U
+
 #endif

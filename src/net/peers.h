@@ -6,8 +6,10 @@
  * noticed yet. The new one replaces it, unless it comes from an earlier start of that member
  * (fault.N3, fault.N8).
  *
- * A member that has left the cluster while it was down is dialled by nobody. So a node without any
- * connection dials all members every TN_PEERS_LONELY_TICKS, and hears it from them.
+ * A member with a new address, or one that has left the cluster while it was down, is dialled in
+ * vain or not at all. So a node dials a member itself, each time that it has waited
+ * TN_PEERS_AWAITED_TICKS for it. That connection serves like any other, or is refused with the
+ * reason.
  *
  * A connection is greeted (wire/handshake.h) before any vote crosses it. The dialling side sends
  * its HELLO; the accepting one answers with its own HELLO or with a REFUSAL; the dialling one
@@ -71,7 +73,7 @@
 #define TN_PEERS_SILENT_TICKS 6   /* 3 s */
 #define TN_PEERS_GREETING_TICKS 6 /* 3 s */
 #define TN_PEERS_SETTLED_TICKS 10 /* a connection that stood 5 s begins the back-off anew */
-#define TN_PEERS_LONELY_TICKS 10  /* 5 s */
+#define TN_PEERS_AWAITED_TICKS 10 /* 5 s */
 #define TN_PEERS_PING_TICKS 8     /* 4 s: how often a round trip is measured */
 #define TN_PEERS_STRANGERS_MAX 32
 #define TN_PEERS_STRANGER_MS_MIN 10
@@ -175,7 +177,7 @@ struct tn__peers_options {
 int tn__peers_open(struct tn__peers **peers, struct tn__net *net,
                    const struct tn__peers_options *options);
 
-/* Listen for members with higher ids, at one address or several (tn__address_next()). If one of
+/* Listen for other members, at one address or several (tn__address_next()). If one of
  * them is among `advertised`, and others reach the member elsewhere (own_address.h), it listens on
  * all addresses of that port. `others`: the addresses of other members, as far as they are known.
  * Errors: as tn__listener_open(). */

@@ -22,22 +22,23 @@ static void on_redial_bulk(uv_timer_t *timer)
     tn__bulk_dial(timer->data);
 }
 
+bool tn__bulk_is_dialled(const struct peer *peer)
+{
+    return peer->peers->bulk_wanted && !peer->peers->closing && peer->link != NULL &&
+           peer->link->phase == LINK_CONNECTED && tn__stream_is_dialled(peer->link->stream);
+}
+
 static void dial_later(struct peer *peer)
 {
-    struct tn__peers *peers = peer->peers;
-    bool connected = peer->link != NULL && peer->link->phase == LINK_CONNECTED;
-    if (connected && !peers->closing && peer->id < peers->hello.node) {
-        uint64_t wait_ms = tn__peers_back_off_ms(peers, &peer->back_off_step_bulk);
+    if (tn__bulk_is_dialled(peer)) {
+        uint64_t wait_ms = tn__peers_back_off_ms(peer->peers, &peer->back_off_step_bulk);
         uv_timer_start(&peer->redial_bulk, on_redial_bulk, wait_ms, 0);
     }
 }
 
 void tn__bulk_dial(struct peer *peer)
 {
-    struct tn__peers *peers = peer->peers;
-    bool connected = peer->link != NULL && peer->link->phase == LINK_CONNECTED;
-    if (!peers->bulk_wanted || peers->closing || !connected || peer->bulk != NULL ||
-        peer->id > peers->hello.node) {
+    if (!tn__bulk_is_dialled(peer) || peer->bulk != NULL) {
         return;
     }
     peer->bulk = tn__link_dial(peer, TN_CHANNEL_BULK);

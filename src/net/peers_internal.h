@@ -61,6 +61,7 @@ struct peer {
     uint32_t back_off_step_bulk;
     uint32_t outage_ticks;      /* since `link` was last settled (peers_outage.c) */
     uint32_t bulk_outage_ticks; /* the same for `bulk`, while this node dials it */
+    uint32_t awaited_ticks;     /* since this node began to wait for the member's dial */
     bool was_reached;           /* the last connection that has ended was made, by a dial */
     bool needs_tls;             /* it has refused a connection without TLS, and not ended since */
     bool bulk_told;             /* that the bulk connection cannot be made was logged */
@@ -117,7 +118,6 @@ struct tn__peers {
     uint32_t messages_unsaid;
     uint32_t ticks_count;
     uint32_t other_cluster_tick; /* no message about another cluster before this one */
-    uint32_t lonely_ticks;       /* without any connection */
     uint8_t report_nonce[TN_REPORT_CODE_BYTES]; /* for the reporters of other members */
     uint64_t waits_count; /* how often a new connection had to wait for a place */
     struct link *strangers[TN_PEERS_STRANGERS_MAX];
@@ -179,6 +179,7 @@ void tn__link_connected(struct link *link);
  * member whose control connection is gone ends with it. */
 void tn__bulk_forget(struct link *link, enum tn_member_state state, int error, const char *why);
 void tn__bulk_connected(struct link *link);
+bool tn__bulk_is_dialled(const struct peer *peer); /* by the node that has dialled `link` */
 void tn__bulk_dial(struct peer *peer);
 void tn__bulk_end(struct peer *peer);
 

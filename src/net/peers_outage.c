@@ -93,9 +93,8 @@ void tn__peer_count_outage(struct peer *peer)
         return;
     }
     bool is_connected = tn__peers_connected(peers, member);
-    bool dials_bulk = is_connected && peers->bulk_wanted && peer->id < peers->hello.node;
     peer->bulk_outage_ticks =
-        dials_bulk && !is_settled(peer->bulk) ? peer->bulk_outage_ticks + 1 : 0;
+        tn__bulk_is_dialled(peer) && !is_settled(peer->bulk) ? peer->bulk_outage_ticks + 1 : 0;
     peer->outage_ticks = is_settled(peer->link) ? 0 : peer->outage_ticks + 1;
     if (peer->outage_ticks == LASTING_TICKS && !is_connected) {
         warn_of_outage(peer);

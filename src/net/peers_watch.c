@@ -68,24 +68,15 @@ void tn__peer_take_pong(struct peer *peer, uint64_t word)
 
 /* ---- The tick ---------------------------------------------------------------------------- */
 
-/* Ask members that should dial this node, but do not (J10). */
-static void watch_loneliness(struct tn__peers *peers)
+/* Dial a member that should have dialled this node, but has not: see peers.h. */
+static void watch_absence(struct peer *peer)
 {
-    peers->lonely_ticks++;
-    for (uint32_t i = 0; i < peers->members_count; i++) {
-        if (peers->peers[i].link != NULL && peers->peers[i].link->phase == LINK_CONNECTED) {
-            peers->lonely_ticks = 0;
-        }
-    }
-    if (peers->lonely_ticks < TN_PEERS_LONELY_TICKS) {
-        return;
-    }
-    peers->lonely_ticks = 0;
-    for (uint32_t i = 0; i < peers->members_count; i++) {
-        struct peer *peer = &peers->peers[i];
-        if (i != peers->self && peer->id != 0 && peer->is.address_text[0] != '\0') {
-            tn__peer_dial(peer);
-        }
+    bool is_awaited = peer->id > peer->peers->hello.node && peer->is.address_text[0] != '\0' &&
+                      (peer->link == NULL || peer->link->phase != LINK_CONNECTED);
+    peer->awaited_ticks = is_awaited ? peer->awaited_ticks + 1 : 0;
+    if (peer->awaited_ticks == TN_PEERS_AWAITED_TICKS) {
+        peer->awaited_ticks = 0;
+        tn__peer_dial(peer);
     }
 }
 
@@ -101,7 +92,6 @@ void tn__peers_on_tick(uv_timer_t *timer)
         peers->events->on_tick(peers->owner);
     }
     tn__peers_allow_messages(peers);
-    watch_loneliness(peers);
     tn__calls_back_watch(peers);
     for (uint32_t i = 0; i < TN_PEERS_STRANGERS_MAX; i++) {
         if (peers->strangers[i] != NULL) {
@@ -115,6 +105,7 @@ void tn__peers_on_tick(uv_timer_t *timer)
         if (peers->peers[i].bulk != NULL) {
             watch_link(peers->peers[i].bulk);
         }
+        watch_absence(&peers->peers[i]);
         measure(peers, i);
         tn__peer_count_outage(&peers->peers[i]);
     }

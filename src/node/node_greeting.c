@@ -88,6 +88,9 @@ static const char *admission_refused(int error)
     case TN_ERROR_HELD:
         return "a member of this name is there already. Choose another name. If that member is "
                "gone for good, use: tenure members remove NAME";
+    case TN_ERROR_WRONG_MEMBER:
+        return "another member runs at this address. Give the new node an address of its own "
+               "machine: --listen-peer HOST:PORT";
     case TN_ERROR_CONFLICT:
         return "the members that are not in the founders' list (--peers, --initial-cluster) would "
                "be a majority. Restart one member of that list with --initial-cluster-state "

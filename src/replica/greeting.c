@@ -353,12 +353,20 @@ static int check_dialled(const struct tn__greeting *greeting,
     return TN_OK;
 }
 
+/* May a member with a lower id make this connection? Only in place of a missing one. An earlier
+ * release would not dial the bulk connection that belongs to it. */
+static bool may_dial_upward(const struct tn__hello_arrival *arrival)
+{
+    return tn__hello_program(arrival->hello).known >= TN_FEATURE_EITHER_DIALS &&
+           (arrival->control_word == 0 || arrival->hello->connection == TN_CHANNEL_BULK);
+}
+
 /* The other side has dialled. A bulk connection belongs to a control connection of the same run. */
 static int check_dialling(const struct tn__greeting *greeting,
                           const struct tn__hello_arrival *arrival, struct tn__text *why)
 {
     const struct tn__hello *theirs = arrival->hello;
-    if (theirs->node < greeting->hello.node) {
+    if (theirs->node < greeting->hello.node && !may_dial_upward(arrival)) {
         tn__text_add(why, "waiting for %s to connect to %s: the member with the higher id connects",
                      greeting->hello.name, theirs->name);
         return TN_ERROR_BUSY;

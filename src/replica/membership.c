@@ -103,6 +103,19 @@ static bool may_replace(const struct tn__roster *roster, uint32_t place,
             tn__addresses_overlap(roster->addresses[place], newcomer->address));
 }
 
+/* Is this the only address of a connected member? One of several, such as a loopback address, may
+ * be that of each machine. */
+static bool is_in_use(const struct tn__roster *roster, const char *address,
+                      const struct tn__members_view *view)
+{
+    for (uint32_t i = 0; i < roster->count; i++) {
+        if ((view->connected >> i & 1U) != 0 && strcmp(roster->addresses[i], address) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* G1: do the lists allow these voters? */
 static bool keeps_lists(const struct tn__roster *from, const struct tn__members_view *view,
                         tn_member_set voters)
@@ -152,6 +165,9 @@ int tn__members_admit(const struct tn__roster *from, const struct tn__newcomer *
     }
     if (replaces && (view->needed >> former & 1U) != 0) {
         return TN_ERROR_ONLY_COPY;
+    }
+    if (is_in_use(from, newcomer->address, view)) {
+        return TN_ERROR_WRONG_MEMBER;
     }
     uint32_t place = find_place(from, view->places);
     if (place == TN_MEMBERS_MAX || from->last_id + 1 >= TN_NODE_ID_MAX /* TN_HELLO_NEWCOMER */) {

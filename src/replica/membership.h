@@ -84,7 +84,8 @@ struct tn__members_view {
  * to a member that is lost, that one leaves. Errors: TN_ERROR_HELD (the name is in use),
  * TN_ERROR_FULL (no place or no id is free), TN_ERROR_INVALID (no valid name or address),
  * TN_ERROR_CONFLICT (with it a list of members would be outvoted), TN_ERROR_LAST_VOTER (witnesses
- * would be a majority), TN_ERROR_ONLY_COPY (the member of its name is needed). */
+ * would be a majority), TN_ERROR_ONLY_COPY (the member of its name is needed),
+ * TN_ERROR_WRONG_MEMBER (a connected member has its address). */
 int tn__members_admit(const struct tn__roster *from, const struct tn__newcomer *newcomer,
                       const struct tn__members_view *view, struct tn__roster *to);
 

@@ -19,6 +19,7 @@ folder = pathlib.Path(tempfile.mkdtemp(prefix="starts-"))
 NAMES = ("a", "b", "c")
 PEER = dict(zip(NAMES, cluster.free_ports(3)))
 CLIENT = dict(zip(NAMES, cluster.free_ports(3)))
+LARGE = "x" * 100000
 running = {}
 
 
@@ -65,6 +66,11 @@ def members(name):
     return {member["name"]: member for member in listed}
 
 
+def peer_urls():
+    listed = json.loads(ask("a", "/v3/cluster/member/list", {})[1])
+    return [member["peerURLs"] for member in listed.get("members", [])]
+
+
 def is_whole():
     return all([member["may_stop"] for member in members(name).values()] == [True] * 3
                for name in NAMES)
@@ -83,12 +89,36 @@ def test_founding():
     suite.check("files_of_others_do_not_keep_a_member_from_joining", wait_for(is_whole), log("b"))
     suite.check("a_key_is_written", wait_for(lambda: tenure("a", "put", "key", "kept")[0] == 0))
     wanted = [f"http://127.0.0.{host}:{PEER['b']}" for host in (1, 2, 9)]
-    suite.check("the_member_list_has_all_peer_urls", wait_for(lambda: wanted in [
-        member["peerURLs"]
-        for member in json.loads(ask("a", "/v3/cluster/member/list", {})[1])["members"]]))
+    suite.check("the_member_list_has_all_peer_urls", wait_for(lambda: wanted in peer_urls()))
     status, text = ask("a", "/v3/cluster/member/add",
                        {"peerURLs": ["http://127.0.0.8:1", wanted[1]]})
     suite.check("no_address_is_given_twice", status != 200 and "already exists" in text, text)
+
+
+def test_new_addresses():
+    """Nobody can dial a member that has moved, and the founder has the lowest id."""
+    for name, port in zip("ab", cluster.free_ports(2)):
+        stop(name)
+        PEER[name] = port
+        start(name)
+        suite.check(f"{name}_is_found_at_a_new_address", wait_for(lambda: is_whole() and all(
+            f":{port}" in members(other).get(name, {}).get("address", "") for other in NAMES)),
+            log(name))
+        suite.check(f"{name}_replicates_from_there", tenure(name, "put", name, LARGE)[0] == 0
+                    and all(LARGE in tenure(other, "get", name)[1] for other in NAMES), log(name))
+
+
+def test_address_of_another_member():
+    PEER["d"], CLIENT["d"] = cluster.free_ports(2)
+    stop("c")
+    start("c", "--advertise-peer", f"127.0.0.1:{PEER['c']}")
+    wait_for(lambda: is_whole() and [f"http://127.0.0.1:{PEER['c']}"] in peer_urls())
+    start("d", "--advertise-peer", f"127.0.0.1:{PEER['c']}")
+    suite.check("a_newcomer_with_the_address_of_a_member_is_refused",
+                wait_for(lambda: "runs at this address" in log("d")) and "d" not in members("a"),
+                log("d"))
+    stop("d")
+    del PEER["d"]
 
 
 def test_founder_set_up_again():
@@ -169,6 +199,8 @@ def test_two_directories():
 
 def main():
     test_founding()
+    test_new_addresses()
+    test_address_of_another_member()
     test_founder_set_up_again()
     test_health()
     test_old_copy()

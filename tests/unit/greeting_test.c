@@ -220,9 +220,31 @@ static void the_member_with_the_higher_id_makes_the_connections(void **state)
     assert_int_equal(answer.error, TN_OK);
     struct tn__hello ours = hello_with_tables(3);
     tn__greeting_init(&greeting, &ours, none, false);
+    theirs.connection = TN_CHANNEL_CONTROL;
     tn__greeting_answer(&greeting, &arrival, &answer);
     assert_int_equal(answer.error, TN_ERROR_BUSY);
     assert_non_null(strstr(answer.why, "the member with the higher id"));
+}
+
+static void a_member_with_a_lower_id_makes_the_connections_that_are_missing(void **state)
+{
+    (void)state;
+    struct tn__hello ours = hello_with_tables(3);
+    struct tn__hello theirs = hello_with_tables(2);
+    struct tn__hello_arrival arrival = {.hello = &theirs, .dialled = TN_HELLO_NO_MEMBER};
+    tn__greeting_init(&greeting, &ours, none, false);
+    theirs.version_max = tn__protocol_of_level(TN_FEATURE_EITHER_DIALS - 1);
+    tn__greeting_answer(&greeting, &arrival, &answer);
+    assert_int_equal(answer.error, TN_ERROR_BUSY);
+    theirs.version_max = tn__protocol_of_level(TN_FEATURE_EITHER_DIALS);
+    tn__greeting_answer(&greeting, &arrival, &answer);
+    assert_int_equal(answer.error, TN_OK);
+    arrival.control_word = theirs.restart_word;
+    tn__greeting_answer(&greeting, &arrival, &answer);
+    assert_int_equal(answer.error, TN_ERROR_BUSY);
+    theirs.connection = TN_CHANNEL_BULK;
+    tn__greeting_answer(&greeting, &arrival, &answer);
+    assert_int_equal(answer.error, TN_OK);
 }
 
 static void a_newcomer_without_proof_must_be_the_process_at_its_address(void **state)
@@ -456,6 +478,8 @@ int main(void)
         cmocka_unit_test_setup(names_that_are_too_long_for_a_refusal_are_counted, setup),
         cmocka_unit_test_setup(a_member_that_answers_in_place_of_another_is_refused, setup),
         cmocka_unit_test_setup(the_member_with_the_higher_id_makes_the_connections, setup),
+        cmocka_unit_test_setup(a_member_with_a_lower_id_makes_the_connections_that_are_missing,
+                               setup),
         cmocka_unit_test_setup(a_newcomer_without_proof_must_be_the_process_at_its_address, setup),
         cmocka_unit_test_setup(G1_a_restored_directory_joins_only_the_cluster_that_names_it, setup),
         cmocka_unit_test_setup(a_certificate_of_another_makes_a_stranger, setup),

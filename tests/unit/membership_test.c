@@ -94,6 +94,19 @@ static void a_name_is_given_to_another_node_only_if_its_member_is_gone(void **st
     assert_true(tn__roster_is_replaced(&next, 2));
 }
 
+static void an_address_is_given_to_another_node_only_if_its_member_is_not_connected(void **state)
+{
+    (void)state;
+    struct tn__roster three = founded_by(3);
+    const struct tn__members_view all = {.connected = 7, .places = TN_MEMBERS_MAX};
+    const struct tn__members_view without_c = {.connected = 3, .places = TN_MEMBERS_MAX};
+    struct tn__roster next;
+    assert_int_equal(admit(&three, "d", "host-2:1", 7, &all, &next), TN_ERROR_WRONG_MEMBER);
+    assert_int_equal(admit(&three, "d", "host-2:1", 7, &without_c, &next), TN_OK);
+    snprintf(three.addresses[2], sizeof(three.addresses[2]), "localhost:1,host-2:1");
+    assert_int_equal(admit(&three, "d", "localhost:1", 7, &all, &next), TN_OK);
+}
+
 static void the_last_voter_stays_and_so_does_one_without_whom_there_is_no_majority(void **state)
 {
     (void)state;
@@ -553,6 +566,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_newcomer_gets_an_id_of_its_own_and_learns),
         cmocka_unit_test(a_name_is_given_to_another_node_only_if_its_member_is_gone),
+        cmocka_unit_test(an_address_is_given_to_another_node_only_if_its_member_is_not_connected),
         cmocka_unit_test(the_last_voter_stays_and_so_does_one_without_whom_there_is_no_majority),
         cmocka_unit_test(J1_the_voters_change_one_by_one_in_the_order_that_keeps_a_majority),
         cmocka_unit_test(G3_a_lone_voter_gets_a_second_one_together_with_a_third),
