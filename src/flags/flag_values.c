@@ -190,8 +190,8 @@ bool tn__flag_parse_word(const char *text, char *why)
     }
     if (!valid) {
         snprintf(why, TN_FLAG_WHY_BYTES,
-                 "\"%.80s\" is not a name; 1 to %d letters, digits, dots, dashes and underscores "
-                 "are",
+                 "\"%.80s\" is not a name. Use 1 to %d letters, digits, dots, dashes and "
+                 "underscores",
                  text, TN_MEMBER_NAME_BYTES_MAX);
     }
     return valid;

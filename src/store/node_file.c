@@ -485,7 +485,7 @@ static int check_owner(const struct tn__node_file_options *options,
     tn__text_add(
         why,
         "data directory %s belongs to member %s, this is %s: give each node a directory of "
-        "its own",
+        "its own. If the name is right and nothing in the directory is needed, move it aside",
         options->path, former, own);
     return TN_ERROR_NOT_EMPTY;
 }
