@@ -29,22 +29,30 @@ rm -rf "$build/release" "$scratch"
 trap 'rm -rf "$scratch"' EXIT
 out=$scratch/release
 programs=$scratch/$binary
-mkdir -p "$out" "$programs/licences"
+manual=$programs/share/doc/tenure
+mkdir -p "$out"
 
 tools/source_archive.sh "tenure-$version" >"$out/tenure-$version.tar.gz"
 cp "$build"/deb/*_"$version"-*.deb packaging/compose.yaml "$out/"
 
+# What `make install` puts below /usr/local, with the static programs, and without the library.
+DESTDIR=$scratch/installed cmake --install "$build" --prefix /usr/local >/dev/null
+mkdir -p "$programs"/{bin,lib}
+mv "$scratch/installed/usr/local/lib/systemd" "$programs/lib/"
+mv "$scratch/installed/usr/local/share" "$programs/"
+find "$programs/share" -name 'tenure-sim.*' -delete
 for program in tenured tenure; do
-    strip -o "$programs/$program" "$build/static/$program"
+    strip -o "$programs/bin/$program" "$build/static/$program"
 done
-cp LICENSE "$programs/licences/tenure"
+cp -r README.md docs "$manual/"
+mkdir "$manual/licences"
 for package in "${LINKED[@]}"; do
-    cp "/usr/share/doc/$package/copyright" "$programs/licences/${package%-dev}"
+    cp "/usr/share/doc/$package/copyright" "$manual/licences/${package%-dev}"
 done
 tar -c -C "$scratch" --sort name --owner 0 --group 0 --numeric-owner \
     --mtime "@$SOURCE_DATE_EPOCH" "$binary" | gzip -9 -n >"$out/$binary.tar.gz"
 
-tools/image.sh "$programs" "$version" "$out/$binary"
+tools/image.sh "$programs/bin" "$version" "$out/$binary"
 
 (cd "$out" && sha256sum -- *) >"$scratch/SHA256SUMS"
 mv "$scratch/SHA256SUMS" "$out/"

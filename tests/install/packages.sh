@@ -49,9 +49,9 @@ installs() {
         ! find "$root/etc/systemd" -name 'tenured.service' | grep .
 }
 
-has_the_manual() {
-    diff -r "$source/docs" "$root/usr/share/doc/tenure/docs" &&
-        cmp "$source/README.md" "$root/usr/share/doc/tenure/README.md"
+has_the_manual() { # but for the paths, which release.sh checks
+    diff -r -I /usr/ "$source/docs" "$root/usr/share/doc/tenure/docs" &&
+        diff -I /usr/ "$source/README.md" "$root/usr/share/doc/tenure/README.md"
 }
 
 # Each line is a comment, and each variable in it is an option of the server.

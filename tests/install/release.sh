@@ -42,12 +42,33 @@ checksums_match_and_cover_each_file() {
 }
 
 static_programs_run_the_readme() {
-    tar -x -f "$release/$binary.tar.gz" && runs_the_readme "$binary/tenured" "$binary/tenure"
+    tar -x -f "$release/$binary.tar.gz" &&
+        runs_the_readme "$binary/bin/tenured" "$binary/bin/tenure"
+}
+
+has_the_named_files() { # has_the_named_files PREFIX FOLDER: those below PREFIX in operations.md
+    local files file
+    files=$(grep -o -E "$1/(share/[^ \`]*[a-z]|bin/tenure\b)" \
+        "$2/share/doc/tenure/docs/operations.md") || return 1
+    for file in $files; do
+        ls "$2${file#"$1"}" || return 1
+    done
+}
+
+static_archive_has_what_the_manual_needs() {
+    has_the_named_files /usr/local "$binary" && ls "$binary/share/man/man8/tenured.8" &&
+        grep '^ExecStart=/usr/local/bin/tenured ' "$binary/lib/systemd/system/tenured.service"
 }
 
 programs_of_the_package_run_the_readme() {
     dpkg-deb -x "$release"/tenure_*.deb package &&
         runs_the_readme package/usr/bin/tenured package/usr/bin/tenure
+}
+
+package_has_what_its_manual_needs() {
+    local manual=package/usr/share/doc/tenure
+    has_the_named_files /usr package/usr && ls $manual/CHANGELOG.md $manual/packaging/compose.yaml &&
+        ! grep -E '/usr/local/(share|bin/tenure )' $manual/README.md $manual/docs/operations.md
 }
 
 programs_of_the_image_run_the_readme() {
@@ -83,7 +104,9 @@ source_archive_makes_itself_again() {
 
 check checksums_match_and_cover_each_file
 check static_programs_run_the_readme
+check static_archive_has_what_the_manual_needs
 check programs_of_the_package_run_the_readme
+check package_has_what_its_manual_needs
 check programs_of_the_image_run_the_readme
 check docker_archive_has_the_same_image
 check compose_file_forms_a_cluster
