@@ -43,6 +43,7 @@ static struct cluster cluster;
 static struct member members[MEMBERS];
 static struct tn_state_machine inner;
 static _Atomic uint32_t answers;
+static _Atomic uint64_t first_slot; /* of these answers */
 static char why[512];
 
 static int commit(void *data, uint32_t group, uint64_t slot)
@@ -144,6 +145,9 @@ static int end(void **state)
 static void on_answer(void *data, const struct tn_proposal_result *result)
 {
     (void)data;
+    if (answers == 0) {
+        first_slot = result->slot;
+    }
     answers += result->error == TN_OK;
 }
 
@@ -187,18 +191,18 @@ static void no_result_goes_out_while_commit_returns(int error, const char *messa
 {
     make(1);
     add(1);
-    uint64_t executed = status_of(0).executed;
     members[0].commit_error = error;
     propose(100);
     cluster_await_log(&cluster, 0, message);
     assert_int_equal(tn_group_read_wait(members[0].group, TN_READ_LATEST, TN_SECOND / 10, NULL),
                      TN_ERROR_TIMEOUT);
     assert_int_equal(answers, 0);
-    assert_int_equal(status_of(0).executed, executed);
+    uint64_t executed = status_of(0).executed; /* the group's own records may have slots, too */
     assert_int_equal(status_of(0).stalled, 1);
     members[0].commits = 0;
     members[0].commit_error = TN_OK;
     AWAIT(answers == 100);
+    assert_int_equal(executed, first_slot - 1);
     assert_int_equal(balance_at(0), 101);
     assert_true(members[0].commits < 50);
 }
