@@ -67,7 +67,7 @@ programs_of_the_package_run_the_readme() {
 
 package_has_what_its_manual_needs() {
     local manual=package/usr/share/doc/tenure
-    has_the_named_files /usr package/usr && ls $manual/CHANGELOG.md $manual/packaging/compose.yaml &&
+    has_the_named_files /usr package/usr && ls $manual/{CHANGELOG.md,packaging/compose.yaml} &&
         ! grep -E '/usr/local/(share|bin/tenure )' $manual/README.md $manual/docs/operations.md
 }
 
