@@ -113,6 +113,7 @@ ALLOWED_UNDEFINED = re.compile(
     r"(mem|str)\w+|v?snprintf|abort|__stack_chk_fail|__\w+_chk|_GLOBAL_OFFSET_TABLE_"
     r"|__(u?div|u?mod|mul|cmp|ashl|lshr|ashr|ctz|clz|popcount|bswap|parity)\w*[sdt]i\d"
     r"|__cpu_(model|features2|indicator_init)|getauxval"
+    r"|bcmp"  # clang makes it of memcmp() == 0
     r"|http_parser_\w+|http_(method|errno|status|should|body)_\w+|tn__assert_failed")
 
 # ---- rules of the lease protocol: each is named where it is kept and where it is tested

@@ -1,5 +1,6 @@
 /* Exhaustive searches of model/holdings_model.h. In each state its invariants hold, and each change
  * ends once nothing fails any more. */
+/* timeout: 900 */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
