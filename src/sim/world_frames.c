@@ -255,8 +255,8 @@ bool tn__world_greet(struct tn__world *world, uint32_t index, uint32_t other)
     if ((dials->greeted >> other & 1U) != 0) {
         return true;
     }
-    /* The higher id dials. If it does not know the other one, that one dials: it has no connections
-     * then, and asks everybody. */
+    /* The higher id dials. If it does not know the other one, that one dials, as it has waited
+     * in vain (net/peers.h). */
     if (dials->id > dialled->id ? index_of(dials, dialled) == TN_HELLO_NO_MEMBER
                                 : index_of(dialled, dials) != TN_HELLO_NO_MEMBER) {
         struct tn__world_process *process = dials;
