@@ -47,6 +47,7 @@ ERRORS = {
     "recv": [errno.ECONNRESET],
 }
 STEPS = {"s": "start", "w": "write", "c": "checkpoint", "t": "transfer", "e": "stop"}
+MIB = 1 << 20
 PATIENCE = 40.0  # a store that can't be opened is tried again after 5 s
 LAST_WORDS = re.compile(r"^\S+ error +\S+: \w|^tenured?: \w", re.MULTILINE)
 
@@ -194,11 +195,25 @@ class Stage:
         self.ask(index, "/v3/kv/put", {"key": encode(key), "value": encode(value)})
         self.acknowledged[key] = value
 
+    def pad_log(self, index, size):
+        """Grows the log but not the store, by a transaction whose large branch is not taken."""
+        branch = [{"request_put": {"key": encode("never"), "value": encode("x" * size)}}]
+        self.ask(index, "/v3/kv/txn", {"failure": branch})
+
     def lengthen_log(self, index, mebibytes):
-        """Grows the log but not the store, by transactions whose large branch is not taken."""
-        branch = [{"request_put": {"key": encode("never"), "value": encode("x" * (1 << 20))}}]
         for _ in range(mebibytes):
-            self.ask(index, "/v3/kv/txn", {"failure": branch})
+            self.pad_log(index, MIB)
+
+    def lengthen_log_to(self, index, mebibytes):
+        """A member that stalls may propose a value again, so the log grows by more than was sent.
+        Hence its length is read from the member, and the last values are small."""
+        for _ in range(4 * mebibytes):
+            (store,) = json.loads(self.ask(index, "/v1/groups"))["groups"]
+            missing = mebibytes * MIB - store["log_bytes"]
+            if missing <= 0:
+                return
+            self.pad_log(index, min(MIB, (missing + MIB) // 8))
+        raise Wrong(f"the log of n{index} does not grow to {mebibytes} MiB")
 
     def add_slots(self, index, count):
         connection = http.client.HTTPConnection(self.clients[index], timeout=PATIENCE)

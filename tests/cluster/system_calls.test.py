@@ -60,7 +60,7 @@ def nearly_a_checkpoint(stage):
     tool("init", "--name", "n0", "--data-dir", stage.data(0))
     stage.start(0, *founder(stage))
     stage.put(0, 200000)
-    stage.lengthen_log(0, 62)
+    stage.lengthen_log_to(0, 62)
     stage.add_slots(0, 4200)
     stage.put(0)
     stage.stop(0)
