@@ -288,7 +288,7 @@ static const uint8_t all_keys[] = {0, 0, 0, 0, 6, 0x0a, 1, 0, 0x12, 1, 0};
 static int start(void **state)
 {
     static char body[LONG_BYTES + 64];
-    (void)client_port_start_store(state);
+    (void)client_port_start_store_lasting(state);
     for (uint32_t i = 0; i < KEYS_COUNT; i++) {
         int length = snprintf(body, sizeof(body), "{\"key\":\"%04u\",\"value\":\"", i);
         memset(body + length, 'A', LONG_BYTES);

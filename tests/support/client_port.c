@@ -74,6 +74,14 @@ int client_port_start_store(void **state)
     return 0;
 }
 
+int client_port_start_store_lasting(void **state)
+{
+    (void)state;
+    start(1, true, true);
+    client_port_await_store(0);
+    return 0;
+}
+
 int client_port_start_three_stores(void **state)
 {
     (void)state;

@@ -17,6 +17,7 @@ int client_port_start_three(void **state);
 int client_port_start_three_lasting(void **state); /* see cluster_lengthen_leases() */
 /* The same with key-value stores, which can be used when this returns. */
 int client_port_start_store(void **state);
+int client_port_start_store_lasting(void **state);
 int client_port_start_three_stores(void **state);
 int client_port_end(void **state);
 
