@@ -229,6 +229,7 @@ static enum tn__etcd_input next(struct tn__etcd_call *call, const struct tn__etc
     struct tn__span bytes = {own->in.bytes + own->in_at + TN__GRPC_PREFIX_BYTES, prefix.length};
     size_t length = TN__GRPC_PREFIX_BYTES + (size_t)prefix.length;
     own->in_at += length;
+    tn__grpc_set_receiving(own, tn__grpc_is_receiving(own));
     call->service->counters.received_bytes += length;
     call->account.usage.of[TN_MEASURE_RECEIVED] += length;
     (void)nghttp2_session_consume_stream(own->grpc->session, own->id, length);
@@ -469,6 +470,7 @@ static void leave(struct tn__etcd_call *call)
     struct tn__grpc *grpc = own->grpc;
     unqueue(own);
     end_command(own);
+    tn__grpc_set_receiving(own, false);
     tn__etcd_unlink(&own->port);
     grpc->bytes -= own->bytes;
     (void)tn__api_hold(grpc->connection, &grpc->blocks, grpc->bytes);
@@ -526,6 +528,7 @@ void tn__grpc_feed(struct tn__grpc_call *own, const uint8_t *bytes, size_t lengt
     if (make_room(&own->port.call, &own->in, length)) {
         memcpy(own->in.bytes + own->in.length, bytes, length);
         own->in.length += length;
+        tn__grpc_set_receiving(own, tn__grpc_is_receiving(own));
     }
     if (!own->is_begun) {
         struct tn__etcd_call *call = &own->port.call;

@@ -59,6 +59,8 @@ struct tn__grpc_call {
     bool has_news;   /* `in` may have what the family has not seen */
     bool is_begun;   /* the family has the call */
     bool is_command; /* it is counted in grpc->commands_count */
+    struct tn__grpc_call *receiving_next;
+    struct tn__grpc_call **receiving_at; /* what points to it in grpc->receiving; NULL: nothing */
 
     /* Messages out. */
     bool has_head;   /* the response was submitted */
@@ -85,6 +87,8 @@ struct tn__grpc {
     struct tn__exchange *exchanges;
     struct tn__grpc_call *first; /* of the calls that have work */
     struct tn__grpc_call *last;
+    /* The calls that had a part of a message when their input last changed. */
+    struct tn__grpc_call *receiving;
     size_t bytes;               /* held for all calls */
     uint32_t blocks;            /* TN_API_BLOCK_BYTES each, that they are counted with */
     uint32_t commands_count;    /* calls that end with their command or read */
@@ -112,6 +116,9 @@ void tn__grpc_take_turn(struct tn__grpc *grpc);
 
 /* etcd_windows.c. What a client may send ahead, on a stream and on the connection. */
 uint32_t tn__grpc_wide_window(const struct tn__grpc *grpc);
+
+/* Add the call to grpc->receiving, or remove it. It may be so already. */
+void tn__grpc_set_receiving(struct tn__grpc_call *own, bool is_receiving);
 
 /* Call after the connection's bytes or calls were served. */
 void tn__grpc_adjust_windows(struct tn__grpc *grpc);

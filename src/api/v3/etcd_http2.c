@@ -513,6 +513,7 @@ void tn__grpc_gone(struct tn__connection *connection)
 {
     if (connection->grpc != NULL) {
         tn_assert(connection->calls == NULL && connection->grpc->bytes == 0);
+        tn_assert(connection->grpc->receiving == NULL);
         while (connection->grpc->exchanges != NULL) {
             tn__exchange_free(connection->grpc->exchanges);
         }

@@ -27,14 +27,33 @@ uint32_t tn__grpc_wide_window(const struct tn__grpc *grpc)
     return 2 * (grpc->message_bytes_max + TN_GRPC_SPARE_BYTES);
 }
 
-/* The oldest call that has received only a part of its next message. NULL: there is none. */
+void tn__grpc_set_receiving(struct tn__grpc_call *own, bool is_receiving)
+{
+    if (is_receiving && own->receiving_at == NULL) {
+        own->receiving_at = &own->grpc->receiving;
+        own->receiving_next = own->grpc->receiving;
+        if (own->receiving_next != NULL) {
+            own->receiving_next->receiving_at = &own->receiving_next;
+        }
+        own->grpc->receiving = own;
+    } else if (!is_receiving && own->receiving_at != NULL) {
+        *own->receiving_at = own->receiving_next;
+        if (own->receiving_next != NULL) {
+            own->receiving_next->receiving_at = own->receiving_at;
+        }
+        own->receiving_at = NULL;
+    }
+}
+
+/* The oldest call that has received only a part of its next message. NULL: there is none. It is
+ * asked for after each turn, so it must not look at the calls that only wait. */
 static const struct tn__grpc_call *oldest_receiving(const struct tn__grpc *grpc)
 {
     const struct tn__grpc_call *oldest = NULL;
-    for (const struct tn__etcd_port_call *port = grpc->connection->calls; port != NULL;
-         port = port->next) { /* the newest is first */
-        const struct tn__grpc_call *own = (const void *)port;
-        oldest = port->call.form->is_grpc && tn__grpc_is_receiving(own) ? own : oldest;
+    for (const struct tn__grpc_call *own = grpc->receiving; own != NULL;
+         own = own->receiving_next) {
+        bool is_older = oldest == NULL || own->id < oldest->id;
+        oldest = is_older && tn__grpc_is_receiving(own) ? own : oldest;
     }
     return oldest;
 }
