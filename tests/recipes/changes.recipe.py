@@ -78,13 +78,14 @@ def the_service_ends_when_tenure_itself_is_killed(world):
 
 @OPERATIONS.tests("Changing a peer address")
 def a_member_gets_a_new_address(world):
-    host = world.members[1]
-    hosts.ip_batch(["address add 10.0.0.102/24 dev eth0"], host.prefix)
-    world.set(host, OPERATIONS.inline("TENURED_LISTEN_PEER"), "10.0.0.102:2380")
-    world.restart(host)
-    for other in world.members:
-        eventually(f"{other.name} knows the address",
-                   lambda: "10.0.0.102:2380" in world.sh(other, "tenure members"))
+    """Also the founder, which has the lowest id and so waits to be dialled."""
+    for host, address in zip(world.members, ("10.0.0.101", "10.0.0.102")):
+        hosts.ip_batch([f"address add {address}/24 dev eth0"], host.prefix)
+        world.set(host, OPERATIONS.inline("TENURED_LISTEN_PEER"), f"{address}:2380")
+        world.restart(host)
+        for other in world.members:
+            eventually(f"{other.name} knows the address {address}",
+                       lambda: f"{address}:2380" in world.sh(other, "tenure members"))
 
 
 @OPERATIONS.tests("Adding and removing members")
