@@ -46,6 +46,7 @@ TIMEOUT_SECONDS = 300
 REPEATED_COMMENTS_MAX = 8
 SANITIZED_SLOWNESS = 4  # at most: for timeouts
 SANITIZED_COST = 2  # on average, since a script and the kernel compute no slower: for the order
+THREAD_SANITIZED_COST = 8  # with less, so many programs run at once that their leases run out
 PROCESSORS = len(os.sched_getaffinity(0))
 LOAD_OF_PROCESSOR = 1.25  # above 1, so that no processor is idle while a program waits
 QUIET_LOAD_OF_PROCESSOR = 0.5
@@ -173,11 +174,11 @@ def discover(source, build):
     return programs, stale
 
 
-def is_sanitized(build):
+def sanitizers_of(build):
     cache = build / "CMakeCache.txt"
-    if not cache.exists():
-        return False
-    return re.search(r"^TN_SANITIZE:\w+=(.+)$", cache.read_text(), re.MULTILINE) is not None
+    text = cache.read_text() if cache.exists() else ""
+    found = re.search(r"^TN_SANITIZE:\w+=(.+)$", text, re.MULTILINE)
+    return found[1].split(",") if found else []
 
 
 def alive_in_group(group):
@@ -264,7 +265,7 @@ class Runner:
         self.started = []  # the programs of the threads that have not
         self.costs = {}  # measured, of the programs that have passed
         self.prefix = own_network()
-        self.slowness = SANITIZED_SLOWNESS if is_sanitized(self.build) else 1
+        self.slowness = SANITIZED_SLOWNESS if sanitizers_of(self.build) else 1
         self.passed = self.failed = self.skipped = 0
         self.failures = []  # lines that are repeated at the end of the run
 
@@ -460,14 +461,16 @@ def main():
     except test_plan.BadPlan as why:
         print(f"{why}\n0 passed, 1 failed, 0 skipped")
         return 1
+    sanitizers = sanitizers_of(runner.build)
+    factor = THREAD_SANITIZED_COST if "thread" in sanitizers else \
+        SANITIZED_COST if sanitizers else 1
     for program in programs:
         if program.plain and sets[program.name] == "ci-asan":
             sets[program.name] = "ci"  # no sanitizer can run it
-        program.cost = costs.get(program.name, program.cost).slowed(
-            min(runner.slowness, SANITIZED_COST))
+        program.cost = costs.get(program.name, program.cost).slowed(factor)
     programs = [p for p in programs if selected(p.name, arguments.only)
                 and sets[p.name] in (arguments.set or test_plan.SETS)]
-    if is_sanitized(runner.build):
+    if sanitizers:
         for program in programs:
             if program.plain:
                 runner.skip(program, "only for a build without sanitizers")
