@@ -453,6 +453,8 @@ static void a_thousand_names_share_frames(void **state)
     (void)state;
     struct cluster cluster;
     cluster_make(&cluster, 3, "127.0.0.1");
+    /* With short leases, the renewals alone need more than one processor under ThreadSanitizer. */
+    cluster.table.options.proposer_ns = CLUSTER_LASTING_NS;
     cluster_start_all(&cluster);
     enum { NAMES = 1000 };
     static struct tn_node_lease *leases[NAMES];
