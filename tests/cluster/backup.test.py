@@ -24,6 +24,9 @@ from cluster import TENURE, TENURED, last_object, run, wait_for  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="backup-"))
 FILE = SCRATCH / "store.backup"
+KEY = SCRATCH / "key"  # written once: a member that starts must not find it empty
+KEY.write_text("a secret of more than sixteen bytes\n")
+KEY.chmod(0o600)
 suite = tap.Suite()
 
 
@@ -45,14 +48,11 @@ class Member:
         return f"127.0.0.1:{self.client}"
 
     def start(self, *flags):
-        key = SCRATCH / "key"
-        key.write_text("a secret of more than sixteen bytes\n")
-        key.chmod(0o600)
         with open(SCRATCH / f"{self.name}.log", "a") as log:
             self.process = cluster.start(
                 [TENURED, "--name", self.name, "--data-dir", str(SCRATCH / self.name), "--lease",
                  "1s", "--listen-peer", f"127.0.0.1:{self.peer}", "--listen-client", self.endpoint,
-                 "--cluster-key-file", str(key), *self.flags, *flags], stdout=log, stderr=log)
+                 "--cluster-key-file", str(KEY), *self.flags, *flags], stdout=log, stderr=log)
         return self
 
     def stop(self):
