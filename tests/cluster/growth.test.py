@@ -33,6 +33,7 @@ import increments  # noqa: E402
 import tap  # noqa: E402
 import tenures  # noqa: E402
 from cluster import TENURE, wait_for  # noqa: E402
+from etcd_servers import ask  # noqa: E402
 
 ROUNDS = int(os.environ.get("ROUNDS") or 0)
 SEED = int(os.environ.get("SEED") or int.from_bytes(os.urandom(3), "little"))
@@ -223,15 +224,21 @@ def loses_its_disk(world):
                     CHANGE_SECONDS)
     suite.check("a_wiped_member_comes_back_with_another_id", back, world.machines.log(name))
     world.settle("a_wiped_member_votes_again")
+    # It is listed as a voter before it votes in the store's log, and refuses reads in between.
+    url = f"http://{world.machines.endpoints(name)}"
+    ready = wait_for(lambda: ask(f"{url}/readyz")[0] == 200, CHANGE_SECONDS)
+    status, text = ask(f"{url}/v3/kv/range", {"key": "AAAA"})
+    suite.check("a_wiped_member_serves_when_it_is_ready", ready and status == 200,
+                text + world.machines.log(name))
 
 
 def hashes(world):
     """What each member has at the newest revision."""
-    def ask(name, revision):
+    def hashkv(name, revision):
         return growing.ask(world.machines.clients[name], "/v3/maintenance/hashkv",
                            {"revision": revision}) or {}
-    newest = ask(world.members[0], "0").get("hash_revision", "0")
-    return {name: ask(name, newest).get("hash") for name in world.members}
+    newest = hashkv(world.members[0], "0").get("hash_revision", "0")
+    return {name: hashkv(name, newest).get("hash") for name in world.members}
 
 
 def judge(world):
