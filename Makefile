@@ -61,7 +61,7 @@ test: $(if $(ONLY),setup,build) ## the quick set of tests; ONLY=pattern: some of
 	@tools/unpack.sh nginx || true
 	@$(TEST) --build build $(SETS:%=--set %)
 
-long: ## all that make test and .ci/run leave out; goes on where it was stopped. ONLY=steps
+long: setup ## all that make test and .ci/run leave out; goes on where it was stopped. ONLY=steps
 	@python3 tools/long.py $(ONLY)
 
 bench: setup ## measure locks, logs and the store; ONLY=tables: write docs/performance.md

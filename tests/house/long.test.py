@@ -62,6 +62,10 @@ def main():
 
 
 suite = tap.Suite()
+commands = subprocess.run(["make", "--dry-run", "long"], cwd=long.ROOT, check=True, text=True,
+                          stdout=subprocess.PIPE).stdout
+suite.check("long_installs_python_before_it_needs_it",
+            "tools/setup.sh" in commands.partition("python3")[0], commands)
 signal.signal(signal.SIGINT, signal.default_int_handler)
 if shutil.which("git"):
     with tempfile.TemporaryDirectory() as folder:
