@@ -9,8 +9,11 @@
 /* The highest node id. An id is the low 16 bits of a ballot counter, and 0 means no node. */
 #define TN_NODE_ID_MAX 65535
 
-/* Bytes of the name of a lock or lease: enough for a short path, or a UUID with a prefix. */
+/* Bytes of the name of a lease: enough for a short path, or a UUID with a prefix. */
 #define TN_NAME_BYTES_MAX 64
+
+/* Bytes of the name of a lock, in the HTTP API, the tool and the Python client. */
+#define TN_LOCK_NAME_BYTES_MAX 1024
 
 /* Bytes of a member's name, and of the label that a client gives to its lock. */
 #define TN_MEMBER_NAME_BYTES_MAX 63
