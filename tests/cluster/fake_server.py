@@ -12,9 +12,11 @@ import time
 class FakeServer:
     """`session(number, body)` yields the lines of the number-th session, from 1 on; a number among
     them is a pause in seconds. For a request without a session it may return a status and an
-    answer. `renew(number)` returns a status and an answer. Both run in the server's threads."""
+    answer. `renew(number)` returns a status and an answer. Both run in the server's threads.
+    `other` is the status and the answer of each other POST."""
 
-    def __init__(self, session, renew=None, health=(200, "ok"), tls=None):
+    def __init__(self, session, renew=None, health=(200, "ok"), tls=None, other=None):
+        self.other = other or (200, {"released": True})
         self.session = session
         self.renew = renew or (lambda number: (200, {"valid_ms": 60000}))
         self.health = health
@@ -84,7 +86,7 @@ class FakeServer:
                     else:
                         self.stream(reply)
                 else:
-                    self.answer(200, {"released": True})
+                    self.answer(*fake.other)
 
             def stream(self, lines):
                 self.send_response(200)

@@ -224,6 +224,40 @@ bool tn__tool_prepare_login(struct tn__tool *tool)
     return login != NULL && (!asks_now || load_credentials(login));
 }
 
+bool tn__tool_load_password(struct tn__tool *tool)
+{
+    return tool->tls.login == NULL || load_credentials(tool->tls.login->context);
+}
+
+static bool says_auth_is_off(const json_t *answer)
+{
+    return strstr(tn__tool_text(answer, "message", ""), "authentication is not enabled") != NULL;
+}
+
+int tn__tool_login_at(struct tn__tool *tool, struct tn__http *node, tn_time deadline,
+                      struct tn__tool_answer *answer)
+{
+    tool->tls.login->token[0] = '\0';
+    int result = tn__tool_call_node(node, "POST", TN_HTTP_LOGIN_PATH, json_incref(tool->user),
+                                    deadline, answer);
+    if (result != TN_OK || answer->status != 200) {
+        if (says_auth_is_off(answer->json)) {
+            json_object_clear(answer->json);
+            answer->status = 200;
+        }
+        return result;
+    }
+    const char *token = tn__tool_text(answer->json, "token", NULL);
+    if (token != NULL && tn__http_login_keep(tool->tls.login, token)) {
+        return TN_OK;
+    }
+    json_decref(answer->json);
+    answer->json = NULL;
+    snprintf(node->why, sizeof(node->why), "%s answers a login without a usable token",
+             node->endpoint);
+    return TN_ERROR_MALFORMED;
+}
+
 int tn__tool_login(struct tn__tool *tool, const char *option)
 {
     struct tn__tool_answer answer;
@@ -241,9 +275,7 @@ int tn__tool_login(struct tn__tool *tool, const char *option)
         return status;
     }
     const char *token = tn__tool_text(answer.json, "token", NULL);
-    const char *refusal = tn__tool_text(answer.json, "message", "");
-    bool is_off = strstr(refusal, "authentication is not enabled") != NULL;
-    if (token == NULL && !is_off) {
+    if (token == NULL && !says_auth_is_off(answer.json)) {
         return tn__tool_store_refused(tool, answer.json);
     }
     bool is_kept = tn__http_login_keep(&login->http, token != NULL ? token : "");

@@ -14,8 +14,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/tenure/tool_auth.h"
 #include "cmd/tenure/tool_keeper.h"
 #include "cmd/tenure/tool_queue.h"
+#include "cmd/tenure/tool_refusal.h"
 #include "cmd/tenure/tool_store.h"
 #include "os/clock.h"
 #include "os/entropy.h"
@@ -61,30 +63,52 @@ static json_t *own_key(const struct tn__keeper *keeper)
     return tn__tool_encode(key, length);
 }
 
+/* Send a request to the current server. With --user, log in before the first request, because a
+ * server would take the name in the certificate for the user, and again if the server demands it.
+ * If a login is refused, that refusal is the answer. As tn__tool_call_node() otherwise. */
+static int call(struct tn__keeper *keeper, const char *path, json_t *body, tn_time until,
+                struct tn__tool_answer *answer)
+{
+    struct tn__tool *tool = keeper->tool;
+    struct tn__http *node = keeper->calls;
+    int result = TN_OK;
+    for (int attempt = 0;; attempt++) {
+        if (tool->user != NULL && !keeper->has_logged_in) {
+            result = tn__tool_login_at(tool, node, until, answer);
+            if (result != TN_OK || answer->status != 200) {
+                break;
+            }
+            json_decref(answer->json);
+            keeper->has_logged_in = true;
+        }
+        result = tn__tool_call_node(node, "POST", path, json_incref(body), until, answer);
+        if (result != TN_OK || !tn__refusal_is_in(answer) || tool->user == NULL || attempt > 0 ||
+            tn__refusal_classify(node, answer->status, answer->json) != TN_REFUSAL_LOGIN) {
+            break;
+        }
+        json_decref(answer->json);
+        keeper->has_logged_in = false;
+    }
+    json_decref(body);
+    return result;
+}
+
 /* Ask the current server. Only with GRANTED `answer` has an object to release. */
 static enum tn__keeper_outcome ask(struct tn__keeper *keeper, const char *path, json_t *body,
                                    tn_time until, struct tn__tool_answer *answer)
 {
-    struct tn__http *node = keeper->calls;
-    int result = tn__tool_call_node(node, "POST", path, body, until, answer);
+    int result = call(keeper, path, body, until, answer);
     if (result == TN_ERROR_CANCELLED && keeper->state == TN_KEEPER_LOCKED) {
         return TN_WAIT_REFUSED; /* the command has ended */
     }
     if (result != TN_OK) {
-        return tn__keeper_broken(keeper, result, node->why);
+        return tn__keeper_broken(keeper, result, keeper->calls->why);
     }
-    if (answer->status == 200) {
+    if (!tn__refusal_is_in(answer)) {
         return TN_WAIT_GRANTED;
     }
-    const json_t *inner = json_object_get(answer->json, "error"); /* of a stream */
-    const char *message = tn__tool_text(json_is_object(inner) ? inner : answer->json, "message",
-                                        "it refuses without a reason");
-    /* 404: the lease has just ended. 412: it is there, as a request was repeated. */
-    bool passes = answer->status >= 500 || answer->status == 429 || answer->status == 404 ||
-                  answer->status == 412;
-    enum tn__keeper_outcome outcome = tn__keeper_decide(
-        keeper, passes ? TN_WAIT_ELSEWHERE : TN_WAIT_REFUSED, TN_CMD_FAILED, "store",
-        "\"%s\" can't be locked through %.100s: %.300s", keeper->name, node->endpoint, message);
+    enum tn__keeper_outcome outcome =
+        tn__keeper_refused(keeper, keeper->calls, answer->status, answer->json);
     json_decref(answer->json);
     answer->json = NULL;
     return outcome;
@@ -298,7 +322,6 @@ static enum tn__keeper_outcome await_deletion(struct tn__keeper *keeper, struct 
     json_t *body = json_pack("{s:o}", "create_request", blocker.range);
     char *text = json_dumps(body, JSON_COMPACT);
     json_decref(body);
-    session->token = keeper->calls->token;
     int result = tn__http_begin(session, "POST", "/v3/watch", text, answer_by, &head);
     free(text);
     for (bool has_news = false; result == TN_OK && !has_news;) {
@@ -398,9 +421,12 @@ void tn__durable_release(struct tn__keeper *keeper)
         struct tn__tool_answer answer;
         json_t *body = json_pack("{s:I}", "ID", (json_int_t)keeper->lease);
         keeper->calls = &tool->nodes[tool->current];
-        if (tn__tool_call_node(keeper->calls, "POST", "/v3/lease/revoke", body,
-                               tn__http_share(end, left), &answer) == TN_OK) {
-            keeper->lease = answer.status < 500 ? 0 : keeper->lease;
+        if (call(keeper, "/v3/lease/revoke", body, tn__http_share(end, left), &answer) == TN_OK) {
+            bool is_gone = answer.status == 200 || answer.status == 404;
+            if (is_gone || tn__refusal_classify(keeper->calls, answer.status, answer.json) !=
+                               TN_REFUSAL_TRANSIENT) {
+                keeper->lease = 0;
+            }
             json_decref(answer.json);
         }
         tool->current = (tool->current + 1) % tool->nodes_count;

@@ -18,8 +18,8 @@
  * SIGTERM at deadline - margin and SIGKILL at deadline - margin / 2.
  *
  * A wait ends only by a grant, by the caller's limit, by a signal, or by a refusal that every
- * repetition would meet (unknown table, no permission). A server that stops, hangs, has no majority
- * or limits the wait makes the keeper ask again, there or at the next endpoint.
+ * repetition would meet (tool_refusal.h). A server that stops, hangs, has no majority or limits the
+ * wait makes the keeper ask again, there or at the next endpoint. The login is part of the wait.
  *
  * With --durable the lock is a key of the key-value store, with a lease (tool_durable.c). Then all
  * servers have it, there is no session, and a renewal goes to any of them. */
@@ -61,7 +61,8 @@ struct tn__keeper {
     bool is_durable;     /* --durable, --shared or --limit */
     int64_t lease;       /* of the key; 0: there is none */
     struct tn__durable_mode mode;
-    bool has_warned; /* of a key that is no lock and blocks the queue */
+    bool has_warned;    /* of a key that is no lock and blocks the queue */
+    bool has_logged_in; /* or has found that authentication is off */
 
     enum tn__keeper_state state;
     bool dismissed; /* an operator has ended it, so it must not be locked again */
@@ -127,6 +128,10 @@ tn__keeper_decide(struct tn__keeper *keeper, enum tn__keeper_outcome outcome, in
 
 /* The same for a connection that failed with the error `result`. */
 enum tn__keeper_outcome tn__keeper_broken(struct tn__keeper *keeper, int result, const char *why);
+
+/* The same for an error that `node` has sent with this HTTP status. */
+enum tn__keeper_outcome tn__keeper_refused(struct tn__keeper *keeper, const struct tn__http *node,
+                                           int http_status, const json_t *error);
 
 /* Ask the current server for a durable lock, and wait for it. keeper->session is open, but not
  * connected. `answer_by`: when the server must have answered, beside the wait. */

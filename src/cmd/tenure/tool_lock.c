@@ -7,6 +7,7 @@
 
 #include "cmd/cmd_outer.h"
 #include "cmd/cmd_signals.h"
+#include "cmd/tenure/tool_auth.h"
 #include "os/clock.h"
 #include "os/journal.h"
 
@@ -150,17 +151,13 @@ int tn__tool_lock(struct tn__tool *tool)
     if (conflict != NULL) {
         return tn__tool_fail(tool, TN_CMD_USAGE, "usage", "%s", conflict);
     }
-    if (tn__durable_is_wanted(options)) {
-        status = tn__tool_login(tool, "user");
-        if (status != TN_CMD_DONE) {
-            return status;
-        }
+    if (tn__durable_is_wanted(options) && !tn__tool_load_password(tool)) {
+        return TN_CMD_USAGE;
     }
     for (uint32_t i = 0; i < tool->nodes_count; i++) {
         if (!tn__http_check(&tool->nodes[i])) { /* no waiting for a file that is not there */
             return tn__tool_fail(tool, TN_CMD_FAILED, "tls", "%s", tool->nodes[i].why);
         }
-        tn__http_disconnect(&tool->nodes[i]); /* the command must not inherit that of the login */
     }
     json_t *outer = tn__outer_read();
     tn__keeper_init(&keeper, tool);

@@ -15,6 +15,7 @@
 #include "base/text.h"
 #include "cmd/cmd_outer.h"
 #include "cmd/cmd_signals.h"
+#include "cmd/tenure/tool_refusal.h"
 #include "os/clock.h"
 #include "os/entropy.h"
 #include "os/journal.h"
@@ -82,6 +83,21 @@ enum tn__keeper_outcome tn__keeper_broken(struct tn__keeper *keeper, int result,
                              late ? "timeout" : "unreachable", "%.500s", why);
 }
 
+enum tn__keeper_outcome tn__keeper_refused(struct tn__keeper *keeper, const struct tn__http *node,
+                                           int http_status, const json_t *error)
+{
+    enum tn__refusal refusal = tn__refusal_classify(node, http_status, error);
+    bool lacks_user = refusal == TN_REFUSAL_LOGIN && keeper->tool->tls.login == NULL;
+    const char *word = keeper->is_durable ? "store" : tn__tool_text(error, "error", "unknown");
+    int status = strcmp(word, "reserved") == 0      ? TN_TOOL_LOCKED
+                 : strcmp(word, "bad_request") == 0 ? TN_CMD_USAGE
+                                                    : TN_CMD_FAILED;
+    return tn__keeper_decide(
+        keeper, refusal == TN_REFUSAL_TRANSIENT ? TN_WAIT_ELSEWHERE : TN_WAIT_REFUSED, status, word,
+        "\"%s\" can't be locked through %.100s: %s%s", keeper->name, node->endpoint,
+        tn__refusal_message(error), lacks_user ? ". Authentication is on: give --user NAME" : "");
+}
+
 /* The reason of the first failed check in an answer of /readyz that matters for locks; NULL: none.
  * Locks need no store, and no vote of this member while the others vote. */
 static const char *find_lock_fault(char *checks)
@@ -147,11 +163,7 @@ static enum tn__keeper_outcome undecided(struct tn__keeper *keeper)
 /* An error of the API, as an answer or as the last line of a session. */
 static enum tn__keeper_outcome judge(struct tn__keeper *keeper, int http_status, const json_t *line)
 {
-    static const char *const passing[] = {"busy",    "limit",    "no_quorum", "stopping",
-                                          "joining", "repeated", "slow"};
     const char *error = tn__tool_text(line, "error", "");
-    const char *message = tn__tool_text(line, "message", "it does not answer like tenured");
-    const char *endpoint = keeper->session.endpoint;
     if (strcmp(error, "held") == 0 && is_ill(keeper)) {
         return TN_WAIT_ELSEWHERE; /* it may only mean that another client tries in vain, too */
     }
@@ -162,7 +174,7 @@ static enum tn__keeper_outcome judge(struct tn__keeper *keeper, int http_status,
     }
     if (strcmp(error, "undecided") == 0) {
         return tn__keeper_decide(keeper, TN_WAIT_REFUSED, STATUS_UNDECIDED, error, "%.400s",
-                                 message);
+                                 tn__refusal_message(line));
     }
     if (strcmp(error, "timeout") == 0) {
         char why[sizeof(keeper->why)];
@@ -172,17 +184,7 @@ static enum tn__keeper_outcome judge(struct tn__keeper *keeper, int http_status,
         }
         return tn__keeper_decide(keeper, TN_WAIT_TIMED_OUT, TN_TOOL_TIMEOUT, error, "%s", why);
     }
-    bool passes = http_status >= 500 || *error == '\0';
-    for (size_t i = 0; i < sizeof(passing) / sizeof(passing[0]); i++) {
-        passes = passes || strcmp(passing[i], error) == 0;
-    }
-    int status = strcmp(error, "reserved") == 0      ? TN_TOOL_LOCKED
-                 : strcmp(error, "bad_request") == 0 ? TN_CMD_USAGE
-                                                     : TN_CMD_FAILED;
-    return tn__keeper_decide(keeper, passes ? TN_WAIT_ELSEWHERE : TN_WAIT_REFUSED, status,
-                             *error == '\0' ? "unknown" : error,
-                             "\"%s\" can't be locked through %.100s: %.300s", keeper->name,
-                             endpoint, message);
+    return tn__keeper_refused(keeper, &keeper->session, http_status, line);
 }
 
 static enum tn__keeper_outcome take_grant(struct tn__keeper *keeper, const json_t *grant,
