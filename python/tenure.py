@@ -24,6 +24,7 @@ import asyncio
 import atexit
 import base64
 import contextlib
+import contextvars
 import encodings.idna  # noqa: F401 (a child hangs if it is forked while a thread imports this)
 import functools
 import http.client
@@ -42,7 +43,7 @@ import threading
 import time
 import urllib.parse
 import weakref
-from typing import Any, Callable, Iterator
+from typing import Any, Callable, Iterator, NamedTuple
 
 __all__ = ["Client", "DurableLock", "Error", "Lock", "LockLost", "LockTaken"]
 
@@ -156,11 +157,10 @@ class _Latch:
 
 
 class _Thread(threading.Thread):
-    """A thread of this module. `claim` is set in the thread that calls on_lost."""
+    """A thread of this module."""
 
-    def __init__(self, target: Callable[[], None], claim: _Claim | None = None) -> None:
+    def __init__(self, target: Callable[[], None]) -> None:
         super().__init__(target=target, name="tenure", daemon=True)
-        self.claim = claim
 
 
 _exiting = _Latch()  # the interpreter runs its exit functions
@@ -422,25 +422,81 @@ class Client:
 # ---- Lock objects -----------------------------------------------------------------------------
 
 
+class _Record:
+    """The identity and the token of a claim. A context can live much longer than a claim, so it
+    refers to the record, and the record keeps neither the claim nor its caller alive."""
+
+    def __init__(self, claim: _Claim) -> None:
+        self.token = 0  # from the grant on
+        self.handles: weakref.WeakSet[_Record] = weakref.WeakSet()  # of the blocks that it resumes
+        self._name = claim.name
+        self._claim = weakref.ref(claim)
+        self._caller = weakref.ref(claim.caller)
+
+    def is_of_caller(self) -> bool:
+        return self._caller() is _caller()
+
+    def claim(self) -> _Claim:
+        claim = self._claim()
+        if claim is None:
+            claim = _Claim(self._name, None)
+            claim.record = self
+            claim.released.set()
+        return claim
+
+
+class _Mark(NamedTuple):
+    """A context's claim to one lock."""
+    record: _Record
+    has_left: bool  # its caller has released it, left its block, or not got the lock
+
+
+class _Identity:
+    """What a lock object has in common with its handles."""
+
+
+# Tasks and to_thread() calls get a copy of their creator's context. So a value is never changed.
+_marks: contextvars.ContextVar[weakref.WeakKeyDictionary[_Identity, _Mark]] = \
+    contextvars.ContextVar("tenure", default=weakref.WeakKeyDictionary())
+
+
 class Holding:
     """What all kinds of locks have in common. tenure_node.py has another kind.
 
-    Each acquire() makes a claim of its own, which competes with those of other threads, tasks and
-    processes as with any other client. A method refers to the claim of the thread or task that
-    calls it. For a caller without one it refers to the claim that was granted last.
+    Each acquire() and each `with` makes a claim of its own, which competes with those of other
+    threads, tasks and processes as with any other client. `with` returns a *handle*: an object of
+    the same class, with the same attributes. A method refers to one claim:
+
+    1. That of the caller: the last one that this thread or task has made, or the one that its
+       creator had when it started the task or the to_thread() call. It stays theirs after its end.
+    2. A handle refers to the claim of its block, for all callers. Only if the caller has taken the
+       lock again, in that block or by this handle, does rule 1 apply.
+    3. A caller without a claim may work for any holder. It gets a claim that is over while its
+       holder is still at work, and else the one that was granted last.
+    4. A caller that has ended its claim adopts one that a helper thread has acquired for it.
     """
+
+    __slots__ = ("_block", "__dict__", "__weakref__")  # a handle shares all but `_block`
 
     def __init__(self, name: str, new_claim: Callable[[], _Claim]) -> None:
         self.name = name
+        self._block: _Claim | None = None  # the claim of a handle
+        self._identity = _Identity()
         self._new_claim = new_claim
         self._claims: list[_Claim] = []  # until their release, or the end of their block
         self._latest: _Claim | None = None
+
+    def __eq__(self, other: object) -> bool:
+        return self._identity is other._identity if isinstance(other, Holding) else NotImplemented
+
+    def __hash__(self) -> int:
+        return hash(self._identity)
 
     @property
     def token(self) -> int:
         """The fencing token, higher than those before. 0: the servers offer none."""
         claim = self._current()
-        return 0 if claim is None else claim.token
+        return 0 if claim is None else claim.record.token
 
     def held(self, seconds=0.0):
         """True: no other client has the lock now, or gets it in the next `seconds`."""
@@ -473,12 +529,18 @@ class Holding:
     def release(self):
         """Let others have the lock. Stop all work that needs it before. If the lock is not held,
         this gives up the waits of other threads for it."""
-        claim = self._own() or self._holder()
-        self._release([claim] if claim is not None else list(self._claims))
+        claim = self._own()
+        if claim is None:
+            claim = self._holder()
+            self._release([claim] if claim is not None else self._claims[:])
+        elif claim in self._claims or self._holder() is not None or self._works_for_another():
+            self._release([claim])
+        else:
+            self._release([one for one in self._claims[:]
+                           if not one.is_accepted and self._covers(one.record)])
 
     def __enter__(self):
-        self._acquire(in_block=True)
-        return self
+        return self._acquire(in_block=True)
 
     def __exit__(self, kind, *_):
         claims, loss = self._leave_block()
@@ -487,15 +549,15 @@ class Holding:
             raise loss
 
     async def __aenter__(self) -> Holding:
-        claim = self._prepare()
+        claim, handle = self._prepare(in_block=True)
         try:
-            self._start(claim)
+            self._start(claim, handle)
             await claim.decided.wait_async()
             self._accept(claim, in_block=True)
         except BaseException as reason:
             await self._release_async([claim], type(reason))
             raise
-        return self
+        return handle
 
     async def __aexit__(self, kind: type | None, *_: object) -> None:
         claims, loss = self._leave_block()
@@ -503,35 +565,79 @@ class Holding:
         if loss is not None and kind is None:
             raise loss
 
+    def _mark(self) -> _Mark | None:
+        """The tasks that a former holder starts after its block have no claim."""
+        mark = _marks.get().get(self._identity)
+        return None if mark is None or mark.has_left and not mark.record.is_of_caller() else mark
+
+    def _set_mark(self, mark: _Mark) -> None:
+        marks = _marks.get().copy()
+        marks[self._identity] = mark
+        _marks.set(marks)
+
+    def _works_for_another(self) -> bool:
+        mark = self._mark()
+        return mark is not None and not mark.record.is_of_caller()
+
+    def _covers(self, record: _Record) -> bool:
+        """Rule 2: may this object refer to that claim?"""
+        return self._block is None or self._block.record in record.handles
+
     def _own(self) -> _Claim | None:
-        caller = _caller()
-        for claim in self._claims[::-1]:
-            if claim.caller is caller:
+        """Rules 1, 2 and 4."""
+        mark = self._mark()
+        if mark is None:
+            return self._block
+        for claim in self._claims[::-1] if mark.has_left else []:
+            if claim.is_acquired_for(mark) and self._covers(claim.record):
                 return claim
-        claim = caller.claim if isinstance(caller, _Thread) else None
-        return claim if claim is not None and claim.lock is self else None
+        return mark.record.claim() if self._covers(mark.record) else self._block
 
     def _holder(self) -> _Claim | None:
         return next((claim for claim in self._claims[::-1] if claim.held()), None)
 
     def _current(self) -> _Claim | None:
         claim = self._own()
-        if claim is None and len(self._claims) > 1:
-            claim = self._holder()
+        if claim is None and len(self._claims) > 1:  # rule 3
+            claim = next((one for one in self._claims[:] if one.is_over() and one.may_have_workers),
+                         None) or self._holder()
         return claim or self._latest
 
-    def _prepare(self) -> _Claim:
-        former = self._own()
-        if former is not None and former.held():
+    def _prepare(self, in_block: bool) -> tuple[_Claim, Holding]:
+        """A new claim, and the object that the program gets for it."""
+        mark = self._mark()
+        if mark is not None and mark.record.is_of_caller() and mark.record.claim().held():
             raise Error("held", f'this thread or task has the lock "{self.name}" already: '
                                 "release it first")
-        if former is not None:
-            self._end(former)
-        return self._new_claim()
+        claim = self._new_claim()
+        claim.inherited = _marks.get().get(self._identity)
+        if self._block is not None:
+            claim.record.handles.add(self._block.record)
+        for former in self._claims[:]:
+            self._succeed(former, claim, in_block)
+        if not in_block:
+            return claim, self
+        handle = object.__new__(type(self))
+        handle.__dict__, handle._block = self.__dict__, claim
+        return claim, handle
 
-    def _start(self, claim: _Claim) -> None:
+    def _succeed(self, former: _Claim, claim: _Claim, in_block: bool) -> None:
+        """A program need not release a lost lock before it calls acquire() again, and a pool may
+        make the two calls on different threads."""
+        if not former.is_over():
+            return
+        if former.caller is claim.caller:
+            former.may_have_workers = False
+            self._end(former)
+            if former.in_block and not in_block:
+                claim.record.handles.add(former.record)
+        elif not former.in_block and not in_block or not former.is_here():
+            former.may_have_workers = False
+
+    def _start(self, claim: _Claim, handle: Holding) -> None:
         self._claims.append(claim)
-        claim.start(self)
+        self._set_mark(_Mark(claim.record, has_left=False))
+        claim.start(handle)
 
     def _accept(self, claim: _Claim, in_block: bool) -> None:
         if claim.released.is_set:
@@ -539,17 +645,18 @@ class Holding:
         if claim.failure is not None:
             raise claim.failure
         self._latest = claim
-        claim.in_block = in_block
+        claim.in_block, claim.is_accepted = in_block, True
 
-    def _acquire(self, in_block: bool) -> None:
-        claim = self._prepare()
+    def _acquire(self, in_block: bool) -> Holding:
+        claim, handle = self._prepare(in_block)
         try:
-            self._start(claim)
+            self._start(claim, handle)
             claim.decided.wait()
             self._accept(claim, in_block)
         except BaseException:  # also what a signal handler raises
             self._release([claim])
             raise
+        return handle
 
     def _leave_block(self) -> tuple[list[_Claim], LockLost | None]:
         """The claims that end with the caller's innermost block, and the loss to report. A block
@@ -570,7 +677,18 @@ class Holding:
         if not claim.in_block:
             with contextlib.suppress(ValueError):  # another thread has released it, too
                 self._claims.remove(claim)
+            self._note_end(claim)
         return seconds
+
+    def _note_end(self, claim: _Claim) -> None:
+        """After a wait that has failed, the caller has the claim that it had before."""
+        mark, before = self._mark(), claim.inherited
+        if mark is None or mark.record is not claim.record or not mark.record.is_of_caller():
+            return
+        if claim.is_accepted or before is None or before.has_left:
+            self._set_mark(_Mark(claim.record, has_left=True))
+        else:
+            self._set_mark(before)
 
     def _release(self, claims: list[_Claim]) -> None:
         for claim, end in [(claim, now() + self._end(claim)) for claim in claims]:
@@ -617,9 +735,12 @@ class _Claim:
     def __init__(self, name: str, wait: float | None) -> None:
         self.name = name
         self.token = 0
-        self.lock: Holding | None = None
         self.caller = _caller()
+        self.record = _Record(self)
+        self.inherited: _Mark | None = None  # of the caller's context, before this claim
+        self.is_accepted = False  # acquire() has returned, or the block has begun
         self.in_block = False
+        self.may_have_workers = True  # until a later claim takes its place
         self.failure: Exception | None = None  # why the lock was not granted
         self.decided = _Latch()   # acquire() may return
         self.released = _Latch()  # by the program
@@ -632,21 +753,33 @@ class _Claim:
         self._process = os.getpid()
 
     def start(self, lock: Holding) -> None:
-        self.lock = lock
         _Thread(self._run).start()
+
+    def is_here(self) -> bool:
+        return self._process == os.getpid()
+
+    def is_over(self) -> bool:
+        return self.is_accepted and not self.held()
+
+    def is_acquired_for(self, mark: _Mark) -> bool:
+        """Has a helper thread called acquire() for that context? Either it ran in a copy of the
+        context, or it has ended, so that the lock can't be its own."""
+        return self.is_accepted and not self.in_block and \
+            isinstance(self.caller, threading.Thread) and \
+            (self.inherited is mark or not self.caller.is_alive())
 
     def held(self, seconds: float = 0.0) -> bool:
         self._longest_step = max(self._longest_step, seconds)
         return self.remaining() > max(seconds, 0.0)
 
     def remaining(self) -> float:
-        if self._process != os.getpid() or not self._is_granted:
+        if not self.is_here() or not self._is_granted:
             return 0.0
         left = self._deadline() - now()
         return 0.0 if self.released.is_set else max(0.0, left)
 
     def loss(self) -> LockLost:
-        reason = ("it belongs to the parent process" if self._process != os.getpid() else
+        reason = ("it belongs to the parent process" if not self.is_here() else
                   "it was released" if self.released.is_set else self._reason_of_loss())
         return LockLost("lost", f'the lock "{self.name}" is not held any more: {reason}')
 
@@ -655,7 +788,7 @@ class _Claim:
 
     def release(self) -> float:
         """End the wait or the tenure. Returns how many seconds to wait for `finished`."""
-        if self._process != os.getpid() or sys.is_finalizing():  # the thread runs no more
+        if not self.is_here() or sys.is_finalizing():  # the thread runs no more
             self.released.is_set = True
             return 0.0
         seconds = 0.0 if self.released.is_set else _GIVE_UP_SECONDS
@@ -670,6 +803,7 @@ class _Claim:
         try:
             try:
                 self._obtain()
+                self.record.token = self.token
                 self._is_granted = True
                 self.decided.set()
                 self._keep()
@@ -722,7 +856,7 @@ class _ServerClaim(_Claim):
 
     def start(self, lock: Holding) -> None:
         if self._on_lost is not None:
-            _Thread(self._watch, self).start()
+            _Thread(functools.partial(contextvars.copy_context().run, self._watch, lock)).start()
         super().start(lock)
 
     def _deadline(self) -> float:
@@ -851,14 +985,14 @@ class _ServerClaim(_Claim):
             with mutex:
                 keeps_open.close()
 
-    def _watch(self) -> None:
+    def _watch(self, lock: Holding) -> None:
         """Call on_lost in time. The pauses are short, as they do not count a suspended machine."""
         self.decided.wait()
         while self.remaining() > self._margin:
             self.finished.wait(min(self.remaining() - self._margin, 1.0))
         if self.released.is_set or self.failure is not None:
             return
-        result = self._on_lost(self.lock)
+        result = self._on_lost(lock)
         if asyncio.iscoroutine(result) and isinstance(self.caller, asyncio.Task):
             asyncio.run_coroutine_threadsafe(result, self.caller.get_loop()).result()
         elif asyncio.iscoroutine(result):

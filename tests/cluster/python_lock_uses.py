@@ -6,9 +6,11 @@ waits for the name.
 """
 import asyncio
 import contextlib
+import gc
 import os
 import threading
 import time
+import weakref
 
 from cluster import wait_for
 from python_uses import (Call, failure_of, fork, interrupt, is_interrupted, signal_when, status_of,
@@ -49,6 +51,123 @@ def a_block_never_sees_or_ends_the_lock_of_another_thread(name, kind):
         assert not lock.held() and lock.token == token
     assert lock.held() and lock.token > token and is_taken(name, kind)
     lock.release()
+
+
+def refuses(lock, token):
+    return (not lock.held() and lock.remaining() == 0 and lock.token == token and
+            isinstance(failure_of(lock.check), tenure.LockLost))
+
+
+def a_handle_refers_to_one_claim(name, kind):
+    lock = kind.lock(name)
+    lock.job = "mine"
+    with lock as first:
+        token = first.token
+        assert isinstance(first, type(lock)) and {lock: first.job}[first] == "mine"
+        assert Call(first.check).failure() is None
+    with lock as second:
+        assert refuses(first, token) and second.token > token
+        assert isinstance(Call(first.check).failure(), tenure.LockLost)
+        first.release()
+        assert second.held()
+
+
+def a_handle_takes_the_lock_again(name, kind):
+    lock = kind.lock(name)
+    with lock as handle:
+        tokens = [handle.token]
+        for one in (handle, lock):
+            one.release()
+            one.acquire()
+            handle.check()
+            assert Call(lock.check).failure() is None
+            tokens.append(handle.token)
+    with handle:
+        handle.check()
+        tokens.append(handle.token)
+    assert tokens == sorted(set(tokens)) and is_free(name, kind), tokens
+
+
+def workers_of_a_former_holder_keep_its_token(name, kind):
+    lock, has_passed = kind.lock(name), threading.Event()
+
+    def work(token):
+        has_passed.wait()
+        assert refuses(lock, token)
+        lock.release()
+
+    async def work_as_task(token):
+        await asyncio.to_thread(has_passed.wait)
+        work(token)
+
+    async def succeed(workers):
+        async with lock:
+            has_passed.set()
+            await asyncio.gather(*workers)
+            await asyncio.to_thread(lock.check)
+
+    async def main():
+        async with lock:
+            workers = [asyncio.create_task(asyncio.to_thread(work, lock.token)),
+                       asyncio.create_task(work_as_task(lock.token))]
+        await asyncio.create_task(succeed(workers))
+
+    asyncio.run(main())
+
+
+def a_former_holder_and_its_threads_get_no_other_token(name, kind):
+    lock, may_leave, tokens = kind.lock(name), threading.Event(), []
+
+    def succeed():
+        with lock:
+            tokens.append(lock.token)
+            may_leave.wait()
+            lock.check()
+
+    with lock:
+        token = lock.token
+        lock.release()
+        call = Call(succeed)
+        assert wait_for(lambda: tokens)
+        assert isinstance(Call(lock.check).failure(), tenure.LockLost)
+    assert refuses(lock, token)
+    lock.release()
+    assert Call(lock.check).failure() is None
+    may_leave.set()
+    assert call.failure() is None
+
+
+def a_task_acquires_by_a_helper_thread(name, kind):
+    lock, tokens = kind.lock(name), []
+
+    async def main():
+        for _ in range(2):
+            await asyncio.to_thread(lock.acquire)
+            lock.check()
+            tokens.append(lock.token)
+            await asyncio.to_thread(lock.release)
+            async with lock:
+                tokens.append(lock.token)
+
+    asyncio.run(main())
+    assert tokens == sorted(set(tokens)), tokens
+
+
+def a_former_holder_gives_up_a_wait(name, kind):
+    with kind.lock(name) as handle:
+        pass
+    with kind.rival(name):
+        call = Call(handle.acquire)
+        assert wait_for(lambda: kind.waiting(name))
+        handle.release()
+        assert call.failure().code == "cancelled"
+
+
+def a_context_keeps_no_lock_alive(name, kind):
+    with kind.lock(name) as lock:
+        remains = weakref.ref(lock._identity)
+    del lock
+    assert wait_for(lambda: gc.collect() >= 0 and remains() is None)
 
 
 def a_second_acquire_of_the_holder_is_refused(name, kind):
@@ -163,8 +282,11 @@ def forked_workers_take_turns_with_one_object(name, kind):
 
 OF_ALL_LOCKS = [
     threads_take_turns_with_one_object, a_block_never_sees_or_ends_the_lock_of_another_thread,
-    a_second_acquire_of_the_holder_is_refused, release_gives_up_a_wait,
-    an_interrupt_gives_up_a_wait, a_signal_handler_gives_up_a_wait,
+    a_handle_refers_to_one_claim, a_handle_takes_the_lock_again,
+    workers_of_a_former_holder_keep_its_token, a_former_holder_and_its_threads_get_no_other_token,
+    a_task_acquires_by_a_helper_thread, a_former_holder_gives_up_a_wait,
+    a_context_keeps_no_lock_alive, a_second_acquire_of_the_holder_is_refused,
+    release_gives_up_a_wait, an_interrupt_gives_up_a_wait, a_signal_handler_gives_up_a_wait,
     a_signal_handler_releases_at_any_moment, a_child_neither_has_nor_ends_the_lock,
     tasks_take_turns_with_one_object, a_cancelled_task_leaves_nothing_behind]
 OF_CLIENTS = [*OF_ALL_LOCKS, forked_workers_take_turns_with_one_object]
