@@ -35,7 +35,7 @@ INSTALLED := program_tenured program_tenure program_tenure_sim tenure_shared ten
 .PHONY: help setup build run test bench sim explore mutants patroni kubernetes clients fuzz asan \
 	asan-runtime recipes calls tsan clang format lint tidy amalgamation deb static fresh \
 	long sim-coverage subproject upgrade swap trial arm64 console playground install clean \
-	release simulator docs
+	release simulator docs asan-clusters times
 
 help: ## this list
 	@sed -n 's/^\([a-z0-9-]*\):.*## /\1|/p' Makefile | \
@@ -61,7 +61,13 @@ test: $(if $(ONLY),setup,build) ## the quick set of tests; ONLY=pattern: some of
 	@tools/unpack.sh nginx || true
 	@$(TEST) --build build $(SETS:%=--set %)
 
+times: ## write tests/times.txt from the last runs of .ci/run or make test; runs no test
+	@python3 tools/test.py --store-times build-asan-clusters build
+
+# Several steps need these packages, and each step must be able to run alone.
 long: setup ## all that make test and .ci/run leave out; goes on where it was stopped. ONLY=steps
+	@tools/setup.sh test ci || true
+	@for name in etcd nginx checkers; do tools/unpack.sh $$name || true; done
 	@python3 tools/long.py $(ONLY)
 
 bench: setup ## measure locks, logs and the store; ONLY=tables: write docs/performance.md
@@ -141,7 +147,7 @@ asan: setup ## the tests under ASan and UBSan; without ONLY, they must run half 
 	@$(TEST) --build build-asan
 	@$(if $(ONLY),,python3 tools/coverage.py --build build-asan)
 
-asan-runtime: setup ## the same without the simulator and the long tests, as .ci/run does it
+asan-runtime: setup ## the same without the simulator and the long tests
 	@tools/setup.sh test ci
 	@tools/unpack.sh etcd
 	@cmake --preset asan --log-level=WARNING
@@ -149,6 +155,12 @@ asan-runtime: setup ## the same without the simulator and the long tests, as .ci
 	@python3 tools/test.py --compile --build build-asan --set test --set ci --set ci-asan \
 		--only '$(RUNTIME_TESTS)'
 	@python3 tools/coverage.py --build build-asan --runtime
+
+asan-clusters: setup ## the set ci-asan under ASan and UBSan, without coverage, as .ci/run does it
+	@tools/setup.sh test ci
+	@tools/unpack.sh etcd
+	@cmake --preset asan-clusters --log-level=WARNING
+	@$(TEST) --build build-asan-clusters --set ci-asan
 
 recipes: build ## each procedure of the manual on three hosts; SERVER=etcd tries etcd instead
 	@tools/setup.sh test ci
@@ -243,4 +255,5 @@ install: setup ## install below PREFIX (/usr/local), staged below DESTDIR
 	@DESTDIR='$(DESTDIR)' cmake --install build --prefix '$(PREFIX)'
 
 clean: ## remove every build directory
-	@rm -rf build build-debug build-asan build-tsan build-fuzz build-clang build-coverage
+	@rm -rf build build-debug build-asan build-tsan build-fuzz build-clang build-coverage \
+		build-asan-clusters

@@ -6,6 +6,9 @@
     shell    shellcheck
     .js      eslint (.eslintrc.json), and tsc for names and JSDoc types
 
+clang-tidy's path analyzer takes most of the time, so it runs only on the files that differ from the
+last release (changes.py). `make long` runs it on the others too, with --analyze-all.
+
 The scripts of one folder are the parts of one page: they share their top-level names.
 
 A file that the release had is exempt, also after it was moved or changed. Git's history shows
@@ -22,6 +25,8 @@ import re
 import shutil
 import subprocess
 import sys
+
+import changes
 
 HERE = pathlib.Path(__file__).resolve().parent.parent
 RELEASE = "afc5a8d9"
@@ -95,11 +100,12 @@ def commands_for_scripts(root: pathlib.Path, scripts: list[str]) -> list[list[st
             *(["tsc", *TSC_FLAGS, *map(str, sorted(folder.glob("*.js")))] for folder in folders)]
 
 
-def commands_for(root: pathlib.Path, names: list[str]) -> list[list[str]]:
+def commands_for(root: pathlib.Path, names: list[str], analyzed: set[str]) -> list[list[str]]:
     c, python, shell, scripts = ([name for name in names if language_of(root / name) == language]
                                  for language in ("c", "python", "shell", "js"))
     typed = [name for name in python if not name.startswith("tests/")]
-    commands = [["clang-tidy", "--quiet", f"--config-file={HERE / '.clang-tidy'}", name, "--",
+    commands = [["clang-tidy", "--quiet", f"--config-file={HERE / '.clang-tidy'}",
+                 *([] if name in analyzed else ["--checks=-clang-analyzer-*"]), name, "--",
                  *(CXX_FLAGS if name.endswith("pp") else C_FLAGS)] for name in c]
     if c:
         commands.append(["clang-format", f"--style=file:{HERE / '.clang-format'}", "--dry-run",
@@ -131,6 +137,8 @@ def main() -> int:
     parser.add_argument("--root", type=pathlib.Path, default=HERE, metavar="DIR")
     parser.add_argument("--since", default=RELEASE, metavar="COMMIT",
                         help="the files of this commit are exempt")
+    parser.add_argument("--analyze-all", action="store_true",
+                        help="run the path analyzer also on files that are as in the last release")
     parser.add_argument("files", nargs="*", help="only these of the new files")
     arguments = parser.parse_args()
     root = arguments.root.resolve()
@@ -138,8 +146,10 @@ def main() -> int:
         since = oldest_known(root, arguments.since)
         names = [name for name in (new_files(root, since) if since else [])
                  if language_of(root / name) and name in (arguments.files or [name])]
+        changed = None if arguments.analyze_all else changes.since_last_release(root)
+        commands = commands_for(root, names, set(names) if changed is None else changed)
         with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
-            found = pool.map(lambda one: complaint_of(root, one), commands_for(root, names))
+            found = pool.map(lambda one: complaint_of(root, one), commands)
             complaints = [one for one in found if one]
     except Unchecked as why:
         print(f"lint: {why}", file=sys.stderr)

@@ -5,11 +5,18 @@ The result and the output of each step are kept in build/long/COMMIT. A step tha
 commit is not repeated, so a run goes on where the last one was stopped. Changes that are not
 committed count as another commit. The last lines name the steps that have failed or have not run.
 The status is 0 only if all chosen steps have passed.
+
+A step that simulates takes its first seed at random, and prints it. It keeps that seed until it has
+passed. When all chosen steps have passed, the next run repeats these steps with new seeds.
+
+Each step must be able to run alone in a fresh clone: the nightly job gives each its own machine.
 """
 import argparse
 import hashlib
+import json
 import os
 import pathlib
+import random
 import re
 import signal
 import subprocess
@@ -19,11 +26,14 @@ import time
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 FAULT_PARTS = 4
 STOP_SECONDS = 30
-SEEDS = "make simulator && build/bin/tenure-sim run --quiet --threads $(nproc) --seed 1"
+FIRST_SEED_MAX = 10**9
+SEED = "{seed}"  # in a command: the step's first seed
+SEEDS = f"make simulator && build/bin/tenure-sim run --quiet --threads $(nproc) --seed {SEED}"
 
 # Name and shell command. The cheap steps come first, so that a failure shows early.
 STEPS = {
-    "tests": "tools/unpack.sh checkers; make test SETS='ci-asan long'",
+    "tests": "make test SETS='ci-asan long'",
+    "lint": "tools/setup.sh lint && tools/lint.py --analyze-all",
     "release": "make release && tests/install/release.sh",
     "subproject": "make subproject",
     "upgrade": "make upgrade",
@@ -38,7 +48,8 @@ STEPS = {
     **{f"seeds-{workload}": f"{SEEDS} --seeds 2000 --workload {workload}"
        for workload in ("lease", "log", "store")},
     "seeds-members": f"{SEEDS} --seeds 2000 --workload members --events 8000",
-    "seeds-start": "make build && TN_START_SEEDS=20000 build/tests/start_test",
+    "seeds-start": f"make build && TN_FIRST_SEED={SEED} TN_START_SEEDS=20000 "
+    "build/tests/start_test",
     "sim-coverage": "make sim-coverage",
     "fuzz": "make fuzz SECONDS=20",
     "mutants": "make build && python3 tools/mutants.py",
@@ -50,6 +61,7 @@ STEPS = {
     "calls": "make calls",
     "explore": "make explore",
     "asan": "make asan",
+    "asan-runtime": "make asan-runtime",
     "tsan": "make tsan ONLY=node/",
     "clang": "make clang",
     "arm64": "make arm64",
@@ -76,6 +88,20 @@ def result_of(folder: pathlib.Path, step: str) -> str:
     """Begins with "passed", "FAILED" or "not run"."""
     path = folder / f"{step}.result"
     return path.read_text().strip() if path.exists() else "not run"
+
+
+def seed_of(folder: pathlib.Path, step: str) -> str:
+    """Empty if the step has no seed yet."""
+    path = folder / f"{step}.seed"
+    return path.read_text().strip() if path.exists() else ""
+
+
+def choose_seeds(folder: pathlib.Path, steps: dict[str, str], chosen: list[str]) -> None:
+    is_finished = all(result_of(folder, step).startswith("passed") for step in chosen)
+    for step in chosen:
+        if SEED in steps[step] and (is_finished or not seed_of(folder, step)):
+            (folder / f"{step}.result").unlink(missing_ok=True)
+            (folder / f"{step}.seed").write_text(f"{random.randint(1, FIRST_SEED_MAX)}\n")
 
 
 def run_step(root: pathlib.Path, folder: pathlib.Path, step: str, command: str) -> None:
@@ -105,11 +131,14 @@ def run(root: pathlib.Path, steps: dict[str, str], chosen: list[str], only_shows
     version = version_of(root)
     folder = root / "build" / "long" / version
     folder.mkdir(parents=True, exist_ok=True)
+    if not only_shows:
+        choose_seeds(folder, steps, chosen)
     try:
         for step in chosen:
-            print(f"{step:24}", end="", flush=True)
+            seed = seed_of(folder, step)
+            print(f"{step:24}" + (f"first seed {seed}: " if seed else ""), end="", flush=True)
             if not only_shows and not result_of(folder, step).startswith("passed"):
-                run_step(root, folder, step, steps[step])
+                run_step(root, folder, step, steps[step].replace(SEED, seed))
                 if version_of(root) != version:
                     (folder / f"{step}.result").unlink()
                     print("the sources have changed meanwhile: run it again")
@@ -129,8 +158,12 @@ def run(root: pathlib.Path, steps: dict[str, str], chosen: list[str], only_shows
 def main() -> int:
     parser = argparse.ArgumentParser(description="Run the long sets.")
     parser.add_argument("--status", action="store_true", help="run nothing, and show the results")
+    parser.add_argument("--list", action="store_true", help="print the steps' names as JSON")
     parser.add_argument("steps", nargs="*", metavar="STEP", help=f"of: {' '.join(STEPS)}")
     arguments = parser.parse_args()
+    if arguments.list:
+        print(json.dumps(list(STEPS)))
+        return 0
     for step in set(arguments.steps) - set(STEPS):
         parser.error(f"there is no step {step}. Choose from: {' '.join(STEPS)}")
     if not (ROOT / ".git").exists():

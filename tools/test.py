@@ -40,6 +40,8 @@ import tempfile
 import threading
 import time
 
+import changes
+import contention
 import test_plan
 
 TIMEOUT_SECONDS = 300
@@ -181,6 +183,11 @@ def sanitizers_of(build):
     return found[1].split(",") if found else []
 
 
+def cost_factor_of(build: pathlib.Path) -> int:
+    sanitizers = sanitizers_of(build)
+    return THREAD_SANITIZED_COST if "thread" in sanitizers else SANITIZED_COST if sanitizers else 1
+
+
 def alive_in_group(group):
     """The commands of the processes of a group that still run; zombies do not."""
     found = []
@@ -264,6 +271,7 @@ class Runner:
         self.ended = queue.SimpleQueue()  # has the program of each thread that has ended
         self.started = []  # the programs of the threads that have not
         self.costs = {}  # measured, of the programs that have passed
+        self.meter = contention.Meter()
         self.prefix = own_network()
         self.slowness = SANITIZED_SLOWNESS if sanitizers_of(self.build) else 1
         self.passed = self.failed = self.skipped = 0
@@ -290,7 +298,8 @@ class Runner:
         verdict.conclude()
         seconds = time.monotonic() - started
         if verdict.passed and not verdict.failed:
-            self.costs[program.name] = test_plan.Cost(seconds, used)
+            self.costs[program.name] = contention.without_waiting(
+                test_plan.Cost(seconds, used), self.meter.stretch_of_last(seconds))
         self.report(program, verdict, text, seconds)
 
     def run_into(self, program, environment, output):
@@ -417,6 +426,34 @@ def compile_for(programs: list[Program], build: pathlib.Path) -> bool:
     return not targets or subprocess.call(["ninja", "-C", str(build), *targets]) == 0
 
 
+def sets_of(programs: list[Program], source: pathlib.Path, wanted: list[str]) -> dict[str, str]:
+    """The set of each program. The history is read only if that can change the choice."""
+    sets = test_plan.read_sets(source, [program.name for program in programs])
+    for program in programs:
+        if program.plain and sets[program.name] == "ci-asan":
+            sets[program.name] = "ci"  # no sanitizer can run it
+    inputs = test_plan.read_inputs(source, sets)
+    if inputs and ("ci" in wanted) != ("long" in wanted):
+        for name in test_plan.with_unchanged_inputs(inputs, changes.since_last_release(source)):
+            print(f"{name} is in the set long: its inputs are as in the last release")
+            sets[name] = "long"
+    return sets
+
+
+def store_times(programs: list[Program], source: pathlib.Path, builds: list[pathlib.Path]) -> int:
+    """A program that these builds have not run keeps its figures."""
+    measured = {name: cost.slowed(1 / cost_factor_of(build)) for build in builds
+                for name, cost in test_plan.read_costs(build / "times.txt").items()}
+    if not measured:
+        print(f"no test has passed in {' or '.join(map(str, builds))}. Run .ci/run or make test")
+        return 1
+    costs = {**test_plan.read_costs(source / "tests/times.txt"), **measured}
+    names = {program.name for program in programs}
+    test_plan.write_costs(source, {name: costs[name] for name in names & set(costs)})
+    print(f"tests/times.txt: {len(names & set(measured))} of {len(names)} programs were measured")
+    return 0
+
+
 def parse_arguments():
     here = pathlib.Path(__file__).resolve().parent.parent
     parser = argparse.ArgumentParser(description="Run the tests of tenure.")
@@ -427,8 +464,11 @@ def parse_arguments():
                         "that begins with ^ takes programs out again")
     parser.add_argument("--set", choices=test_plan.SETS, action="append",
                         help="only the programs of this set (tests/sets.txt); may be repeated")
-    parser.add_argument("--store-times", action="store_true",
-                        help="write the times of the programs that pass into tests/times.txt")
+    parser.add_argument("--store-times", type=pathlib.Path, nargs="+", metavar="DIR",
+                        help="run nothing, and copy the times of earlier runs in these build "
+                        "directories into tests/times.txt; the last directory has priority")
+    parser.add_argument("--list", action="store_true",
+                        help="run nothing, and print the chosen programs with their sets")
     parser.add_argument("--compile", action="store_true",
                         help="first build what the chosen programs need")
     parser.add_argument("--repeat", type=int, default=1, metavar="N")
@@ -454,23 +494,23 @@ def main():
     programs, stale = discover(runner.source, runner.build)
     for path in stale:
         print(f"stale: {path} has no source any more; not run")
-    names = [program.name for program in programs]
+    wanted = arguments.set or test_plan.SETS
     try:
-        sets = test_plan.read_sets(runner.source, names)
-        costs = test_plan.read_costs(runner.source)
+        if arguments.store_times:
+            return store_times(programs, runner.source, arguments.store_times)
+        sets = sets_of(programs, runner.source, wanted)
+        costs = test_plan.read_costs(runner.source / "tests/times.txt")
     except test_plan.BadPlan as why:
         print(f"{why}\n0 passed, 1 failed, 0 skipped")
         return 1
-    sanitizers = sanitizers_of(runner.build)
-    factor = THREAD_SANITIZED_COST if "thread" in sanitizers else \
-        SANITIZED_COST if sanitizers else 1
+    factor = cost_factor_of(runner.build)
     for program in programs:
-        if program.plain and sets[program.name] == "ci-asan":
-            sets[program.name] = "ci"  # no sanitizer can run it
         program.cost = costs.get(program.name, program.cost).slowed(factor)
-    programs = [p for p in programs if selected(p.name, arguments.only)
-                and sets[p.name] in (arguments.set or test_plan.SETS)]
-    if sanitizers:
+    programs = [p for p in programs if selected(p.name, arguments.only) and sets[p.name] in wanted]
+    if arguments.list:
+        print("".join(f"{sets[p.name]:8}{p.name}\n" for p in programs), end="")
+        return 0
+    if sanitizers_of(runner.build):
         for program in programs:
             if program.plain:
                 runner.skip(program, "only for a build without sanitizers")
@@ -484,9 +524,8 @@ def main():
         runner.stop()
         print("interrupted")
         runner.failed += 1
-    if arguments.store_times:
-        costs.update(runner.costs)
-        test_plan.write_costs(runner.source, {name: costs[name] for name in names if name in costs})
+    if runner.build.is_dir():
+        test_plan.add_measured(runner.build, runner.costs)
     if runner.passed + runner.failed == 0:
         print("no test ran")
     for line in runner.failures:

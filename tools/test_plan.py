@@ -1,19 +1,24 @@
 """Which test programs belong to which set, and when each of them starts. For tools/test.py.
 
-tests/sets.txt gives each program its set. tests/times.txt has the seconds that each program takes,
-and the processor seconds that it uses. Their quotient is its *load*. Programs start longest first,
-as many at a time as the sum of their loads allows. The times decide nothing else, so stale ones
-only make a run longer.
+tests/sets.txt gives each program its set. It may also name the inputs of a program of the set `ci`.
+That program is in the set `long` while its inputs are as in the last release.
+
+tests/times.txt has the seconds that each program takes, and the processor seconds that it uses.
+Their quotient is its *load*. Programs start longest first, as many at a time as the sum of their
+loads allows. The times decide nothing else. Each run adds its measurements to times.txt in its
+build directory, and `make times` copies them from there.
 """
 import dataclasses
 import fnmatch
 import pathlib
 
 SETS = ("test", "ci", "ci-asan", "long")
+INPUTS = "inputs"
 LOAD_MIN = 0.1
+SECONDS_MIN = 0.01
 TIMES_HEAD = """\
 # Seconds and processor seconds of each test program that takes a second or more.
-# Written by `tools/test.py --store-times`. tools/test_plan.py starts the longest first.
+# Written by `make times` after a run of the tests. tools/test_plan.py starts the longest first.
 """
 
 
@@ -45,6 +50,8 @@ def read_sets(source: pathlib.Path, names: list[str]) -> dict[str, str]:
     """The set of each program: that of the first pattern that matches, else `test`."""
     sets: dict[str, str] = {}
     for one, *patterns in rows_of(source / "tests/sets.txt"):
+        if one == INPUTS:
+            continue
         if one not in SETS:
             raise BadPlan(f"tests/sets.txt: {one} is not one of {', '.join(SETS)}")
         for pattern in patterns:
@@ -55,17 +62,48 @@ def read_sets(source: pathlib.Path, names: list[str]) -> dict[str, str]:
     return {name: sets.get(name, SETS[0]) for name in names}
 
 
-def read_costs(source: pathlib.Path) -> dict[str, Cost]:
+def read_inputs(source: pathlib.Path, sets: dict[str, str]) -> dict[str, list[str]]:
+    """For each program that has inputs: the patterns of these files, and of its own source."""
+    inputs: dict[str, list[str]] = {}
+    for row in rows_of(source / "tests/sets.txt"):
+        if row[0] != INPUTS:
+            continue
+        names = fnmatch.filter(sets, row[1]) if len(row) > 2 else []
+        if {sets[name] for name in names} != {"ci"}:
+            raise BadPlan(f"tests/sets.txt: `{' '.join(row)}` must name programs of the set ci, "
+                          "and then their inputs")
+        for pattern in row[2:]:
+            if not any(source.glob(pattern)):
+                raise BadPlan(f"tests/sets.txt: the input {pattern} selects no file. Correct it")
+        for name in names:
+            inputs.setdefault(name, [f"tests/{name}*"]).extend(row[2:])
+    return inputs
+
+
+def with_unchanged_inputs(inputs: dict[str, list[str]], changed: set[str] | None) -> list[str]:
+    """No program if the changed files are unknown."""
+    return [name for name, patterns in inputs.items() if changed is not None
+            and not any(fnmatch.filter(changed, pattern) for pattern in patterns)]
+
+
+def read_costs(path: pathlib.Path) -> dict[str, Cost]:
+    """The last line of each program counts."""
     try:
-        return {name: Cost(float(seconds), float(used))
-                for name, seconds, used in rows_of(source / "tests/times.txt")}
+        return {name: Cost(float(seconds), float(used)) for name, seconds, used in rows_of(path)}
     except ValueError as error:
-        raise BadPlan(f"tests/times.txt: {error}") from error
+        raise BadPlan(f"{path}: {error}") from error
+
+
+def add_measured(build: pathlib.Path, costs: dict[str, Cost]) -> None:
+    with open(build / "times.txt", "a") as file:
+        file.write("".join(
+            f"{name} {max(cost.seconds, SECONDS_MIN):.2f} {cost.processor_seconds:.2f}\n"
+            for name, cost in costs.items()))
 
 
 def write_costs(source: pathlib.Path, costs: dict[str, Cost]) -> None:
     (source / "tests/times.txt").write_text(TIMES_HEAD + "".join(
-        f"{name:44} {cost.seconds:4.0f} {cost.processor_seconds:6.1f}\n"
+        f"{name:44} {cost.seconds:6.1f} {cost.processor_seconds:6.1f}\n"
         for name, cost in sorted(costs.items()) if cost.seconds >= 1))
 
 

@@ -1,4 +1,4 @@
-# .ci/run for each change, on Debian 12 and 13, and `make long` each night.
+# .ci/run for each change, on Debian 12 and 13, and each step of `make long` each night.
 #
 # The containers are privileged, because the tests make namespaces, mounts and Debian roots. --init
 # collects orphaned processes. The whole history is fetched, because tests build former releases.
@@ -39,8 +39,25 @@ jobs:
           persist-credentials: false
       - run: .ci/run
 
-  long:
+  long-steps:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-latest
+    timeout-minutes: 5
+    outputs:
+      names: ${{ steps.list.outputs.names }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - id: list
+        run: echo "names=$(tools/long.py --list)" >>"$GITHUB_OUTPUT"
+
+  long:
+    needs: long-steps
+    strategy:
+      fail-fast: false
+      matrix:
+        step: ${{ fromJSON(needs.long-steps.outputs.names) }}
     runs-on: ubuntu-latest
     timeout-minutes: 360
     container:
@@ -56,4 +73,7 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
-      - run: make long
+      - run: make long ONLY=${{ matrix.step }}
+      - name: Show the end of the step's output
+        if: always()
+        run: tail -n 500 build/long/*/${{ matrix.step }}.log

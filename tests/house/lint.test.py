@@ -13,6 +13,8 @@ LINT = pathlib.Path(__file__).resolve().parents[2] / "tools" / "lint.py"
 TOOLS = ("git", "clang-format", "clang-tidy", "flake8", "mypy", "shellcheck", "eslint", "tsc")
 UNTYPED = "def twice(number):\n    return 2 * number\n"
 OLD = "import os\n" + "".join(f"a{i}={i}\n" for i in range(20))
+MACRO = "#define TWICE(x) x * 2\n"
+NULL = "int one(void)\n{\n    int *none = 0;\n    return *none;\n}\n"
 GOOD = {
     "src/a.c": "int one(void)\n{\n    return 1;\n}\n",
     "tools/a.py": "def twice(number: int) -> int:\n    return 2 * number\n",
@@ -24,8 +26,8 @@ GOOD = {
 # the linter that must complain, the new file, its text
 BAD = [
     ("clang-format", "tests/b.c", "int  one(void) { return 1; }\n"),
-    ("clang-tidy", "src/b.h", "#define TWICE(x) x * 2\n"),
-    ("clang-tidy", "tests/b.c", "int one(void)\n{\n    int *none = 0;\n    return *none;\n}\n"),
+    ("clang-tidy", "src/b.h", MACRO),
+    ("clang-tidy", "tests/b.c", NULL),
     ("flake8", "tests/b.py", "import os\n"),
     ("mypy", "tools/b.py", UNTYPED),
     ("shellcheck", "tests/b.sh", "#!/bin/sh\nrm $1\n"),
@@ -51,10 +53,27 @@ def commit():
     git("commit", "--message", "a step")
 
 
-def check(name, status, wanted, since="release", tree=None):
-    done = subprocess.run([LINT, "--root", tree or root, "--since", since], stdout=subprocess.PIPE,
-                          stderr=subprocess.STDOUT, text=True, check=False)
+def check(name, status, wanted, since="release", tree=None, more=()):
+    done = subprocess.run([LINT, "--root", tree or root, "--since", since, *more],
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
     suite.check(f"lint_{name}", done.returncode == status and wanted in done.stdout, done.stdout)
+
+
+def check_analyzer():
+    """The last release has one file that only the path analyzer complains of, and one other."""
+    write("tests/releases/releases.py", 'RELEASES = ("release", "last")\n')
+    write("src/null.c", NULL)
+    write("src/macro.h", MACRO)
+    commit()
+    found = "clang-analyzer-core.NullDereference"
+    check("analyzes_all_without_the_last_release", 1, found, more=["src/null.c"])
+    git("tag", "last")
+    check("checks_the_rest_in_an_unchanged_file", 1, "bugprone-macro", more=["src/macro.h"])
+    git("mv", "src/null.c", "src/moved.c")
+    check("does_not_analyze_a_moved_file", 0, "1 files, 0 complaints", more=["src/moved.c"])
+    check("analyzes_all_on_request", 1, found, more=["--analyze-all", "src/moved.c"])
+    write("src/moved.c", NULL.replace("none", "nothing"))
+    check("analyzes_a_changed_file", 1, found, more=["src/moved.c"])
 
 
 def main():
@@ -87,6 +106,7 @@ def main():
     check("checks_a_new_file_in_a_shallow_clone", 1, "---- mypy\n", tree=part)
     shutil.rmtree(part / ".git")
     check("is_skipped_in_an_archive", 0, "lint: skipped", tree=part)
+    check_analyzer()
 
 
 suite = tap.Suite()

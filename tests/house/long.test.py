@@ -38,6 +38,27 @@ def check(name, status, ran, *texts, steps=STEPS, only_shows=False):
                 all(text in output.getvalue() for text in texts), f"{seen}\n{output.getvalue()}")
 
 
+def seeds_of_a_run(steps):
+    """The seeds that the steps have got. Each must have been printed."""
+    (root / "build/ran").write_text("")
+    with contextlib.redirect_stdout(io.StringIO()) as output:
+        long.run(root, steps, list(steps), False)
+    return [seed for seed in (root / "build/ran").read_text().split()
+            if f"first seed {seed}: " in output.getvalue()]
+
+
+def check_seeds():
+    steps = {"passing": f"echo {long.SEED} >>build/ran",
+             "failing": f"echo {long.SEED} >>build/ran; test -e build/solved"}
+    first = seeds_of_a_run(steps)
+    (root / "build/solved").touch()
+    resumed, third = seeds_of_a_run(steps), seeds_of_a_run(steps)
+    suite.check("long_keeps_its_seeds_when_it_resumes", len(first) == 2 and resumed == first[1:],
+                f"{first} {resumed}")
+    suite.check("long_takes_new_seeds_after_a_finished_run", len(third) == 2 and third != first,
+                f"{first} {third}")
+
+
 def main():
     (root / "build").mkdir()
     (root / ".gitignore").write_text("/build/\n")
@@ -59,6 +80,7 @@ def main():
     check("begins_anew_at_another_commit", 0, "abc")
     check("does_not_count_a_step_during_which_the_sources_have_changed", 1, "", "0 of 1 steps",
           steps={"edit": "echo 'int a;' >new.c"})
+    check_seeds()
 
 
 suite = tap.Suite()

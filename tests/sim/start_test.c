@@ -1,4 +1,5 @@
-/* Starts of every kind in their simulated world. TN_START_SEEDS sets the number of seeds. */
+/* Starts of every kind in their simulated world. TN_START_SEEDS sets the number of seeds, and
+ * TN_FIRST_SEED the first one. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -14,8 +15,10 @@ static void B1_to_B6_hold_with_faults_and_an_operators_mistakes(void **state)
     (void)state;
     const char *wanted = getenv("TN_START_SEEDS");
     uint64_t seeds = wanted != NULL ? strtoull(wanted, NULL, 10) : 2500;
+    const char *given = getenv("TN_FIRST_SEED");
+    uint64_t first = given != NULL ? strtoull(given, NULL, 10) : 1;
     struct tn__start_counts counts = {0};
-    for (uint64_t seed = 1; seed <= seeds; seed++) {
+    for (uint64_t seed = first; seed < first + seeds; seed++) {
         char why[200];
         struct tn__text text;
         tn__text_init(&text, why, sizeof(why));

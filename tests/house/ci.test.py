@@ -1,0 +1,46 @@
+#!/usr/bin/env python3
+""".ci/run with a script in the place of make: each step runs, and each failure counts."""
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+import tempfile
+
+import tap
+
+RUN = pathlib.Path(__file__).resolve().parents[2] / ".ci" / "run"
+STEPS = ["asan-clusters", "lint", "test", "test SETS=ci"]
+MAKE = """#!/bin/sh
+echo "$*" >>steps
+echo "output of $*"
+[ "$*" != "$BROKEN" ] || exit 2
+[ "$*" != "$FAILING" ] || { echo "1 passed, 2 failed, 0 skipped"; exit 2; }
+[ "$*" = lint ] || echo "5 passed, 0 failed, 1 skipped"
+"""
+
+
+def check(name, status, last, broken="", failing=""):
+    with tempfile.TemporaryDirectory() as folder:
+        root = pathlib.Path(folder)
+        for path, text in {".ci/run": RUN.read_text(), "bin/make": MAKE,
+                           "tools/setup.sh": "#!/bin/sh\n"}.items():
+            (root / path).parent.mkdir()
+            (root / path).write_text(text)
+            shutil.copymode(RUN, root / path)
+        done = subprocess.run([root / ".ci/run"], stdout=subprocess.PIPE, text=True, check=False,
+                              env={"PATH": f"{root}/bin:{os.environ['PATH']}", "BROKEN": broken,
+                                   "FAILING": failing})
+        steps = sorted((root / "steps").read_text().splitlines())
+    suite.check(f"ci_{name}", done.returncode == status and steps == STEPS
+                and done.stdout.endswith(f"\n{last}\n")
+                and all(f"output of {step}\n" in done.stdout for step in STEPS), done.stdout)
+
+
+suite = tap.Suite()
+check("adds_up_the_steps", 0, "15 passed, 0 failed, 3 skipped")
+check("counts_a_complaint_of_the_linters", 1, "15 passed, 1 failed, 3 skipped", broken="lint")
+for step in ("test", "test SETS=ci", "asan-clusters"):
+    check(f"counts_a_failed_build_of_{step}", 1, "10 passed, 1 failed, 2 skipped", broken=step)
+    check(f"counts_the_failed_tests_of_{step}", 1, "11 passed, 2 failed, 2 skipped", failing=step)
+sys.exit(suite.finish())
