@@ -120,4 +120,8 @@
  * has made (net/peers.h). No message differs, so the cluster's level does not matter. */
 #define TN_FEATURE_EITHER_DIALS 3U
 
+/* From this feature level on, a member sends the long name of a lock to the other members, which
+ * display it (api/v1/api_hints.h). The lock itself works at each level (locks/lock_name.h). */
+#define TN_FEATURE_LONG_NAMES 4U
+
 #endif

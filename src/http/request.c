@@ -27,7 +27,7 @@ static int on_url(http_parser *parser, const char *bytes, size_t length)
 {
     struct tn__http_request *request = request_of(parser);
     if (length > TN__HTTP_TARGET_BYTES_MAX - request->target_length) {
-        fail_request(request, 413, "the request target is longer than 2048 bytes");
+        fail_request(request, 413, "the request target is longer than 4096 bytes");
         return STOP;
     }
     memcpy(request->target + request->target_length, bytes, length);

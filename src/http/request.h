@@ -32,7 +32,7 @@
 #include "base/span.h"
 
 #define TN__HTTP_HEAD_BYTES_MAX 8192U
-#define TN__HTTP_TARGET_BYTES_MAX 2048U
+#define TN__HTTP_TARGET_BYTES_MAX 4096U /* fits a lock's name with each byte as %XX */
 #define TN__HTTP_BODY_BYTES_MAX 65536U
 
 /* "https://", a DNS name, a colon and a port. */

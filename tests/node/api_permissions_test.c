@@ -32,6 +32,10 @@ static struct cluster cluster;
 static char folder[128];
 static char paths[4][160]; /* ca.pem, node.pem, node.key, permissions.json */
 
+/* A prefix that is longer than the head of a long name (locks/lock_name.h). */
+#define JOBS                                                                                       \
+    "tenants/6f1c2a34-9b1d-4e0a-8c55-0d7e3f6a1b22/jobs/0b5e7c1d-2f3a-4c6b-8d9e-a1b2c3d4e5f6/"
+
 static const char script[] =
     "set -e; cd %s\n"
     "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=ca \\\n"
@@ -101,7 +105,7 @@ static int set_up(void **state)
     assert_int_equal(system(quiet), 0);
     free(quiet);
     free(command);
-    write_file("permissions.json", "{\"deploy-bot\": {\"locks\": [\"deploy/\"]},"
+    write_file("permissions.json", "{\"deploy-bot\": {\"locks\": [\"deploy/\", \"" JOBS "a\"]},"
                                    " \"ops\": {\"locks\": [\"\"], \"operate\": true}}");
     static const char *const names[] = {"ca.pem", "node.pem", "node.key", "permissions.json"};
     for (int i = 0; i < 4; i++) {
@@ -169,6 +173,8 @@ static void each_name_may_do_what_the_file_says(void **state)
         {"ops", "/v1/hand-over", hand_over, 404},
         {"deploy-bot", "/v1/acquire", deploy, 200},
         {"deploy-bot", "/v1/acquire", other, 403},
+        {"deploy-bot", "/v1/acquire", "{\"name\": \"" JOBS "a1\", \"wait_ms\": 60000}", 200},
+        {"deploy-bot", "/v1/acquire", "{\"name\": \"" JOBS "b1\", \"wait_ms\": 60000}", 403},
         {"deploy-bot", "/v1/acquire", "{}", 400},
         {"deploy-bot", "/v1/hand-over", hand_over, 403},
         {"stranger", "/v1/acquire", deploy, 403},

@@ -96,18 +96,18 @@ static void another_method_is_told_which_one_fits(void **state)
     }
 }
 
-static void names_and_labels_are_at_most_64_bytes(void **state)
+static void names_are_at_most_1024_bytes_and_labels_64(void **state)
 {
     (void)state;
     for (int extra = 0; extra < 2; extra++) {
-        char name[66];
+        char name[1026];
         memset(name, 'n', sizeof(name));
-        name[64 + extra] = '\0';
-        char body[256];
+        name[1024 + extra] = '\0';
+        char body[1100];
         snprintf(body, sizeof(body), "{\"name\": \"%s\", \"wait_ms\": 60000}", name);
         client_port_expect(0, "/v1/acquire", body, extra ? 400 : 200, extra ? "bad_request" : "");
-        snprintf(body, sizeof(body), "{\"name\": \"l\", \"wait_ms\": 60000, \"label\": \"%s\"}",
-                 name);
+        snprintf(body, sizeof(body), "{\"name\": \"l\", \"wait_ms\": 60000, \"label\": \"%.*s\"}",
+                 64 + extra, name);
         client_port_expect(0, "/v1/acquire", body, extra ? 400 : 200, extra ? "bad_request" : "");
         snprintf(body, sizeof(body), "/v1/who?name=%s", name);
         client_port_expect(0, body, NULL, extra ? 400 : 200, extra ? "bad_request" : "");
@@ -414,7 +414,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         WITH_ONE(bad_requests_are_refused_with_a_sentence),
         WITH_ONE(another_method_is_told_which_one_fits),
-        WITH_ONE(names_and_labels_are_at_most_64_bytes),
+        WITH_ONE(names_are_at_most_1024_bytes_and_labels_64),
         WITH_ONE(what_is_too_large_is_refused_and_the_connection_ends),
         WITH_ONE(pipelined_requests_are_answered_in_order),
         WITH_ONE(a_client_that_expects_continue_is_told_to),

@@ -14,6 +14,7 @@
  *   api_events.c    what has happened
  *   history.c       the main figures of the last hour
  *   api_hints.c     what only other members know
+ *   api_long_names.c   the whole names of locks whose lease names have a digest
  *   api_probes.c    /livez, /readyz, /health
  *   api_waiting.c   what a node answers that is no member yet
  *   api_groups.c    groups of replicated logs
@@ -47,6 +48,7 @@
 #include "api/monitor/api_probes.h"
 #include "api/monitor/history.h"
 #include "api/v1/api_hints.h"
+#include "api/v1/api_long_names.h"
 #include "base/shares.h"
 #include "base/text.h"
 #include "http/query.h"
@@ -137,10 +139,15 @@
 #define TN_API_LEASES_DEFAULT 100U
 /* Leases or groups on one page, whatever was asked for, as a page is made in one turn. */
 #define TN_API_PAGE_MAX 250U
+/* A page of leases also ends when its names have this many bytes. */
+#define TN_API_PAGE_NAME_BYTES_MAX (32U << 10)
 /* Names looked at for one page, found or not: with a rare prefix a page may be empty. */
 #define TN_API_LEASES_LOOKED_MAX 4096U
 
 /* ---- Errors ------------------------------------------------------------------------------ */
+
+/* The message of an error, which may have the name of a lock. */
+#define TN_API_MESSAGE_BYTES_MAX (TN_LOCK_NAME_BYTES_MAX + 320)
 
 #define TN_API_ERROR_TABLE(X)                                                                      \
     X(BAD_REQUEST, "bad_request", 400)                                                             \
@@ -215,13 +222,12 @@ enum tn__api_state {
 /* The names that a watcher asked for, and how much of the present state it has. */
 struct tn__api_watch {
     bool one_table;
-    bool prefix; /* `name` is how names begin */
     bool synced;
     uint8_t table;
-    uint8_t name_bytes; /* 0: every name */
     uint32_t at_table;
     uint32_t cursor;
-    char name[TN_NAME_BYTES_MAX];
+    char *prefix; /* allocated and terminated, "" for all names; NULL: only `name` is watched */
+    struct tn__short_name name;
 };
 
 struct tn__api_names {
@@ -324,6 +330,7 @@ struct tn__api {
     struct tn__api_counters counters;
     struct tn__api_probes probes;
     struct tn__api_hints hints;
+    struct tn__long_names long_names;
     struct tn__usage usage_without_store; /* with a store, the service's activity has it */
     struct tn__history history;
 };
@@ -479,10 +486,13 @@ void tn__api_check_user(struct tn__api_call *request, enum tn__right right);
 /* Fields of the body, or values of the query. A field that is absent leaves the default. */
 struct tn__api_name {
     uint8_t table;
-    uint8_t bytes;
-    char text[TN_NAME_BYTES_MAX + 1];
+    struct tn__short_name lease;
+    size_t bytes;
+    char text[TN_LOCK_NAME_BYTES_MAX + 1]; /* as the client has sent it */
 };
 
+/* Compute `name->lease` from the text. */
+bool tn__api_resolve_name(struct tn__api_call *call, struct tn__api_name *name);
 bool tn__api_take_name(struct tn__api_call *call, struct tn__api_name *name);
 bool tn__api_take_table(struct tn__api_call *call, uint8_t *table, bool *given);
 /* `text` of at least `size` bytes gets a text of at most size - 1; "" if absent. */
@@ -496,6 +506,7 @@ bool tn__api_take_lock(struct tn__api_call *call, struct tn__lock_id *lock);
 /* JSON of values that are shown in several places. All may return NULL when memory is short. */
 json_t *tn__api_json_bytes(const char *bytes,
                            size_t length); /* what is not plain is shown as %XX */
+json_t *tn__api_json_name(const struct tn__api *api, const char *lease, size_t length);
 json_t *tn__api_json_owner(const struct tn__api *api, tn_node_id node);
 json_t *tn__api_json_milliseconds(tn_time span);
 void tn__api_json_token(json_t *object, uint64_t token);
@@ -508,8 +519,8 @@ struct tn__api_refusal {
     tn_node_id owner;  /* 0: unknown */
     tn_time remaining; /* until the name may be free; 0: unknown */
     uint32_t places;   /* LIMIT: how many names the client has */
-    const char *name;
-    int name_bytes;
+    const char *name;  /* of the lease */
+    size_t name_bytes;
 };
 
 enum tn__api_error tn__api_refusal_error(enum tn__client_verdict verdict);

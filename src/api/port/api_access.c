@@ -145,9 +145,10 @@ static void refuse_by_file(struct tn__api_call *call, enum tn__right right)
     const json_t *name = json_object_get(call->body, "name");
     if (right == TN_RIGHT_LOCK) {
         tn__api_fail(connection, TN_API_ERROR_FORBIDDEN, NULL,
-                     "client \"%.64s\" may not lock \"%.64s\": the permission file lists no such "
+                     "client \"%.64s\" may not lock \"%.*s\": the permission file lists no such "
                      "name under its \"locks\"",
-                     connection->client, json_is_string(name) ? json_string_value(name) : "");
+                     connection->client, TN_LOCK_NAME_BYTES_MAX,
+                     json_is_string(name) ? json_string_value(name) : "");
     } else if (right == TN_RIGHT_OPERATE || right == TN_RIGHT_CLUSTER) {
         tn__api_fail(connection, TN_API_ERROR_FORBIDDEN, NULL,
                      "client \"%.64s\" may not %s: the permission file does not give it "

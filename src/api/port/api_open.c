@@ -188,6 +188,7 @@ static void front_free(void *context)
     tn__api_bury(api);
     tn__etcd_store_free(api->store);
     tn__memory_unmap(api->clients, api->clients_bytes);
+    tn__long_names_free(&api->long_names);
     json_decref(api->permissions);
     tn__memory_unmap((void *)api->connections, api->slots_max * sizeof(struct tn__connection *));
     tn__memory_unmap(api->free_slots, api->slots_max * sizeof(uint32_t));

@@ -91,7 +91,7 @@ void tn__api_fail(struct tn__connection *connection, enum tn__api_error error, j
                   const char *format, ...)
 {
     tn_assert(error < TN_API_ERRORS_END);
-    char message[320];
+    char message[TN_API_MESSAGE_BYTES_MAX];
     va_list arguments;
     va_start(arguments, format);
     vsnprintf(message, sizeof(message), format, arguments);
@@ -218,15 +218,21 @@ bool tn__api_take_table(struct tn__api_call *call, uint8_t *table, bool *given)
     return true;
 }
 
-bool tn__api_take_name(struct tn__api_call *call, struct tn__api_name *name)
+bool tn__api_resolve_name(struct tn__api_call *call, struct tn__api_name *name)
 {
-    size_t length;
-    bool given;
-    if (!tn__api_take_text(call, "name", name->text, sizeof(name->text), &length, true)) {
+    if (!tn__long_names_resolve(call->api, name->text, name->bytes, &name->lease)) {
+        tn__api_fail(call->connection, TN_API_ERROR_BUSY, NULL, "%s",
+                     tn_strerror(TN_ERROR_NO_MEMORY));
         return false;
     }
-    name->bytes = (uint8_t)length;
-    return tn__api_take_table(call, &name->table, &given);
+    return true;
+}
+
+bool tn__api_take_name(struct tn__api_call *call, struct tn__api_name *name)
+{
+    bool given;
+    return tn__api_take_text(call, "name", name->text, sizeof(name->text), &name->bytes, true) &&
+           tn__api_take_table(call, &name->table, &given) && tn__api_resolve_name(call, name);
 }
 
 /* A whole number from 0 on, also written as 1000.0 or 1e3, as many languages write them. */
@@ -323,9 +329,16 @@ bool tn__api_take_lock(struct tn__api_call *call, struct tn__lock_id *lock)
 
 json_t *tn__api_json_bytes(const char *bytes, size_t length)
 {
-    tn_assert(length <= 1024);
-    char shown[3 * 1024 + 1];
+    tn_assert(length <= TN_API_MESSAGE_BYTES_MAX);
+    char shown[3 * TN_API_MESSAGE_BYTES_MAX + 1];
     return json_stringn(shown, tn__plain_escape(bytes, length, shown, sizeof(shown)));
+}
+
+json_t *tn__api_json_name(const struct tn__api *api, const char *lease, size_t length)
+{
+    char abbreviation[TN_LOCK_ABBREVIATION_BYTES_MAX + 1];
+    struct tn__span name = tn__long_names_show(api, lease, length, abbreviation);
+    return tn__api_json_bytes((const char *)name.at, name.count);
 }
 
 json_t *tn__api_json_owner(const struct tn__api *api, tn_node_id node)

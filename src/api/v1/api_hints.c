@@ -7,7 +7,9 @@
 #include "base/bytes.h"
 #include "base/feature_level.h"
 #include "base/numbers.h"
+#include "base/plain.h"
 
+#define KIND_BYTES 8U
 #define HEAD_BYTES 40U
 #define NOTE_BYTES (HEAD_BYTES + TN_HINT_TEXTS_END * TN_HINT_TEXT_BYTES)
 
@@ -114,6 +116,42 @@ bool tn__hints_ask_lag(struct tn__api *api, tn_node_id member, tn_time now, uint
     return is_kept(&api->hints.lags[place], member, now);
 }
 
+/* ---- Long names ------------------------------------------------------------------------------ */
+
+static void send_name(struct tn__api *api, tn_node_id to, struct tn__span name)
+{
+    if (name.count != 0 && tn_node_feature_level(api->node) >= TN_FEATURE_LONG_NAMES) {
+        uint8_t bytes[KIND_BYTES + TN_LOCK_NAME_BYTES_MAX];
+        tn__put_u64(bytes, TN_HINT_LONG_NAME);
+        memcpy(bytes + KIND_BYTES, name.at, name.count);
+        tn__node_send_note(api->node, to, (struct tn__span){bytes, KIND_BYTES + name.count});
+    }
+}
+
+void tn__hints_announce_name(struct tn__api *api, const char *lease, size_t length)
+{
+    const struct tn__node_config *config = tn__node_config_of(api->node);
+    struct tn__span name = tn__long_names_find(api, lease, length);
+    for (uint32_t i = 0; name.count != 0 && i < config->members_count; i++) {
+        if (config->ids[i] != 0 && i != config->self) {
+            send_name(api, config->ids[i], name);
+        }
+    }
+}
+
+static bool take_name(struct tn__api *api, struct tn__span note)
+{
+    const char *name = (const char *)note.at + KIND_BYTES;
+    size_t length = note.count - KIND_BYTES;
+    if (length <= TN_NAME_BYTES_MAX || length > TN_LOCK_NAME_BYTES_MAX ||
+        !tn__plain(name, length)) {
+        return false;
+    }
+    struct tn__short_name lease;
+    (void)tn__long_names_resolve(api, name, length, &lease); /* if it fails, the note is lost */
+    return true;
+}
+
 /* ---- Holders --------------------------------------------------------------------------------- */
 
 /* Search the cache of lock holders for the lock that `wanted` names. If it is not cached, return
@@ -146,6 +184,7 @@ static void answer_holder(struct tn__api *api, const struct tn__hint *question)
         !view.owned) {
         return;
     }
+    send_name(api, question->from, tn__long_names_find(api, name, length));
     tn__lease_clients_who(api->clients, question->table, name, length, question->at, &clients);
     if (clients.held) {
         struct tn__hint answer = {
@@ -178,6 +217,9 @@ const struct tn__hint *tn__hints_ask_holder(struct tn__api *api, const struct tn
 
 bool tn__hints_take(struct tn__api *api, tn_node_id from, struct tn__span note, tn_time now)
 {
+    if (tn__hints_mean(note) && tn__get_u64(note.at) == TN_HINT_LONG_NAME) {
+        return take_name(api, note);
+    }
     struct tn__hint hint = {.from = from, .at = now};
     if (!read_hint(note, &hint) ||
         hint.table >= tn__node_config_of(api->node)->lease.tables_count) {

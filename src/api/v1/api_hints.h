@@ -26,6 +26,10 @@
  *
  * Unused fields are zero. A member ignores QUERY_HOLDER if none of its clients holds the lock, and
  * QUERY_LAG if its store is not open.
+ *
+ * From feature level TN_FEATURE_LONG_NAMES on there is a fifth kind. LONG_NAME has the 8 bytes of
+ * its kind, and then the whole long name of a lock (api_long_names.h). A member sends it to all
+ * others when a client asks for the lock, and to the sender of each QUERY_HOLDER for the lock.
  */
 #ifndef TN_API_API_HINTS_H
 #define TN_API_API_HINTS_H
@@ -45,6 +49,7 @@ enum tn__hint_kind {
     TN_HINT_LAG,
     TN_HINT_QUERY_HOLDER,
     TN_HINT_HOLDER,
+    TN_HINT_LONG_NAME,
     TN_HINT_KINDS_END,
 };
 
@@ -88,5 +93,8 @@ bool tn__hints_ask_lag(struct tn__api *api, tn_node_id member, tn_time now, uint
  * until the next peer message arrives. */
 const struct tn__hint *tn__hints_ask_holder(struct tn__api *api, const struct tn_lease_view *view,
                                             tn_time now);
+
+/* Send the long name of this lease name to all other members, if it has one. */
+void tn__hints_announce_name(struct tn__api *api, const char *lease, size_t length);
 
 #endif

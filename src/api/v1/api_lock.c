@@ -23,6 +23,9 @@
 /* A request's id must be too long to meet another one by chance. */
 #define REQUEST_ID_BYTES_MIN 16
 
+/* The longest name of a lock in a message. With a longer one the token might not fit the line. */
+#define LOGGED_NAME_BYTES_MAX 256
+
 static void set_lock(json_t *object, struct tn__lock_id lock)
 {
     char text[33];
@@ -44,7 +47,7 @@ static void set_terms(const struct tn__api *api, json_t *object,
                       const struct tn__client_answer *answer)
 {
     set_lock(object, answer->lock);
-    json_object_set_new(object, "name", json_stringn(answer->name, answer->name_bytes));
+    json_object_set_new(object, "name", tn__api_json_name(api, answer->name, answer->name_bytes));
     json_object_set_new(object, "table",
                         json_string(tn__node_config_of(api->node)->table_names[answer->table]));
     tn__api_json_token(object, answer->token);
@@ -110,7 +113,7 @@ static const char *reason_of(uint8_t verdict)
 
 static void fill_failed(struct tn__api *api, const struct tn__client_answer *answer, json_t *line)
 {
-    char message[256];
+    char message[TN_API_MESSAGE_BYTES_MAX];
     struct tn__text text;
     tn__text_init(&text, message, sizeof(message));
     struct tn__api_refusal refusal = refusal_of(api, answer);
@@ -166,13 +169,29 @@ static void answer_session(struct tn__connection *connection,
 static void add_quoted(struct tn__text *text, const char *bytes, size_t length)
 {
     char shown[3 * TN__CLIENT_NAME_BYTES_MAX + 1];
-    size_t most = length < TN__CLIENT_NAME_BYTES_MAX ? length : TN__CLIENT_NAME_BYTES_MAX;
-    size_t count = tn__plain_escape(bytes, most, shown, sizeof(shown));
+    size_t count = tn__plain_escape(bytes, length, shown, sizeof(shown));
     tn__text_add(text, "\"");
     for (size_t i = 0; i < count; i++) {
         tn__text_add(text, shown[i] == '"' ? "%%22" : "%c", shown[i]);
     }
     tn__text_add(text, "\"");
+}
+
+/* The lock with this lease name in a message, abbreviated if it is too long. */
+static void add_lock(struct tn__text *text, const struct tn__api *api, const char *lease,
+                     size_t length)
+{
+    char abbreviation[TN_LOCK_ABBREVIATION_BYTES_MAX + 1];
+    struct tn__span name = tn__long_names_show(api, lease, length, abbreviation);
+    size_t quoted_bytes = name.count;
+    for (size_t i = 0; i < name.count; i++) {
+        quoted_bytes += name.at[i] == '"' ? 2 : 0;
+    }
+    if (quoted_bytes > LOGGED_NAME_BYTES_MAX) {
+        add_quoted(text, abbreviation, tn__lock_name_abbreviate(lease, length, abbreviation));
+    } else {
+        add_quoted(text, (const char *)name.at, name.count);
+    }
 }
 
 /* One message for each grant and each end of a lock: which lock, which client, which token. */
@@ -207,7 +226,7 @@ static void log_answer(const struct tn__api *api, const struct tn__client_answer
     struct tn__text text;
     tn__text_init(&text, line, sizeof(line));
     tn__text_add(&text, "lock ");
-    add_quoted(&text, answer->name, answer->name_bytes);
+    add_lock(&text, api, answer->name, answer->name_bytes);
     tn__text_add(&text, " of table %s: %s ",
                  tn__node_config_of(api->node)->table_names[answer->table], what);
     add_quoted(&text, answer->client, answer->client_bytes);
@@ -370,8 +389,16 @@ static bool take_wish(struct tn__api_call *call, struct wish *wish)
                      tn_strerror(TN_ERROR_RESERVED));
         return false;
     }
-    if (tn__node_lease_find(call->api->node, wish->name.table, wish->name.text, wish->name.bytes) !=
-        NULL) {
+    struct tn__short_name lease;
+    if (tn__lock_name_parse(wish->name.text, wish->name.bytes, &lease)) {
+        /* The permissions of the lock that it stands for could not be checked. */
+        tn__api_fail(call->connection, TN_API_ERROR_RESERVED, NULL,
+                     "\"%s\" is the abbreviation of a long name: lock the whole name",
+                     wish->name.text);
+        return false;
+    }
+    if (tn__node_lease_find(call->api->node, wish->name.table, wish->name.lease.bytes,
+                            wish->name.lease.length) != NULL) {
         tn__api_fail(call->connection, TN_API_ERROR_RESERVED, NULL,
                      "\"%s\" is used by the program that runs this node: ask another node",
                      wish->name.text);
@@ -404,8 +431,8 @@ static void refuse_wish(struct tn__connection *connection, const struct wish *wi
     refusal.owner = refused->node != 0 ? refused->node
                     : here             ? config->ids[config->self]
                                        : view->node;
-    refusal.name = wish->name.text;
-    refusal.name_bytes = wish->name.bytes;
+    refusal.name = wish->name.lease.bytes;
+    refusal.name_bytes = wish->name.lease.length;
     tn__api_refuse(connection, &refusal);
 }
 
@@ -417,9 +444,10 @@ void tn__api_acquire(struct tn__api_call *call)
     if (!take_wish(call, &wish)) {
         return;
     }
+    const struct tn__short_name *lease = &wish.name.lease;
     struct tn_lease_view view;
-    (void)tn_lease_who(tn__node_leases_of(api->node), wish.name.table, wish.name.text,
-                       wish.name.bytes, call->now, &view); /* unknown: the view says free */
+    (void)tn_lease_who(tn__node_leases_of(api->node), wish.name.table, lease->bytes, lease->length,
+                       call->now, &view); /* unknown: the view says free */
     bool held = view.leaving; /* until it is released here. C10: another owner is only a hint */
     const char *address = tn__stream_remote(connection->stream);
     struct tn__client_acquire acquire = {
@@ -433,13 +461,13 @@ void tn__api_acquire(struct tn__api_call *call)
         .node = held ? view.node : 0,
         .table = wish.name.table,
         .priority = (uint8_t)wish.priority,
-        .name_bytes = wish.name.bytes,
+        .name_bytes = lease->length,
         .label_bytes = (uint8_t)wish.label_bytes,
         .address_bytes = (uint8_t)strnlen(address, TN__CLIENT_ADDRESS_BYTES_MAX),
         .client_bytes = (uint8_t)strnlen(connection->client, TN__CLIENT_NAME_BYTES_MAX),
         .request_bytes = (uint8_t)wish.request_bytes,
         .certified = connection->certified,
-        .name = wish.name.text,
+        .name = lease->bytes,
         .label = wish.label,
         .address = address,
         .client_name = connection->client,
@@ -459,6 +487,7 @@ void tn__api_acquire(struct tn__api_call *call)
         refuse_wish(connection, &wish, &view, &refused);
         return;
     }
+    tn__hints_announce_name(api, lease->bytes, lease->length);
     connection->lock = place.lock;
     connection->state = wish.session ? TN_API_SESSION : TN_API_WAITING;
     if (wish.session) {
@@ -559,24 +588,25 @@ static enum tn__client_verdict end_programs(struct tn__api_call *call,
                                             tn_time *remaining)
 {
     struct tn_node *node = call->api->node;
+    const struct tn__short_name *lease = &name->lease;
     struct tn_lease_view view;
-    (void)tn_lease_who(tn__node_leases_of(node), name->table, name->text, name->bytes, call->now,
-                       &view);
+    (void)tn_lease_who(tn__node_leases_of(node), name->table, lease->bytes, lease->length,
+                       call->now, &view);
     *remaining = view.remaining;
     if (!view.owned) {
         tn__api_refuse(call->connection, &(struct tn__api_refusal){.verdict = TN__CLIENT_NOT_OWNER,
                                                                    .owner = view.node,
                                                                    .remaining = view.remaining,
-                                                                   .name = name->text,
-                                                                   .name_bytes = name->bytes});
+                                                                   .name = lease->bytes,
+                                                                   .name_bytes = lease->length});
         return TN__CLIENT_NOT_OWNER;
     }
     struct tn_request request = {.kind = view.wanted ? TN_REQUEST_DROP : TN_REQUEST_HAND_OVER,
                                  .table = name->table,
-                                 .name_bytes = name->bytes,
+                                 .name_bytes = lease->length,
                                  .successor = successor,
                                  .not_before = view.deadline};
-    memcpy(request.name, name->text, name->bytes);
+    memcpy(request.name, lease->bytes, lease->length);
     int error = tn__node_request(node, &request);
     if (error != 0) {
         tn__api_fail(call->connection, TN_API_ERROR_BUSY, NULL, "%s", tn_strerror(error));
@@ -588,13 +618,13 @@ static enum tn__client_verdict end_programs(struct tn__api_call *call,
 static void log_operator(const struct tn__api_call *call, const struct tn__api_name *name,
                          tn_node_id successor)
 {
-    char line[512];
+    char line[1024];
     struct tn__text text;
     tn__text_init(&text, line, sizeof(line));
     tn__text_add(&text, "operator ");
     add_quoted(&text, call->connection->client, strlen(call->connection->client));
     tn__text_add(&text, successor != 0 ? " hands over lock " : " ends by force lock ");
-    add_quoted(&text, name->text, name->bytes);
+    add_lock(&text, call->api, name->lease.bytes, name->lease.length);
     tn__text_add(&text, " of table %s",
                  tn__node_config_of(call->api->node)->table_names[name->table]);
     if (successor != 0) {
@@ -610,8 +640,8 @@ static void end_lock(struct tn__api_call *call, const struct tn__api_name *name,
     struct tn__lease_clients_output output;
     tn_time remaining;
     enum tn__client_verdict verdict =
-        tn__lease_clients_hand_over(call->api->clients, name->table, name->text, name->bytes,
-                                    successor, call->now, &remaining, &output);
+        tn__lease_clients_hand_over(call->api->clients, name->table, name->lease.bytes,
+                                    name->lease.length, successor, call->now, &remaining, &output);
     if (verdict == TN__CLIENT_NOT_OWNER) {
         verdict = end_programs(call, name, successor, &remaining);
         if (verdict != TN__CLIENT_ENDING) {

@@ -64,7 +64,7 @@ json_t *tn__api_json_view(struct tn__api *api, const struct tn_lease_view *view,
     const struct tn__node_config *config = tn__node_config_of(api->node);
     bool known = view->owned || view->node != 0;
     json_t *shown = json_object();
-    json_object_set_new(shown, "name", tn__api_json_bytes(view->name, view->name_bytes));
+    json_object_set_new(shown, "name", tn__api_json_name(api, view->name, view->name_bytes));
     json_object_set_new(shown, "table", json_string(config->table_names[view->table]));
     json_object_set_new(shown, "state",
                         json_string(view->owned ? "owned"
@@ -126,11 +126,11 @@ void tn__api_who(struct tn__api_call *call)
         return;
     }
     struct tn_lease_view view;
-    (void)tn_lease_who(tn__node_leases_of(call->api->node), name.table, name.text, name.bytes,
-                       call->now, &view);
+    (void)tn_lease_who(tn__node_leases_of(call->api->node), name.table, name.lease.bytes,
+                       name.lease.length, call->now, &view);
     view.table = name.table;
-    view.name_bytes = name.bytes;
-    memcpy(view.name, name.text, name.bytes);
+    view.name_bytes = name.lease.length;
+    memcpy(view.name, name.lease.bytes, name.lease.length);
     tn__api_answer(call->connection, 200, tn__api_json_view(call->api, &view, call->now));
 }
 
@@ -141,7 +141,7 @@ void tn__api_leases(struct tn__api_call *call)
     uint64_t cursor = 0;
     uint64_t asks = 0;
     uint64_t limit = TN_API_LEASES_DEFAULT;
-    char prefix[TN_NAME_BYTES_MAX + 1];
+    char prefix[TN_LOCK_NAME_BYTES_MAX + 1];
     size_t prefix_bytes;
     if (!tn__api_take_table(call, &table, &given) ||
         !tn__api_take_number(call, "after", 0, UINT32_MAX, &cursor) ||
@@ -158,14 +158,16 @@ void tn__api_leases(struct tn__api_call *call)
     uint32_t end =
         slots - first > TN_API_LEASES_LOOKED_MAX ? first + TN_API_LEASES_LOOKED_MAX : slots;
     uint32_t at = first;
+    size_t name_bytes = 0;
     struct tn_lease_view view;
-    while (json_array_size(leases) < limit &&
+    while (json_array_size(leases) < limit && name_bytes < TN_API_PAGE_NAME_BYTES_MAX &&
            tn__lease_next_before(lease, table, &at, end, call->now, &view)) {
-        if (view.name_bytes >= prefix_bytes && memcmp(view.name, prefix, prefix_bytes) == 0) {
+        if (tn__long_names_match(call->api, view.name, view.name_bytes, prefix, prefix_bytes)) {
             json_t *shown = tn__api_json_view(call->api, &view, call->now);
             if (asks != 0) {
                 ask_owner(call->api, &view, call->now, shown);
             }
+            name_bytes += json_string_length(json_object_get(shown, "name"));
             json_array_append_new(leases, shown);
         }
     }

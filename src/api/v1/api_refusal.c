@@ -57,11 +57,21 @@ static const char *member_name(const struct tn__api *api, tn_node_id node)
     return "another member";
 }
 
+static void say_name(const struct tn__api *api, const struct tn__api_refusal *refusal,
+                     struct tn__text *text)
+{
+    char abbreviation[TN_LOCK_ABBREVIATION_BYTES_MAX + 1];
+    struct tn__span name =
+        tn__long_names_show(api, refusal->name, refusal->name_bytes, abbreviation);
+    tn__text_add(text, "\"%.*s\"", (int)name.count, (const char *)name.at);
+}
+
 /* `"deploy" is locked by n1 for 8 s more`, as far as it is known. */
 static void say_locked(const struct tn__api *api, const struct tn__api_refusal *refusal,
                        struct tn__text *text)
 {
-    tn__text_add(text, "\"%.*s\" is locked", refusal->name_bytes, refusal->name);
+    say_name(api, refusal, text);
+    tn__text_add(text, " is locked");
     if (refusal->owner != 0) {
         tn__text_add(text, " by %s", member_name(api, refusal->owner));
     }
@@ -85,7 +95,7 @@ void tn__api_refusal_say(const struct tn__api *api, const struct tn__api_refusal
                      refusal->places);
     } else {
         if (refusals[refusal->verdict].named) {
-            tn__text_add(text, "\"%.*s\"", refusal->name_bytes, refusal->name);
+            say_name(api, refusal, text);
         }
         tn__text_add(text, "%s", refusals[refusal->verdict].sentence);
     }
@@ -106,7 +116,7 @@ json_t *tn__api_hint(const struct tn__api *api, tn_node_id node, tn_time remaini
 
 void tn__api_refuse(struct tn__connection *connection, const struct tn__api_refusal *refusal)
 {
-    char message[256];
+    char message[TN_API_MESSAGE_BYTES_MAX];
     struct tn__text text;
     tn__text_init(&text, message, sizeof(message));
     tn__api_refusal_say(connection->api, refusal, &text);

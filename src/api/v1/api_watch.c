@@ -15,14 +15,18 @@
 /* Slots of a table that are looked at in one turn of a watcher. */
 #define SLOTS_AT_ONCE 64U
 
-static bool matches(const struct tn__api_watch *watch, uint8_t table, const char *name,
+static bool matches(const struct tn__connection *watcher, uint8_t table, const char *name,
                     uint8_t name_bytes)
 {
+    const struct tn__api_watch *watch = &watcher->watch;
     if (watch->one_table && watch->table != table) {
         return false;
     }
-    bool fits = watch->prefix ? name_bytes >= watch->name_bytes : name_bytes == watch->name_bytes;
-    return watch->name_bytes == 0 || (fits && memcmp(watch->name, name, watch->name_bytes) == 0);
+    if (watch->prefix != NULL) {
+        return tn__long_names_match(watcher->api, name, name_bytes, watch->prefix,
+                                    strlen(watch->prefix));
+    }
+    return name_bytes == watch->name.length && memcmp(watch->name.bytes, name, name_bytes) == 0;
 }
 
 /* ---- The present state ------------------------------------------------------------------- */
@@ -44,12 +48,12 @@ static void tell_one(struct tn__connection *connection, tn_time now)
     uint32_t end = watch->one_table ? begin + 1 : tn__node_config_of(node)->lease.tables_count;
     for (uint32_t table = begin; table < end; table++) {
         struct tn_lease_view view;
-        int error = tn_lease_who(tn__node_leases_of(node), table, watch->name, watch->name_bytes,
-                                 now, &view);
+        int error = tn_lease_who(tn__node_leases_of(node), table, watch->name.bytes,
+                                 watch->name.length, now, &view);
         if (error == 0 || watch->one_table) {
             view.table = (uint8_t)table;
-            view.name_bytes = watch->name_bytes;
-            memcpy(view.name, watch->name, watch->name_bytes);
+            view.name_bytes = watch->name.length;
+            memcpy(view.name, watch->name.bytes, watch->name.length);
             tell_state(connection, &view, now);
         }
     }
@@ -60,7 +64,7 @@ static bool tell_some(struct tn__connection *connection, tn_time now)
 {
     struct tn__api_watch *watch = &connection->watch;
     const struct tn_node *node = connection->api->node;
-    if (watch->name_bytes != 0 && !watch->prefix) {
+    if (watch->prefix == NULL) {
         tell_one(connection, now);
         return true;
     }
@@ -75,7 +79,7 @@ static bool tell_some(struct tn__connection *connection, tn_time now)
     struct tn_lease_view view;
     while (tn__lease_next_before(tn__node_leases_of(node), watch->at_table, &watch->cursor, end,
                                  now, &view)) {
-        if (matches(watch, view.table, view.name, view.name_bytes)) {
+        if (matches(connection, view.table, view.name, view.name_bytes)) {
             tell_state(connection, &view, now);
         }
     }
@@ -117,7 +121,7 @@ static char *line_of(const struct tn__api *api, const struct tn_notice *notice, 
     tn_node_id owner = is_ours(notice->kind) ? config->ids[config->self] : notice->node;
     json_t *line = json_object();
     json_object_set_new(line, "event", json_string(event));
-    json_object_set_new(line, "name", tn__api_json_bytes(notice->name, notice->name_bytes));
+    json_object_set_new(line, "name", tn__api_json_name(api, notice->name, notice->name_bytes));
     json_object_set_new(line, "table", json_string(config->table_names[notice->table]));
     json_object_set_new(line, "owner", tn__api_json_owner(api, owner));
     if (notice->kind == TN_NOTICE_RELEASED && notice->node != 0) {
@@ -150,7 +154,7 @@ void tn__api_watch_notice(struct tn__api *api, const struct tn_notice *notice)
     size_t length = 0;
     for (struct tn__connection *watcher = api->watchers; watcher != NULL;
          watcher = watcher->next_watcher) {
-        if (!matches(&watcher->watch, notice->table, notice->name, notice->name_bytes)) {
+        if (!matches(watcher, notice->table, notice->name, notice->name_bytes)) {
             continue;
         }
         if (text == NULL) {
@@ -193,16 +197,16 @@ void tn__api_watch(struct tn__api_call *call)
 {
     struct tn__connection *connection = call->connection;
     struct tn__api_watch watch = {0};
-    char name[TN_NAME_BYTES_MAX + 1];
-    char prefix[TN_NAME_BYTES_MAX + 1];
-    size_t name_bytes;
+    struct tn__api_name name;
+    char prefix[TN_LOCK_NAME_BYTES_MAX + 1];
     size_t prefix_bytes;
-    if (!tn__api_take_text(call, "name", name, sizeof(name), &name_bytes, false) ||
+    if (!tn__api_take_text(call, "name", name.text, sizeof(name.text), &name.bytes, false) ||
         !tn__api_take_text(call, "prefix", prefix, sizeof(prefix), &prefix_bytes, false) ||
-        !tn__api_take_table(call, &watch.table, &watch.one_table)) {
+        !tn__api_take_table(call, &watch.table, &watch.one_table) ||
+        !tn__api_resolve_name(call, &name)) {
         return;
     }
-    if (name_bytes != 0 && prefix_bytes != 0) {
+    if (name.bytes != 0 && prefix_bytes != 0) {
         tn__api_fail(connection, TN_API_ERROR_BAD_REQUEST, NULL,
                      "give \"name\" or \"prefix\", not both");
         return;
@@ -211,12 +215,16 @@ void tn__api_watch(struct tn__api_call *call)
         tn__api_answer_text(connection, 200, "application/json", "", 0);
         return;
     }
-    if (!take_place(connection)) {
+    watch.name = name.lease;
+    watch.prefix = name.bytes == 0 ? strdup(prefix) : NULL;
+    if (name.bytes == 0 && watch.prefix == NULL) {
+        tn__api_fail(connection, TN_API_ERROR_BUSY, NULL, "%s", tn_strerror(TN_ERROR_NO_MEMORY));
         return;
     }
-    watch.prefix = prefix_bytes != 0;
-    watch.name_bytes = (uint8_t)(watch.prefix ? prefix_bytes : name_bytes);
-    memcpy(watch.name, watch.prefix ? prefix : name, watch.name_bytes);
+    if (!take_place(connection)) {
+        free(watch.prefix);
+        return;
+    }
     connection->watch = watch;
     connection->state = TN_API_WATCHING;
     connection->next_watcher = call->api->watchers;
@@ -234,5 +242,7 @@ void tn__api_watch_gone(struct tn__connection *connection)
         link = &(*link)->next_watcher;
     }
     *link = connection->next_watcher;
+    free(connection->watch.prefix);
+    connection->watch.prefix = NULL;
     tn__shares_give(&api->watcher_places, connection->client_key);
 }
