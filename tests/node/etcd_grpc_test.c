@@ -17,6 +17,7 @@
 #include "node/node_internal.h"
 #include "support/client_port.h"
 #include "support/grpc_client.h"
+#include "support/http2_frames.h"
 
 #define KV "etcdserverpb.KV/"
 #define WATCH "etcdserverpb.Watch/Watch"
@@ -291,6 +292,57 @@ static void a_node_that_stops_finishes_its_commands(void **state)
     }
     assert_true(client.is_told);
     grpc_close(&client);
+}
+
+static void add_put(struct http2_client *client, uint8_t key)
+{
+    const uint8_t message[] = {0, 0, 0, 0, 3, 0x0a, 1, key};
+    http2_begin_method(client, "/" KV "Put");
+    http2_frame(client, NGHTTP2_DATA, NGHTTP2_FLAG_END_STREAM, client->stream, message,
+                sizeof(message));
+}
+
+/* The client's frames arrive after the GOAWAY is queued, and before it is sent. A second reason to
+ * leave follows. */
+static int receive_behind_goaway(struct tn_node *node, void *context)
+{
+    const struct http2_client *client = context;
+    const struct tn__api *api = node->front.context;
+    int count = 0;
+    for (uint32_t i = 0; i < api->slots_count; i++) {
+        struct tn__connection *connection = api->connections[i];
+        if (connection != NULL && connection->state == TN_API_GRPC) {
+            tn__grpc_leave(connection);
+            tn__grpc_take(connection, client->out, client->out_length);
+            tn__grpc_leave(connection);
+            count++;
+        }
+    }
+    return count;
+}
+
+/* gRPC sends such a call again by itself, so a write would be executed twice. */
+static void a_call_that_a_goaway_disowns_is_not_executed(void **state)
+{
+    (void)state;
+    struct http2_client client;
+    http2_connect(&client, client_port_of(0));
+    add_put(&client, 'a');
+    assert_true(http2_flush(&client));
+    while (client.overs == 0) {
+        assert_true(http2_receive(&client, true));
+    }
+    add_put(&client, 'b');
+    struct tn_node *node = client_port_cluster.nodes[0].node;
+    assert_int_equal(tn__node_call(node, receive_behind_goaway, &client, true), 1);
+    while (http2_receive(&client, true)) {
+    }
+    http2_close(&client);
+    struct http_answer answer = client_port_call(0, "/v3/kv/put", "{\"key\":\"Yw==\"}");
+    assert_string_equal(json_text_of(json_object_get(answer.json, "header"), "revision"), "3");
+    http_answer_free(&answer);
+    assert_int_equal(client.goaway, NGHTTP2_NO_ERROR);
+    assert_int_equal(client.last_kept, 1);
 }
 
 static void without_a_leader_clients_are_sent_elsewhere(void **state)
@@ -632,6 +684,7 @@ int main(void)
         WITH_STORE(a_watch_goes_on_behind_the_end_of_the_requests),
         WITH_STORE(a_node_that_stops_ends_its_calls_and_says_so),
         WITH_STORE(a_node_that_stops_finishes_its_commands),
+        WITH_STORE(a_call_that_a_goaway_disowns_is_not_executed),
         WITH(client_port_start_three_stores, without_a_leader_clients_are_sent_elsewhere),
         WITH_STORE(the_limits_of_requests_can_be_raised),
         WITH_STORE(a_long_revision_comes_in_fragments_if_the_watcher_allows_it),

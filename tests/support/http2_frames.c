@@ -153,6 +153,7 @@ static void take_frame(struct http2_client *client, const uint8_t *frame)
         return;
     case NGHTTP2_GOAWAY:
         client->goaway = (int)number_at(frame + HEAD_BYTES + 4, 4);
+        client->last_kept = number_at(frame + HEAD_BYTES, 4);
         return;
     case NGHTTP2_RST_STREAM:
         client->resets += 1;

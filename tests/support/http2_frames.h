@@ -18,6 +18,7 @@ struct http2_client {
     size_t in_length;
     bool is_stuck;       /* the server has closed, or reads no more: nothing more is sent */
     int goaway;          /* the code of the server's GOAWAY; -1: none has come */
+    uint32_t last_kept;  /* the last stream that this GOAWAY names */
     uint32_t resets;     /* RST_STREAM frames of the server */
     uint32_t acks;       /* answered pings */
     uint32_t first_over; /* the stream whose answer was over first; 0: none was */

@@ -16,6 +16,9 @@
  * on, unless the service ends them. For new calls a client connects again, and a load balancer can
  * choose another member. A new connection to this member is served, too.
  *
+ * Leaving. The last GOAWAY of a connection names the last stream that is served. A client sends the
+ * requests of later streams again by itself (RFC 9113, 6.8), so none of them may have an effect.
+ *
  * Bounds. nghttp2 takes bytes out of `out` only as far as the client allows it to send, and a
  * family writes no more before `out` is empty. What a client sends ahead is bounded for each
  * stream, and counts as the client's share of memory (tn__api_hold()). etcd_windows.c slows down a
@@ -84,6 +87,8 @@ struct tn__grpc {
     bool is_post;
     bool is_grpc;
     bool is_mute; /* nothing is sent yet: see tn__grpc_begin() */
+    /* The last stream that is served. INT32_MAX: tn__grpc_leave() has not been called. */
+    int32_t last_id;
     struct tn__exchange *exchanges;
     struct tn__grpc_call *first; /* of the calls that have work */
     struct tn__grpc_call *last;

@@ -268,6 +268,7 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
 
 static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *data)
 {
+    const struct tn__grpc *grpc = data;
     int32_t id = frame->hd.stream_id;
     bool is_head = frame->hd.type == NGHTTP2_HEADERS;
     bool is_first = is_head && frame->headers.cat == NGHTTP2_HCAT_REQUEST;
@@ -281,6 +282,9 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
     }
     if (is_head && !is_first && !is_last) {
         return nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, id, NGHTTP2_PROTOCOL_ERROR);
+    }
+    if (id > grpc->last_id) { /* nghttp2 takes new streams until the GOAWAY is sent */
+        return 0;
     }
     if (is_first && !begin_stream(data, id, !is_last)) {
         return nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, id, NGHTTP2_REFUSED_STREAM);
@@ -408,6 +412,7 @@ bool tn__grpc_begin(struct tn__connection *connection)
         return false;
     }
     grpc->connection = connection;
+    grpc->last_id = INT32_MAX;
     grpc->message_bytes_max =
         tn__node_config_of(connection->api->node)->store_request_bytes_max + TN_GRPC_SPARE_BYTES;
     grpc->begun_at = tn__clock_now();
@@ -481,14 +486,15 @@ void tn__grpc_send(struct tn__connection *connection)
 }
 
 /* See "A member that can't serve" in etcd_grpc.h. This GOAWAY names no last stream, so calls that
- * are on their way are still served. nghttp2 sends it only once. */
+ * are on their way are still served. It must not follow one that names a stream. */
 void tn__grpc_sweep(struct tn__connection *connection, tn_time now)
 {
     struct tn__grpc *grpc = connection->grpc;
     const struct tn__etcd_store *store = connection->api->store;
     grpc->useless_count -=
         grpc->useless_count < USELESS_PER_SWEEP ? grpc->useless_count : USELESS_PER_SWEEP;
-    if (store != NULL && tn__service_sends_away(&store->service, grpc->begun_at, now)) {
+    if (store != NULL && grpc->last_id == INT32_MAX &&
+        tn__service_sends_away(&store->service, grpc->begun_at, now)) {
         (void)nghttp2_submit_shutdown_notice(grpc->session); /* else: at the next sweep */
         tn__api_touch(connection);
     }
@@ -496,11 +502,13 @@ void tn__grpc_sweep(struct tn__connection *connection, tn_time now)
 
 void tn__grpc_leave(struct tn__connection *connection)
 {
-    nghttp2_session *session = connection->grpc->session;
-    (void)nghttp2_submit_goaway(session, NGHTTP2_FLAG_NONE,
-                                nghttp2_session_get_last_proc_stream_id(session), NGHTTP2_NO_ERROR,
-                                NULL, 0);
-    tn__api_touch(connection);
+    struct tn__grpc *grpc = connection->grpc;
+    if (grpc->last_id == INT32_MAX) {
+        grpc->last_id = nghttp2_session_get_last_proc_stream_id(grpc->session);
+        (void)nghttp2_submit_goaway(grpc->session, NGHTTP2_FLAG_NONE, grpc->last_id,
+                                    NGHTTP2_NO_ERROR, NULL, 0);
+        tn__api_touch(connection);
+    }
 }
 
 void tn__grpc_stop(struct tn__connection *connection)
