@@ -229,6 +229,7 @@ struct tn__etcd_call {
     void *request;                        /* its message; NULL: it has no fields */
     enum tn__kv_command command;          /* of the last tn__etcd_execute(); 0: there was none */
     const struct tn__etcd_type *response; /* of that command */
+    bool has_acted; /* a command of the call was executed, or its membership change has begun */
 
     /* Output. */
     struct tn__buffer out; /* in options.heap */
@@ -269,7 +270,8 @@ void tn__etcd_measure_part(struct tn__etcd_call *call, const struct tn__etcd_par
 /* End a stream without a further message. */
 void tn__etcd_finish(struct tn__etcd_call *call);
 
-/* The call has failed: answer so, and end it. */
+/* The call has failed: answer so, and end it. NO_LEADER and STOPPED mean that it has had no effect,
+ * so a call that may have one gets TIMEOUT in their place. */
 void tn__etcd_fail(struct tn__etcd_call *call, enum tn__etcd_error error);
 /* The same for an error that the store has found in executing or reading a request. */
 void tn__etcd_fail_executed(struct tn__etcd_call *call, enum tn__etcd_error error);

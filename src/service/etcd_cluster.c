@@ -415,6 +415,7 @@ static void begin_order(struct tn__etcd_call *call, struct order *order, enum tn
     order->change.deadline = call->begun_at + TN_ETCD_CHANGE_NS;
     order->change.report = report_change;
     call->family = &family;
+    call->has_acted = true;
     TN__HOST_WITH(call->service, begin_change, &order->change);
     answer_change(call);
 }

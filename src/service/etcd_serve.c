@@ -77,9 +77,17 @@ void tn__etcd_refuse(struct tn__etcd_call *call, uint32_t code, const char *mess
     }
 }
 
+static bool may_have_effect(const struct tn__etcd_call *call)
+{
+    return call->state == TN_ETCD_PROPOSES || call->state == TN_ETCD_RAISES_ALARM ||
+           call->family->is_executed || call->has_acted;
+}
+
 void tn__etcd_fail(struct tn__etcd_call *call, enum tn__etcd_error error)
 {
     tn_assert(error != TN_ETCD_ERROR_NONE);
+    bool denies_effect = error == TN_ETCD_ERROR_NO_LEADER || error == TN_ETCD_ERROR_STOPPED;
+    error = denies_effect && may_have_effect(call) ? TN_ETCD_ERROR_TIMEOUT : error;
     tn__etcd_refuse(call, tn__etcd_error_code(error), tn__etcd_error_text(error));
 }
 
@@ -312,6 +320,7 @@ static void on_asked(struct tn__etcd_ask *ask, enum tn__etcd_error error)
     if (error != TN_ETCD_ERROR_NONE) {
         (call->family->take_error != NULL ? call->family->take_error : tn__etcd_fail)(call, error);
     } else if (state == TN_ETCD_PROPOSES) {
+        call->has_acted = true;
         if ((call->route->traits & TN_ETCD_FOLLOWS) != 0 && call->queued_at == 0) {
             call->queued_at = call->service->now;
         }
@@ -666,9 +675,7 @@ void tn__service_refuse(struct tn__etcd_call *call, uint32_t code, const char *m
 void tn__service_stop(struct tn__etcd_call *call, tn_time now)
 {
     struct tn__service *service = begin_call_event(call, now);
-    bool may_happen = call->state == TN_ETCD_PROPOSES || call->state == TN_ETCD_RAISES_ALARM ||
-                      call->family->is_executed;
-    tn__etcd_fail(call, may_happen ? TN_ETCD_ERROR_TIMEOUT : TN_ETCD_ERROR_STOPPED);
+    tn__etcd_fail(call, TN_ETCD_ERROR_STOPPED);
     tn__etcd_event_end(service);
 }
 

@@ -188,6 +188,66 @@ static void a_store_that_halts_ends_all_calls(void **state)
     expect_refusal(&client, TN_ETCD_ERROR_STOPPED);
 }
 
+static void a_lock_that_has_put_its_key_never_ends_as_if_it_had_not(void **state)
+{
+    (void)state;
+    struct client client;
+    begin_waiting(&client, false);
+    tn__service_stop(&client.call, world.stage.now);
+    expect_refusal(&client, TN_ETCD_ERROR_TIMEOUT);
+    commit(); /* its key is deleted */
+
+    call(&client, "lock/lock", &(struct tn__etcd_lock_request){.name = text("l"), .lease = 5});
+    commit();
+    world.leader = 0;
+    pass(HOLD);
+    end_attempt(TN_ERROR_NO_QUORUM); /* of the read that follows the put */
+    expect_refusal(&client, TN_ETCD_ERROR_TIMEOUT);
+    commit();
+}
+
+static void view_changing_cluster(void *context, struct tn__group_view *view)
+{
+    static const struct tn__roster roster = {
+        .count = 2, .ids = {SELF, 2}, .last_id = 2, .version = 1, .voters = 3};
+    host_view(context, view);
+    view->roster = &roster;
+}
+
+static void give_contact(void *context, uint32_t place, struct tn__service_contact *contact)
+{
+    (void)context;
+    *contact =
+        (struct tn__service_contact){.addresses = place == 0 ? "a:1" : "b:1", .client_url = ""};
+}
+
+static void keep_pending(void *context, struct tn__member_change *change)
+{
+    (void)context;
+    change->state = TN_CHANGE_PENDING;
+}
+
+static void a_pending_removal_never_ends_as_if_it_could_not_happen(void **state)
+{
+    (void)state;
+    static struct tn__service_host changing;
+    struct client client;
+    changing = host;
+    changing.view = view_changing_cluster;
+    changing.contact = give_contact;
+    changing.begin_change = keep_pending;
+    changing.cancel_change = keep_pending;
+    world.service.options.host = &changing;
+    tn__etcd_lock(&world.service);
+    const struct tn__etcd_member_id_request request = {tn__etcd_member_number(&world.service, 2)};
+    tn__etcd_unlock(&world.service);
+    call(&client, "cluster/member/remove", &request);
+    end_attempt(TN_OK); /* it reads the latest members */
+    assert_null(client.refusal);
+    tn__service_stop(&client.call, world.stage.now);
+    expect_refusal(&client, TN_ETCD_ERROR_TIMEOUT);
+}
+
 static void a_tick_goes_through_many_calls_in_steps(void **state)
 {
     (void)state;
@@ -387,6 +447,8 @@ int main(void)
         OPEN(without_a_leader_only_the_calls_end_that_need_one),
         OPEN(a_new_call_that_needs_a_leader_waits_only_for_the_first_one),
         OPEN(a_store_that_halts_ends_all_calls),
+        OPEN(a_lock_that_has_put_its_key_never_ends_as_if_it_had_not),
+        OPEN(a_pending_removal_never_ends_as_if_it_could_not_happen),
         OPEN(a_tick_goes_through_many_calls_in_steps),
         OPEN(a_watch_goes_on_behind_the_last_request),
         OPEN(a_deletion_that_takes_its_steps_sends_no_client_away),
