@@ -565,7 +565,7 @@ static void dispatch_event(struct tn__log_turn *turn)
         on_store_full(turn);
         break;
     case TN_LOG_EVENT_AWAITED:
-        turn->log->awaited = turn->event->number != 0;
+        tn__log_on_awaited(turn);
         break;
     case TN_LOG_EVENT_RESOLVE:
         tn__log_resolve_proposed(turn, turn->event->number);

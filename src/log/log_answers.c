@@ -176,6 +176,23 @@ static void note_age(struct tn__log_turn *turn, const struct tn_log_message *mes
     tn_assert(log->fresh_stamp <= turn->now);
 }
 
+/* `id` is that of the heartbeat; 0: there was none. */
+static void answer_leader(struct tn__log_turn *turn, uint32_t leader, struct tn_log_ballot ballot,
+                          uint64_t id)
+{
+    const struct tn_log *log = turn->log;
+    struct tn_log_message *answer =
+        tn__log_send(turn, TN_LOG_HEARTBEAT_ANSWER, tn__log_bit(leader));
+    answer->ballot = ballot;
+    answer->id = id;
+    answer->stamp = turn->now;
+    answer->flags = tn__log_votes(log) && log->full == 0 ? 0 : TN_LOG_FLAG_MUTE;
+    answer->flags |= log->awaited != 0 ? TN_LOG_FLAG_AWAITED : 0;
+    tn__log_checksum_put(log, answer);
+    tn__log_stored_put(log, answer);
+    tn_assert(answer->after == 0);
+}
+
 void tn__log_on_heartbeat(struct tn__log_turn *turn, const struct tn_log_message *message)
 {
     struct tn_log *log = turn->log;
@@ -196,16 +213,23 @@ void tn__log_on_heartbeat(struct tn__log_turn *turn, const struct tn_log_message
     tn__log_name_committed(turn);
     log->witnessing.holders = message->count >> 1;
     tn__log_stored_take(log, message);
-    struct tn_log_message *answer =
-        tn__log_send(turn, TN_LOG_HEARTBEAT_ANSWER, tn__log_bit(message->from));
-    answer->ballot = message->ballot;
-    answer->id = message->id;
-    answer->stamp = turn->now;
-    answer->flags = tn__log_votes(log) && log->full == 0 ? 0 : TN_LOG_FLAG_MUTE;
-    answer->flags |= log->awaited != 0 ? TN_LOG_FLAG_AWAITED : 0;
-    tn__log_checksum_put(log, answer);
-    tn__log_stored_put(log, answer);
-    tn_assert(answer->after == 0);
+    answer_leader(turn, message->from, message->ballot, message->id);
+}
+
+/* C1: the leader learns of a new waiter at once, from an answer to no heartbeat. It learns of the
+ * last waiter's end with the next answer. A leader that is not known here yet sends a heartbeat
+ * when it begins. */
+void tn__log_on_awaited(struct tn__log_turn *turn)
+{
+    struct tn_log *log = turn->log;
+    bool is_new = log->awaited == 0 && turn->event->number != 0;
+    bool follows = log->leader < log->options.nodes_count && log->leader != tn__log_self(log) &&
+                   log->options.nodes[log->leader] == log->leader_seen.node &&
+                   tn_log_ballot_compare(log->leader_seen, log->acceptor.promise) >= 0;
+    log->awaited = turn->event->number != 0;
+    if (is_new && follows && log->stopped == 0) {
+        answer_leader(turn, log->leader, log->leader_seen, 0);
+    }
 }
 
 /* ---- V2 -------------------------------------------------------------------------------------- */

@@ -412,6 +412,7 @@ tn_member_set tn__log_others(const struct tn_log *log);
 void tn__log_on_prepare(struct tn__log_turn *turn, const struct tn_log_message *message);
 void tn__log_on_accept(struct tn__log_turn *turn, const struct tn_log_message *message);
 void tn__log_on_heartbeat(struct tn__log_turn *turn, const struct tn_log_message *message);
+void tn__log_on_awaited(struct tn__log_turn *turn);
 /* V1: one page of this acceptor's report to a member, itself included. */
 void tn__log_report(struct tn__log_turn *turn, uint32_t member, struct tn_log_ballot ballot,
                     uint64_t from);

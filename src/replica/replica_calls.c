@@ -62,6 +62,10 @@ void tn__replica_await(struct tn__replica *replica, uint32_t group, bool is_awai
     struct tn__replica_group *here = tn__replica_here(replica, group);
     if (here != NULL) {
         here->is_awaited = is_awaited;
+        if (is_awaited && here->executor != NULL &&
+            tn__executor_executed(here->executor) < tn__executor_committed(here->executor)) {
+            tn__replica_wake_executor(here, true); /* its last wake-up may be a delayed one */
+        }
         tn__replica_log(replica, group,
                         &(struct tn_log_event){.kind = TN_LOG_EVENT_AWAITED,
                                                .now = now,

@@ -437,6 +437,25 @@ static void C1_a_member_where_somebody_waits_is_told_at_once(void **state)
     cluster_free(cluster);
 }
 
+static void C1_a_new_waiter_needs_no_timer(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(NULL);
+    cluster_propose(cluster, 0, 1);
+    cluster_deliver_all(cluster); /* the first one of a leader: all are told */
+    tn_time before = cluster->now;
+    cluster_event(cluster, 2, TN_LOG_EVENT_AWAITED, 1); /* before the commit */
+    cluster_propose(cluster, 0, 1);
+    cluster_deliver_all(cluster);
+    assert_int_equal(cluster->nodes[2].committed, 2);
+    assert_int_equal(cluster->nodes[1].committed, 1);
+    cluster_event(cluster, 1, TN_LOG_EVENT_AWAITED, 1); /* after the commit */
+    cluster_deliver_all(cluster);
+    assert_int_equal(cluster->nodes[1].committed, 2);
+    assert_int_equal(cluster->now, before);
+    cluster_free(cluster);
+}
+
 static void accepts_beyond_the_ring_are_refused_and_catching_up_moves_it(void **state)
 {
     (void)state;
@@ -513,6 +532,7 @@ int main(void)
         cmocka_unit_test(C1_a_number_alone_commits_nothing_that_was_accepted_under_another_ballot),
         cmocka_unit_test(C1_commits_reach_followers_on_the_next_accept_or_heartbeat),
         cmocka_unit_test(C1_a_member_where_somebody_waits_is_told_at_once),
+        cmocka_unit_test(C1_a_new_waiter_needs_no_timer),
         cmocka_unit_test(accepts_beyond_the_ring_are_refused_and_catching_up_moves_it),
         cmocka_unit_test(a_smaller_ring_than_before_does_not_forget_votes),
         cmocka_unit_test(V1_a_new_leader_tells_the_highest_slot_that_it_has_accepted),

@@ -28,6 +28,7 @@ struct group {
     struct tn_log_record record; /* the last one */
     uint64_t record_slot;        /* of its first entry */
     uint64_t executed;           /* values */
+    bool is_hurried;             /* its executor was last woken without delay */
 };
 
 struct node {
@@ -72,7 +73,8 @@ static void on_write(void *context, const struct tn_log_record *record,
 
 static void on_wake(void *context, uint32_t group, bool is_awaited)
 {
-    tn_maybe(context == NULL || group == 0 || is_awaited); /* execute_all() runs each executor */
+    struct node *node = context;
+    node->groups[group].is_hurried = is_awaited; /* execute_all() runs each executor */
 }
 
 static bool no_read(void *context, uint32_t group, const struct tn_log_load *load)
@@ -360,6 +362,19 @@ static void the_runs_before_a_broken_one_are_accepted(void **state)
     assert_int_equal(nodes[1].batch_count, GROUPS - 1);
 }
 
+static void a_new_waiter_hurries_the_execution_of_what_is_committed(void **state)
+{
+    (void)state;
+    (void)propose_runs();
+    settle();
+    (void)propose_runs();
+    deliver(0, 1, 0); /* it carries the commit of the runs before */
+    assert_false(nodes[1].groups[5].is_hurried);
+    tn__replica_await(nodes[1].replica, 5, true, TN_SECOND, 1);
+    assert_true(nodes[1].groups[5].is_hurried);
+    end_turn(&nodes[1]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -370,6 +385,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(groups_that_are_not_here_do_not_hold_up_the_others, begin,
                                         end),
         cmocka_unit_test_setup_teardown(the_runs_before_a_broken_one_are_accepted, begin, end),
+        cmocka_unit_test_setup_teardown(a_new_waiter_hurries_the_execution_of_what_is_committed,
+                                        begin, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
