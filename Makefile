@@ -11,6 +11,7 @@ ONLY ?=
 SETS ?= $(if $(ONLY),test ci ci-asan long,test)
 OLD ?=
 SUITE ?= bookworm
+BUILD :=
 JOBS ?= $(shell nproc)
 
 MAKEFLAGS += --no-print-directory
@@ -70,7 +71,12 @@ long: setup ## all that make test and .ci/run leave out; goes on where it was st
 	@for name in etcd nginx checkers; do tools/unpack.sh $$name || true; done
 	@python3 tools/long.py $(ONLY)
 
-bench: setup ## measure locks, logs and the store; ONLY=tables: write docs/performance.md
+bench: setup ## measure locks, logs and the store; ONLY=tables, ONLY=locks: write docs/performance.md
+ifeq ($(ONLY),locks)
+	@tools/setup.sh bench
+	@$(if $(BUILD),true,$(FOR_RELEASE))
+	@TN_BUILD_DIR='$(abspath $(or $(BUILD),build))' python3 bench/peers.py --write
+else
 	@$(FOR_RELEASE)
 	@tools/unpack.sh etcd-bookworm
 	@tools/unpack.sh etcd-trixie
@@ -79,12 +85,15 @@ ifeq ($(ONLY),tables)
 else
 	@cmake --build build -j $(JOBS) --target all log_bench log_core_bench
 	@tools/unpack.sh etcd
+	@tools/setup.sh bench
+	@python3 bench/peers.py
 	@python3 bench/run.py
 	@python3 bench/etcd.py
 	@python3 bench/scale.py
 	@python3 bench/swap.py
 	@python3 bench/database.py
 	@python3 bench/holdings.py
+endif
 endif
 
 simulator: setup ## build/bin/tenure-sim, optimised for long runs

@@ -26,6 +26,7 @@ from servers import ROOT, cluster
 # The rows that --write has measured. A repeated command goes on from there.
 PROGRESS = cluster.BUILD / "bench" / "etcd.partial.json"
 RESULTS = cluster.BUILD / "bench" / "etcd.json"
+TARGETS = ("program_tenured", "program_tenure")
 BUSY_CORES_MAX = 0.3
 
 
@@ -58,18 +59,26 @@ def busy_cores() -> float:
     return (ticks() - before) / os.sysconf("SC_CLK_TCK") / 2
 
 
-def prepare_writing() -> str:
+def build_settings() -> set[str]:
+    cache = cluster.BUILD / "CMakeCache.txt"
+    return set(cache.read_text().splitlines() if cache.exists() else [])
+
+
+def tenure_version() -> str:
+    """A build that is slower than the one that users install is named so."""
+    is_optimised = "TN_ACROSS_FILES:BOOL=ON" in build_settings()
+    return version_of("tenure") + ("" if is_optimised else ", without link-time optimisation")
+
+
+def prepare_writing(report: tables.Report, targets: tuple[str, ...]) -> str:
     """Refuses now what would spoil the figures, and builds the commit, which it returns."""
     commit = tables.clean_commit(ROOT)
-    tables.check_markers(ROOT)
-    cache = cluster.BUILD / "CMakeCache.txt"
-    settings = cache.read_text().splitlines() if cache.exists() else []
-    if not {f"CMAKE_HOME_DIRECTORY:INTERNAL={ROOT}", "TN_ACROSS_FILES:BOOL=ON",
-            "TN_SANITIZE:STRING=", "TN_COVERAGE:BOOL=OFF"} <= set(settings):
+    tables.check_markers(ROOT, report)
+    if not {f"CMAKE_HOME_DIRECTORY:INTERNAL={ROOT}", "CMAKE_BUILD_TYPE:STRING=RelWithDebInfo",
+            "TN_SANITIZE:STRING=", "TN_COVERAGE:BOOL=OFF"} <= build_settings():
         raise tables.Refused(f"{cluster.BUILD} is not a release build of this tree. "
-                             "Run: make bench ONLY=tables")
-    if subprocess.call(["cmake", "--build", cluster.BUILD, "--target", "program_tenured",
-                        "program_tenure"]) != 0:
+                             "Configure it with: cmake --preset release -DTN_ACROSS_FILES=ON")
+    if subprocess.call(["cmake", "--build", cluster.BUILD, "--target", *targets]) != 0:
         raise tables.Refused("the build has failed")
     if (busy := busy_cores()) > BUSY_CORES_MAX:
         raise tables.Refused(f"other programs use {busy:.1f} cores. Measure on an idle machine")
@@ -131,9 +140,9 @@ def parse_options() -> argparse.Namespace:
 
 def main() -> int:
     options = parse_options()
-    commit = prepare_writing() if options.write else "(not checked)"
-    origin = tables.Origin(commit, machine(), {side: version_of(side) for side in rows.SIDES},
-                           options.plan)
+    commit = prepare_writing(tables.BESIDE_ETCD, TARGETS) if options.write else "(not checked)"
+    versions = {side: version_of(side) for side in rows.SIDES} | {"tenure": tenure_version()}
+    origin = tables.Origin(commit, machine(), versions, options.plan)
     figures = load_progress(origin) if options.write else {}
     failed = []
     folder = pathlib.Path(tempfile.mkdtemp(prefix="etcd-", dir=options.folder))
@@ -160,7 +169,7 @@ def main() -> int:
         texts = tables.texts(origin, figures)
         print("", texts["etcd"], texts["sizing"], sep="\n\n")
     if options.write:
-        tables.write(ROOT, origin, figures)
+        tables.write(ROOT, origin, figures, tables.BESIDE_ETCD)
         PROGRESS.replace(RESULTS)
         print(f"\nUpdated {' and '.join(tables.PAGES)}. {RESULTS} has the value of each round.")
     return 0

@@ -1,7 +1,7 @@
 """Writes measured figures into README.md and docs/performance.md.
 
 A page has the text NAME between the lines `<!-- bench NAME -->` and `<!-- end bench -->`. All texts
-are replaced together or not at all, so that all figures are of one commit and one machine.
+of a report are replaced together or not at all, so that they are of one commit and one machine.
 """
 import dataclasses
 import math
@@ -9,6 +9,7 @@ import pathlib
 import re
 import statistics
 import subprocess
+from collections.abc import Callable, Mapping
 
 import rows
 
@@ -26,6 +27,14 @@ class Origin:
     machine: str
     versions: dict[str, str]  # by side
     plan: rows.Plan
+
+
+@dataclasses.dataclass(frozen=True)
+class Report:
+    """The texts that one command writes."""
+    pages: Mapping[str, tuple[str, ...]]  # the names of the texts, by the path of their page
+    plan: rows.Plan  # figures of any other plan are refused
+    texts: Callable[[Origin, rows.Figures], dict[str, str]]
 
 
 def git(root: pathlib.Path, *words: str) -> str:
@@ -141,6 +150,9 @@ def texts(origin: Origin, figures: rows.Figures) -> dict[str, str]:
     return {one.__name__: one(origin, figures) for one in (headlines, etcd, sizing)}
 
 
+BESIDE_ETCD = Report(PAGES, rows.Plan(), texts)
+
+
 def marked(page: str, name: str) -> tuple[int, int]:
     """Where the text of a name begins and ends."""
     pattern = rf"^<!-- bench {name} -->\n((?:(?!<!--).)*)^<!-- end bench -->$"
@@ -150,20 +162,20 @@ def marked(page: str, name: str) -> tuple[int, int]:
     return found[0].span(1)
 
 
-def check_markers(root: pathlib.Path) -> None:
-    for path, names in PAGES.items():
+def check_markers(root: pathlib.Path, report: Report) -> None:
+    for path, names in report.pages.items():
         for name in names:
             marked((root / path).read_text(encoding="utf-8"), name)
 
 
-def write(root: pathlib.Path, origin: Origin, figures: rows.Figures) -> None:
-    if origin.plan != rows.Plan():
+def write(root: pathlib.Path, origin: Origin, figures: rows.Figures, report: Report) -> None:
+    if origin.plan != report.plan:
         raise Refused("the figures are those of a trial, or of other rounds than the default ones")
     if (commit := clean_commit(root)) != origin.commit:
         raise Refused(f"the figures are of commit {origin.commit}, but the tree is at {commit}")
-    check_markers(root)
-    new = texts(origin, figures)
-    for path, names in PAGES.items():
+    check_markers(root, report)
+    new = report.texts(origin, figures)
+    for path, names in report.pages.items():
         page = (root / path).read_text(encoding="utf-8")
         for name in names:
             begin, end = marked(page, name)

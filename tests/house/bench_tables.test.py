@@ -16,6 +16,7 @@ import tap
 
 SOURCE = pathlib.Path(os.environ.get("TN_SOURCE_DIR", pathlib.Path(__file__).resolve().parents[2]))
 sys.path.insert(0, str(SOURCE / "bench"))
+import peer_rows  # noqa: E402
 import rows  # noqa: E402
 import tables  # noqa: E402
 
@@ -50,6 +51,14 @@ def not_in_the_page(root):
     return [line for line in lines if line not in known and not line.startswith("|---")]
 
 
+def peers_not_in_the_page(root):
+    """The same for the figures beside the peers."""
+    readme, page = pages_of(root)
+    known = re.sub(r" \([\d.,]+–[\d.,]+\)", "", page[slice(*tables.marked(page, "peers"))])
+    lines = readme[slice(*tables.marked(readme, "peer-headlines"))].splitlines()
+    return [line for line in lines if line not in known.splitlines()]
+
+
 def commit(root):
     subprocess.run(["git", "add", "."], cwd=root, check=True)
     subprocess.run(["git", "-c", "user.name=t", "-c", "user.email=t@example.invalid", "-c",
@@ -57,10 +66,10 @@ def commit(root):
     return tables.clean_commit(root)
 
 
-def is_refused(root, origin, figures, reason):
+def is_refused(root, origin, figures, reason, report=tables.BESIDE_ETCD):
     before = pages_of(root)
     try:
-        tables.write(root, origin, figures)
+        tables.write(root, origin, figures, report)
     except tables.Refused as why:
         return reason in str(why) and pages_of(root) == before
     return False
@@ -88,7 +97,7 @@ def check_refusals(root, origin, figures):
 
 
 def check_writing(root, origin, figures):
-    tables.write(root, origin, figures)
+    tables.write(root, origin, figures, tables.BESIDE_ETCD)
     readme, page = written = pages_of(root)
     suite.check("only_marked_text_is_replaced", all(
         "stale" not in text and text.startswith("before\n") and text.endswith("after\n")
@@ -103,11 +112,38 @@ def check_writing(root, origin, figures):
                 "| put, 1 client: median latency | 1.20 ms | 2.40 ms | 3.60 ms |" in readme, readme)
     suite.check("sizing_has_its_units", "| 10,000 |" + " 3.00 MiB |" * 4 in page and
                 "| put | 25.0/s | 25.0 % | 3.00 MiB |" in page, page)
-    tables.write(root, origin, figures)
+    tables.write(root, origin, figures, tables.BESIDE_ETCD)
     suite.check("writing_again_changes_nothing", pages_of(root) == written)
     suite.check("written_pages_agree", not not_in_the_page(root), not_in_the_page(root))
     (root / "README.md").write_text(readme.replace("2.40 ms", "2.41 ms", 1), encoding="utf-8")
     suite.check("an_edited_headline_is_noticed", len(not_in_the_page(root)) == 1)
+
+
+def check_peers(root, origin):
+    """The ratios of the rounds are 2, 3 and 0.25. The ratio of the medians would be 1.5."""
+    figures = {line.key: dict(zip(line.sides, ([20, 60, 30], [10, 20, 120])))
+               for line in peer_rows.LINES}
+    report = peer_rows.REPORT
+    for path, names in report.pages.items():
+        with open(root / path, "a", encoding="utf-8") as page:
+            page.write(f"<!-- bench {names[0]} -->\nstale\n<!-- end bench -->\n")
+    origin = dataclasses.replace(origin, plan=report.plan, versions={
+        "tenure": "1.1", "redis": "Redis 2", "zookeeper": "ZooKeeper 3", "libraft": "libraft 4"})
+    passed = [(key, side) for key, sides in figures.items() for side in sides if not is_refused(
+        root, origin, figures | {key: sides | {side: []}}, f"{key} was not measured", report)]
+    suite.check("each_missing_figure_of_a_peer_is_refused", not passed, passed)
+    others = [text.partition("<!-- bench peer")[0] for text in pages_of(root)]
+    tables.write(root, origin, figures, report)
+    readme, page = written = pages_of(root)
+    suite.check("the_figures_beside_etcd_stay", all(map(str.startswith, written, others)))
+    suite.check("a_ratio_is_taken_within_each_round", (
+        "| lock and unlock, 1 client, 3 members: median latency | Redis 2 | 30.0 µs (20.0–60.0) | "
+        "20.0 µs (10.0–120) | 2.00 (0.25–3.00) |") in page, page)
+    suite.check("the_readme_has_the_locks_and_the_log",
+                "| ZooKeeper 3 | 30.0/s | 20.0/s | 2.00 |" in readme and "| libraft 4 |" in readme
+                and not peers_not_in_the_page(root), readme)
+    (root / "README.md").write_text(readme.replace("| 2.00 |", "| 2.01 |", 1), encoding="utf-8")
+    suite.check("an_edited_ratio_is_noticed", len(peers_not_in_the_page(root)) == 1)
 
 
 def main(root):
@@ -121,6 +157,7 @@ def main(root):
                            {"tenure": "1.1", "bookworm": "1.2", "trixie": "1.3"}, rows.Plan())
     check_refusals(root, origin, made_up_figures())
     check_writing(root, origin, made_up_figures())
+    check_peers(root, origin)
 
 
 cells = [tables.cell({"a_us": {"tenure": [value]}}, "a_us")
@@ -132,6 +169,8 @@ if shutil.which("git"):
         main(pathlib.Path(scratch))
 else:
     suite.skip("the_writer", "git is not installed")
-tables.check_markers(SOURCE)
-suite.check("the_readme_agrees_with_the_page", not not_in_the_page(SOURCE), not_in_the_page(SOURCE))
+tables.check_markers(SOURCE, tables.BESIDE_ETCD)
+tables.check_markers(SOURCE, peer_rows.REPORT)
+differing = not_in_the_page(SOURCE) + peers_not_in_the_page(SOURCE)
+suite.check("the_readme_agrees_with_the_page", not differing, differing)
 sys.exit(suite.finish())

@@ -1,0 +1,81 @@
+"""The rows that compare tenure's locks and log with their peers, and the table of their figures."""
+import dataclasses
+import statistics
+
+import rows
+import tables
+
+PAGES = {"README.md": ("peer-headlines",), "docs/performance.md": ("peers",)}
+PLAN = rows.Plan(rounds=5, seconds=1)
+
+
+@dataclasses.dataclass(frozen=True)
+class LockLoad:
+    """A run of `locks_bench` at tenure, and the same at a peer."""
+    kind: str
+    clients: int
+    members: int  # of tenure
+    recipe: str  # of tenure; the peer's has its name
+    peer: str
+
+
+LOCK_LOADS = {
+    "single": LockLoad("own", 1, 1, "lease", "redis"),
+    "replicated": LockLoad("own", 1, 3, "lease", "redis"),
+    "many": LockLoad("own", 64, 1, "lease", "redis"),
+    "fight": LockLoad("fight", 8, 3, "lease", "zookeeper"),
+    "pass": LockLoad("pass", 2, 3, "durable", "zookeeper"),
+}
+
+
+def lock_line(row: str, figure: str, label: str) -> rows.Line:
+    load = LOCK_LOADS[row]
+    members = "1 member" if load.members == 1 else f"{load.members} members"
+    return rows.Line(f"{row}/{figure}", label.format(clients=load.clients, members=members),
+                     ("tenure", load.peer))
+
+
+LINES = (
+    lock_line("single", "median_us", "lock and unlock, 1 client, {members}: median latency"),
+    lock_line("replicated", "median_us", "lock and unlock, 1 client, {members}: median latency"),
+    lock_line("many", "per_second", "lock and unlock, {clients} clients, {members}: locks"),
+    lock_line("fight", "per_second", "{clients} clients fight for one name, {members}: locks"),
+    lock_line("pass", "median_us", "a durable lock passes between 2 of {members}: median latency"),
+    rows.Line("log/median_us", "the log, 1 proposer, 3 members: median latency",
+              ("tenure", "libraft")),
+    rows.Line("log/cpu_us", "the log, 1 proposer, 3 members: processor time per value",
+              ("tenure", "libraft")),
+)
+HEADLINES = ("replicated/median_us", "fight/per_second", "pass/median_us", "log/median_us")
+
+
+def ratio(figures: rows.Figures, line: rows.Line, with_range: bool) -> str:
+    """tenure's figure divided by the peer's of the same round: the median of the rounds."""
+    ours, theirs = (figures[line.key][side] for side in line.sides)
+    ratios = [one / other for one, other in zip(ours, theirs, strict=True)]
+    text = f"{statistics.median(ratios):.2f}"
+    return text + (f" ({min(ratios):.2f}–{max(ratios):.2f})" if with_range else "")
+
+
+def comparison(origin: tables.Origin, figures: rows.Figures, lines: tuple[rows.Line, ...],
+               with_range: bool) -> str:
+    source = (f"Measured at commit {origin.commit} (version {origin.versions['tenure']}), on "
+              f"{origin.machine}.\nAll processes share this machine, and use no TLS.")
+    if with_range:
+        source += (f"\nA figure is the median of {origin.plan.rounds} rounds of "
+                   f"{origin.plan.seconds:g} s, with their range in brackets.")
+    return source + "\n\n" + tables.table(
+        ["load", "peer", "tenure", "the peer", "tenure ÷ peer"],
+        [[line.label, origin.versions[line.sides[1]],
+          *(tables.cell(figures, line.key, side, with_range) for side in line.sides),
+          ratio(figures, line, with_range)] for line in lines])
+
+
+def texts(origin: tables.Origin, figures: rows.Figures) -> dict[str, str]:
+    """The text of each name in PAGES. Refuses if a figure is missing."""
+    headlines = tuple(line for line in LINES if line.key in HEADLINES)
+    return {"peers": comparison(origin, figures, LINES, with_range=True),
+            "peer-headlines": comparison(origin, figures, headlines, with_range=False)}
+
+
+REPORT = tables.Report(PAGES, PLAN, texts)
