@@ -55,7 +55,7 @@ TITLES_WITHOUT_RECIPE = {
         "On three machines", "The store", "With kubeadm", "Without kubeadm", "Backups",
         "kubeadm can also run `tenured` as its own etcd pods", "From etcd to tenure",
     ],
-    "FROM_ETCD": ["Before you switch", "To other machines"],  # no procedure
+    "FROM_ETCD": ["Before you switch"],  # no procedure
     "RECOVERY": ["Never delete a data directory during an outage"],  # no procedure
     "WITNESS": ["What you give up", "Limits"],  # likewise
 }

@@ -4,7 +4,7 @@ import re
 import shutil
 
 from manual_world import ManualWorld, damage_log
-from pages import COMPATIBILITY, OPERATIONS, replaced
+from pages import COMPATIBILITY, FROM_ETCD, OPERATIONS, replaced
 from world import PATIENCE, eventually, expect, hosts, play, store
 
 
@@ -20,11 +20,12 @@ def etcd_carries_the_store(world):
     world.fill()
 
 
+@FROM_ETCD.tests("To other machines: tenure migrate")
 def the_keys_and_leases_are_migrated(world):
     host = world.members[0]
     host.write("/etc/default/tenured", "TENURED_NAME=a\nTENURED_LISTEN_CLIENT=127.0.0.1:12379\n")
     world.enable(host)
-    command = OPERATIONS.block("tenure migrate --from").splitlines()[0]
+    command = FROM_ETCD.block("tenure migrate --from").splitlines()[0]
     status, out = world.attempt(host, command)
     expect(status == 3, "the command reports that programs still write", f"{status}: {out}")
     with world.traffic.paused():

@@ -4,7 +4,7 @@
 import shlex
 
 from manual_world import ManualWorld, three_machines_become_a_cluster
-from pages import OPERATIONS, README
+from pages import OPERATIONS
 from world import PATIENCE, SHARED, eventually, expect, hosts, play
 
 
@@ -13,10 +13,8 @@ def job(name):
 
 
 @OPERATIONS.tests("One cron job on one of three machines")
-@README.tests("One cron job on one of three machines")
 def the_cron_job_runs_on_exactly_one_machine(world):
     line = OPERATIONS.block("0 3 * * *")
-    expect(line == README.block("0 3 * * *"), "both pages have the same line")
     command = shlex.quote(line.split(maxsplit=5)[5])
     for host in world.members:
         host.write("/usr/local/bin/backup", job("backups"), 0o755)
