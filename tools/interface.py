@@ -32,9 +32,12 @@ def interface_of(include: pathlib.Path) -> str:
     with tempfile.TemporaryDirectory() as empty:
         for name in STANDARD:
             pathlib.Path(empty, name).touch()
+        headers = pathlib.Path(empty, "headers.h")  # tenure.h leaves out the simulator's library
+        headers.write_text("".join(f"#include <tenure/{name}>\n" for name in ("tenure.h", "sim.h")
+                                   if (include / "tenure" / name).exists()))
         text = output_of("gcc", "-E", "-P", "-nostdinc", f"-I{empty}", f"-I{include}",
                          "-DTN_FIRST_SYMBOLS", "-DTENURE_EXPORT_H", "-DTN_EXPORT=",
-                         "-DTN_EXTENSION=", include / "tenure/tenure.h")
+                         "-DTN_EXTENSION=", headers)
     return "".join(f"#include <{name}>\n" for name in STANDARD) + text
 
 

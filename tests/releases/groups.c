@@ -10,9 +10,17 @@
  *   checkpoint GROUP                     ok
  *   read GROUP                           the state
  *
+ * Group 2 has members of its own, and keeps its state in the file DATA_DIR.state:
+ *
+ *   open 2 MEMBERS                       ok; founds the group on these members, unless it exists
+ *   add 2 MEMBERS                        ok
+ *   members 2                            their names
+ *
  * A command that fails gets "error", with the reason. */
 #define _GNU_SOURCE
+#include <errno.h>
 #include <inttypes.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -26,7 +34,14 @@
 #define HAS_CHECKPOINTS 0
 #endif
 
-enum { GROUPS_COUNT = 2, MACHINE = 1, STATE_BYTES = 4096, WORDS_MAX = 5 };
+/* Placed groups and state in files came with feature level 3. */
+#if defined(TN_FEATURE_LEVEL) && TN_FEATURE_LEVEL >= 3
+#define HAS_PLACED_GROUPS 1
+#else
+#define HAS_PLACED_GROUPS 0
+#endif
+
+enum { PLACED_GROUP = 2, GROUPS_COUNT = 3, MACHINE = 1, STATE_BYTES = 4096, WORDS_MAX = 5 };
 #define PATIENCE_NS 100000000000ULL
 
 static char states[GROUPS_COUNT][STATE_BYTES];
@@ -40,6 +55,83 @@ static int execute(void *data, const struct tn_execution *execution)
     tn_execution_reply(execution, state + used, strlen(state + used));
     return TN_EXECUTED;
 }
+
+#if HAS_PLACED_GROUPS
+static char state_path[256];
+
+static int read_state(void)
+{
+    FILE *file = fopen(state_path, "r");
+    if (file == NULL) {
+        return errno == ENOENT ? TN_OK : TN_ERROR_IO;
+    }
+    char *state = states[PLACED_GROUP];
+    state[fread(state, 1, STATE_BYTES - 1, file)] = '\0';
+    return fclose(file) == 0 ? TN_OK : TN_ERROR_IO;
+}
+
+/* The state only grows, so the bytes of a pinned file stay. Only processes crash here: no fsync. */
+static int execute_in_file(void *data, const struct tn_execution *execution)
+{
+    const char *added = (const char *)data + strlen(data);
+    int result = execute(data, execution);
+    FILE *file = fopen(state_path, "a");
+    if (file == NULL || fputs(added, file) < 0 || fclose(file) != 0) {
+        abort();
+    }
+    return result;
+}
+
+static uint64_t covered(void *data, uint32_t group)
+{
+    (void)group;
+    uint64_t slot = 0;
+    for (const char *word = data; *word != '\0'; word = strchr(word, ' ') + 1) {
+        slot = strtoull(word, NULL, 10);
+    }
+    return slot;
+}
+
+static int pin_files(void *data, uint32_t group, struct tn_files *files)
+{
+    (void)data;
+    (void)group;
+    return tn_files_add(files, "state", state_path);
+}
+
+static int load_files(void *data, uint32_t group, const char *directory)
+{
+    (void)data;
+    (void)group;
+    char path[512];
+    (void)snprintf(path, sizeof(path), "%s/state", directory);
+    return rename(path, state_path) == 0 ? read_state() : TN_ERROR_IO;
+}
+
+static int open_placed(struct tn_node *node, const char *members, struct tn_group **group)
+{
+    struct tn_state_machine machine = {.id = MACHINE,
+                                       .data = states[PLACED_GROUP],
+                                       .execute = execute_in_file,
+                                       .covered = covered,
+                                       .pin_files = pin_files,
+                                       .load_files = load_files};
+    struct tn_group_options options = {
+        .id = PLACED_GROUP, .machines = &machine, .machines_count = 1, .members = members};
+    int error = read_state();
+    return error != TN_OK ? error : tn_group_open(node, &options, group, NULL, 0);
+}
+
+static int print_members(struct tn_node *node)
+{
+    struct tn_group_members members;
+    int error = tn_node_group_members(node, PLACED_GROUP, &members);
+    for (uint32_t i = 0; error == TN_OK && i < members.count; i++) {
+        printf("%s%c", members.list[i].name, i + 1 < members.count ? ' ' : '\n');
+    }
+    return error;
+}
+#endif
 
 static int propose(struct tn_group *group, const char *text, struct tn_propose_options options)
 {
@@ -88,7 +180,29 @@ static int obey(struct tn_group *group, char *const *words, size_t count)
     return error;
 }
 
-static void serve(struct tn_group *const *groups)
+static int dispatch(struct tn_node *node, struct tn_group **group, char *const *words, size_t count)
+{
+#if HAS_PLACED_GROUPS
+    if (strcmp(words[0], "members") == 0) {
+        return print_members(node);
+    }
+    bool opens = strcmp(words[0], "open") == 0;
+    if (count > 2 && (opens || strcmp(words[0], "add") == 0)) {
+        int error =
+            opens ? open_placed(node, words[2], group)
+                  : tn_node_group_change(node, PLACED_GROUP, words[2], NULL, PATIENCE_NS, NULL, 0);
+        if (error == TN_OK) {
+            puts("ok");
+        }
+        return error;
+    }
+#else
+    (void)node;
+#endif
+    return *group != NULL ? obey(*group, words, count) : TN_ERROR_INVALID;
+}
+
+static void serve(struct tn_node *node, struct tn_group **groups)
 {
     char line[256];
     while (fgets(line, sizeof(line), stdin) != NULL) {
@@ -98,7 +212,8 @@ static void serve(struct tn_group *const *groups)
             words[count++] = strsep(&rest, " \n");
         }
         size_t id = count >= 2 ? strtoul(words[1], NULL, 10) : GROUPS_COUNT;
-        int error = id < GROUPS_COUNT ? obey(groups[id], words, count) : TN_ERROR_INVALID;
+        int error =
+            id < GROUPS_COUNT ? dispatch(node, &groups[id], words, count) : TN_ERROR_INVALID;
         if (error != TN_OK) {
             printf("error %s\n", tn_strerror(error));
         }
@@ -119,11 +234,14 @@ int main(int argc, char **argv)
             (struct tn_node_member){.name = argv[i], .peer_address = argv[i + 1]};
         options.members = members;
     }
+#if HAS_PLACED_GROUPS
+    (void)snprintf(state_path, sizeof(state_path), "%s.state", argv[1]);
+#endif
     struct tn_node *node = NULL;
     struct tn_group *groups[GROUPS_COUNT] = {NULL};
     char why[512];
     int error = tn_node_open(&node, &options, why, sizeof(why));
-    for (uint32_t id = 0; id < GROUPS_COUNT && error == TN_OK; id++) {
+    for (uint32_t id = 0; id < PLACED_GROUP && error == TN_OK; id++) {
         struct tn_state_machine machine = {.id = MACHINE, .data = states[id], .execute = execute};
 #if HAS_CHECKPOINTS
         machine.data_bytes = STATE_BYTES;
@@ -135,7 +253,7 @@ int main(int argc, char **argv)
         error = tn_group_open(node, &group, &groups[id], why, sizeof(why));
     }
     if (error == TN_OK) {
-        serve(groups);
+        serve(node, groups);
     } else {
         (void)fprintf(stderr, "release_groups: %s\n", why);
     }

@@ -49,12 +49,15 @@ class Members:
                 list(map(str, words)), stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log,
                 text=True, cwd=self.folder, env=cluster.environment(ETCD_BCRYPT_COST="4"))
 
+    def start_server(self, name, build, *flags):
+        peers = ",".join(f"{one}={self.peer(one)}" for one in self.names)
+        self.start(name, [build / "bin/tenured", "--name", name, "--data-dir", name, "--lease",
+                          "1s", "--listen-client", self.endpoint(name), *flags,
+                          *(["--peers", peers] if len(self.names) > 1 else [])])
+
     def start_servers(self, build, *flags):
-        peers = ",".join(f"{name}={self.peer(name)}" for name in self.names)
         for name in self.names:
-            self.start(name, [build / "bin/tenured", "--name", name, "--data-dir", name, "--lease",
-                              "1s", "--listen-client", self.endpoint(name), *flags,
-                              *(["--peers", peers] if len(self.names) > 1 else [])])
+            self.start_server(name, build, *flags)
         for name in self.names:
             self.call(name, "/health")
 

@@ -16,6 +16,7 @@ LEASE_SECONDS = 1_000_000_000
 LOCKS = (("names", "job"), ("names", "another/job"), ("leader", "office"))
 MEGABYTES_BEFORE_CHECKPOINT = 65
 GROUPS = (0, 1)
+PLACED_GROUP = 2
 
 
 def encoded(text):
@@ -204,6 +205,46 @@ class Servers(Members):
             raise Failed(f"a put gets the revision {later} after {revision}")
 
 
+class Witnessed(Members):
+    """Two servers and the witness c. Server b has missed the last writes, which c keeps for it."""
+
+    def start_some(self, build, names):
+        for name in names:
+            self.start_server(name, build, *(["--witness"] if name == "c" else []))
+        for name in names:
+            self.call(name, "/health")
+
+    def roles(self, name):
+        return {one["name"]: bool(one.get("witness"))
+                for one in self.call(name, "/v1/members")["members"]}
+
+    def make(self, build, _program):
+        self.start_some(build, "abc")
+        store = Store(self, "a")
+        store.fill(1)
+        store.call("kv/compaction", revision=5)
+        store.close_to_strangers()
+        Store(self, "b").everything()
+        self.processes["b"].kill()
+        self.processes["b"].wait()
+        token = take_token(self, "a", *LOCKS[0])  # waits until a and c work without b
+        Store(self, "a").everything()
+        store.log_in().fill(2)
+        stored = {"token": token, "store": store.everything(), "witnesses": self.roles("a")}
+        self.crash()
+        return stored
+
+    def check(self, build, _program, stored):
+        """Server a starts last, so b must get the writes from the witness's directory."""
+        self.start_some(build, "bc")
+        compare(stored["store"], Store(self, "b").everything(), "b")
+        if (later := take_token(self, "b", *LOCKS[0])) <= stored["token"]:
+            raise Failed(f"the token {later} comes after {stored['token']}")
+        self.start_some(build, "a")
+        compare(stored["store"], Store(self, "a").everything(), "a")
+        compare(stored["witnesses"], self.roles("a"), "the witnesses")
+
+
 class Backup(Members):
     """The file of `tenure backup`."""
 
@@ -269,8 +310,44 @@ class Groups(Members):
             compare([*one["state"], added], self.ask("a", f"read {group}"), f"group {group}")
 
 
+class Placed(Members):
+    """A group on a and b only, with its state in a file (groups.c), a checkpoint, and later
+    values."""
+
+    def open_group(self, program):
+        self.start_programs(program)
+        for name in self.names:
+            self.ask(name, "read 0")  # waits for the cluster
+            self.ask(name, f"open {PLACED_GROUP} a,b")
+
+    def make(self, _build, program):
+        self.open_group(program)
+        for word in ("early", "late"):
+            for name in "ab":
+                self.ask(name, f"propose {PLACED_GROUP} {word} 0 0")
+            for name in "ab" if word == "early" else ():
+                self.ask(name, f"read {PLACED_GROUP}")
+                self.ask(name, f"checkpoint {PLACED_GROUP}")
+        stored = {"state": self.ask("a", f"read {PLACED_GROUP}"),
+                  "members": self.ask("a", f"members {PLACED_GROUP}")}
+        self.crash()
+        return stored
+
+    def check(self, _build, program, stored):
+        self.open_group(program)
+        for name in self.names:
+            compare(stored["members"], self.ask(name, f"members {PLACED_GROUP}"), name)
+        for name in "ab":
+            compare(stored["state"], self.ask(name, f"read {PLACED_GROUP}"), name)
+        self.ask("c", f"add {PLACED_GROUP} c")
+        added = self.ask("c", f"propose {PLACED_GROUP} new 0 0")[2]
+        for name in self.names:
+            compare([*stored["state"], added], self.ask(name, f"read {PLACED_GROUP}"), name)
+
+
 KINDS = {"one_server": (Servers, "a"), "three_servers": (Servers, "abc"), "backup": (Backup, "a"),
-         "one_program": (Groups, "a"), "three_programs": (Groups, "abc")}
+         "one_program": (Groups, "a"), "three_programs": (Groups, "abc"),
+         "witness": (Witnessed, "abc"), "placed_group": (Placed, "abc")}
 
 
 def members_of(kind, folder, release_number):
