@@ -75,32 +75,60 @@ struct tn__durable_mode tn__durable_parse(const char *key, size_t key_bytes, siz
     return is_valid ? mode : foreign;
 }
 
+/* Read the hexadecimal digits at the key's end, and try both signs. */
+int64_t tn__durable_lease_in(const char *key, size_t key_bytes)
+{
+    uint64_t digits = 0;
+    for (size_t count = 0; count < key_bytes && count < 2 * sizeof(digits); count++) {
+        char digit = key[key_bytes - 1 - count];
+        bool is_letter = digit >= 'a' && digit <= 'f';
+        if (!is_letter && (digit < '0' || digit > '9')) {
+            break;
+        }
+        digits |= (uint64_t)(is_letter ? digit - 'a' + 10 : digit - '0') << (4 * count);
+    }
+    size_t name_bytes = tn__durable_name_bytes(key, key_bytes);
+    const int64_t leases[] = {(int64_t)digits, (int64_t)(0 - digits)};
+    for (size_t i = 0; i < sizeof(leases) / sizeof(leases[0]); i++) {
+        if (tn__durable_parse(key, key_bytes, name_bytes, leases[i]).kind != TN_DURABLE_FOREIGN) {
+            return leases[i];
+        }
+    }
+    return 0;
+}
+
 static bool durable_is_exclusive(struct tn__durable_mode mode)
 {
     return mode.kind == TN_DURABLE_WRITER || mode.kind == TN_DURABLE_FOREIGN;
+}
+
+size_t tn__durable_window(struct tn__durable_mode mode)
+{
+    return mode.kind == TN_DURABLE_LIMITED ? mode.limit : 1;
 }
 
 struct tn__durable_decision tn__durable_decide(const struct tn__durable_mode *queue,
                                                size_t position)
 {
     const struct tn__durable_mode own = queue[position];
-    struct tn__durable_decision decision = {.verdict = TN_DURABLE_HOLDS};
-    if (durable_is_exclusive(own)) { /* rule 1: a writer must be first in the queue */
-        return position == 0 ? decision
-                             : (struct tn__durable_decision){TN_DURABLE_WAITS, position - 1};
-    }
-    /* A semaphore's client waits while `limit` or more keys are ahead of it (rule 3). */
-    if (own.kind == TN_DURABLE_LIMITED && position >= own.limit) {
-        decision = (struct tn__durable_decision){TN_DURABLE_WAITS, TN_DURABLE_ANY_KEY};
-    }
-    for (size_t i = 0; i < position; i++) {
-        if (durable_is_exclusive(queue[i])) { /* rules 2 and 3: wait for an earlier writer */
-            decision = (struct tn__durable_decision){TN_DURABLE_WAITS, i};
-        } else if (queue[i].limit != own.limit) {
-            /* Refuse the client if an earlier key allows a different number of lock holders (rule 4
-             * in durable_queue.h). */
-            return (struct tn__durable_decision){TN_DURABLE_REFUSED, i};
+    size_t after_writer = 0; /* the position after the nearest earlier writer; 0: there is none */
+    for (size_t i = 0; i < position && !durable_is_exclusive(own); i++) {
+        if (durable_is_exclusive(queue[i])) {
+            after_writer = i + 1;
+        } else if (queue[i].limit != own.limit) { /* rule 4 */
+            return (struct tn__durable_decision){.verdict = TN_DURABLE_REFUSED, .blocker = i};
         }
     }
-    return decision;
+    /* Rules 1 and 3: a writer waits like a semaphore client with the limit 1. */
+    size_t limit = tn__durable_window(own);
+    bool is_reader = own.kind == TN_DURABLE_READER;
+    if (!is_reader && position >= limit && after_writer <= position - limit) {
+        return (struct tn__durable_decision){TN_DURABLE_WAITS, position - limit, limit,
+                                             position - 1};
+    }
+    if (after_writer > 0) { /* rules 2 and 3. Readers after that writer never block a reader. */
+        return (struct tn__durable_decision){TN_DURABLE_WAITS, after_writer - 1, 1,
+                                             is_reader ? after_writer - 1 : position - 1};
+    }
+    return (struct tn__durable_decision){.verdict = TN_DURABLE_HOLDS};
 }

@@ -21,8 +21,17 @@
  * A decision depends on earlier keys only, and the set of earlier keys can only shrink. So a holder
  * stays a holder, and a waiter has to decide again only after a deletion.
  *
- * The caller gets the queue from one linearizable read that includes its own key, and watches from
- * the revision of that read. tests/unit/durable_queue_test.c searches all small queues. */
+ * A waiter watches only keys of which one must be deleted before it can hold the lock: its nearest
+ * earlier writer or foreign key, or else its N nearest earlier keys. So a release wakes the clients
+ * that get the lock, and at most N others (1 without a limit).
+ *
+ * A reader or semaphore client reads all earlier keys once, on arrival, for rule 4. Each other read
+ * is a *window*: the nearest keys among those that can still block the client. If a full window
+ * yields HOLDS, a key before it may block, and the caller reads a window of twice the size. That
+ * happens only to a reader whose writer has left without the lock.
+ *
+ * Each read is linearizable and checks the client's own key. The watch starts at the revision of
+ * that read. tests/unit/durable_queue_test.c searches all small queues. */
 #ifndef TN_LOCKS_DURABLE_QUEUE_H
 #define TN_LOCKS_DURABLE_QUEUE_H
 
@@ -33,11 +42,6 @@
 #define TN_DURABLE_SUFFIX_BYTES 40U
 
 #define TN_DURABLE_LIMIT_MAX UINT32_MAX
-
-/*
- * Value of tn__durable_decision.blocker: the client gets the lock when any earlier key is deleted.
- */
-#define TN_DURABLE_ANY_KEY SIZE_MAX
 
 enum tn__durable_kind {
     TN_DURABLE_WRITER = 0,
@@ -55,11 +59,13 @@ enum tn__durable_verdict { TN_DURABLE_HOLDS, TN_DURABLE_WAITS, TN_DURABLE_REFUSE
 
 struct tn__durable_decision {
     enum tn__durable_verdict verdict;
-    /* The queue position of the key that blocks the client. For WAITS, that key must be deleted
-     * first; TN_DURABLE_ANY_KEY means that deleting any earlier key is enough. For REFUSED, it is
-     * the first key with an incompatible lock mode. A semaphore is incompatible with a read lock,
-     * and with a semaphore that allows a different number of holders. */
+    /* WAITS: the position of the first key to watch. REFUSED: that of the first key with an
+     * incompatible mode, which is one with another limit. */
     size_t blocker;
+    /* WAITS: the number of keys to watch, from `blocker` on. */
+    size_t watched;
+    /* WAITS: the position of the last key that can still block the client. */
+    size_t horizon;
 };
 
 /* Write the part of a client's key that follows the lock's name, such as "/shared-7f". Returns its
@@ -82,11 +88,15 @@ size_t tn__durable_name_bytes(const char *key, size_t key_bytes);
 struct tn__durable_mode tn__durable_parse(const char *key, size_t key_bytes, size_t name_bytes,
                                           int64_t lease);
 
-/*
- * Decide whether the client at `position` in the lock's queue holds the lock. For a writer (an
- * exclusive client), `queue` need only have the key just before it.
- */
+/* The lease that the end of a key names, if the key can be that of a client; else 0. */
+int64_t tn__durable_lease_in(const char *key, size_t key_bytes);
+
+/* Decide whether the client at `position` holds the lock. The keys before it are all earlier keys,
+ * or a window. */
 struct tn__durable_decision tn__durable_decide(const struct tn__durable_mode *queue,
                                                size_t position);
+
+/* The number of keys in a client's first window. */
+size_t tn__durable_window(struct tn__durable_mode mode);
 
 #endif

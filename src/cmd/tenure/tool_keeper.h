@@ -45,6 +45,9 @@ enum tn__keeper_outcome {
     TN_WAIT_REFUSED,   /* `status` is final */
 };
 
+/* What serves a durable lock. A server that states no drift counts as etcd. */
+enum tn__keeper_server { TN_SERVER_UNKNOWN = 0, TN_SERVER_TENURED, TN_SERVER_ETCD };
+
 /* Limits of a wait beside a time on CLOCK_BOOTTIME and TN_TIME_NEVER. */
 #define TN_KEEPER_ONCE 0 /* ask once, and take what is free */
 
@@ -63,6 +66,10 @@ struct tn__keeper {
     struct tn__durable_mode mode;
     bool has_warned;    /* of a key that is no lock and blocks the queue */
     bool has_logged_in; /* or has found that authentication is off */
+    enum tn__keeper_server server;
+    uint32_t drift_ppm; /* as the cluster states it */
+    int64_t
+        horizon; /* no key of a later revision can block this one; 0: the queue is not read yet */
 
     enum tn__keeper_state state;
     bool dismissed; /* an operator has ended it, so it must not be locked again */

@@ -10,11 +10,16 @@
 
 #include "cmd/tenure/tool_store.h"
 
+json_t *tn__queue_range(const char *name)
+{
+    char prefix[TN_LOCK_NAME_BYTES_MAX + 2];
+    (void)snprintf(prefix, sizeof(prefix), "%s/", name);
+    return tn__tool_range(prefix, strlen(prefix), true);
+}
+
 json_t *tn__queue_request(const char *name)
 {
-    char prefix[TN_NAME_BYTES_MAX + 2];
-    (void)snprintf(prefix, sizeof(prefix), "%s/", name);
-    json_t *request = tn__tool_range(prefix, strlen(prefix), true);
+    json_t *request = tn__queue_range(name);
     json_object_update_new(
         request, json_pack("{s:s, s:s}", "sort_order", "DESCEND", "sort_target", "CREATE"));
     return request;
@@ -36,7 +41,6 @@ bool tn__queue_open(struct tn__tool_queue *queue, const char *name, const json_t
     *queue = (struct tn__tool_queue){
         .pairs = json_array(),
         .modes = calloc(count + 1, sizeof(*queue->modes)),
-        .revision = tn__tool_integer(json_object_get(answer, "header"), "revision"),
     };
     while (queue->modes != NULL && queue->count < count) {
         json_t *pair = json_array_get(pairs, count - 1 - queue->count);

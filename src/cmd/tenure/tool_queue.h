@@ -12,9 +12,11 @@
 struct tn__tool_queue {
     size_t count;
     json_t *pairs;                  /* an array of etcd's key-value pairs, the oldest first */
-    struct tn__durable_mode *modes; /* the lock mode of each pair */
-    int64_t revision;               /* the store revision at which the queue was read */
+    struct tn__durable_mode *modes; /* the lock mode of each pair, and room for one more */
 };
+
+/* The range of all keys below NAME/. */
+json_t *tn__queue_range(const char *name);
 
 /* Build the range request that reads a lock's queue: all keys below NAME/, the newest first. */
 json_t *tn__queue_request(const char *name);

@@ -41,21 +41,21 @@ static const char *advise(const char *refusal)
                : "Try --durable";
 }
 
-/* Send a range request to the store. Takes ownership of `request`. `*answer` gets the response, and
- * is valid only if the result is TN_CMD_DONE. */
-static int read_range(const struct search *search, json_t *request, json_t **answer)
+/* Send a read to the store. Takes ownership of `request`. `*answer` gets the response, and is valid
+ * only if the result is TN_CMD_DONE. */
+static int read_store(const struct search *search, const char *path, json_t *request,
+                      json_t **answer)
 {
     struct tn__tool *tool = search->tool;
     struct tn__tool_answer got;
     if (!search->is_optional) {
-        int status = tn__tool_ask(tool, "/v3/kv/range", request, &got);
+        int status = tn__tool_ask(tool, path, request, &got);
         *answer = got.json;
         return status;
     }
     struct tn__http *node = &tool->nodes[tool->current];
-    json_object_set_new(request, "serializable", json_true());
-    int result = tn__tool_call_node(node, "POST", "/v3/kv/range", request,
-                                    tn__clock_now() + tool->timeout, &got);
+    int result =
+        tn__tool_call_node(node, "POST", path, request, tn__clock_now() + tool->timeout, &got);
     if (result == TN_OK && got.status == 200) {
         *answer = got.json;
         return TN_CMD_DONE;
@@ -66,6 +66,12 @@ static int read_range(const struct search *search, json_t *request, json_t **ans
                   advise(why));
     json_decref(got.json);
     return TN_CMD_FAILED;
+}
+
+static int read_range(const struct search *search, json_t *request, json_t **answer)
+{
+    json_object_set_new(request, "serializable", json_boolean(search->is_optional));
+    return read_store(search, "/v3/kv/range", request, answer);
 }
 
 /* Return a pair's key or value as a JSON string. If it is not UTF-8, its invalid bytes become
@@ -143,19 +149,60 @@ static int add_lock(const struct search *search, const char *name, json_t *locks
     return status;
 }
 
-/* If the pair's key belongs to a lock's queue, add the lock's name to `names`. Names that `tenure
- * lock` would not accept are skipped. */
-static void note_name(json_t *names, const json_t *pair, const char *prefix)
+/* If the pair's key can be that of a client, add the lock's name to `names`, or to `unsure` if the
+ * pair shows no lease. Names that `tenure lock` would not accept are skipped. */
+static void note_name(json_t *names, json_t *unsure, const json_t *pair, const char *prefix)
 {
     struct tn__tool_bytes key = tn__tool_decode(pair, "key");
     size_t bytes = tn__durable_name_bytes(key.at, key.count);
-    if (bytes > 0 && bytes >= strlen(prefix) && bytes <= TN_NAME_BYTES_MAX &&
-        memchr(key.at, '\0', bytes) == NULL &&
-        tn__queue_mode(pair, bytes).kind != TN_DURABLE_FOREIGN) {
-        key.at[bytes] = '\0';
-        json_object_set_new(names, key.at, json_true()); /* refuses a name that is not UTF-8 */
+    int64_t named = tn__durable_lease_in(key.at, key.count);
+    int64_t shown = tn__tool_integer(pair, "lease");
+    if (bytes > 0 && bytes >= strlen(prefix) && bytes <= TN_LOCK_NAME_BYTES_MAX &&
+        memchr(key.at, '\0', bytes) == NULL && named != 0 && (shown == named || shown == 0)) {
+        key.at[bytes] = '\0'; /* jansson refuses a name that is not UTF-8 */
+        json_object_set_new(shown != 0 ? names : unsure, key.at, json_true());
     }
     free(key.at);
+}
+
+/* Ask whether a key of the page has a lease. */
+static int has_leases(const struct search *search, const json_t *pairs, bool *has)
+{
+    json_t *answer = NULL;
+    json_t *first = json_object_get(json_array_get(pairs, 0), "key");
+    struct tn__tool_bytes last =
+        tn__tool_decode(json_array_get(pairs, json_array_size(pairs) - 1), "key");
+    json_t *end = last.at == NULL ? NULL : tn__tool_encode(last.at, last.count + 1);
+    json_t *request = json_pack("{s:[{s:O, s:o, s:s, s:s, s:i}]}", "compare", "key", first,
+                                "range_end", end, "target", "LEASE", "result", "EQUAL", "lease", 0);
+    free(last.at);
+    int status = read_store(search, "/v3/kv/txn", request, &answer);
+    *has = !tn__tool_flag(answer, "succeeded");
+    json_decref(answer);
+    return status;
+}
+
+/* Add the names of the locks in a page of keys. etcd 3.7 omits the leases from such a page. Then a
+ * key counts by its form, and the read of its queue shows whether it is a lock. */
+static int note_names(const struct search *search, const json_t *pairs, const char *prefix,
+                      json_t *names)
+{
+    json_t *unsure = json_object();
+    bool shows_leases = false;
+    bool omits_leases = false;
+    for (size_t i = 0; i < json_array_size(pairs); i++) {
+        const json_t *pair = json_array_get(pairs, i);
+        shows_leases = shows_leases || tn__tool_integer(pair, "lease") != 0;
+        note_name(names, unsure, pair, prefix);
+    }
+    int status = shows_leases || json_object_size(unsure) == 0
+                     ? TN_CMD_DONE
+                     : has_leases(search, pairs, &omits_leases);
+    if (omits_leases) {
+        json_object_update(names, unsure);
+    }
+    json_decref(unsure);
+    return status;
 }
 
 static int find_names(const struct search *search, const char *prefix, json_t *names)
@@ -177,10 +224,8 @@ static int find_names(const struct search *search, const char *prefix, json_t *n
         }
         const json_t *pairs = json_object_get(answer, "kvs");
         size_t count = json_array_size(pairs);
-        for (size_t i = 0; i < count; i++) {
-            note_name(names, json_array_get(pairs, i), prefix);
-        }
-        has_more = count > 0 && tn__tool_flag(answer, "more");
+        status = note_names(search, pairs, prefix, names);
+        has_more = status == TN_CMD_DONE && count > 0 && tn__tool_flag(answer, "more");
         if (has_more) { /* the next page begins at the last key with a zero byte appended */
             struct tn__tool_bytes last = tn__tool_decode(json_array_get(pairs, count - 1), "key");
             has_more =
