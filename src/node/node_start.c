@@ -252,7 +252,8 @@ static int start_with_directory(struct host *host, struct tn__text *why)
         snprintf(host->node->data_path, sizeof(host->node->data_path), "%s", options.path);
     }
     if (error == TN_OK) {
-        tn__node_file_writer_begin(host->node);
+        tn__node_file_writer_begin(host->node, host->node->config.bootstrap &&
+                                                   !host->opening->implies_bootstrap);
     }
     return error;
 }

@@ -99,10 +99,27 @@ def normal_operation():
     members.stop(1)
     members.check("a_removal_and_a_stop")
 
-    single = Cluster(1, scratch=SCRATCH)
-    single.start_all().wait_ready()
-    seen = complaints(single.log(0))
-    suite.check("the_first_start_of_a_single_server_logs_no_warning", not seen, seen)
+
+def single_servers():
+    """A lost directory looks like a first start, unless the operator has asked for one."""
+    listed, by_etcd = (f"127.0.0.1:{port}" for port in free_ports(2))
+    for name, flags, warns in (
+            ("no_option", [], True),
+            ("a_list_of_one", ["--peers", f"n1={listed}"], True),
+            ("options_of_etcd", ["--listen-peer-urls", f"http://{by_etcd}"], True),
+            ("bootstrap", ["--bootstrap"], False),
+            ("tenure_init", [], False)):
+        (SCRATCH / name).mkdir()
+        single = Cluster(1, lease="300ms", flags=flags, scratch=SCRATCH / name)
+        if name == "tenure_init":
+            assert run([TENURE, "init", "--name", "n1", "--data-dir", single.folder / "n1"])[0] == 0
+        for _ in range(2):
+            single.start_all().wait_ready()
+            single.members[0].terminate()
+            single.members[0].wait(PATIENCE)
+        seen = ["fencing tokens begin anew" in line for line in complaints(single.log(0))]
+        suite.check(f"a_new_single_server_with_{name}_warns_{'once' if warns else 'never'}",
+                    seen == [True] * warns, single.log(0))
 
 
 def priorities():
@@ -133,6 +150,7 @@ def main():
     founder.start(0)
     priorities()
     normal_operation()
+    single_servers()
     for name, members, pattern in (
             ("a_start_that_waits", waiting, "not started yet"),
             ("a_lost_quorum", voter, "n2 .* unreachable for 30 s.*No quorum: only 1 of 3"),

@@ -141,6 +141,9 @@ static void V4_a_single_node_with_a_new_directory_warns_that_tokens_begin_anew(v
     cluster_wipe(&cluster, 0);
     cluster_start(&cluster, 0);
     assert_int_equal(cluster_count_log(&cluster, 0, "begin anew"), 1);
+    char warning[32];
+    snprintf(warning, sizeof(warning), "%d data directory", (int)TN_LEVEL_WARNING);
+    assert_int_equal(cluster_count_log(&cluster, 0, warning), 1);
     cluster_end(&cluster);
 }
 

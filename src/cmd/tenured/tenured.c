@@ -290,6 +290,7 @@ static void prepare_opening(struct daemon *daemon)
     opening->wal_dir = tn__flag_text(flags, "wal-dir");
     opening->take_over = tn__daemon_take_over;
     opening->on_wait = tn__systemd_notify_started;
+    opening->implies_bootstrap = !tn__flag_switch(flags, "bootstrap");
     /* `etcdctl member add` prints no name of the cluster. */
     opening->recalls_name = !tn__flag_given(flags, "cluster");
     opening->learns_name = opening->recalls_name &&

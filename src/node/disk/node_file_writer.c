@@ -42,19 +42,19 @@ static void say_who_is_no_member(const struct tn_node *node)
     }
 }
 
-static void say_what_was_found(const struct tn_node *node)
+static void say_what_was_found(const struct tn_node *node, bool is_new_on_purpose)
 {
     const struct tn__node_file *writer = &node->file_writer.node_file;
     const char *path = node->config.data_dir;
     const struct tn__roster *members = &writer->record.members;
     bool is_alone = __builtin_popcount(tn__roster_members(members)) == 1;
-    if (writer->bootstrapped && !node->config.bootstrap && is_alone) {
+    if (writer->bootstrapped && !is_new_on_purpose && is_alone) {
         /* V4: a single node needs no bootstrap, so a lost directory looks like a first start. */
-        tn__node_log(node, TN_LEVEL_INFO,
+        tn__node_log(node, TN_LEVEL_WARNING,
                      "data directory %s is new: fencing tokens begin anew. If this node has run "
                      "before, stop it and start it with its former directory",
                      path);
-    } else if (writer->bootstrapped && node->config.bootstrap) {
+    } else if (writer->bootstrapped && is_new_on_purpose) {
         tn__node_log(node, TN_LEVEL_INFO, "data directory %s is new", path);
     }
     if (is_alone && node->config.join_count > 0) {
@@ -69,7 +69,7 @@ static void say_what_was_found(const struct tn_node *node)
     }
 }
 
-void tn__node_file_writer_begin(struct tn_node *node)
+void tn__node_file_writer_begin(struct tn_node *node, bool is_new_on_purpose)
 {
     struct tn_lease_options *lease = &node->config.lease;
     const struct tn__node_file *writer = &node->file_writer.node_file;
@@ -81,7 +81,7 @@ void tn__node_file_writer_begin(struct tn_node *node)
     lease->configuration = record->configuration;
     lease->vanished_restart_wait_ns = record->vanished_ns;
     memcpy(lease->former_restart_wait_ns, record->restart_wait_ns, sizeof(record->restart_wait_ns));
-    say_what_was_found(node);
+    say_what_was_found(node, is_new_on_purpose);
 }
 
 /* The next record; under the mutex, which is let go meanwhile. */
