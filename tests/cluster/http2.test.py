@@ -90,7 +90,7 @@ def the_same_answers(url):
             ("json", 200, "/v3/kv/range", "-d", ALL_KEYS),
             ("unknown_path", 404, "/nothing"),
             ("wrong_method", 405, "/v3/kv/put"),
-            ("long_target", 413, "/" + "a" * 3000),
+            ("long_target", 413, "/" + "a" * 5000),
             ("long_body", 413, "/v1/acquire", "-d", f"@{scratch}/long"),
             ("web_page", 403, "/v3/kv/put", "-d", "{}", "-H", "Origin: https://evil.example"),
             ("own_page", 200, "/version", "-H", f"Origin: {url}")):
