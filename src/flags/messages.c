@@ -6,9 +6,10 @@
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 
-#include "base/text.h"
+#include "base/text_append.h"
 #include "os/journal.h"
 
 static struct {
@@ -16,6 +17,7 @@ static struct {
     const char *node;
     enum tn_level level;
     bool json;
+    bool is_file; /* `out` is a regular file, which always takes a line */
     const char *prefixes[TN_LEVEL_DEBUG + 1]; /* of a line, by its level */
     _Atomic uint64_t lost; /* messages left out since the last one that was written */
 } messages;
@@ -26,6 +28,8 @@ void tn__messages_open(FILE *out, const char *node, enum tn_level level, bool js
     messages.node = node;
     messages.level = level;
     messages.json = json;
+    struct stat status;
+    messages.is_file = fstat(fileno(out), &status) == 0 && S_ISREG(status.st_mode);
     for (enum tn_level each = TN_LEVEL_ERROR; each <= TN_LEVEL_DEBUG; each++) {
         messages.prefixes[each] = tn__journal_prefix(fileno(out), each);
     }
@@ -47,49 +51,59 @@ enum tn_level tn__messages_level(const char *name)
  * a line of JSON, which needs its escapes too. */
 static void add_escaped(struct tn__text *line, const char *text, bool json)
 {
+    char *at = line->bytes + line->length;
     /* An escape must not be cut in two: stop where one might not fit. */
-    for (; *text != '\0' && line->length + 3 <= line->size; text++) {
+    for (const char *end = line->bytes + line->size - 2; *text != '\0' && at < end; text++) {
         unsigned char c = (unsigned char)*text;
         if (json && (c == '"' || c == '\\')) {
-            tn__text_add(line, "\\%c", c);
-        } else if (c < 0x20 || c == 0x7f) {
-            tn__text_add(line, "%s", "?");
-        } else {
-            tn__text_add(line, "%c", c);
+            *at++ = '\\';
         }
+        *at++ = c < 0x20 || c == 0x7f ? '?' : *text;
     }
+    *at = '\0';
+    line->length = (size_t)(at - line->bytes);
+}
+
+/* The time of day in UTC, as in RFC 3339, with milliseconds. */
+static void add_time(struct tn__text *line)
+{
+    struct timespec now;
+    struct tm parts;
+    clock_gettime(CLOCK_REALTIME, &now);
+    gmtime_r(&now.tv_sec, &parts);
+    const int fields[] = {parts.tm_year + 1900, parts.tm_mon + 1, parts.tm_mday,
+                          parts.tm_hour,        parts.tm_min,     parts.tm_sec};
+    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
+        tn__text_append_digits(line, (uint64_t)fields[i], 10, 2);
+        tn__text_append_bytes(line, &"--T::."[i], 1);
+    }
+    tn__text_append_digits(line, (uint64_t)now.tv_nsec / 1000000, 10, 3);
+    tn__text_append(line, "Z");
 }
 
 /* Does the kernel take a line at once? A pipe that can be written to has room for 4096 bytes. */
 static bool takes_line(FILE *out)
 {
     struct pollfd file = {.fd = fileno(out), .events = POLLOUT};
-    return file.fd < 0 || poll(&file, 1, 0) != 0;
+    return messages.is_file || file.fd < 0 || poll(&file, 1, 0) != 0;
 }
 
 static void write_line(enum tn_level level, const char *text)
 {
-    struct timespec now;
-    struct tm parts;
-    char date[32];
+    static const char padding[] = "        "; /* as wide as "warning" and a space */
     char bytes[2048];
     struct tn__text line;
-    clock_gettime(CLOCK_REALTIME, &now);
-    gmtime_r(&now.tv_sec, &parts);
-    strftime(date, sizeof(date), "%Y-%m-%dT%H:%M:%S", &parts);
     tn__text_init(&line, bytes, sizeof(bytes) - 4); /* room for the end, whatever was cut */
-    tn__text_add(&line, "%s", messages.prefixes[level]);
-    if (messages.json) {
-        tn__text_add(&line,
-                     "{\"time\":\"%s.%03ldZ\",\"level\":\"%s\",\"node\":\"%s\",\"message\":\"",
-                     date, now.tv_nsec / 1000000, level_names[level], messages.node);
-    } else {
-        tn__text_add(&line, "%s.%03ldZ %-7s %s: ", date, now.tv_nsec / 1000000, level_names[level],
-                     messages.node);
-    }
+    tn__text_append(&line, messages.prefixes[level]);
+    tn__text_append(&line, messages.json ? "{\"time\":\"" : "");
+    add_time(&line);
+    tn__text_append(&line, messages.json ? "\",\"level\":\"" : " ");
+    tn__text_append(&line, level_names[level]);
+    tn__text_append(&line, messages.json ? "\",\"node\":\"" : &padding[strlen(level_names[level])]);
+    tn__text_append(&line, messages.node);
+    tn__text_append(&line, messages.json ? "\",\"message\":\"" : ": ");
     add_escaped(&line, text, messages.json);
-    size_t length = strlen(bytes);
-    memcpy(bytes + length, messages.json ? "\"}\n" : "\n", messages.json ? 4 : 2);
+    memcpy(bytes + line.length, messages.json ? "\"}\n" : "\n", messages.json ? 4 : 2);
     /* A log that fails (its reader has ended, the disk is full) is no reason to stop. */
     fputs(bytes, messages.out);
     fflush(messages.out);

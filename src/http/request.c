@@ -275,7 +275,11 @@ static const http_parser_settings settings = {
 
 void tn__http_request_init(struct tn__http_request *request)
 {
-    memset(request, 0, sizeof(*request));
+    /* The target is most of the struct, and on_url() terminates it. */
+    _Static_assert(sizeof(*request) - offsetof(struct tn__http_request, target) <
+                       sizeof(request->target) + _Alignof(struct tn__http_request),
+                   "the target is the last field");
+    memset(request, 0, offsetof(struct tn__http_request, target) + 1);
     http_parser_init(&request->parser, HTTP_REQUEST);
     request->parser.data = request;
 }

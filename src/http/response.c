@@ -2,7 +2,7 @@
 #include "http/response.h"
 
 #include "base/assert.h"
-#include "base/text.h"
+#include "base/text_append.h"
 
 const char *tn__http_status_phrase(uint16_t status)
 {
@@ -50,28 +50,34 @@ size_t tn__http_response_head(const struct tn__http_response *response, char *by
     tn_assert(size >= TN__HTTP_RESPONSE_HEAD_BYTES_MAX);
     struct tn__text text;
     tn__text_init(&text, bytes, size);
-    tn__text_add(&text, "HTTP/1.1 %u %s\r\nContent-Type: %s\r\nCache-Control: no-store\r\n",
-                 (unsigned)response->status, tn__http_status_phrase(response->status),
-                 response->type);
+    tn__text_append(&text, "HTTP/1.1 ");
+    tn__text_append_number(&text, response->status);
+    tn__text_append(&text, " ");
+    tn__text_append(&text, tn__http_status_phrase(response->status));
+    tn__text_append(&text, "\r\nContent-Type: ");
+    tn__text_append(&text, response->type);
+    tn__text_append(&text, "\r\nCache-Control: no-store\r\n");
     if (response->allow != NULL) {
         tn__text_add(&text, "Allow: %s\r\n", response->allow);
     }
     if (response->headers != NULL) {
-        tn__text_add(&text, "%s", response->headers);
+        tn__text_append(&text, response->headers);
     }
     bool chunked = response->streamed && response->minor > 0;
     if (chunked) {
-        tn__text_add(&text, "Transfer-Encoding: chunked\r\n");
+        tn__text_append(&text, "Transfer-Encoding: chunked\r\n");
     } else if (!response->streamed) {
-        tn__text_add(&text, "Content-Length: %zu\r\n", response->body_length);
+        tn__text_append(&text, "Content-Length: ");
+        tn__text_append_number(&text, response->body_length);
+        tn__text_append(&text, "\r\n");
     }
     bool closes = !response->keep_alive || (response->streamed && !chunked);
     if (closes) {
-        tn__text_add(&text, "Connection: close\r\n");
+        tn__text_append(&text, "Connection: close\r\n");
     } else if (response->minor == 0) {
-        tn__text_add(&text, "Connection: keep-alive\r\n");
+        tn__text_append(&text, "Connection: keep-alive\r\n");
     }
-    tn__text_add(&text, "\r\n");
+    tn__text_append(&text, "\r\n");
     tn_assert(!text.cut && text.length < TN__HTTP_RESPONSE_HEAD_BYTES_MAX);
     return text.length;
 }

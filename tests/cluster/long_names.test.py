@@ -76,6 +76,12 @@ def check_locking():
                 refused["message"].endswith("wait for it."), refused)
     renewed = call(0, "renew", holding=first["holding"])
     suite.check("a_renewal_has_the_name", renewed["name"] == NAME, renewed)
+    escaped = ['"' * 1024, "\\" * 1024, "é" * 512, "😀" * 256]
+    grants = [hold(0, name) for name in escaped]
+    suite.check("a_grant_has_a_name_that_needs_the_most_escapes",
+                [grant.get("name") for grant in grants] == escaped and
+                all(call(0, "release", holding=grant["holding"])["released"] for grant in grants),
+                grants)
     suite.check("each_member_lists_whole_names_by_a_long_prefix",
                 all(listed(member, prefix=FOLDER) == [NAME, SIBLING] and
                     listed(member, prefix=FOLDER + "b") == [] for member in range(3)))

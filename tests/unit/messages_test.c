@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 
 #include "flags/messages.h"
 
@@ -41,6 +42,22 @@ static void a_line_has_level_node_and_text(void **state)
     (void)state;
     assert_non_null(
         strstr(print(false, TN_LEVEL_WARNING, "a peer is gone"), "Z warning n1: a peer is gone\n"));
+}
+
+static void a_line_begins_with_the_time_and_aligns_its_level(void **state)
+{
+    (void)state;
+    struct timespec before;
+    struct timespec after;
+    struct tm parts = {0};
+    clock_gettime(CLOCK_REALTIME, &before);
+    const char *line = print(false, TN_LEVEL_INFO, "up");
+    clock_gettime(CLOCK_REALTIME, &after);
+    const char *rest = strptime(line, "%Y-%m-%dT%H:%M:%S.", &parts);
+    assert_ptr_equal(rest, line + strlen("2000-01-01T00:00:00."));
+    assert_in_range(timegm(&parts), before.tv_sec, after.tv_sec);
+    assert_int_equal(strspn(rest, "0123456789"), 3);
+    assert_string_equal(rest + 3, "Z info    n1: up\n");
 }
 
 static void lines_below_the_level_are_left_out(void **state)
@@ -116,6 +133,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(a_line_has_level_node_and_text, forget),
+        cmocka_unit_test_teardown(a_line_begins_with_the_time_and_aligns_its_level, forget),
         cmocka_unit_test_teardown(lines_below_the_level_are_left_out, forget),
         cmocka_unit_test_teardown(control_characters_stay_out_of_the_terminal, forget),
         cmocka_unit_test_teardown(any_text_makes_one_line_of_json, forget),

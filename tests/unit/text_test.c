@@ -9,7 +9,7 @@
 
 #include <tenure/error.h>
 
-#include "base/text.h"
+#include "base/text_append.h"
 
 static void pieces_are_joined_and_measured(void **state)
 {
@@ -42,6 +42,32 @@ static void what_does_not_fit_is_cut_and_the_rest_untouched(void **state)
         assert_int_equal(text.length, expected);
         assert_int_equal(text.cut, size < 12);
         assert_int_equal(bytes[size], '#');
+    }
+}
+
+static void appending_equals_formatting_at_each_size(void **state)
+{
+    (void)state;
+    const uint64_t numbers[] = {0, 9, 10, 0xabcdef, INT64_MAX, UINT64_MAX};
+    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
+        for (size_t size = 0; size <= 64; size++) {
+            char bytes[2][65];
+            memset(bytes, '#', sizeof(bytes));
+            struct tn__text formatted;
+            struct tn__text appended;
+            unsigned long long number = numbers[i];
+            tn__text_init(&formatted, bytes[0], size);
+            tn__text_add(&formatted, "%llu, %016llx-%03llu", number, number, number);
+            tn__text_init(&appended, bytes[1], size);
+            tn__text_append_number(&appended, number);
+            tn__text_append(&appended, ", ");
+            tn__text_append_digits(&appended, number, 16, 16);
+            tn__text_append_bytes(&appended, "-+", 1);
+            tn__text_append_digits(&appended, number, 10, 3);
+            assert_memory_equal(bytes[1], bytes[0], sizeof(bytes[0]));
+            assert_int_equal(appended.length, formatted.length);
+            assert_int_equal(appended.cut, formatted.cut);
+        }
     }
 }
 
@@ -84,6 +110,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(pieces_are_joined_and_measured),
         cmocka_unit_test(what_does_not_fit_is_cut_and_the_rest_untouched),
+        cmocka_unit_test(appending_equals_formatting_at_each_size),
         cmocka_unit_test(durations_read_as_users_write_them),
         cmocka_unit_test(errors_have_names_and_sentences),
     };

@@ -28,14 +28,13 @@ static bool url_is_at(const char *url, const char *host)
     return tn__http_host_is(host, name);
 }
 
-/* Names that this node is called by, which no other site can have. */
+/* Names with a domain that this node is called by, which no other site can have. */
 static bool is_own_name(const struct tn__api *api, const char *host)
 {
     const struct tn__node_config *config = tn__node_config_of(api->node);
     char name[256] = "";
     (void)gethostname(name, sizeof(name) - 1);
-    if (tn__http_host_is_local(host) || tn__http_host_is(host, name) ||
-        url_is_at(config->client_url, host)) {
+    if (tn__http_host_is(host, name) || url_is_at(config->client_url, host)) {
         return true;
     }
     for (uint32_t i = 0; i < config->members_count; i++) {
@@ -99,8 +98,9 @@ static bool refuse_pages(struct tn__api_call *call, enum tn__right right)
         return false;
     }
     bool is_plain = tn__stream_tls(call->connection->stream) == NULL;
-    if (host[0] != '\0' && is_plain && is_on_loopback(call->connection) &&
-        !is_from_etcd_client(call) && !is_own_name(call->api, host)) {
+    if (host[0] != '\0' && is_plain && !tn__http_host_is_local(host) &&
+        !is_from_etcd_client(call) && is_on_loopback(call->connection) &&
+        !is_own_name(call->api, host)) {
         tn__api_fail(call->connection, TN_API_ERROR_FORBIDDEN, NULL,
                      "\"%.100s\" is not known as a name of this machine: call it as localhost, by "
                      "its address, or as --advertise-client says. Behind nginx, use the line: "

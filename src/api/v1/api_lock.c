@@ -12,8 +12,9 @@
 #include <xxhash.h>
 
 #include "api/port/api.h"
+#include "api/v1/api_lock_terms.h"
 #include "base/plain.h"
-#include "base/text.h"
+#include "base/text_append.h"
 #include "os/clock.h"
 #include "os/entropy.h"
 
@@ -25,38 +26,6 @@
 
 /* The longest name of a lock in a message. With a longer one the token might not fit the line. */
 #define LOGGED_NAME_BYTES_MAX 256
-
-static void set_lock(json_t *object, struct tn__lock_id lock)
-{
-    char text[33];
-    snprintf(text, sizeof(text), "%016llx%016llx", (unsigned long long)lock.high,
-             (unsigned long long)lock.low);
-    json_object_set_new(object, "holding", json_string(text));
-}
-
-/* What may still be used of the lock, counted from when the client gets this. */
-static void set_remaining(const struct tn__api *api, json_t *object, tn_time told)
-{
-    tn_time left = tn__lease_clients_remaining(tn__clock_now(), told,
-                                               tn__node_config_of(api->node)->lease.drift_ppm);
-    json_object_set_new(object, "remaining_ms", tn__api_json_milliseconds(left));
-}
-
-/* The fields about a lock that its holder gets. */
-static void set_terms(const struct tn__api *api, json_t *object,
-                      const struct tn__client_answer *answer)
-{
-    set_lock(object, answer->lock);
-    json_object_set_new(object, "name", tn__api_json_name(api, answer->name, answer->name_bytes));
-    json_object_set_new(object, "table",
-                        json_string(tn__node_config_of(api->node)->table_names[answer->table]));
-    tn__api_json_token(object, answer->token);
-    json_object_set_new(object, "fenced", json_boolean(!tn__node_config_of(api->node)->diskless));
-    json_object_set_new(object, "valid_ms", tn__api_json_milliseconds(answer->valid_ns));
-    set_remaining(api, object, answer->told);
-    json_object_set_new(object, "ttl_ms", tn__api_json_milliseconds(answer->ttl_ns));
-    json_object_set_new(object, "renewals", json_integer(answer->renewals));
-}
 
 /* Of a request's id; 0: it has none. */
 static uint64_t hash_request(const struct tn__api *api, const char *text, size_t bytes)
@@ -98,9 +67,7 @@ static void answer_waiting(struct tn__connection *connection,
         tn__api_refuse(connection, &refusal);
         return;
     }
-    json_t *body = json_object();
-    set_terms(connection->api, body, answer);
-    tn__api_answer(connection, 200, body);
+    tn__api_answer_terms(connection, answer);
 }
 
 static const char *reason_of(uint8_t verdict)
@@ -124,22 +91,21 @@ static void fill_failed(struct tn__api *api, const struct tn__client_answer *ans
     api->counters.errors[error]++;
 }
 
+/* An event of a session other than its grant. */
 static void answer_session(struct tn__connection *connection,
                            const struct tn__client_answer *answer)
 {
     static const char *const events[] = {
-        [TN__CLIENT_GRANTED] = "granted", [TN__CLIENT_LEAVING] = "ending",
-        [TN__CLIENT_LOST] = "lost",       [TN__CLIENT_RELEASED] = "released",
+        [TN__CLIENT_LEAVING] = "ending",
+        [TN__CLIENT_LOST] = "lost",
+        [TN__CLIENT_RELEASED] = "released",
         [TN__CLIENT_FAILED] = "failed",
     };
     json_t *line = json_object();
     json_object_set_new(line, "event", json_string(events[answer->kind]));
-    switch ((enum tn__client_answer_kind)answer->kind) {
-    case TN__CLIENT_GRANTED:
-        set_terms(connection->api, line, answer);
-        break;
+    switch (answer->kind) {
     case TN__CLIENT_LEAVING:
-        set_remaining(connection->api, line, answer->told);
+        tn__api_json_set_remaining(connection->api, line, answer->told);
         if (answer->verdict == TN__CLIENT_MOVED) {
             json_object_set_new(line, "url", json_string(connection->api->successor_url));
         }
@@ -148,14 +114,13 @@ static void answer_session(struct tn__connection *connection,
         json_object_set_new(line, "reason", json_string(reason_of(answer->verdict)));
         /* fall through */
     case TN__CLIENT_RELEASED:
-        set_lock(line, answer->lock);
+        tn__api_json_set_lock(line, answer->lock);
         break;
     case TN__CLIENT_FAILED:
         fill_failed(connection->api, answer, line);
         break;
     }
-    bool last = answer->kind != TN__CLIENT_GRANTED &&
-                (answer->kind != TN__CLIENT_LEAVING || answer->verdict == TN__CLIENT_MOVED);
+    bool last = answer->kind != TN__CLIENT_LEAVING || answer->verdict == TN__CLIENT_MOVED;
     if (last) {
         connection->lock = (struct tn__lock_id){0};
     }
@@ -169,12 +134,15 @@ static void answer_session(struct tn__connection *connection,
 static void add_quoted(struct tn__text *text, const char *bytes, size_t length)
 {
     char shown[3 * TN__CLIENT_NAME_BYTES_MAX + 1];
-    size_t count = tn__plain_escape(bytes, length, shown, sizeof(shown));
-    tn__text_add(text, "\"");
-    for (size_t i = 0; i < count; i++) {
-        tn__text_add(text, shown[i] == '"' ? "%%22" : "%c", shown[i]);
+    (void)tn__plain_escape(bytes, length, shown, sizeof(shown));
+    const char *rest = shown;
+    tn__text_append(text, "\"");
+    for (const char *quote; (quote = strchr(rest, '"')) != NULL; rest = quote + 1) {
+        tn__text_append_bytes(text, rest, (size_t)(quote - rest));
+        tn__text_append(text, "%22");
     }
-    tn__text_add(text, "\"");
+    tn__text_append(text, rest);
+    tn__text_append(text, "\"");
 }
 
 /* The lock with this lease name in a message, abbreviated if it is too long. */
@@ -225,14 +193,18 @@ static void log_answer(const struct tn__api *api, const struct tn__client_answer
     char line[1024];
     struct tn__text text;
     tn__text_init(&text, line, sizeof(line));
-    tn__text_add(&text, "lock ");
+    tn__text_append(&text, "lock ");
     add_lock(&text, api, answer->name, answer->name_bytes);
-    tn__text_add(&text, " of table %s: %s ",
-                 tn__node_config_of(api->node)->table_names[answer->table], what);
+    tn__text_append(&text, " of table ");
+    tn__text_append(&text, tn__node_config_of(api->node)->table_names[answer->table]);
+    tn__text_append(&text, ": ");
+    tn__text_append(&text, what);
+    tn__text_append(&text, " ");
     add_quoted(&text, answer->client, answer->client_bytes);
-    tn__text_add(&text, ", label ");
+    tn__text_append(&text, ", label ");
     add_quoted(&text, answer->label, answer->label_bytes);
-    tn__text_add(&text, ", token %llu", (unsigned long long)answer->token);
+    tn__text_append(&text, ", token ");
+    tn__text_append_number(&text, answer->token);
     tn__node_log(api->node, TN_LEVEL_INFO, "%s", line);
 }
 
@@ -245,7 +217,9 @@ void tn__api_carry_out(struct tn__api *api, const struct tn__lease_clients_outpu
         if (connection == NULL) {
             continue; /* the client has closed it, or its lock is no session */
         }
-        if (connection->state == TN_API_SESSION) {
+        if (connection->state == TN_API_SESSION && answer->kind == TN__CLIENT_GRANTED) {
+            tn__api_line_terms(connection, answer);
+        } else if (connection->state == TN_API_SESSION) {
             answer_session(connection, answer);
         } else if (connection->state == TN_API_WAITING) {
             answer_waiting(connection, answer);
@@ -330,8 +304,8 @@ void tn__api_lock_stopping(struct tn__connection *connection)
     if (told != 0) {
         json_object_set_new(line, "event", json_string("ending"));
         json_object_set_new(line, "reason", json_string("stopping"));
-        set_lock(line, connection->lock);
-        set_remaining(api, line, told);
+        tn__api_json_set_lock(line, connection->lock);
+        tn__api_json_set_remaining(api, line, told);
         connection->lock = (struct tn__lock_id){0}; /* C1: it runs out by itself */
     } else {
         tn__api_lock_gone(connection);
@@ -418,7 +392,7 @@ static void tell_queued(struct tn__connection *connection, const struct tn__clie
     json_t *line = tn__api_hint(connection->api, view->node, view->remaining);
     json_object_set_new(line, "event", json_string("queued"));
     json_object_set_new(line, "position", json_integer(place->position));
-    set_lock(line, place->lock);
+    tn__api_json_set_lock(line, place->lock);
     tn__api_line(connection, line);
 }
 
@@ -515,9 +489,7 @@ void tn__api_renew(struct tn__api_call *call)
         tn__api_refuse(call->connection, &(struct tn__api_refusal){.verdict = verdict});
         return;
     }
-    json_t *body = json_object();
-    set_terms(call->api, body, &renewed);
-    tn__api_answer(call->connection, 200, body);
+    tn__api_answer_terms(call->connection, &renewed);
 }
 
 void tn__api_release(struct tn__api_call *call)
@@ -534,7 +506,8 @@ void tn__api_release(struct tn__api_call *call)
         tn__api_refuse(call->connection, &(struct tn__api_refusal){.verdict = verdict});
         return;
     }
-    tn__api_answer(call->connection, 200, json_pack("{s:b}", "released", 1));
+    static const char released[] = "{\"released\": true}\n";
+    tn__api_answer_text(call->connection, 200, "application/json", released, strlen(released));
 }
 
 /* ---- Operators --------------------------------------------------------------------------- */
