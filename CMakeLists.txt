@@ -2,7 +2,7 @@
 #
 # One object library a folder under src/, found by glob: a file is in the build because it is
 # in its folder, no list is kept by hand. Which folder may include which is checked by
-# tools/tidy.py; that the pure ones are pure is checked by tests/tidy (ld -r, then nm).
+# tools/tidy.py, and so is that the pure ones are pure (ld -r, then nm).
 #
 # Inside another project (add_subdirectory, FetchContent) there is only the library. That project
 # chooses the build type and the flags, and names in its cache begin with TN_ or contain it.

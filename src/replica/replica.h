@@ -202,7 +202,7 @@ struct tn__replica_options {
     uint64_t witness_bytes_max;      /* X5; 0: TN_WITNESS_BYTES_DEFAULT */
 };
 
-/* ---- The struct: only replica*.c look into it ------------------------------------------------ */
+/* ---- The struct: the runtime, the simulator and the API read it, too ------------------------- */
 
 enum tn__replica_presence {
     TN__GROUP_FREE = 0,
@@ -702,10 +702,10 @@ void tn__replica_look_executed(struct tn__replica_group *group);
 /* The executor has work. `is_awaited`: a call, a read or a new leader waits for it. */
 void tn__replica_wake_executor(struct tn__replica_group *group, bool is_awaited);
 
-/* replica_members.c: is there a group in which this member does not vote, as its log is damaged or
+/* replica_health.c: is there a group in which this member does not vote, as its log is damaged or
  * has stopped? */
 bool tn__replica_is_mute(const struct tn__replica *replica);
-/* Has the cluster one member? */
+/* replica_members.c: has the cluster one member? */
 bool tn__replica_is_alone(const struct tn__replica *replica);
 /* Look at `when` or earlier what is to be done about the members. */
 void tn__replica_look_at_members(struct tn__replica *replica, tn_time when);

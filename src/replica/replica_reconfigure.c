@@ -6,9 +6,9 @@
  *           --> the next step of a group with members of its own (replica_placements.h)
  *           --> one change of the roster that this node has to propose, if there is one:
  *                 a learner       that has what the voters have: it is ready
- *                 the coordinator the next change of the voters, when J6 allows it and the present
- *                                 ones govern each group; a member that has left and is not
- *                                 connected: it is gone
+ *                 the leader      of the cluster log: the next change of the voters, when J6 allows
+ *                                 it and the present ones govern each group
+ *                 the coordinator a member that has left and is not connected: it is gone
  *                 a former voter  that no group needs any more: it is gone
  *                 a wanted voter  whose vote each group has: its promotion is over
  *

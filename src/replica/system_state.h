@@ -4,8 +4,8 @@
  * equal slots. The executor owns one and advances it with each entry, in slot order. The log
  * machine has a checksum chain and a list of configurations too, but those of the last committed
  * slot, which may be far ahead of the last executed one. A checkpoint has the state after an
- * executed slot. With the log machine's list it would lack the configuration of the next slots (K1,
- * E11).
+ * executed slot. With the log machine's list it would lack the configuration of the next slots
+ * (K1).
  *
  *   init or load --> at `slot` -- next entry executed --> at `slot` + 1 -- save --> checkpoint
  *

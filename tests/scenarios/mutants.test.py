@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # timeout: 600
 # build: plain
-"""Plays each witness by a player whose core has one rule less: it must come out differently.
+"""Plays each counterexample by a player whose core has one rule less: it must end differently.
 
 A scenario names its mutant in a line `# mutant: NAME`: a patch of tests/explore/mutants/ or, for
 rules that stand outside the rule objects, of tests/scenarios/mutants/. The patch is applied to a
