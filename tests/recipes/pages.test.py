@@ -34,7 +34,7 @@ TITLES_WITHOUT_RECIPE = {
     "README": [
         "Try it", "Install it",  # readme.test.py, tests/install
         "Play with Paxos",  # make playground
-        "Beside etcd", "Limits", "Documentation", "Licence",  # no procedure
+        "Speed", "Limits", "Documentation", "Licence",  # no procedure
     ],
     "OPERATIONS": [
         "Install",  # tests/install
