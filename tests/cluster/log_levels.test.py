@@ -143,6 +143,7 @@ def priorities():
 
 
 def main():
+    single_servers()  # first, as the members below keep dialling ports that it would use again
     # These three stay alone, and their 30 s pass during the other checks.
     waiting, voter, founder = Members("waiting"), Members("voter"), Members("founder", joins=True)
     waiting.start(0)
@@ -150,7 +151,6 @@ def main():
     founder.start(0)
     priorities()
     normal_operation()
-    single_servers()
     for name, members, pattern in (
             ("a_start_that_waits", waiting, "not started yet"),
             ("a_lost_quorum", voter, "n2 .* unreachable for 30 s.*No quorum: only 1 of 3"),
