@@ -29,9 +29,10 @@ bool tn__guard_has_proc(void)
            memcmp(self, number, (size_t)length) == 0 && access("/proc/self/stat", R_OK) == 0;
 }
 
-bool tn__guard_open(struct tn__guard *guard, char *const *argv, bool shares_group)
+bool tn__guard_open(struct tn__guard *guard, char *const *argv, bool shares_group,
+                    const struct tn__guard_release *release)
 {
-    tn_assert(argv != NULL && argv[0] != NULL);
+    tn_assert(argv == NULL || argv[0] != NULL);
     int orders[2];
     int reports[2];
     sigset_t all;
@@ -53,7 +54,7 @@ bool tn__guard_open(struct tn__guard *guard, char *const *argv, bool shares_grou
     if (guard->pid == 0) {
         close(orders[1]);
         close(reports[0]);
-        tn__guard_process(orders[0], reports[1], argv, &kept, shares_group);
+        tn__guard_process(orders[0], reports[1], argv, &kept, shares_group, release);
     }
     int reason = errno;
     sigprocmask(SIG_SETMASK, &kept, NULL);

@@ -2,7 +2,7 @@
  *
  * Theory. The command must not run longer than its lock. So some process has to end it at a known
  * time, even if the process that renews the lock is killed, stopped or stuck. That is the guardian,
- * which does nothing else:
+ * which does nothing else while the command runs:
  *
  *     tool --orders--> guardian --forks--> command (its process group, and all that it starts)
  *          <--reports--
@@ -14,7 +14,7 @@
  *   G2 the end of the order pipe: the tool has died, so SIGTERM at once, and SIGKILL at kill_at or
  *      half a margin later, whichever comes first;
  *   G3 the end of the command: what it has left running gets SIGTERM, then SIGKILL as in G2.
- * It ends when nothing is left. If the guardian itself dies:
+ * It reports when nothing is left. If the guardian itself dies:
  *   G4 the kernel kills the command (PR_SET_PDEATHSIG). The tool, which then is the nearest reaper,
  *      kills the group and all other descendants.
  * If both die at once, only the command itself is killed. Therefore
@@ -26,6 +26,11 @@
  *   G6 at a terminal the command stays in the tool's group, with the script or the pipeline around
  *      it. "The group" above then means the guardian's descendants in that group
  *      (cmd_guard_group.h). Without a terminal the command has a group of its own.
+ *
+ * A tool that was killed can't release its lock. Therefore
+ *   G7 the guardian stays until the tool has ended, and then calls the tool's function for the
+ *      release. It does so only if the kernel reports that it has no child, so that no descendant is
+ *      left and no signal is due. It closes its standard streams first, as their readers wait.
  *
  * Completeness: the guardian is a child subreaper, so every descendant whose parent has died
  * becomes its child, processes that left the group included. It kills its children until a search
@@ -85,12 +90,21 @@ struct tn__guard_report {
     int32_t pid;
 };
 
+/* G7. `run` works on the guardian's copy of the memory as of tn__guard_open(), in which the words
+ * of the command line are overwritten (G5). Signals are blocked. It must return in bounded time. */
+struct tn__guard_release {
+    void (*run)(void *context);
+    void *context;
+};
+
 /* Does /proc show the processes of this process's world? The guardian finds descendants there. */
 bool tn__guard_has_proc(void);
 
 /* Start a guardian, which waits to start `argv`. Call it before anything is opened that the command
- * must not inherit. `shares_group`: G6. False: errno says why. */
-bool tn__guard_open(struct tn__guard *guard, char *const *argv, bool shares_group);
+ * must not inherit. Without `argv` it serves only G7. `shares_group`: G6. `release` may be NULL.
+ * False: errno says why. */
+bool tn__guard_open(struct tn__guard *guard, char *const *argv, bool shares_group,
+                    const struct tn__guard_release *release);
 
 /* Start the command, under these times. */
 bool tn__guard_start(struct tn__guard *guard, const struct tn__guard_lease *lease, tn_time term_at,

@@ -1,4 +1,4 @@
-/* The guardian's own side: the rules G1 to G5 of cmd_guard.h, as one poll loop.
+/* The guardian's own side: the rules G1 to G7 of cmd_guard.h, as one poll loop.
  *
  * State: the command is not started, running, ending (SIGTERM was sent), being killed (kill_at
  * came) or gone (its end is known, others may be left). Time only moves it forward; an extension
@@ -328,7 +328,7 @@ static bool act(struct guardian *guardian)
 static char **copy_words(char *const *words)
 {
     size_t count = 0;
-    while (words[count] != NULL) {
+    while (words != NULL && words[count] != NULL) {
         count++;
     }
     char **copy = calloc(count + 1, sizeof(*copy));
@@ -381,8 +381,27 @@ static void reset_signals(void)
     }
 }
 
+/* G7. The search of /proc misses a child that it may not see (hidepid), so ask the kernel. */
+static void release_after_tool(const struct guardian *guardian,
+                               const struct tn__guard_release *release)
+{
+    siginfo_t info;
+    int nowhere = open("/dev/null", O_RDWR);
+    for (int stream = STDIN_FILENO; nowhere >= 0 && stream <= STDERR_FILENO; stream++) {
+        dup2(nowhere, stream);
+    }
+    struct tn__guard_order order;
+    struct pollfd orders = {.fd = guardian->orders, .events = POLLIN};
+    while (orders.fd >= 0 && read(orders.fd, &order, sizeof(order)) != 0) {
+        poll(&orders, 1, -1);
+    }
+    if (waitid(P_ALL, 0, &info, WEXITED | WNOHANG | __WALL) != 0 && errno == ECHILD) {
+        release->run(release->context);
+    }
+}
+
 _Noreturn void tn__guard_process(int orders, int reports, char *const *argv, const sigset_t *mask,
-                                 bool shares_group)
+                                 bool shares_group, const struct tn__guard_release *release)
 {
     struct guardian guardian = {.orders = orders,
                                 .reports = reports,
@@ -438,5 +457,8 @@ _Noreturn void tn__guard_process(int orders, int reports, char *const *argv, con
         look_at_children(&guardian);
     }
     report(&guardian, TN_GUARD_GONE);
+    if (release != NULL) {
+        release_after_tool(&guardian, release);
+    }
     _exit(0);
 }

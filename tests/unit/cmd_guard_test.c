@@ -76,7 +76,7 @@ static struct tn__guard_report next_report(struct tn__guard *guard)
 static void open_guard(struct tn__guard *guard, char *script)
 {
     char *argv[] = {shell, flag_c, script, NULL};
-    assert_true(tn__guard_open(guard, argv, false));
+    assert_true(tn__guard_open(guard, argv, false, NULL));
 }
 
 static void start(struct tn__guard *guard, tn_time term_in, tn_time kill_in)
@@ -145,7 +145,7 @@ static void a_command_that_is_not_there_has_status_127(void **state)
     struct tn__guard guard;
     char missing[] = "/nonexistent/command";
     char *argv[] = {missing, NULL};
-    assert_true(tn__guard_open(&guard, argv, false));
+    assert_true(tn__guard_open(&guard, argv, false, NULL));
     start(&guard, LONG_NS, LONG_NS);
     struct tn__guard_report report = next_report(&guard);
     assert_int_equal(report.kind, TN_GUARD_GONE);
@@ -279,7 +279,7 @@ static pid_t fork_tool(char *script, tn_time term_in, tn_time kill_in)
         struct tn__guard_lease lease = {.token = 1};
         char *argv[] = {shell, flag_c, script, NULL};
         tn_time now = tn__clock_now();
-        if (!tn__guard_open(&guard, argv, false) ||
+        if (!tn__guard_open(&guard, argv, false, NULL) ||
             !tn__guard_start(&guard, &lease, now + term_in, now + kill_in)) {
             _exit(1);
         }

@@ -117,7 +117,7 @@ static int pass_on(void)
     char *argv[] = {shell, flag, script, NULL};
     tn__signals_open();
     tn__signals_note();
-    if (!tn__guard_open(&guard, argv, false)) {
+    if (!tn__guard_open(&guard, argv, false, NULL)) {
         return 1;
     }
     tn__signals_hold();

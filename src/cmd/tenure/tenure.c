@@ -128,12 +128,32 @@ static int end_output(int status)
     return TN_CMD_FAILED;
 }
 
+/* The guardian of `tenure lock` overwrites its command line, and needs the options afterwards. So
+ * they are read from a copy, which is one block of memory. NULL: out of memory. */
+static char **copy_command_line(int argc, char *const *argv)
+{
+    size_t pointer_bytes = ((size_t)argc + 1) * sizeof(char *);
+    size_t bytes = pointer_bytes;
+    for (int i = 0; i < argc; i++) {
+        bytes += strlen(argv[i]) + 1;
+    }
+    char **copy = calloc(1, bytes);
+    for (size_t i = 0, at = pointer_bytes; copy != NULL && i < (size_t)argc; i++) {
+        copy[i] = memcpy((char *)copy + at, argv[i], strlen(argv[i]) + 1);
+        at += strlen(argv[i]) + 1;
+    }
+    return copy;
+}
+
 int main(int argc, char **argv)
 {
     tn__signals_open();
     tn__standard_streams_open();
     struct tn__tool *tool = calloc(1, sizeof(*tool));
-    if (tool == NULL) {
+    argv = copy_command_line(argc, argv);
+    if (tool == NULL || argv == NULL) {
+        free(tool);
+        free(argv);
         fprintf(stderr, "%stenure: out of memory\n", tn__journal_stderr(TN_LEVEL_ERROR));
         return TN_CMD_FAILED;
     }
@@ -159,6 +179,7 @@ int main(int argc, char **argv)
     tn__flags_free(&tool->options);
     tn__former_close(&former);
     free(tool);
+    free(argv);
     status = end_output(status);
     tn__signals_repeat_ctrl_c(status);
     return status;

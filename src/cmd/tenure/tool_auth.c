@@ -229,6 +229,15 @@ bool tn__tool_load_password(struct tn__tool *tool)
     return tool->tls.login == NULL || load_credentials(tool->tls.login->context);
 }
 
+void tn__tool_resume_login(struct tn__tool *tool, const char *token)
+{
+    if (tool->tls.login != NULL) {
+        struct login *login = tool->tls.login->context;
+        login->has_failed = strchr(login->user, ':') == NULL;
+        snprintf(login->http.token, sizeof(login->http.token), "%s", token);
+    }
+}
+
 static bool says_auth_is_off(const json_t *answer)
 {
     return strstr(tn__tool_text(answer, "message", ""), "authentication is not enabled") != NULL;

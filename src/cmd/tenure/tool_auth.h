@@ -20,4 +20,7 @@ bool tn__tool_load_password(struct tn__tool *tool);
 int tn__tool_login_at(struct tn__tool *tool, struct tn__http *node, tn_time deadline,
                       struct tn__tool_answer *answer);
 
+/* Go on with the token of another process. No password is read from here on. */
+void tn__tool_resume_login(struct tn__tool *tool, const char *token);
+
 #endif

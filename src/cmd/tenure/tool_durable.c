@@ -18,6 +18,7 @@
 #include "cmd/tenure/tool_auth.h"
 #include "cmd/tenure/tool_refusal.h"
 #include "cmd/tenure/tool_store.h"
+#include "cmd/tenure/tool_will.h"
 #include "os/clock.h"
 #include "os/entropy.h"
 
@@ -180,6 +181,7 @@ static enum tn__keeper_outcome begin_lease(struct tn__keeper *keeper, tn_time un
     }
     keeper->lease = (int64_t)(id >> 1 | 1ULL << 62); /* 19 digits, by which `unlock` knows it */
     keeper->deadline = 0;
+    tn__will_update(keeper);
     enum tn__keeper_outcome outcome = tn__durable_request(
         keeper, "/v3/lease/grant",
         json_pack("{s:I, s:I}", "TTL", (json_int_t)((ttl + TN_SECOND - 1) / TN_SECOND), "ID",

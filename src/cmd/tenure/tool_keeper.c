@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "cmd/tenure/tool_will.h"
 #include "os/clock.h"
 #include "os/journal.h"
 
@@ -32,6 +33,7 @@ void tn__keeper_close(struct tn__keeper *keeper)
     if (keeper->state == TN_KEEPER_NONE && keeper->lease != 0) {
         tn__durable_release(keeper); /* others need not wait behind it */
     }
+    tn__will_cancel(keeper);
     tn__http_close(&keeper->session);
 }
 
@@ -235,6 +237,7 @@ tn_time tn__keeper_tend(struct tn__keeper *keeper, int wake)
         if (renewed && keeper->state == TN_KEEPER_LOCKED) { /* an earlier fault is over */
             keeper->why[0] = keeper->error[0] = '\0';
         }
+        tn__will_update(keeper);
         plan_renewal(keeper, renewed);
         term_at = tn__keeper_term_at(keeper);
     }
@@ -251,23 +254,45 @@ void tn__keeper_sleep(const struct tn__keeper *keeper, int wake, tn_time until)
     poll(fds, 2, wait > 3600000 ? 3600000 : (int)wait);
 }
 
-void tn__keeper_release(struct tn__keeper *keeper)
+static bool release_here(const struct tn__keeper *keeper)
 {
     struct tn__tool_answer answer;
+    json_t *body = json_pack("{s:s}", "holding", keeper->id);
+    tn_time until = tn__clock_now() + RELEASE_NS;
+    int result = tn__tool_call_node(keeper->calls, "POST", "/v1/release", body, until, &answer);
+    json_decref(answer.json);
+    return result == TN_OK && answer.status == 200;
+}
+
+/* The server may have stopped, and given the lock to another one. Ask each endpoint once. */
+static void release_elsewhere(struct tn__keeper *keeper)
+{
+    char why[sizeof(keeper->why)];
+    tn_time end = tn__clock_now() + RELEASE_NS;
+    end = keeper->deadline < end ? keeper->deadline : end;
+    memcpy(why, keeper->why, sizeof(why));
+    for (uint32_t left = keeper->tool->nodes_count; left > 0 && tn__clock_now() < end; left--) {
+        if (tn__keeper_follow(keeper, -1, tn__http_share(end, left))) {
+            release_here(keeper);
+            break;
+        }
+    }
+    memcpy(keeper->why, why, sizeof(why));
+}
+
+void tn__keeper_release(struct tn__keeper *keeper)
+{
     if (keeper->state != TN_KEEPER_LOCKED && keeper->state != TN_KEEPER_ENDING) {
         return;
     }
     if (keeper->is_durable) {
         tn__durable_release(keeper);
-        keeper->state = TN_KEEPER_NONE;
-        return;
-    }
-    json_t *body = json_pack("{s:s}", "holding", keeper->id);
-    tn_time until = tn__clock_now() + RELEASE_NS;
-    if (tn__tool_call_node(keeper->calls, "POST", "/v1/release", body, until, &answer) == TN_OK) {
-        json_decref(answer.json);
+    } else if (!release_here(keeper) && keeper->state == TN_KEEPER_LOCKED) {
+        release_elsewhere(keeper);
     }
     keeper->state = TN_KEEPER_NONE;
+    keeper->id[0] = '\0';
+    tn__will_update(keeper);
 }
 
 /* ---- Locking with enough time -------------------------------------------------------------- */

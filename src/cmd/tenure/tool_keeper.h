@@ -51,12 +51,15 @@ enum tn__keeper_server { TN_SERVER_UNKNOWN = 0, TN_SERVER_TENURED, TN_SERVER_ETC
 /* Limits of a wait beside a time on CLOCK_BOOTTIME and TN_TIME_NEVER. */
 #define TN_KEEPER_ONCE 0 /* ask once, and take what is free */
 
+#define TN_KEEPER_ID_BYTES 64
+#define TN_KEEPER_REQUEST_ID_BYTES 33
+
 struct tn__keeper {
     struct tn__tool *tool;
     const char *name;
     const json_t *outer; /* the locks under which this program runs: cmd_outer.h */
     int wake;            /* readable: a signal has asked this program to end */
-    char request_id[33]; /* the same while one lock is waited for */
+    char request_id[TN_KEEPER_REQUEST_ID_BYTES]; /* the same while one lock is waited for */
     bool unanswered;     /* the last request was sent, and its answer was lost */
     bool has_moved;      /* the server that has granted the lock has given it to another one */
     bool is_moving;      /* the next endpoint is to be asked for it */
@@ -74,13 +77,15 @@ struct tn__keeper {
     enum tn__keeper_state state;
     bool dismissed; /* an operator has ended it, so it must not be locked again */
     tn_time locked; /* when it was granted */
+    tn_time keep_until; /* the end of --at-least, once the command is started; else 0 */
     tn_time margin;
     tn_time deadline;
     tn_time renew_at;
     tn_time lease_ns; /* how long a grant lasts at best: the server's ttl_ms */
     uint64_t token;   /* 0: none is offered */
-    char id[64];
+    char id[TN_KEEPER_ID_BYTES];
     char table[TN_NAME_BYTES_MAX + 1];
+    struct tn__will *will; /* tool_will.h; NULL: there is none */
     struct tn__http session;
     struct tn__http *calls; /* one of the tool's endpoints */
 
@@ -117,12 +122,13 @@ void tn__keeper_sleep(const struct tn__keeper *keeper, int wake, tn_time until);
 /* When what runs under the lock has to begin to end. */
 tn_time tn__keeper_term_at(const struct tn__keeper *keeper);
 
-/* Release the lock: call it when nothing uses it any more. */
+/* Release the lock, also if it has moved: call it when nothing uses it any more. */
 void tn__keeper_release(struct tn__keeper *keeper);
 
 /* Why a lock could not be kept. */
 const char *tn__keeper_fault(const struct tn__keeper *keeper);
 
+/* Leave the queue, and cancel the will. A lock that is still held stays. May be called again. */
 void tn__keeper_close(struct tn__keeper *keeper);
 
 /* ---- Shared by tool_wait.c and tool_durable.c ------------------------------------------------ */

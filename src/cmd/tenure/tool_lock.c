@@ -8,6 +8,7 @@
 #include "cmd/cmd_outer.h"
 #include "cmd/cmd_signals.h"
 #include "cmd/tenure/tool_auth.h"
+#include "cmd/tenure/tool_will.h"
 #include "os/clock.h"
 #include "os/journal.h"
 
@@ -106,6 +107,7 @@ static int lock_detached(struct tn__keeper *keeper, tn_time until)
     if (!tn__keeper_wait(keeper, until)) {
         return tn__keeper_complain(keeper);
     }
+    tn__will_cancel(keeper); /* the script may use the lock as soon as it has read the id */
     if (show_lock(keeper)) {
         return TN_CMD_DONE;
     }
@@ -115,6 +117,21 @@ static int lock_detached(struct tn__keeper *keeper, tn_time until)
         keeper->tool, TN_CMD_FAILED, "output",
         "the id of the lock can't be written to standard output, so \"%s\" is unlocked again",
         keeper->name);
+}
+
+/* These forms need the guardian only for the release after a kill, so they work without one. */
+static int lock_without_command(struct tn__keeper *keeper, tn_time until)
+{
+    struct tn__guard guard;
+    bool is_guarded = tn__guard_has_proc() && tn__will_open(keeper, &guard, NULL, false);
+    int status = tn__flag_switch(&keeper->tool->options, "detach")
+                     ? lock_detached(keeper, until)
+                     : keep_until_signal(keeper, until);
+    tn__keeper_close(keeper);
+    if (is_guarded) {
+        tn__guard_close(&guard);
+    }
+    return status;
 }
 
 /* Refuse options that have no effect in this form of the command. */
@@ -174,10 +191,8 @@ int tn__tool_lock(struct tn__tool *tool)
         status = tn__tool_fail(tool, TN_CMD_FAILED, "signals", "%s", strerror(errno));
     } else if (options->rest_count > 0) {
         status = tn__lock_run(&keeper, until);
-    } else if (tn__flag_switch(options, "detach")) {
-        status = lock_detached(&keeper, until);
     } else {
-        status = keep_until_signal(&keeper, until);
+        status = lock_without_command(&keeper, until);
     }
     tn__keeper_close(&keeper);
     json_decref(outer);

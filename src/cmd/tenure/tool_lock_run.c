@@ -8,6 +8,8 @@
  *      |                                                    |   ^
  *      +-- signal --> end, status 128 + number              +---+ locked again after a fault
  *
+ * If this process is killed, the guardian releases the lock (tool_will.h).
+ *
  * The guardian is forked before any connection is opened. So the command inherits what this program
  * was given and nothing more, and no copy of a connection outlives this process. */
 #define _GNU_SOURCE
@@ -23,6 +25,7 @@
 #include "cmd/cmd_outer.h"
 #include "cmd/cmd_signals.h"
 #include "cmd/tenure/tool_lock.h"
+#include "cmd/tenure/tool_will.h"
 #include "os/clock.h"
 
 /* Beside the guardian's own times: a stopped guardian must not be the command's escape. */
@@ -172,6 +175,9 @@ static void keep_for(struct tn__keeper *keeper, tn_time until)
 static int run_command(struct run *run)
 {
     struct tn__keeper *keeper = run->keeper;
+    tn_time until = keeper->locked + tn__flag_duration(&keeper->tool->options, "at-least");
+    keeper->keep_until = until;
+    tn__will_update(keeper);
     if (!start_command(run)) {
         int number = tn__signals_noted();
         tn__keeper_release(keeper);
@@ -180,7 +186,6 @@ static int run_command(struct run *run)
                            : tn__tool_fail(keeper->tool, 128 + number, "interrupted",
                                            "ended by a signal before the command was started");
     }
-    tn_time until = keeper->locked + tn__flag_duration(&keeper->tool->options, "at-least");
     loop(run);
     tn__signals_note();
     if (run->guard_died) {
@@ -214,8 +219,9 @@ int tn__lock_run(struct tn__keeper *keeper, tn_time until)
     int status;
     run.terminal = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     if (tn__outer_write(keeper->outer, keeper->name) &&
-        tn__guard_open(&run.guard, tool->options.rest, run.terminal >= 0)) {
+        tn__will_open(keeper, &run.guard, tool->options.rest, run.terminal >= 0)) {
         status = tn__keeper_lock(keeper, until) ? run_command(&run) : tn__keeper_complain(keeper);
+        tn__keeper_close(keeper);
         tn__guard_close(&run.guard);
     } else {
         status = tn__tool_fail(tool, TN_CMD_FAILED, "guardian", "%s", strerror(errno));

@@ -16,6 +16,7 @@
 #include "cmd/cmd_outer.h"
 #include "cmd/cmd_signals.h"
 #include "cmd/tenure/tool_refusal.h"
+#include "cmd/tenure/tool_will.h"
 #include "os/clock.h"
 #include "os/entropy.h"
 #include "os/journal.h"
@@ -202,6 +203,7 @@ static enum tn__keeper_outcome take_grant(struct tn__keeper *keeper, const json_
     snprintf(keeper->id, sizeof(keeper->id), "%s", tn__tool_text(grant, "holding", ""));
     snprintf(keeper->table, sizeof(keeper->table), "%s",
              tn__tool_text(grant, "table", table == NULL ? "" : table));
+    tn__will_update(keeper);
     return TN_WAIT_GRANTED;
 }
 
@@ -238,6 +240,10 @@ static enum tn__keeper_outcome read_session(struct tn__keeper *keeper, tn_time s
             outcome = take_grant(keeper, line, sent);
         } else if (strcmp(event, "failed") == 0) {
             outcome = judge(keeper, 200, line);
+        } else if (strcmp(event, "queued") == 0 && keeper->state == TN_KEEPER_NONE) {
+            snprintf(keeper->id, sizeof(keeper->id), "%s", tn__tool_text(line, "holding", ""));
+            tn__will_update(keeper);
+            over = false;
         } else { /* a server that has lost its majority can't grant; another one may have it */
             over = strcmp(event, "alive") == 0 && keeper->tool->nodes_count > 1 && is_ill(keeper);
         }
@@ -294,8 +300,8 @@ static enum tn__keeper_outcome ask(struct tn__keeper *keeper, tn_time wait, tn_t
     }
     if (head.status == 200 && !keeper->detached) {
         bool long_wait = wait == SESSION_WAIT_NS;
-        /* If tries collide, the members need a lease time more to decide, and the server limits
-         * that. The holder of a lock that moves has no such time. */
+        /* If tries collide during a fault, the members need a lease time more to decide, and the
+         * server limits that. The holder of a lock that moves has no such time. */
         bool outwaits = wait == 0 && keeper->state != TN_KEEPER_LOCKED &&
                         !tn__flag_given(&keeper->tool->options, "timeout");
         return read_session(keeper, head.sent,
