@@ -96,7 +96,8 @@ def releases():
     clients = queue("few", [THREE] * 15, 3)
     end(clients[2])
     is_next = holds(clients[3]) and wait_for(lambda: count("/v3/watch") >= 2)
-    suite.check("a_release_wakes_n_clients_which_read_n_keys", is_next and not holds(clients[4], 0.3)
+    suite.check("a_release_wakes_n_clients_which_read_n_keys",
+                is_next and not holds(clients[4], 0.3)
                 and count("/v3/watch") == 2 and keys_read() <= 3 * 3 + 1, calls)
     end(*clients)
     clients = queue("many", [WRITER, *[READER] * 6, WRITER, READER], 1)
@@ -149,7 +150,7 @@ def ranges_without_leases():
 
 
 def drift():
-    out = run([TENURE, "lock", "drift", "--durable", "--detach", "--ttl", "1000s", "--json", *AT])[1]
+    out = run([TENURE, "lock", "drift", *WRITER, "--detach", "--ttl", "1000s", "--json", *AT])[1]
     suite.check("twice_the_drift_of_the_cluster_is_taken_off",
                 700000 < last_object(out).get("valid_ms", 0) <= 800000, out)
 

@@ -80,12 +80,40 @@ def final_refusals(at):
               "permission denied")
 
 
+def quorum_is_lost():
+    """The first endpoint is a witness. The waiters' leases end while no member serves."""
+    three = cluster.Cluster(3, scratch=tempfile.mkdtemp(dir=SCRATCH))
+    three.start(0, "--witness")
+    for index in (1, 2):
+        three.start(index)
+    at = ["--endpoints", three.endpoints]
+    holders = [cluster.start([TENURE, "lock", f"q-{kind}", *KINDS["durable" if mode else "own"],
+                              "--ttl", "4s", *at],
+                             stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+               for kind, mode in KINDS.items()]
+    for holder in holders:
+        holder.stdout.readline()
+    jobs = jobs_at(three.endpoints, "q", "--ttl", "2s", "--timeout", "1s")
+    suite.check("waiters_pass_over_a_witness", wait_for(lambda: run(
+        [TENURE, "locks", "--endpoints", three.endpoint(1)])[1].count("waiting") == len(KINDS)))
+    for index in (1, 2):
+        three.members[index].kill()
+        three.members[index].wait()
+    for one in jobs.values():
+        one.stderr.readline()
+    for holder in holders:
+        holder.wait(cluster.PATIENCE)
+    three.start(1)
+    check_end("a_wait_outlasts_a_lost_quorum", jobs, 5)
+
+
 def main():
     member, port = logins.start_member(SCRATCH / "one", "--lease", "1s")
     authentication_begins(member, port)
     server_is_down(member)
     logins_are_refused(member.endpoint(0))
     final_refusals(member.endpoint(0))
+    quorum_is_lost()
 
 
 cluster.play(main, suite, SCRATCH)

@@ -221,6 +221,38 @@ def shows_own_locks(members):
     return servers[0]
 
 
+def long_names(members):
+    """Each byte of the name takes three in a URL. The operator asks another member."""
+    here, there = (Server("long names", members.endpoint(i)) for i in range(2))
+    name = "\u00e4" * 512
+    inner = ["sh", "-c", f'test "$TENURE_LOCK_NAME" = {name} && exec "$@"', "-", TENURE, "lock"]
+    for mode in ([], WRITER, READER, ["--limit", "1"]):
+        kind = mode[0] if mode else "own"
+        writer = WRITER if mode else []
+        holder = here.start(name, "holder", *mode)
+        first_line(holder)
+        for words in (["who", name], ["locks"], ["locks", "--prefix", name]):
+            there.check(f"{kind}: {' '.join(words[:2])[:14]}", wait_for(lambda w=words: all(
+                there.run(*w)[1].count(part) == 1 for part in (name, "holder"))), there.run(*words))
+        status, out, err = there.attempt(name, [*writer, "--json"])
+        there.check(f"{kind}: a_refusal_has_the_name", status == 3 and f'"{name}" is locked' in err
+                    and name in last_object(out)["message"], err)
+        there.check(f"{kind}: the_last_byte_counts",
+                    there.attempt(name[:-1] + "\u00e5", writer)[0] == 0)
+        if mode:
+            key = last_object(there.run("who", name, "--json")[1])["durable"]["holders"][0]["key"]
+            there.check(f"{kind}: the_key_is_whole", [key] == there.keys(name), key)
+        else:
+            for words in (["locks", "--watch"], ["top"]):
+                out = here.run(*words, name, "--duration", "1s")[1]
+                here.check(f"own: {words[-1]}", name in out, out)
+        status, _, err = here.run("unlock", "--force", name)
+        here.check(f"{kind}: unlock", status == 0, err)
+        end(holder)
+        status, _, err = here.run("lock", name, *mode, "--", *inner, name, *writer, "--", "true")
+        here.check(f"{kind}: in_the_environment", status == 3 and "runs under" in err, err)
+
+
 def with_authentication(server):
     user = ["--user", "root:secret"]
     for words in ("user add root:secret", "user grant root root", "auth enable"):
@@ -251,6 +283,7 @@ def main():
     members.start(1)
     members.start(2, "--advertise-client-urls", f"http://127.0.0.1:{cluster.free_ports(1)[0]}")
     servers = [shows_own_locks(members.wait_ready())]
+    long_names(members)
     for part in (forces, nested, options, many_keys):
         part(servers[0])
     if shutil.which("etcd") is None:

@@ -49,12 +49,14 @@ static void hint_at_backups(struct tn__flags *options, int argc, char **argv)
 /* Take the first argument as a lock's name. False after a complaint. */
 static bool take_name(struct tn__tool *tool)
 {
-    char why[TN_FLAG_WHY_BYTES];
     tool->name = tool->options.arguments[0];
     json_t *text = json_string(tool->name); /* NULL: bytes that are not UTF-8 */
     json_decref(text);
-    if (!tn__flag_parse_name(tool->name, why)) {
-        tn__tool_fail(tool, TN_CMD_USAGE, "usage", "%s", why);
+    size_t bytes = strlen(tool->name);
+    if (bytes == 0 || bytes > TN_LOCK_NAME_BYTES_MAX) {
+        tn__tool_fail(tool, TN_CMD_USAGE, "usage",
+                      "the name of a lock has 1 to %d bytes, this one has %zu",
+                      TN_LOCK_NAME_BYTES_MAX, bytes);
         return false;
     }
     if (text == NULL) {

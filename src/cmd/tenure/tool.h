@@ -11,12 +11,20 @@
 
 #include <jansson.h>
 
+#include <tenure/limits.h>
+
 #include "cmd/cmd_http.h"
 #include "cmd/cmd_pairs.h"
 #include "flags/flags.h"
 #include "cmd/cmd_print.h"
 
 #define TN_TOOL_ENDPOINTS_MAX 16
+
+/* The longest URL that a server accepts. Each byte of a lock's name may take three. */
+#define TN_TOOL_URL_BYTES 4096
+
+/* A sentence for the user. It may have a lock's name twice, as it quotes the server. */
+#define TN_TOOL_MESSAGE_BYTES (2 * TN_LOCK_NAME_BYTES_MAX + 1024)
 
 /* Statuses of `tenure` beyond those of every program. */
 #define TN_TOOL_LOCKED 3

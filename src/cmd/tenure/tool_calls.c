@@ -97,8 +97,14 @@ int tn__tool_end(const struct tn__tool *tool, int status, const char *error, con
                  json_t *details)
 {
     if (tool->json) {
+        json_t *text = json_string(message);
+        if (text == NULL) { /* it is not UTF-8, as when it was cut within a character */
+            char visible[TN_TOOL_MESSAGE_BYTES];
+            tn__cmd_visible(visible, sizeof(visible), message);
+            text = json_string(visible);
+        }
         json_t *object =
-            json_pack("{s:s, s:s, s:i}", "error", error, "message", message, "status", status);
+            json_pack("{s:s, s:o, s:i}", "error", error, "message", text, "status", status);
         if (details != NULL) {
             json_object_update_missing(object, details);
         }
@@ -111,7 +117,7 @@ int tn__tool_end(const struct tn__tool *tool, int status, const char *error, con
 int tn__tool_fail(const struct tn__tool *tool, int status, const char *error, const char *format,
                   ...)
 {
-    char message[1024];
+    char message[TN_TOOL_MESSAGE_BYTES];
     va_list arguments;
     va_start(arguments, format);
     vsnprintf(message, sizeof(message), format, arguments);
@@ -152,7 +158,8 @@ int tn__tool_refused(const struct tn__tool *tool, struct tn__tool_answer *answer
     const char *message =
         tn__tool_text(answer->json, "message", "the server refused without a reason");
     enum tn_level level = status == TN_TOOL_LOCKED ? TN_LEVEL_INFO : TN_LEVEL_ERROR;
-    tn__cmd_print(stderr, "%stenure: %.500s\n", tn__journal_stderr(level), message);
+    tn__cmd_print(stderr, "%stenure: %.*s\n", tn__journal_stderr(level), TN_TOOL_MESSAGE_BYTES,
+                  message);
     return tn__tool_end(tool, status, error, message, answer->json);
 }
 

@@ -68,7 +68,7 @@ static void warn_of_key(struct tn__keeper *keeper, const json_t *pair)
     struct tn__tool_bytes key = tn__tool_decode(pair, "key");
     keeper->has_warned = true;
     tn__cmd_print(stderr,
-                  "tenure: the key \"%.200s\" is no lock, but blocks \"%s\" as each key below it "
+                  "tenure: the key \"%.1200s\" is no lock, but blocks \"%s\" as each key below it "
                   "does: move that key, or give the lock another name\n",
                   key.at == NULL ? "" : key.at, keeper->name);
     free(key.at);

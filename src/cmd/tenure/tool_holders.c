@@ -10,7 +10,6 @@
 
 #include "os/clock.h"
 
-#define URL_BYTES 1200
 #define TIMEOUT_PARTS 5
 
 /* The tool polls one member for a lock's holder, and that member queries the member through which
@@ -48,12 +47,13 @@ static json_t *locks_in(json_t *answer)
     return page != NULL ? json_incref(page) : json_pack("[O]", answer);
 }
 
-static const char *page_url(char url[URL_BYTES], const char *first, unsigned long long cursor)
+static const char *page_url(char url[TN_TOOL_URL_BYTES], const char *first,
+                            unsigned long long cursor)
 {
     if (cursor == 0) {
         return first;
     }
-    (void)snprintf(url, URL_BYTES, "%s&after=%llu", first, cursor);
+    (void)snprintf(url, TN_TOOL_URL_BYTES, "%s&after=%llu", first, cursor);
     return url;
 }
 
@@ -102,7 +102,7 @@ static void collect_member(struct collection *collection, struct tn__http *node)
     }
     json_decref(status);
     for (unsigned long long cursor = 0; has_more;) {
-        char url[URL_BYTES];
+        char url[TN_TOOL_URL_BYTES];
         json_t *answer = get(node, page_url(url, collection->url, cursor), timeout);
         collect_answer(collection, answer);
         has_more = advance(&cursor, answer);
@@ -206,7 +206,7 @@ static bool lacks_holder(json_t *answer, const json_t *collected)
 void tn__holders_ask_owners(struct tn__tool *tool, const char *url, const json_t *collected,
                             json_t **answer)
 {
-    char asking[URL_BYTES];
+    char asking[TN_TOOL_URL_BYTES];
     tn_time end = tn__clock_now() + tool->timeout / TIMEOUT_PARTS;
     (void)snprintf(asking, sizeof(asking), "%s&ask=1", url);
     for (tn_time pause = 0;
@@ -240,7 +240,7 @@ void tn__holders_ask_owner(struct tn__tool *tool, const char *url, const json_t 
     const char *name = tn__tool_text(lock, "name", "");
     unsigned long long cursor = 0;
     for (bool has_more = lacks_holder(lock, collected); has_more;) {
-        char buffer[URL_BYTES];
+        char buffer[TN_TOOL_URL_BYTES];
         const char *at = page_url(buffer, url, cursor);
         json_t *page = get(&tool->nodes[tool->current], at, tool->timeout / TIMEOUT_PARTS);
         has_more = advance(&cursor, page);

@@ -92,7 +92,7 @@ struct tn__keeper {
     bool taken;     /* there is no lock because another client has it */
     int status;     /* why there is no lock: the command's status, */
     char error[32]; /* the word for programs, */
-    char why[512];  /* and the sentence. In ENDING and LOST: why it ends */
+    char why[TN_TOOL_MESSAGE_BYTES]; /* and the sentence. In ENDING and LOST: why it ends */
 };
 
 void tn__keeper_init(struct tn__keeper *keeper, struct tn__tool *tool);

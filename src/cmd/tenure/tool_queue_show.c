@@ -20,8 +20,9 @@
  * stays quick in a large store. */
 #define OPTIONAL_PAGES_MAX 20U
 
-/* Limit for a displayed label or key. The value of etcd's election keys can be long. */
-#define SHOWN_BYTES_MAX 200U
+/* Limits for display. The value of etcd's election keys can be long. */
+#define LABEL_BYTES_MAX 200U
+#define KEY_BYTES_MAX (TN_LOCK_NAME_BYTES_MAX + TN_DURABLE_SUFFIX_BYTES)
 
 struct search {
     struct tn__tool *tool;
@@ -76,12 +77,12 @@ static int read_range(const struct search *search, json_t *request, json_t **ans
 
 /* Return a pair's key or value as a JSON string. If it is not UTF-8, its invalid bytes become
  * <XX>. */
-static json_t *text_of(const json_t *pair, const char *field)
+static json_t *text_of(const json_t *pair, const char *field, size_t bytes_max)
 {
-    char visible[12 * SHOWN_BYTES_MAX];
+    char visible[12 * KEY_BYTES_MAX];
     struct tn__tool_bytes bytes = tn__tool_decode(pair, field);
-    if (bytes.count > SHOWN_BYTES_MAX) {
-        bytes.at[SHOWN_BYTES_MAX] = '\0';
+    if (bytes.count > bytes_max) {
+        bytes.at[bytes_max] = '\0';
     }
     json_t *text = json_string(bytes.at);
     if (text == NULL && bytes.at != NULL) {
@@ -101,11 +102,11 @@ static json_t *describe_client(const struct tn__tool_queue *queue, size_t positi
     struct tn__durable_mode mode = queue->modes[position];
     char text[TN_QUEUE_MODE_BYTES];
     long long token = tn__queue_token(queue, position);
-    json_t *client = json_pack("{s:o, s:s, s:I, s:o}", "key", text_of(pair, "key"), "mode",
-                               tn__queue_mode_text(text, mode), "token", (json_int_t)token,
+    json_t *client = json_pack("{s:o, s:s, s:I, s:o}", "key", text_of(pair, "key", KEY_BYTES_MAX),
+                               "mode", tn__queue_mode_text(text, mode), "token", (json_int_t)token,
                                "token_text", json_sprintf("%lld", token));
     if (mode.kind != TN_DURABLE_FOREIGN) {
-        json_object_set_new(client, "label", text_of(pair, "value"));
+        json_object_set_new(client, "label", text_of(pair, "value", LABEL_BYTES_MAX));
         json_object_set_new(client, "lease",
                             json_sprintf("%lld", (long long)tn__tool_integer(pair, "lease")));
     }

@@ -45,7 +45,7 @@ static int dismiss_holders(struct tn__tool *tool, const struct tn__tool_queue *q
         int status = tn__tool_fail(
             tool, TN_CMD_FAILED, "not_a_lock",
             "\"%s\" is not locked, and nothing was changed. Its clients wait for the key "
-            "\"%.200s\", "
+            "\"%.1200s\", "
             "which is no lock of this name: move that key, or give the lock another name",
             tool->name, key.at == NULL ? "" : key.at);
         free(key.at);

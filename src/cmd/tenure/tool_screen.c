@@ -157,9 +157,10 @@ static void draw_title(const struct tn__top *top, FILE *out)
 {
     fprintf(out, "%stenure%s  ", BOLD, PLAIN);
     if (top->name != NULL) {
-        char name[4 * TN_TOP_TEXT_BYTES];
+        char name[TN_NAME_BYTES_MAX + 1]; /* the owner needs room on the same line */
         tn__cmd_visible(name, sizeof(name), top->name);
-        fprintf(out, "lock %s%s%s: ", BOLD, name, PLAIN);
+        fprintf(out, "lock %s%s%s%s: ", BOLD, name,
+                strlen(top->name) > TN_NAME_BYTES_MAX ? "..." : "", PLAIN);
         if (top->owner[0] == '\0') {
             fprintf(out, "%sno owner%s", YELLOW, PLAIN);
         } else {

@@ -10,8 +10,6 @@
 #include "cmd/tenure/tool_store.h"
 #include "os/clock.h"
 
-#define URL_BYTES 1024
-
 /* A node has at most 1,024 groups, 1,000 a page; it may open some meanwhile. */
 #define GROUP_PAGES_MAX 8
 
@@ -22,9 +20,9 @@ static void add_query(char *url, const char *key, const char *value)
 {
     if (value != NULL) {
         size_t length = strlen(url);
-        snprintf(url + length, URL_BYTES - length, "%c%s=", strchr(url, '?') == NULL ? '?' : '&',
-                 key);
-        tn__http_encode(url, URL_BYTES, value);
+        snprintf(url + length, TN_TOOL_URL_BYTES - length,
+                 "%c%s=", strchr(url, '?') == NULL ? '?' : '&', key);
+        tn__http_encode(url, TN_TOOL_URL_BYTES, value);
     }
 }
 
@@ -134,7 +132,7 @@ static void show_group(const json_t *group)
 bool tn__tool_fetch_groups(const struct tn__tool *tool, struct tn__http *node, json_t *into)
 {
     json_t *groups = json_array();
-    char url[URL_BYTES] = "/v1/groups?limit=1000";
+    char url[TN_TOOL_URL_BYTES] = "/v1/groups?limit=1000";
     bool whole = false;
     for (uint32_t page = 0; page < GROUP_PAGES_MAX && !whole; page++) {
         struct tn__tool_answer answer;
@@ -396,7 +394,7 @@ static void complete_who(struct tn__tool *tool, const char *url, json_t *lock)
     }
     json_t *collected = tn__holders_collect(tool, status, member, url);
     json_t *durable = json_array();
-    char list_url[URL_BYTES] = "/v1/leases";
+    char list_url[TN_TOOL_URL_BYTES] = "/v1/leases";
     add_query(list_url, "prefix", tool->name);
     add_query(list_url, "table", tn__flag_text(&tool->options, "table"));
     tn__holders_ask_owner(tool, list_url, collected, lock);
@@ -422,7 +420,7 @@ int tn__tool_who(struct tn__tool *tool)
     }
     struct tn__tool_answer answer;
     int status = TN_CMD_DONE;
-    char url[URL_BYTES] = "/v1/who";
+    char url[TN_TOOL_URL_BYTES] = "/v1/who";
     add_query(url, "name", tool->name);
     add_query(url, "table", tn__flag_text(&tool->options, "table"));
     if (tn__tool_call(tool, "GET", url, NULL, NULL, &answer, &status) != TN_OK) {
@@ -534,7 +532,7 @@ static int list_own_locks(struct listing *listing, const char *first_url)
     char after[256] = "";
     for (bool more = true; more;) {
         struct tn__tool_answer answer;
-        char url[URL_BYTES];
+        char url[TN_TOOL_URL_BYTES];
         int status = TN_CMD_DONE;
         snprintf(url, sizeof(url), "%s", first_url);
         add_query(url, "after", after[0] == '\0' ? NULL : after);
@@ -581,7 +579,7 @@ int tn__tool_list_locks(struct tn__tool *tool, const char *prefix, const struct 
     const char *table = tn__flag_text(&tool->options, "table");
     struct listing listing = {.tool = tool, .list = list, .all = json_array()};
     json_t *durable = json_array();
-    char url[URL_BYTES] = "/v1/leases?limit=1000";
+    char url[TN_TOOL_URL_BYTES] = "/v1/leases?limit=1000";
     add_query(url, "table", table);
     add_query(url, "prefix", prefix);
     const struct tn__column columns[] = {{"NAME", .piped_bytes = 32},
@@ -620,7 +618,7 @@ int tn__tool_watch_locks(struct tn__tool *tool, const char *prefix,
 {
     const struct tn__flags *options = &tool->options;
     int status = TN_CMD_DONE;
-    char url[URL_BYTES] = "/v1/watch";
+    char url[TN_TOOL_URL_BYTES] = "/v1/watch";
     add_query(url, "name", prefix == NULL ? tool->name : NULL);
     add_query(url, "prefix", prefix);
     add_query(url, "table", tn__flag_text(options, "table"));

@@ -36,7 +36,7 @@ __attribute__((format(printf, 2, 3))) static void tell(struct tn__top *top, cons
     struct tn__top_event *event = &top->events[top->events_count++];
     event->at = tn__clock_now();
     top->events_total++;
-    char text[TN_TOP_TEXT_BYTES];
+    char text[TN_TOP_EVENT_BYTES];
     va_list arguments;
     va_start(arguments, format);
     vsnprintf(text, sizeof(text), format, arguments);
@@ -314,7 +314,7 @@ static int conclude(const struct tn__top *top)
 int tn__tool_top(struct tn__tool *tool)
 {
     const struct tn__flags *options = &tool->options;
-    char who[512] = "/v1/who?name=";
+    char who[TN_TOOL_URL_BYTES] = "/v1/who?name=";
     if (tn__flag_switch(options, "once")) {
         return tool->name == NULL
                    ? tn__tool_report_once(tool)

@@ -6,6 +6,7 @@
 
 #define TN_TOP_EVENTS_MAX 12
 #define TN_TOP_TEXT_BYTES 160
+#define TN_TOP_EVENT_BYTES (TN_TOP_TEXT_BYTES + TN_LOCK_NAME_BYTES_MAX)
 
 struct tn__top_node {
     char name[TN_MEMBER_NAME_BYTES_MAX + 1]; /* the endpoint until the name is known */
@@ -25,7 +26,7 @@ struct tn__top_node {
 
 struct tn__top_event {
     tn_time at;
-    char text[TN_TOP_TEXT_BYTES];
+    char text[TN_TOP_EVENT_BYTES];
 };
 
 struct tn__top {

@@ -87,7 +87,7 @@ static int unlock_by_force(struct tn__tool *tool)
 {
     struct tn__tool_answer answer;
     const char *name = tool->name;
-    char said[300];
+    char said[TN_TOOL_MESSAGE_BYTES];
     char left[24];
     int status = call_owner(tool, "/v1/force-release", json_pack("{s:s}", "name", name), &answer);
     if (status != TN_CMD_DONE) {
@@ -141,7 +141,7 @@ int tn__tool_hand_over(struct tn__tool *tool)
 {
     struct tn__tool_answer answer;
     const char *name = tool->name;
-    char said[400];
+    char said[TN_TOOL_MESSAGE_BYTES];
     char left[24];
     const char *to = tn__flag_text(&tool->options, "to");
     if (to == NULL) {

@@ -174,7 +174,7 @@ static enum tn__keeper_outcome judge(struct tn__keeper *keeper, int http_status,
             "\"%s\" is locked by another client. To wait for it, leave out --wait 0", keeper->name);
     }
     if (strcmp(error, "undecided") == 0) {
-        return tn__keeper_decide(keeper, TN_WAIT_REFUSED, STATUS_UNDECIDED, error, "%.400s",
+        return tn__keeper_decide(keeper, TN_WAIT_REFUSED, STATUS_UNDECIDED, error, "%s",
                                  tn__refusal_message(line));
     }
     if (strcmp(error, "timeout") == 0) {
@@ -327,7 +327,7 @@ static int ask_who(const struct tn__keeper *keeper, tn_time until, struct tn__to
 {
     struct tn__http *node = &keeper->tool->nodes[keeper->tool->current];
     const char *table = tn__flag_text(&keeper->tool->options, "table");
-    char url[1024] = "/v1/who?name=";
+    char url[TN_TOOL_URL_BYTES] = "/v1/who?name=";
     tn__http_encode(url, sizeof(url), keeper->name);
     if (table != NULL) {
         size_t length = strlen(url);
