@@ -28,6 +28,7 @@ import contextvars
 import encodings.idna  # noqa: F401 (a child hangs if it is forked while a thread imports this)
 import functools
 import http.client
+import io
 import json
 import logging
 import math
@@ -58,6 +59,12 @@ _WAIT_MAX = 86400.0
 
 _LIMIT_MAX = 2 ** 32 - 1  # of the holders of a durable lock
 _WRITER = ""  # the other kinds of durable locks are "shared" and "limitN"
+_KEY_FORM = re.compile(rb"(shared|limit([1-9][0-9]{0,9}))-(.*)")  # of those, after the name
+_WATCHED_MAX = 256  # a waiter with more keys to watch watches the whole queue
+
+# The error of a clock's rate that is allowed for, unless the cluster states a larger one.
+_DRIFT = 0.0005
+_DRIFT_SECONDS = 60.0  # for so long a server's statement is used
 
 # A caller that gives up a wait stays so many seconds for the server to confirm it.
 _GIVE_UP_SECONDS = 1.0
@@ -67,8 +74,11 @@ _PASSING = {"busy", "joining", "limit", "no_quorum", "repeated", "slow", "stoppi
 _FOR_LOCKS = {b"[-]node", b"[-]latest-data", b"[-]majority", b"[-]data-dir"}  # checks of /readyz
 
 # Errors of the store have gRPC's numbers. All others get the code "store".
-_STORE_CODES = {3: "bad_request", 5: "not_found", 7: "forbidden", 8: "limit", 9: "conflict"}
-_STORE_PASSING = {1, 2, 4, 8, 10, 13, 14}
+_STORE_CODES = {3: "bad_request", 5: "not_found", 7: "forbidden", 8: "limit"}
+# Only these are about the request. Each other one is about the state of a server, which passes.
+_STORE_FINAL = {3, 5, 7, 11, 12}
+# Number 9 is of both kinds: a learner refuses requests with it. These messages are final.
+_STORE_CONFLICTS = ("lease already exists", "authentication is not enabled")
 # etcd reports these with status 400, although a new login helps.
 _LOGIN_NEEDED = ("user name is empty", "revision of auth store is old")
 
@@ -227,6 +237,7 @@ class _Server:
         self.endpoint = endpoint
         self._address = (url.hostname, url.port)
         self._context = None if url.scheme == "http" else context
+        self.drift = (_DRIFT, -math.inf)  # as the server has stated it, and when
 
     def connect(self, timeout):
         """A connection that is not made yet. Proxies in the environment are not used."""
@@ -254,7 +265,8 @@ class _Server:
 
 
 def _decode(text: bytes, status: int) -> dict:
-    """An answer, or a line of a stream, as a dictionary. An error of the server is raised."""
+    """An answer, or a line of a stream, as a dictionary. An error of the server is raised. This
+    is the one place that decides whether a wait goes on after it (_Transient), or ends."""
     try:
         answer = json.loads(text)
     except ValueError:
@@ -267,8 +279,10 @@ def _decode(text: bytes, status: int) -> dict:
     number = answer.get("code", answer.get("grpc_code"))
     if status == 401 or number == 16 or number == 3 and message.endswith(_LOGIN_NEEDED):
         raise _LoginNeeded("unauthorized", message)
-    if number is not None:
-        code, passes = _STORE_CODES.get(number, "store"), number in _STORE_PASSING
+    if number == 9 and message.endswith(_STORE_CONFLICTS):
+        code, passes = "conflict", False
+    elif number is not None:
+        code, passes = _STORE_CODES.get(number, "store"), number not in _STORE_FINAL
     else:
         code = answer.get("error", "busy")
         passes = code in _PASSING or status == 503
@@ -277,6 +291,54 @@ def _decode(text: bytes, status: int) -> dict:
 
 def _answer(response: http.client.HTTPResponse) -> dict:
     return _decode(response.read(), response.status)
+
+
+def _stated_drift(response: http.client.HTTPResponse) -> float:
+    """From the answer to /v1/status. etcd has no such path, and a proxy may not pass it on."""
+    if response.status not in (200, 401, 429) and response.status < 500:
+        response.read()
+        return _DRIFT
+    status = _answer(response)
+    if "drift_ppm" not in status and "not_ready" in status:
+        raise _Transient("joining", status["not_ready"])
+    return max(_DRIFT, status.get("drift_ppm", 0) / 1e6)
+
+
+class _Stream(io.RawIOBase):
+    """The input of a response whose reader has other work while the server is silent. A socket's
+    own file can't be read any more after a timeout.
+
+    Once `when_idle` is set, it is called before each wait. It returns the longest time until its
+    next call, or raises."""
+
+    def __init__(self, sock: socket.socket) -> None:
+        super().__init__()
+        self.when_idle: Callable[[], float] | None = None
+        self._sock = sock
+        self._keeps_open = sock.makefile("rb", 0)  # a connection closes before its last response
+
+    def makefile(self, _mode: str) -> io.BufferedReader:
+        return io.BufferedReader(self)
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: Any) -> int:
+        while self.when_idle is not None:
+            self._sock.settimeout(max(0.001, self.when_idle()))
+            with contextlib.suppress(socket.timeout):
+                return self._sock.recv_into(buffer)
+        return self._sock.recv_into(buffer)
+
+    def close(self) -> None:
+        self._keeps_open.close()
+        super().close()
+
+
+class _StreamResponse(http.client.HTTPResponse):
+    def __init__(self, sock: socket.socket, *arguments: Any, **options: Any) -> None:
+        self.stream = _Stream(sock)
+        super().__init__(self.stream, *arguments, **options)
 
 
 class _Login:
@@ -389,14 +451,18 @@ class Client:
         return DurableLock(name, functools.partial(_DurableClaim, self, name, wait, on_lost, kind,
                                                    math.ceil(ttl), label or ""))
 
-    def _post(self, connection: http.client.HTTPConnection, path: str, body: dict,
-              patience: float | None = None,
+    def _post(self, connection: http.client.HTTPConnection, path: str,
+              body: dict | list[dict] | None, patience: float | None = None,
               read: Callable[[http.client.HTTPResponse], Any] = _answer) -> tuple[Any, float]:
         """Make a call. Returns the answer, and the time before the request was sent, from which the
-        time of a lock counts. `patience` replaces the connection's timeout for the answer."""
+        time of a lock counts. `patience` replaces the connection's timeout for the answer.
+        A list is sent as the messages of a stream. Without a body the method is GET."""
+        messages = [body] if isinstance(body, dict) else body or []
+        data = "\n".join(map(json.dumps, messages)).encode() or None
+
         def send(token: str | None) -> tuple[Any, float]:
             sent = now()
-            connection.request("POST", path, json.dumps(body).encode(),
+            connection.request("GET" if body is None else "POST", path, data,
                                {"Authorization": token} if token else {})
             if patience is not None:
                 connection.sock.settimeout(patience)
@@ -882,6 +948,7 @@ class _ServerClaim(_Claim):
             if now() >= self._wait_until:
                 raise failure
             _log.warning('waiting for the lock "%s": %s', self.name, failure)
+            self._connection.close()  # the server may be short of connections
             self.released.wait(min(pause, self._wait_until - now()))
             pause = min(2 * pause, 5.0)
 
@@ -952,7 +1019,8 @@ class _ServerClaim(_Claim):
         self._connection.close()
         self._server, self._connection = server, server.connect(self._client.timeout)
 
-    def _call(self, path: str, body: dict, timeout: float) -> tuple[dict, float]:
+    def _call(self, path: str, body: dict | None, timeout: float,
+              read: Callable[[http.client.HTTPResponse], Any] = _answer) -> tuple[Any, float]:
         """Call _server. A kept connection may have ended: then make a new one."""
         while True:
             connection = self._connection
@@ -961,7 +1029,7 @@ class _ServerClaim(_Claim):
             if is_kept:
                 connection.sock.settimeout(timeout)
             try:
-                return self._client._post(connection, path, body)
+                return self._client._post(connection, path, body, read=read)
             except (OSError, http.client.HTTPException):
                 connection.close()
                 if not is_kept:
@@ -1029,7 +1097,8 @@ class _LockClaim(_ServerClaim):
 
     def _wait_at_server(self) -> tuple[dict, float]:
         """If the server is silent, ask again on a new connection, which takes over the place in the
-        queue. So a server that has vanished is noticed."""
+        queue. So a server that has vanished is noticed. The connection of the grant is kept for
+        the renewals, because waiters may have taken all others that the server allows."""
         former = connection = None
         try:
             while True:
@@ -1039,7 +1108,9 @@ class _LockClaim(_ServerClaim):
                 wait = min(max(0.001, self._wait_until - now()), _WAIT_MAX)
                 with self._interruptible(connection):
                     try:
-                        return self._acquire(connection, 0 if self._tries_once else wait, _SILENCE)
+                        grant = self._acquire(connection, 0 if self._tries_once else wait, _SILENCE)
+                        self._connection, connection = connection, self._connection
+                        return grant
                     except socket.timeout:
                         if not self._server.is_healthy(self._client.timeout):
                             raise
@@ -1127,7 +1198,12 @@ class _DurableClaim(_ServerClaim):
     keys decide who holds, and those can only vanish. So one linearizable read that shows the own
     key decides for good. Each step can be repeated at any server.
 
-    A lease ends no sooner than its TTL after a renewal was sent. A thousandth is taken off for
+    A waiter watches only the nearest earlier keys of which one must vanish: a writer one key, a
+    reader one writer, and one of N holders N keys, or the nearest writer among them. After a
+    deletion it reads no more than these. Only a client that is no writer reads all earlier keys,
+    once, to find another limit. A renewal reads only the own key.
+
+    A lease ends no sooner than its TTL after a renewal was sent. Twice the drift is taken off for
     clocks that run at other rates.
     """
 
@@ -1140,6 +1216,9 @@ class _DurableClaim(_ServerClaim):
         self._label = label.encode()
         self._lease = 0  # 0: there is none
         self._has_put = False  # the key may exist
+        self._drift = _DRIFT
+        # The create_revisions of earlier writers that may still exist. None: they are not read yet.
+        self._writers: list[int] | None = None
 
     def _key(self) -> str:
         return _base64(self._prefix + f"{self._kind}-{self._lease:x}".lstrip("-").encode())
@@ -1149,9 +1228,9 @@ class _DurableClaim(_ServerClaim):
 
     def _kind_of(self, pair: dict) -> str:
         lease = int(pair.get("lease", 0))
-        form = re.fullmatch(rb"(shared|limit([1-9][0-9]{0,9}))-%x" % lease,
-                            base64.b64decode(pair["key"])[len(self._prefix):])
-        is_valid = form is not None and lease != 0 and int(form[2] or 0) <= _LIMIT_MAX
+        form = _KEY_FORM.fullmatch(base64.b64decode(pair["key"]), len(self._prefix))
+        is_valid = (form is not None and lease != 0 and form[3] == b"%x" % lease and
+                    int(form[2] or 0) <= _LIMIT_MAX)
         return form[1].decode() if is_valid else _WRITER
 
     def _ask(self) -> None:
@@ -1162,17 +1241,19 @@ class _DurableClaim(_ServerClaim):
                 self._have_lease()
             if self.token == 0:
                 self._put_key()
-            earlier, revision = self._read_earlier_keys()
-            obstacle = self._obstacle(earlier)
-            if obstacle is None:
+            obstacles, revision = self._read_obstacles()
+            if not obstacles:
                 self._margin = min(self._until - now(), self._ttl) / 4
                 return
             if now() >= self._wait_until:
                 raise self._taken(f'"{self.name}" is locked by another client')
-            self._await_deletion(obstacle, revision)
+            self._await_deletion({pair["key"] for pair in obstacles}, revision)
+
+    def _lease_seconds(self) -> float:
+        return self._ttl * (1 - 2 * self._drift)
 
     def _renewal_time(self) -> float:
-        return self._until - self._ttl * 2 / 3
+        return self._until - self._lease_seconds() * 2 / 3
 
     def _waiting_step(self) -> float:
         """The time limit for a step of a call, so that another server can renew the lease."""
@@ -1185,7 +1266,14 @@ class _DurableClaim(_ServerClaim):
         if ttl <= 0:
             return 0.0
         self._ttl = ttl
-        return sent + ttl * 0.999
+        return sent + self._lease_seconds()
+
+    def _learn_drift(self) -> None:
+        drift, asked = self._server.drift
+        if abs(now() - asked) > _DRIFT_SECONDS:
+            drift, asked = self._call("/v1/status", None, self._waiting_step(), _stated_drift)
+            self._server.drift = drift, asked
+        self._drift = drift
 
     def _renew_lease(self, timeout: float) -> float:
         answer, sent = self._call("/v3/lease/keepalive", {"ID": str(self._lease)}, timeout)
@@ -1195,6 +1283,7 @@ class _DurableClaim(_ServerClaim):
         self._until = self._renew_lease(self._waiting_step()) if self._lease != 0 else 0.0
         if self._until != 0:
             return
+        self._learn_drift()
         self._lease, self.token, self._has_put = secrets.randbits(63) | 1, 0, False
         grant = {"ID": str(self._lease), "TTL": self._ttl}
         try:
@@ -1207,7 +1296,7 @@ class _DurableClaim(_ServerClaim):
 
     def _put_key(self) -> None:
         key = self._key()
-        self._has_put = True
+        self._has_put, self._writers = True, None
         try:
             answer, _ = self._call("/v3/kv/txn", {
                 "compare": [{"key": key, "target": "CREATE", "create_revision": 0}],
@@ -1221,58 +1310,129 @@ class _DurableClaim(_ServerClaim):
         self.token = int(answer["header"]["revision"] if answer.get("succeeded") else
                          answer["responses"][0]["response_range"]["kvs"][0]["create_revision"])
 
-    def _read_earlier_keys(self) -> tuple[list[dict], int]:
-        """The keys before the own one, in their order, and the revision of the read."""
-        answer, _ = self._call("/v3/kv/range", {**self._all_keys(), "keys_only": True,
-                                                "max_create_revision": str(self.token)},
-                               self._waiting_step())
-        pairs = sorted(answer.get("kvs", []), key=lambda pair: int(pair["create_revision"]))
-        if not pairs or pairs.pop()["key"] != self._key():
+    def _read(self, *ranges: dict) -> tuple[list[dict], int]:
+        """The keys in the ranges, and the revision of the read. The own key must still exist."""
+        answer, _ = self._call("/v3/kv/txn", {
+            "compare": [{"key": self._key(), "target": "CREATE",
+                         "create_revision": str(self.token)}],
+            "success": [{"request_range": one} for one in ranges]}, self._waiting_step())
+        if not answer.get("succeeded"):
             self.token = 0
             raise _Transient("lost", f'the place in the queue of "{self.name}" was lost: its lease '
                                      "has ended, or its key was deleted")
-        return pairs, int(answer["header"]["revision"])
+        return ([pair for one in answer.get("responses", [])
+                 for pair in one["response_range"].get("kvs", [])],
+                int(answer["header"]["revision"]))
 
-    def _obstacle(self, earlier: list[dict]) -> dict | None:
-        """The key or the range in which a deletion must happen first. None: the lock is held."""
+    def _read_last(self, count: int, up_to: int) -> tuple[list[dict], int]:
+        """The last `count` keys (0: all) that were created up to a revision, the latest first.
+        With keys_only etcd 3.7 omits the lease, which only a writer can do without."""
+        return self._read({**self._all_keys(), "max_create_revision": str(up_to),
+                           "sort_target": "CREATE", "sort_order": "DESCEND", "limit": str(count),
+                           "keys_only": self._kind == _WRITER})
+
+    def _read_obstacles(self) -> tuple[list[dict], int]:
+        """The keys of which one must be deleted first, and the revision of the read. None of them:
+        the lock is held."""
         if self._kind == _WRITER:
-            return {"key": earlier[-1]["key"]} if earlier else None
-        kinds = [self._kind_of(pair) for pair in earlier]
-        for kind in kinds:
-            if kind not in (_WRITER, self._kind):
+            return self._read_last(1, self.token - 1)
+        limit = 0 if self._kind == "shared" else int(self._kind[len("limit"):])
+        if self._writers is None:
+            earlier, revision = self._read_last(0, self.token - 1)
+            self._writers = self._writers_among(earlier)
+        elif limit == 0:
+            earlier, revision = self._read_nearest_writer(self._writers)
+        else:
+            earlier, revision = self._read_last(limit, self.token - 1)
+        nearest = earlier[:limit or None]
+        writers = [pair for pair in nearest if self._kind_of(pair) == _WRITER]
+        return writers[:1] or (nearest if len(nearest) == limit else []), revision
+
+    def _read_nearest_writer(self, writers: list[int]) -> tuple[list[dict], int]:
+        """Each read skips the readers behind a known writer, and drops the writers that are gone
+        from the list."""
+        while writers:
+            pairs, revision = self._read_last(1, writers[-1])
+            created = int(pairs[0]["create_revision"]) if pairs else 0
+            while writers and writers[-1] > created:
+                writers.pop()
+            if not pairs:
+                return pairs, revision
+            if writers and writers[-1] == created:  # one transaction may have created several keys
+                is_writer = self._kind_of(pairs[0]) == _WRITER
+                return (pairs, revision) if is_writer else self._read_last(0, created)
+        return self._read()
+
+    def _writers_among(self, earlier: list[dict]) -> list[int]:
+        """Their create_revisions, in rising order. All other keys must be of this client's kind."""
+        writers = []
+        for pair in earlier[::-1]:
+            kind = self._kind_of(pair)
+            if kind == _WRITER:
+                writers.append(int(pair["create_revision"]))
+            elif kind != self._kind:
                 theirs, own = ("shared=True" if one == "shared" else f"limit={one[len('limit'):]}"
                                for one in (kind, self._kind))
                 raise Error("conflict", f'"{self.name}" is in use with {theirs}, and this client '
                                         f"has {own}: use the same for all clients of a name")
-        writers = [pair for pair, kind in zip(earlier, kinds) if kind == _WRITER]
-        if writers:
-            return {"key": writers[-1]["key"]}
-        is_full = self._kind != "shared" and len(earlier) >= int(self._kind[len("limit"):])
-        return self._all_keys() if is_full else None
+        return writers
 
-    def _await_deletion(self, keys: dict, revision: int) -> None:
-        """Return at a deletion after `revision`, or when a renewal or the wait's end is due."""
-        end = min(self._renewal_time(), self._wait_until)
+    def _await_deletion(self, keys: set[str], revision: int) -> None:
+        """Return when one of the keys is deleted after `revision`, or the wait is over. The watch
+        stays open across renewals, once the server has confirmed each of its watchers."""
+        ranges = [{"key": key} for key in keys] if len(keys) <= _WATCHED_MAX else [self._all_keys()]
+        unconfirmed = len(ranges)
         connection = self._server.connect(self._waiting_step())
+        connection.response_class = _StreamResponse
 
-        def read(response: http.client.HTTPResponse) -> None:
+        def pause() -> float:
+            return max(0.001, min(self._renewal_time(), self._wait_until) - now())
+
+        def poll() -> None:
+            """The next read shows why there is no watch, or makes up for its events."""
+            self.released.wait(min(0.2, pause()))
+
+        def when_idle() -> float:
+            if now() >= self._renewal_time() and not unconfirmed:
+                self._renew_place()
+            if now() >= min(self._renewal_time(), self._wait_until):
+                raise socket.timeout()
+            return pause()
+
+        def read(response: _StreamResponse) -> None:
+            nonlocal unconfirmed
             if response.status != 200:
                 _answer(response)
-            while now() < end:
-                if connection.sock is not None:
-                    connection.sock.settimeout(max(0.001, end - now()))
-                line = response.readline()
-                result = _decode(line, 200).get("result", {}) if line else {"canceled": True}
-                if result.get("canceled"):  # the next read shows why, or makes up for the events
-                    self.released.wait(min(0.2, end - now()))
-                if result.get("canceled") or result.get("events"):
+            response.stream.when_idle = when_idle
+            while line := response.readline():
+                result = _decode(line, 200).get("result", {})
+                if result.get("canceled"):
+                    break
+                if any(event["kv"]["key"] in keys for event in result.get("events", [])):
                     return
+                unconfirmed -= bool(result.get("created"))
+            poll()
 
-        watch = {"create_request": {**keys, "start_revision": str(revision + 1),
-                                    "filters": ["NOPUT"]}}
-        with contextlib.closing(connection), self._interruptible(connection), \
-                contextlib.suppress(socket.timeout):
-            self._client._post(connection, "/v3/watch", watch, max(0.001, end - now()), read)
+        watch = [{"create_request": {**one, "start_revision": str(revision + 1),
+                                     "filters": ["NOPUT"]}} for one in ranges]
+        try:
+            with contextlib.closing(connection), self._interruptible(connection):
+                self._client._post(connection, "/v3/watch", watch, pause(), read)
+        except socket.timeout:
+            pass
+        except (OSError, http.client.HTTPException, _Transient):
+            if not unconfirmed:
+                raise
+            poll()  # if connections are scarce, keep the first one: later waiters depend on it
+
+    def _renew_place(self) -> None:
+        """For a waiter. After a timeout the next server is asked, so it must not look like that of
+        the watch."""
+        try:
+            self._until = self._renew_lease(self._waiting_step())
+            self._read()
+        except socket.timeout as error:
+            raise _Transient("unreachable", f"{self._server.endpoint}: {error!r}") from None
 
     def _renew(self) -> None:
         """The key is read as well. `tenure unlock --force` writes to it."""

@@ -32,7 +32,8 @@ import threading
 import time
 from typing import Any, Callable, Iterator, NamedTuple, Sequence
 
-from tenure import Error, Holding, LockTaken, _Claim, _ended, _exiting, _Latch, _Thread, now
+from tenure import (_WAIT_MAX, Error, Holding, LockTaken, _Claim, _ended, _exiting, _Latch, _Thread,
+                    now)
 
 __all__ = ["Group", "GroupMembers", "Member", "Node", "NodeLock", "RolledBack"]
 
@@ -57,6 +58,7 @@ _NOT_MEMBER = -43
 _READ_LATEST = 1
 _RESULT_LOST = 2       # in tn_proposal_result.repeated
 _CHOSEN_IDS_LEVEL = 2  # the feature level from which a program may choose once-only ids
+_POLL_SECONDS = 0.05   # for a name that a client of this node uses
 _ROLES = {1: "follower", 2: "learner", 3: "voter"}
 
 # The once-only ids that this module chooses. A member's id and a number fill their lower 32 bits.
@@ -425,6 +427,7 @@ class Node:
         self._words.append(words)
         self._handle = _Handle("node")
         self._groups = []
+        self._waiters = _Waiters()
         self._member_until = 0.0
         self._name = ""
         self._reporter = None if reporter is None else _c_string(os.fsdecode(reporter))
@@ -617,6 +620,37 @@ class NodeLock(Holding):
         super().__init__(name, functools.partial(_NodeClaim, node, name, wait, table))
 
 
+class _Waiters:
+    """The claims of a node that wait until a name is not in use there, in their order. A claim is
+    represented by the queue that wakes it. Only the threads of claims call these methods."""
+
+    def __init__(self) -> None:
+        self._by_name: dict[tuple[str, str], list[queue.SimpleQueue]] = {}  # table and name
+        self._mutex = threading.Lock()
+
+    @contextlib.contextmanager
+    def joined(self, name: tuple[str, str], wakes: queue.SimpleQueue) -> Iterator[None]:
+        with self._mutex:
+            self._by_name.setdefault(name, []).append(wakes)
+        try:
+            yield
+        finally:
+            with self._mutex:
+                self._by_name[name].remove(wakes)
+                if not self._by_name[name]:
+                    del self._by_name[name]
+            self.wake_first(name)
+
+    def is_first(self, name: tuple[str, str], wakes: queue.SimpleQueue) -> bool:
+        with self._mutex:
+            return self._by_name[name][0] is wakes
+
+    def wake_first(self, name: tuple[str, str]) -> None:
+        with self._mutex:
+            if name in self._by_name:
+                self._by_name[name][0].put(None)
+
+
 class _NodeClaim(_Claim):
     """A claim with a lease of the library. Closing the node releases it."""
 
@@ -641,16 +675,7 @@ class _NodeClaim(_Claim):
     def _obtain(self) -> None:
         node = self._uses.enter_context(self._node._handle.use())
         self._uses.enter_context(self._node._handle.closed.calling(self.released.set))
-        while True:
-            self._node._expect_member()
-            error = _library().tn_node_lease_open(node, _c_string(self._table),
-                                                  _c_string(self.name), None,
-                                                  ctypes.byref(self._lease.pointer))
-            if error != _BUSY:  # another thread or client of this node has the name
-                break
-            self._end_wait_if_due()
-            self.released.wait(0.05)
-        _expect(error)
+        self._open_lease(node)
         while not (view := self._node.who(self.name, self._table)).owned:
             error = _library().tn_node_lease_wait(self._lease.pointer, 100_000_000)
             _expect(0 if error == _TIMEOUT else error)
@@ -658,6 +683,26 @@ class _NodeClaim(_Claim):
                 self._node._expect_member()
                 self._end_wait_if_due()
         self.token, self._epoch = view.token, view.epoch
+
+    def _open_lease(self, node: ctypes.c_void_p) -> None:
+        """The first waiter polls, because the library reports no release by a client of this node.
+        The others sleep until they are the first, or their wait is over."""
+        waiters, name = self._node._waiters, (self._table, self.name)
+        wakes: queue.SimpleQueue = queue.SimpleQueue()
+        with waiters.joined(name, wakes), self.released.calling(lambda: wakes.put(None)):
+            while True:
+                self._node._expect_member()
+                pause = min(max(self._wait_until - now(), _POLL_SECONDS), _WAIT_MAX)
+                if waiters.is_first(name, wakes):
+                    error = _library().tn_node_lease_open(node, _c_string(self._table),
+                                                          _c_string(self.name), None,
+                                                          ctypes.byref(self._lease.pointer))
+                    if error != _BUSY:  # another thread or client of this node has the name
+                        return _expect(error)
+                    pause = _POLL_SECONDS
+                self._end_wait_if_due()
+                with contextlib.suppress(queue.Empty):
+                    wakes.get(timeout=pause)
 
     def _end_wait_if_due(self) -> None:
         """Only a name with an owner is taken. Without one the members have not voted yet."""
@@ -701,6 +746,7 @@ class _NodeClaim(_Claim):
         with self._uses:
             if lease := self._lease.take():
                 _library().tn_node_lease_close(lease)
+                self._node._waiters.wake_first((self._table, self.name))
 
 
 class RolledBack(Exception):

@@ -35,7 +35,7 @@ class Locks:
             return json.load(response)
 
     def waiting(self, name):
-        return self.who(name).get("waiting", 0) > 0
+        return self.who(name).get("waiting", 0)
 
 
 class Answers(FakeServer):

@@ -57,7 +57,7 @@ class Store:
                          sort_order="ASCEND", sort_target="CREATE").get("kvs", [])
 
     def waiting(self, name):
-        return len(self.keys(name)) > 1
+        return max(0, len(self.keys(name)) - 1)
 
     def is_taken(self, name, options):
         lock = self.lock(name, wait=0, **options)
@@ -121,6 +121,42 @@ def a_key_of_another_form_is_a_writer(name, store):
         assert all(store.is_taken(name, options) for options in (WRITER, SHARED, TWO)), rest
         store.post("kv/deleterange", key=encoded(f"{name}/{rest}"))
     assert not store.is_taken(name, WRITER)
+
+
+def a_reader_waits_for_each_earlier_writer(name, store):
+    """Writers give up before their turn. A reader lies between two of them."""
+    lease = int(store.post("lease/grant", TTL=600)["ID"])
+    keys = [encoded(f"{name}/{rest}") for rest in ("w1", f"shared-{lease:x}", "w2", "w3", "w4")]
+    store.post("kv/txn", success=[{"request_put": {"key": key, "lease": lease}}
+                                  for key in (keys[0], keys[1])])
+    for key in keys[2:]:
+        store.post("kv/put", key=key)
+    reader = store.lock(name, shared=True)
+    call = Call(reader.acquire)
+    assert wait_for(lambda: len(store.keys(name)) == 6)
+    for key in (keys[3], keys[4], keys[2], keys[0]):
+        call.join(0.05)  # time for a wrong holder to show
+        assert call.is_alive()
+        store.post("kv/deleterange", key=key)
+    assert call.failure() is None
+
+
+def a_large_limit_is_kept(name, store):
+    """Its waiter watches the whole queue."""
+    limit = tenure._WATCHED_MAX + 1
+    for lease in range(1, limit + 1):
+        store.post("lease/grant", ID=lease, TTL=600)
+        store.post("kv/put", key=encoded(f"{name}/limit{limit}-{lease:x}"), lease=lease)
+    call = Call(store.lock(name, limit=limit).acquire)
+    assert wait_for(lambda: store.waiting(name) == limit)
+    assert store.is_taken(name, {"limit": limit}) and call.is_alive()
+    store.post("lease/revoke", ID=7)
+    assert call.failure() is None
+
+
+def crowds_of_readers_and_of_few_holders_take_turns(name, store):
+    python_lock_uses.a_crowd_of_tasks_takes_turns(name, store, python_lock_uses.CROWD, **SHARED)
+    python_lock_uses.a_crowd_of_tasks_takes_turns(name, store, 2, **TWO)
 
 
 def a_wait_ends_in_time_and_without_its_key(name, store):
@@ -215,7 +251,8 @@ def wrong_options_are_refused(_name):
 USES = [
     python_lock_uses.release_gives_up_a_wait, keys_have_the_agreed_form,
     readers_share_and_do_not_pass_a_writer, at_most_so_many_hold, another_limit_is_refused,
-    a_key_of_another_form_is_a_writer, a_wait_ends_in_time_and_without_its_key,
+    a_reader_waits_for_each_earlier_writer, a_key_of_another_form_is_a_writer,
+    a_wait_ends_in_time_and_without_its_key,
     a_waiter_without_its_key_queues_again, a_lock_is_renewed_until_an_operator_ends_it,
     a_client_logs_in_and_again_when_its_token_has_ended]  # the last: it turns authentication on
 
@@ -234,7 +271,8 @@ def main():
     stores = {server: Store(f"127.0.0.1:{port}") for server, port in ports.items()}
     crash = fork(holder_and_waiter_outlive_their_server, "crash", three)
     python_uses.run(suite, [use for use in python_lock_uses.OF_CLIENTS if use not in USES] +
-                    [the_end_of_the_program_removes_its_key], "tenured", stores["tenured"])
+                    [the_end_of_the_program_removes_its_key, a_large_limit_is_kept,
+                     crowds_of_readers_and_of_few_holders_take_turns], "tenured", stores["tenured"])
     for use in USES:
         children = {server: fork(use, use.__name__, store) for server, store in stores.items()}
         for server, child in children.items():

@@ -1,8 +1,8 @@
 """Tests that apply to each kind of lock of the Python modules.
 
 A test (*use*) gets a lock name and an object with three methods. lock(name, **options) makes a
-lock. rival(name, **options) makes a lock of another client. waiting(name) is true while a client
-waits for the name.
+lock. rival(name, **options) makes a lock of another client. waiting(name) is the number of
+clients that wait for the name.
 """
 import asyncio
 import contextlib
@@ -15,6 +15,8 @@ import weakref
 from cluster import wait_for
 from python_uses import (Call, failure_of, fork, interrupt, is_interrupted, signal_when, status_of,
                          tenure)
+
+CROWD = 300
 
 
 def is_free(name, kind):
@@ -263,6 +265,36 @@ def a_cancelled_task_leaves_nothing_behind(name, kind):
     assert wait_for(lambda: not any(one.name == "tenure" for one in threading.enumerate()))
 
 
+def a_crowd_of_tasks_takes_turns(name, kind, holders=1, **options):
+    """Leaving a block raises LockLost if its holder has lost the lock."""
+    lock, inside, tokens = kind.lock(name, **options), set(), []
+
+    async def work():
+        async with lock:
+            inside.add(lock.token)
+            tokens.append(lock.token)
+            await asyncio.to_thread(lock.check)
+            assert len(inside) <= holders, inside
+            inside.remove(lock.token)
+
+    async def main():
+        async with kind.rival(name):
+            tasks = asyncio.gather(*(work() for _ in range(CROWD)))
+            assert await asyncio.to_thread(wait_for, lambda: kind.waiting(name) >= CROWD)
+        await tasks
+
+    asyncio.run(main())
+    assert len(set(tokens)) == CROWD
+
+
+def a_long_name_is_a_lock_of_its_own(name, kind):
+    long = name + "ü" * 400
+    long += "x" * (1023 - len(long.encode()))
+    with kind.lock(long + "a"), kind.lock(long + "b", wait=0):
+        assert is_taken(long + "a", kind)
+    assert is_free(long + "a", kind)
+
+
 def forked_workers_take_turns_with_one_object(name, kind):
     lock = kind.lock(name)
     tokens, to_parent = os.pipe()
@@ -288,5 +320,7 @@ OF_ALL_LOCKS = [
     a_context_keeps_no_lock_alive, a_second_acquire_of_the_holder_is_refused,
     release_gives_up_a_wait, an_interrupt_gives_up_a_wait, a_signal_handler_gives_up_a_wait,
     a_signal_handler_releases_at_any_moment, a_child_neither_has_nor_ends_the_lock,
-    tasks_take_turns_with_one_object, a_cancelled_task_leaves_nothing_behind]
-OF_CLIENTS = [*OF_ALL_LOCKS, forked_workers_take_turns_with_one_object]
+    tasks_take_turns_with_one_object, a_cancelled_task_leaves_nothing_behind,
+    a_crowd_of_tasks_takes_turns]
+OF_CLIENTS = [*OF_ALL_LOCKS, forked_workers_take_turns_with_one_object,
+              a_long_name_is_a_lock_of_its_own]

@@ -39,7 +39,7 @@ class Locks:
         self.lock = self.rival = node.lock
 
     def waiting(self, name):
-        return sum(claim.name == name for claim in list(tenure._running)) > 1
+        return max(0, sum(claim.name == name for claim in list(tenure._running)) - 1)
 
 
 class Echo:
@@ -70,6 +70,18 @@ def locks(name):
             pass
         for use in python_lock_uses.OF_ALL_LOCKS:
             use(use.__name__[-60:], Locks(node))
+
+
+def only_the_first_waiter_asks_the_library(name):
+    library, askers = tenure_node._library(), set()
+    with open_node(name) as node, node.lock(name) as lock:
+        lease_open = library.tn_node_lease_open
+        library.tn_node_lease_open = lambda *words: (askers.add(threading.current_thread()),
+                                                     lease_open(*words))[1]
+        calls = [Call(node.lock(name, wait=PATIENCE).acquire) for _ in range(8)]
+        assert wait_for(lambda: Locks(node).waiting(name) == len(calls))
+        assert isinstance(failure_of(node.lock(name, wait=0.1).acquire), tenure.LockTaken)
+        assert len(askers) == 1 and lock.held(), askers
 
 
 def results_are_converted_or_reported(name):
@@ -241,7 +253,7 @@ def main():
         closing_ends_the_calls_of_other_threads, a_group_closes_under_threads_that_use_it,
         an_interrupt_ends_the_wait_of_a_proposal, a_signal_handler_closes_the_node_at_any_moment,
         callbacks_do_not_wait_for_themselves, the_program_ends_quietly_under_daemon_threads,
-        a_free_lock_is_never_called_taken], "node")
+        a_free_lock_is_never_called_taken, only_the_first_waiter_asks_the_library], "node")
     members = cluster.Cluster(3, scratch=SCRATCH)
     members.start(0)
     members.start(1)
