@@ -29,8 +29,8 @@
  *
  * A tool that was killed can't release its lock. Therefore
  *   G7 the guardian stays until the tool has ended, and then calls the tool's function for the
- *      release. It does so only if the kernel reports that it has no child, so that no descendant is
- *      left and no signal is due. It closes its standard streams first, as their readers wait.
+ *      release. It does so only if the kernel reports that it has no child, so that no descendant
+ *      is left and no signal is due. It closes its standard streams first, as their readers wait.
  *
  * Completeness: the guardian is a child subreaper, so every descendant whose parent has died
  * becomes its child, processes that left the group included. It kills its children until a search

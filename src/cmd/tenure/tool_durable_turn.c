@@ -1,7 +1,8 @@
 /* A client's wait in the queue of a durable lock: see tool_durable.h.
  *
- * The client reads earlier keys, and locks/durable_queue.h decides which of them to watch. The watch
- * stays open until one of these is deleted. Meanwhile the lease is renewed on the other connection. */
+ * The client reads earlier keys, and locks/durable_queue.h decides which of them to watch. The
+ * watch stays open until one of these is deleted. Meanwhile the lease is renewed on the other
+ * connection. */
 #define _GNU_SOURCE
 #include <netinet/in.h>
 #include <netinet/tcp.h>

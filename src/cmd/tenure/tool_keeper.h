@@ -60,12 +60,12 @@ struct tn__keeper {
     const json_t *outer; /* the locks under which this program runs: cmd_outer.h */
     int wake;            /* readable: a signal has asked this program to end */
     char request_id[TN_KEEPER_REQUEST_ID_BYTES]; /* the same while one lock is waited for */
-    bool unanswered;     /* the last request was sent, and its answer was lost */
-    bool has_moved;      /* the server that has granted the lock has given it to another one */
-    bool is_moving;      /* the next endpoint is to be asked for it */
-    bool detached;       /* no session: the lock ends --ttl after the grant, without renewal */
-    bool is_durable;     /* --durable, --shared or --limit */
-    int64_t lease;       /* of the key; 0: there is none */
+    bool unanswered; /* the last request was sent, and its answer was lost */
+    bool has_moved;  /* the server that has granted the lock has given it to another one */
+    bool is_moving;  /* the next endpoint is to be asked for it */
+    bool detached;   /* no session: the lock ends --ttl after the grant, without renewal */
+    bool is_durable; /* --durable, --shared or --limit */
+    int64_t lease;   /* of the key; 0: there is none */
     struct tn__durable_mode mode;
     bool has_warned;    /* of a key that is no lock and blocks the queue */
     bool has_logged_in; /* or has found that authentication is off */
@@ -75,8 +75,8 @@ struct tn__keeper {
         horizon; /* no key of a later revision can block this one; 0: the queue is not read yet */
 
     enum tn__keeper_state state;
-    bool dismissed; /* an operator has ended it, so it must not be locked again */
-    tn_time locked; /* when it was granted */
+    bool dismissed;     /* an operator has ended it, so it must not be locked again */
+    tn_time locked;     /* when it was granted */
     tn_time keep_until; /* the end of --at-least, once the command is started; else 0 */
     tn_time margin;
     tn_time deadline;
@@ -89,9 +89,9 @@ struct tn__keeper {
     struct tn__http session;
     struct tn__http *calls; /* one of the tool's endpoints */
 
-    bool taken;     /* there is no lock because another client has it */
-    int status;     /* why there is no lock: the command's status, */
-    char error[32]; /* the word for programs, */
+    bool taken;                      /* there is no lock because another client has it */
+    int status;                      /* why there is no lock: the command's status, */
+    char error[32];                  /* the word for programs, */
     char why[TN_TOOL_MESSAGE_BYTES]; /* and the sentence. In ENDING and LOST: why it ends */
 };
 

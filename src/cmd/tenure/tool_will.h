@@ -1,7 +1,7 @@
 /* The will of `tenure lock`: what its guardian needs to release the lock if the tool is killed.
  *
- * The guardian (cmd_guard.h) is forked before the wait, so it has the options, the endpoints and the
- * names of the TLS files. What changes later is in memory that both processes share. The tool
+ * The guardian (cmd_guard.h) is forked before the wait, so it has the options, the endpoints and
+ * the names of the TLS files. What changes later is in memory that both processes share. The tool
  * writes there after each change. The guardian reads it once, when the tool has ended and the last
  * descendant is reaped (G7), and then releases as the tool would have done.
  *
