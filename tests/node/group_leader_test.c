@@ -198,6 +198,32 @@ static void a_free_group_has_no_leader_to_hand_over(void **state)
     group_cluster_end(&cluster);
 }
 
+/* The log's timers have just run, and a step leaves work over. Is the loop due at once? */
+static int is_due_with_work_left(struct tn_node *node, void *unused)
+{
+    (void)unused;
+    tn_time *deadline = &node->replica->heap_entries[0].key;
+    tn_time before = *deadline;
+    node->groups->timers_ran_at = node->now;
+    node->groups->timers_more = false;
+    *deadline = 0;
+    bool is_due = tn__node_groups_deadline(node) == 0;
+    *deadline = before;
+    return is_due;
+}
+
+/* Such work is the next round of reads, or the rest of a long commit. */
+static void work_that_a_step_leaves_over_waits_for_no_timer(void **state)
+{
+    (void)state;
+    group_cluster_make(&cluster, 1, TN_LOG_MODE_FREE);
+    group_cluster_start_all(&cluster);
+    (void)group_cluster_add(&cluster, 0, 'n', 1);
+    struct tn_node *node = cluster.cluster.nodes[0].node;
+    assert_int_equal(tn__node_call(node, is_due_with_work_left, NULL, true), 1);
+    group_cluster_end(&cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -207,6 +233,7 @@ int main(void)
         cmocka_unit_test(S3_the_leader_is_handed_to_each_member_in_turn_and_again),
         cmocka_unit_test(S3_programs_hear_of_each_change_before_and_after_it),
         cmocka_unit_test(a_free_group_has_no_leader_to_hand_over),
+        cmocka_unit_test(work_that_a_step_leaves_over_waits_for_no_timer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -321,12 +321,13 @@ void tn__node_groups_turn_write(struct tn_node *node)
     tn__appliers_wake(groups);
 }
 
-/* The machines' deadline as the slack moves it. */
+/* The machines' deadline as the slack moves it. Deadline 0 is no timer, but work that a step has
+ * left over, and a request may wait for it. */
 static tn_time machines_due(const struct tn__groups *groups)
 {
     tn_time deadline = tn__replica_log_deadline(groups->node->replica);
     tn_time earliest = groups->timers_ran_at + TN_GROUPS_SLACK_NS;
-    return groups->timers_more || deadline >= earliest ? deadline : earliest;
+    return groups->timers_more || deadline == 0 || deadline >= earliest ? deadline : earliest;
 }
 
 tn_time tn__node_groups_deadline(const struct tn_node *node)
