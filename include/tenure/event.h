@@ -168,7 +168,10 @@ struct tn_request {
     uint8_t name_bytes;
     uint8_t priority;         /* ACQUIRE: H3, 0 is the most preferred, at most 15 */
     tn_node_id successor;     /* HAND_OVER, DROP */
-    uint16_t members_count;   /* VOTERS; 0: the members stay as they are */
+    TN_EXTENSION union {
+        uint16_t members_count; /* VOTERS; 0: the members stay as they are */
+        uint16_t never_yields;  /* ACQUIRE, 1: keep the name when a preferred node asks (H3) */
+    };
     uint32_t configuration;   /* VOTERS: the version, one more than the one before */
     tn_member_set voters;     /* VOTERS: the places of those that vote */
     uint64_t ceiling;         /* VOTERS: each ballot of this version is above it */

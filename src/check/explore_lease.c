@@ -21,6 +21,7 @@
 #define FENCED (TN_EXPLORE_FENCED | TN_EXPLORE_POLITE)
 #define ENDLESS TN_EXPLORE_ENDLESS
 #define GIVE TN_EXPLORE_GIVE
+#define RETRACT (TN_EXPLORE_RETRACT | TN_EXPLORE_POLITE | ABANDON)
 #define RATES TN_EXPLORE_RATES
 #define AT_ONCE TN_EXPLORE_WRITE_AT_ONCE
 #define VERSIONS(...) .versions = {__VA_ARGS__}, .versions_count = 3
@@ -138,6 +139,15 @@ static const struct tn__explore_lease_config own_configs[] = {
     {"given-renew-retry", "H4: and renewals, retries, releases",
      SIZE(2, 2, 4, 3, 4), TICKS(2, 2, 2),
      .features = GIVE | RENEW | ABANDON | RELEASE | TN_EXPLORE_WITHDRAW, .seconds = 60},
+    {"retracted-3", "P7: failed attempts release their votes or keep them; renewals",
+     SIZE(2, 3, 3, 1, 5), TICKS(2, 2, 2),
+     .features = RETRACT | RENEW, .seconds = 60},
+    {"retracted-crash", "P7: and crashes, tokens",
+     SIZE(2, 2, 3, 2, 4), TICKS(1, 1, 1),
+     .features = RETRACT | FENCED | AT_ONCE | RENEW | CRASH, .seconds = 60},
+    {"retracted-given", "P7: and leases that are given away (H4)",
+     SIZE(2, 2, 4, 2, 4), TICKS(2, 2, 2),
+     .features = RETRACT | RENEW | GIVE, .seconds = 60},
     {"reported-3", "A5: acceptors learn that an owner's process has ended",
      SIZE(2, 3, 2, 2, 5), TICKS(2, 2, 2),
      .features = CRASH | RENEW | TN_EXPLORE_REPORT, .seconds = 150},

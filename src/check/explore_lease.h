@@ -35,7 +35,8 @@ enum tn__explore_lease_feature {
     TN_EXPLORE_WRITE_AT_ONCE = 1U << 15, /* F1, J4: a write is over in the step that asks for it */
     TN_EXPLORE_GIVE = 1U << 17,   /* H4: an owner may give its lease away, and its client goes on */
     TN_EXPLORE_REPORT = 1U << 18, /* A5: an acceptor may learn that a process has ended */
-    TN_EXPLORE_FORGET = 1U << 11, /* a quiet name's record may be dropped into the floor (F2) */
+    TN_EXPLORE_RETRACT = 1U << 19, /* P7: an attempt that fails may release its votes */
+    TN_EXPLORE_FORGET = 1U << 11,  /* a quiet name's record may be dropped into the floor (F2) */
     TN_EXPLORE_ENDLESS = 1U << 12, /* no horizon: remaining times, ranks, ages */
     TN_EXPLORE_RATES = 1U << 13,   /* every node has a clock of its own */
     TN_EXPLORE_STALE = 1U << 14,   /* not ours: an acceptor's `now` may be one tick old (T1) */

@@ -363,6 +363,9 @@ void tn__explore_lease_print_event(void *context, uint32_t event, struct tn__tex
     case TN_EXPLORE_EVENT_WRITE_FAILED:
         tn__text_add(text, "%s", argument != 0 ? ", though the disk has it" : "");
         break;
+    case TN_EXPLORE_EVENT_ABANDON:
+        tn__text_add(text, "%s", variant != 0 ? ", and releases its votes" : "");
+        break;
     case TN_EXPLORE_EVENT_RELEASE:
         tn__text_add(text, "%s", variant != 0 ? ", but not its attempt" : "");
         break;

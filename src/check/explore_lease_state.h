@@ -322,7 +322,7 @@ enum tn__explore_event_kind {
     TN_EXPLORE_EVENT_START,   /* proposer, ballot; variant: version (J3) */
     TN_EXPLORE_EVENT_DELIVER, /* acceptor, position; variant: enum below */
     TN_EXPLORE_EVENT_DROP,    /* acceptor, position */
-    TN_EXPLORE_EVENT_ABANDON, /* proposer */
+    TN_EXPLORE_EVENT_ABANDON, /* proposer; variant 1: it releases its votes (P7) */
     TN_EXPLORE_EVENT_RELEASE, /* proposer; variant 1: the attempt's release is lost */
     TN_EXPLORE_EVENT_TICK,    /* argument: the fast clocks (RATES) */
     TN_EXPLORE_EVENT_EXPIRE_PROPOSER,

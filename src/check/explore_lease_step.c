@@ -165,6 +165,23 @@ static void abandon(const struct tn__explore_step *step, uint32_t proposer)
     tn__explore_step_emit(step, &next, TN_EXPLORE_EVENT_ABANDON, proposer, 0, 0);
 }
 
+/* P7, at any time: so also after each refusal. A member of release 0.3.0 abandons without it. */
+static void retract(const struct tn__explore_step *step, uint32_t proposer)
+{
+    struct tn__explore_cluster next = *step->from;
+    struct tn__lease_proposer object = tn__explore_proposer_unpack(step->lease, &next, proposer);
+    struct tn_ballot votes = tn__lease_proposer_votes_to_release(
+        &object, tn__explore_proposer_now(step->lease, &next, proposer));
+    if (tn_ballot_is_none(votes)) {
+        return;
+    }
+    tn__lease_proposer_abandon(&object);
+    tn__explore_proposer_pack(step->lease, &next, proposer, &object);
+    tn__explore_broadcast(step->lease, &next, TN_EXPLORE_RELEASED,
+                          tn__explore_number(votes.counter));
+    tn__explore_step_emit(step, &next, TN_EXPLORE_EVENT_ABANDON, proposer, 0, 1);
+}
+
 /* P6. Its messages may be too many for the bound; `variant` 1 loses those of the attempt, so that
  * the release of the lease itself is explored all the same. */
 static void release(const struct tn__explore_step *step, uint32_t proposer, uint32_t variant)
@@ -286,6 +303,9 @@ static void proposer_events(const struct tn__explore_step *step, uint32_t propos
         starts(step, proposer);
         if (may_abandon(step, proposer)) {
             abandon(step, proposer);
+        }
+        if (tn__explore_has(step->lease, TN_EXPLORE_RETRACT)) {
+            retract(step, proposer);
         }
         if (tn__explore_has(step->lease, TN_EXPLORE_RELEASE)) {
             releases(step, proposer);

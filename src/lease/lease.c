@@ -14,6 +14,7 @@
 #include "base/sizes.h"
 #include "lease/lease_machine.h"
 #include "lease/lease_turns.h"
+#include "lease/lease_waits.h"
 #include "lease/quorum.h"
 
 #define LEASE_INCIDENT_INTERVAL_NS TN_SECOND
@@ -101,10 +102,8 @@ struct tn_lease *tn__own_lease_init(void *memory, const struct tn_lease_options 
 
 bool tn__lease_has_room(const struct tn__lease_turn *turn)
 {
-    /* Each item of a frame puts out at most one message and one notice of its own. */
-    uint32_t items = turn->event->kind == TN_EVENT_FRAME ? turn->event->items_count : 0;
-    return turn->effects->messages_count + items + ROOM_BESIDES <= TN_EFFECT_MESSAGES_MAX &&
-           turn->effects->notices_count + items + ROOM_BESIDES <= TN_EFFECT_NOTICES_MAX;
+    return turn->effects->messages_count + ROOM_BESIDES <= TN_EFFECT_MESSAGES_MAX &&
+           turn->effects->notices_count + ROOM_BESIDES <= TN_EFFECT_NOTICES_MAX;
 }
 
 struct tn_message *tn__lease_send(struct tn__lease_turn *turn, uint32_t table, uint32_t slot,
@@ -255,6 +254,7 @@ static bool admit_sender(struct tn__lease_turn *turn)
             .counter = known->counter,
             .leaps_until = known->leaps_until, /* a new start brings no new account */
         };
+        lease->restart_seen_at = turn->now;
     } else if (count == known_count && event->restart_word != known->restart_word) {
         known->doubled = 1; /* A1, A2: two restart words for one (node, count) */
     }
@@ -383,7 +383,7 @@ static void on_message(struct tn__lease_turn *turn, const struct tn_message *mes
         uint32_t slot =
             tn__lease_table_find(tn__lease_table_at(turn->lease, message->table), turn->key);
         if (slot != TN__SLOT_NONE) {
-            tn__lease_turns_note(turn, message, slot);
+            tn__lease_waits_on_message(turn, message, slot);
         }
         return;
     }
@@ -656,4 +656,5 @@ void tn_lease_step(struct tn_lease *lease, const struct tn_event *event, struct 
         on_crashed(&turn);
         break;
     }
+    tn__lease_waits_end_step(&turn);
 }

@@ -9,7 +9,7 @@
 #include "base/assert.h"
 #include "lease/lease_machine.h"
 #include "lease/lease_refusals.h"
-#include "lease/lease_turns.h"
+#include "lease/lease_waits.h"
 #include "lease/quorum.h"
 
 /* A4: is this acceptor silent, and which counter says so? NULL: it answers. */
@@ -144,8 +144,9 @@ static void consider_yielding(struct tn__lease_turn *turn, const struct tn_messa
 {
     struct tn__lease_contender *contender =
         tn__lease_table_contender(table, tn__lease_table_name(table, slot));
-    if (contender == NULL || turn->event->from == turn->lease->self ||
-        message->priority >= contender->priority || contender->place == TN__CONTENDER_LEAVING ||
+    if (contender == NULL || contender->never_yields != 0 ||
+        turn->event->from == turn->lease->self || message->priority >= contender->priority ||
+        contender->place == TN__CONTENDER_LEAVING ||
         !tn__lease_proposer_holds(&contender->proposer, turn->now)) {
         return;
     }
@@ -173,15 +174,18 @@ static void expect_accept(struct tn__lease_turn *turn, const struct tn_message *
 }
 
 /* H6: would a promise to the sender make this acceptor refuse such an Accept? */
-static bool awaits_accept(const struct tn__lease_turn *turn,
-                          const struct tn__lease_acceptor *acceptor)
+static bool awaits_accept(const struct tn__lease_turn *turn, const struct tn__lease_table *table,
+                          uint32_t slot)
 {
     const struct tn_lease *lease = turn->lease;
+    const struct tn__lease_acceptor *acceptor = &tn__lease_table_name(table, slot)->acceptor;
+    tn_member_set active = *tn__lease_table_active(table, slot) | tn__member_bit(lease->self);
     if (tn__lease_acceptor_is_live(acceptor, turn->now)) {
         return false;
     }
     for (uint32_t i = 0; i < lease->members_count; i++) {
-        if (i != turn->event->from && turn->now < lease->known[i].accept_due &&
+        if (i != turn->event->from && (active & tn__member_bit(i)) != 0 &&
+            turn->now < lease->known[i].accept_due &&
             lease->members[i] == tn_ballot_node(acceptor->promised) &&
             lease->known[i].restart_word == acceptor->promised.restart_word) {
             return true;
@@ -202,13 +206,13 @@ void tn__lease_on_prepare(struct tn__lease_turn *turn, const struct tn_message *
         return;
     }
     struct tn__lease_acceptor *acceptor = &tn__lease_table_name(table, slot)->acceptor;
-    if (awaits_accept(turn, acceptor)) {
-        lease->counters.rejected++;
-        return; /* the sender repeats its Prepare (P3) */
+    enum tn__lease_verdict verdict = TN__LEASE_REJECTED; /* H6 */
+    if (!awaits_accept(turn, table, slot)) {
+        verdict = tn__lease_acceptor_prepare(acceptor, message->ballot, turn->now, false,
+                                             message->lease); /* A1 */
     }
     struct tn_message *sent = NULL;
-    switch (tn__lease_acceptor_prepare(acceptor, message->ballot, turn->now, false,
-                                       message->lease)) { /* A1 */
+    switch (verdict) {
     case TN__LEASE_PROMISED:
         tn_assert(tn_ballot_equal(acceptor->promised, message->ballot));
         lease->counters.promises++;
@@ -228,14 +232,13 @@ void tn__lease_on_prepare(struct tn__lease_turn *turn, const struct tn_message *
         sent->flags |= TN_MESSAGE_DUPLICATE;
         break;
     default:
-        tn_assert(tn_ballot_compare(message->ballot, acceptor->promised) < 0);
         lease->counters.rejected++;
         sent = answer_message(turn, message, slot, TN_MESSAGE_REJECTED);
         break;
     }
     report(sent, acceptor, turn->now);
     sent->after = after; /* F1 */
-    tn__lease_turns_note(turn, message, slot);
+    tn__lease_waits_on_message(turn, message, slot);
     if (sent->kind == TN_MESSAGE_CLOSED) {
         consider_yielding(turn, message, table, slot);
     }
@@ -278,50 +281,7 @@ void tn__lease_on_accept(struct tn__lease_turn *turn, const struct tn_message *m
         break;
     }
     sent->after = after; /* F1 */
-    tn__lease_turns_note(turn, message, slot);
-}
-
-/* Does this release end an attempt in flight? An attempt that has sent Accept goes on, because its
- * votes would block the name for a lease. An earlier one ends if it was refused for a lease that is
- * no more, or if a successor is named: the successor begins anew, because refusals may still be on
- * their way, and the others stand back (H1). */
-static bool is_crossed(struct tn__lease_turn *turn, const struct tn_message *message,
-                       const struct tn__lease_contender *contender)
-{
-    const struct tn__lease_proposer *proposer = &contender->proposer;
-    return contender->place == TN__CONTENDER_WORKING && proposer->phase == TN__LEASE_PREPARING &&
-           !tn__lease_proposer_holds(proposer, turn->now) &&
-           (proposer->closed != 0 || message->successor != 0);
-}
-
-/* H1: the members that contend learn that the name is free. The successor may start at once, and
- * the others wait for one back-off. */
-static void wake_contender(struct tn__lease_turn *turn, const struct tn_message *message,
-                           const struct tn__lease_table *table,
-                           struct tn__lease_contender *contender)
-{
-    tn_assert(message->kind == TN_MESSAGE_RELEASE);
-    tn_assert(turn->event->from != turn->lease->self);
-    if (contender->wanted == 0) {
-        return;
-    }
-    if (is_crossed(turn, message, contender)) {
-        /* P5: its refusals would have it wait for the released lease to run out. */
-        tn__lease_proposer_abandon(&contender->proposer);
-    } else if (contender->place != TN__CONTENDER_WAITING) {
-        return;
-    }
-    contender->refusals.attempt = 0; /* L2: those on their way may name the released lease */
-    tn_time wake = turn->now;
-    if (message->successor == tn__lease_self(turn->lease)) {
-        contender->stand_back_until = 0; /* H1 before H2: the owner asks for it */
-    } else {
-        wake += tn__lease_back_off(turn, message->table, contender);
-        if (message->successor != 0) {
-            contender->stand_back_until = turn->now + table->options.back_off_ns; /* H1 */
-        }
-    }
-    tn__lease_attempt_wait(turn, message->table, contender, wake);
+    tn__lease_waits_on_message(turn, message, slot);
 }
 
 void tn__lease_on_release(struct tn__lease_turn *turn, const struct tn_message *message)
@@ -352,11 +312,7 @@ void tn__lease_on_release(struct tn__lease_turn *turn, const struct tn_message *
         notice->node = tn_ballot_node(message->ballot);
         notice->ballot = message->ballot;
     }
-    struct tn__lease_contender *contender = tn__lease_table_contender(table, name);
-    if (contender != NULL && turn->event->from != lease->self) {
-        tn__lease_turns_note(turn, message, slot);
-        wake_contender(turn, message, table, contender);
-    }
+    tn__lease_waits_on_message(turn, message, slot);
 }
 
 /* Its last ballot of the name that this node knows, or the lowest that it can have had. */
@@ -399,6 +355,7 @@ void tn__lease_on_learn(struct tn__lease_turn *turn, const struct tn_message *me
         return;
     }
     tn__lease_table_touch(table, slot, turn->now);
+    tn__lease_waits_on_message(turn, message, slot);
     /* L1: a hint is never believed for longer than a lease can last. */
     bool are_longer = table->wait.named > table->options.restart_wait_ns; /* those of others (Q2) */
     tn_time longest = are_longer ? table->wait.named : table->options.proposer_ns;

@@ -4,42 +4,16 @@
  * is the next resend, t_d at the latest), `renewals` while it holds and idles, `waiting` while it
  * backs off. One that is to let go of its lease at a later time waits with them until then. One
  * that is not wanted and holds nothing leaves the table.
- *
- * The wait before a retry (P5) is what the refusals said remains of the lease in the way, plus a
- * random part that doubles with each failure in a row, up to 16 times back_off_ns or D_P; H3 adds
- * one back_off_ns for each step of priority. */
+ * lease_waits.c decides when a waiting contender starts. */
 #include "base/assert.h"
 #include "base/numbers.h"
-#include "base/random.h"
 #include "lease/lease_machine.h"
 #include "lease/lease_refusals.h"
 #include "lease/lease_turns.h"
+#include "lease/lease_waits.h"
 #include "lease/quorum.h"
 
-#define FAILURES_WIDEN_MAX 4U
-
-tn_time tn__lease_back_off(struct tn__lease_turn *turn, uint32_t table,
-                           const struct tn__lease_contender *contender)
-{
-    const struct tn_lease_table_options *options = &tn__lease_table_at(turn->lease, table)->options;
-    uint32_t widen =
-        contender->failures < FAILURES_WIDEN_MAX ? contender->failures : FAILURES_WIDEN_MAX;
-    tn_time window = tn__smaller(options->back_off_ns << widen, options->proposer_ns);
-    return tn__random_below(&turn->lease->random, window) +
-           contender->priority * options->back_off_ns; /* H3: a preferred node starts sooner */
-}
-
 /* ---- Where an idle contender goes ----------------------------------------------------------- */
-
-void tn__lease_attempt_wait(struct tn__lease_turn *turn, uint32_t table,
-                            struct tn__lease_contender *contender, tn_time wake)
-{
-    tn_assert(contender->proposer.phase == TN__LEASE_IDLE);
-    struct tn__lease_table *place = tn__lease_table_at(turn->lease, table);
-    tn_assert(contender->wanted != 0 || contender->proposer.lease_deadline == 0);
-    tn_time not_before = tn__larger(wake, contender->stand_back_until); /* H1, H2 */
-    tn__lease_table_place(place, contender, TN__CONTENDER_WAITING, not_before);
-}
 
 /* The lease is held and nothing is in flight: wait until its renewal begins. */
 static void wait_for_renewal(struct tn__lease_turn *turn, uint32_t table,
@@ -103,16 +77,64 @@ static void attempt_failed(struct tn__lease_turn *turn, uint32_t table,
         }
         report_failure(turn, table, contender, reason, hint);
     }
-    tn_time wait = tn__lease_back_off(turn, table, contender) + (holds ? 0 : hint); /* P5 */
-    tn__lease_attempt_wait(turn, table, contender, turn->now + wait);
+    tn__lease_waits_after_failure(turn, table, contender, reason, holds ? 0 : hint); /* P5 */
     if (contender->refusals.is_due != 0 && reason != TN_REASON_HELD) {
         (void)tn__lease_refusals_probe(turn, table, contender);
     }
 }
 
+/* An attempt begun before the self-check found the clock suspended: its t_d cannot be believed
+ * either, so it must not activate. */
+static bool is_forsaken(const struct tn__lease_table *table,
+                        const struct tn__lease_proposer *proposer)
+{
+    return proposer->phase != TN__LEASE_IDLE && proposer->attempt_deadline <= table->forsaken;
+}
+
+/* P7: the ballot to release if the attempt fails, or none. A forsaken attempt may be the renewal of
+ * a lease that a client still counts on. */
+static struct tn_ballot votes_to_release(const struct tn__lease_turn *turn, uint32_t table,
+                                         const struct tn__lease_proposer *proposer)
+{
+    return is_forsaken(tn__lease_table_at(turn->lease, table), proposer)
+               ? (struct tn_ballot){0}
+               : tn__lease_proposer_votes_to_release(proposer, turn->now);
+}
+
+/* P7: the attempt with this ballot has failed, and its votes must not block the name. */
+static void release_votes(struct tn__lease_turn *turn, uint32_t table,
+                          const struct tn__lease_contender *contender, struct tn_ballot ballot)
+{
+    if (!tn_ballot_is_none(ballot)) {
+        (void)tn__lease_send(turn, table, contender->name, TN_MESSAGE_RELEASE,
+                             tn__members_all(turn->lease->members_count), ballot);
+    }
+}
+
+/* P5, P7: end the attempt in flight. */
+static void abandon_attempt(struct tn__lease_turn *turn, uint32_t table,
+                            struct tn__lease_contender *contender)
+{
+    struct tn_ballot votes = votes_to_release(turn, table, &contender->proposer);
+    tn__lease_proposer_abandon(&contender->proposer);
+    release_votes(turn, table, contender, votes);
+}
+
 /* ---- Starting ------------------------------------------------------------------------------- */
 
-/* Something was sent: wait for answers until it is time to repeat it, or until t_d. */
+/* A4: when this node and all members that it has seen restart are past their restart wait. It is 0
+ * for a contender that takes no turns, which has no client that waits for it. */
+static tn_time restart_waits_end(const struct tn__lease_turn *turn, uint32_t table,
+                                 const struct tn__lease_contender *contender)
+{
+    const struct tn__lease_table *names = tn__lease_table_at(turn->lease, table);
+    tn_time seen_at = turn->lease->restart_seen_at;
+    tn_time others = seen_at != 0 ? seen_at + names->options.restart_wait_ns : 0;
+    return contender->turn != TN_TURN_NONE ? tn__larger(names->restart_wait_end, others) : 0;
+}
+
+/* Something was sent: wait for answers until it is time to repeat it, or until t_d. Members do not
+ * answer during their restart wait, so the end of that wait is a time to repeat it, too. */
 static void wait_for_answers(struct tn__lease_turn *turn, uint32_t table,
                              struct tn__lease_contender *contender, uint32_t resends)
 {
@@ -121,18 +143,11 @@ static void wait_for_answers(struct tn__lease_turn *turn, uint32_t table,
     struct tn__lease_table *place = tn__lease_table_at(turn->lease, table);
     tn__lease_table_place(place, contender, TN__CONTENDER_NOWHERE, 0);
     contender->resends = (uint8_t)(resends < TN__RESEND_LEVELS ? resends : TN__RESEND_LEVELS - 1);
-    tn_time wait = place->options.resend_ns << contender->resends;
+    tn_time wake = turn->now + (place->options.resend_ns << contender->resends);
+    tn_time votes_from = restart_waits_end(turn, table, contender);
+    wake = turn->now < votes_from ? tn__smaller(wake, votes_from) : wake;
     tn__lease_table_place(place, contender, TN__CONTENDER_WORKING,
-                          tn__smaller(turn->now + wait, contender->proposer.attempt_deadline));
-}
-
-/* J3: may this node begin an attempt? Not before it has executed the record of the version that it
- * votes in, again after a restart. A member that does not vote lets go of its leases. */
-static bool may_attempt(const struct tn_lease *lease)
-{
-    const struct tn__voters *newest = &lease->change.newest;
-    return newest->version >= lease->voter.version &&
-           (newest->voters & tn__member_bit(lease->self)) != 0;
+                          tn__smaller(wake, contender->proposer.attempt_deadline));
 }
 
 /* The next counter of this node, above every one seen: attempt * 2^16 + node; 0: none is left. */
@@ -174,9 +189,7 @@ static void send_prepare(struct tn__lease_turn *turn, uint32_t table,
     message->lease = contender->proposer.heir_of;         /* H4 */
     message->durations = tn__lease_table_at(turn->lease, table)->durations;
     message->remaining = tn__lease_named_time(turn, table, contender->proposer.attempt_deadline);
-    /* H3: no owner yields to a node that is gone after one refusal. */
-    message->priority =
-        contender->turn == TN_TURN_TRY ? TN__LEASE_PRIORITY_MAX : contender->priority;
+    message->priority = tn__lease_turns_priority(contender);
     message->after = after;
 }
 
@@ -190,15 +203,16 @@ void tn__lease_attempt_start(struct tn__lease_turn *turn, uint32_t table,
 
     uint64_t counter = next_counter(lease);
     uint64_t after = 0;
-    if (counter == 0 || !may_attempt(lease) || !tn__lease_cover(turn, counter, &after)) {
+    if (counter == 0 || !tn__lease_may_attempt(lease) || !tn__lease_cover(turn, counter, &after)) {
         if (counter == 0) {
             tn__lease_incident(turn, TN_REASON_COUNTER_EXHAUSTED, tn__lease_self(lease));
         }
-        tn__lease_attempt_wait(turn, table, contender, turn->now + place->options.resend_ns);
+        tn__lease_wait_until(turn, table, contender, turn->now + place->options.resend_ns);
         return;
     }
     lease->counter_seen = counter;
     lease->counters.attempts++;
+    contender->reported = TN__STATUS_ACTIVE;
     contender->refusals = (struct tn__lease_refusals){.attempt = counter};
     struct tn_ballot ballot = {.counter = counter, .restart_word = lease->restart_word};
     tn__lease_proposer_start(proposer, ballot, &lease->change.newest, turn->now,
@@ -241,7 +255,8 @@ static void lease_activated(struct tn__lease_turn *turn, uint32_t table,
     }
     contender->failures = 0;
     contender->held = 0;
-    contender->passed_to = 0;
+    contender->retries = 0;
+    contender->retrying_since = 0;
     lease->counters.tenures += opened;
     lease->counters.renewals += !opened;
     if (opened) { /* M1: a new epoch; standing of an older one counts no more */
@@ -297,14 +312,6 @@ static enum tn_reason reason_of(const struct tn_message *message)
     return tn_ballot_is_none(message->lease) ? TN_REASON_OUTBID : TN_REASON_HELD;
 }
 
-/* An attempt begun before the self-check found the clock suspended: its t_d cannot be believed
- * either, so it must not activate. */
-static bool is_forsaken(const struct tn__lease_table *table,
-                        const struct tn__lease_proposer *proposer)
-{
-    return proposer->phase != TN__LEASE_IDLE && proposer->attempt_deadline <= table->forsaken;
-}
-
 /* L2: an attempt ends as soon as it cannot win, so an owner may be confirmed by a later answer.
  * A node that takes turns may have a try that waits for it. */
 static void confirm_late(struct tn__lease_turn *turn, uint32_t table,
@@ -349,6 +356,7 @@ void tn__lease_on_answer(struct tn__lease_turn *turn, const struct tn_message *m
         answer.remaining = 0;
     }
     bool names_lease = tn__lease_refusals_count(turn, message, contender);
+    struct tn_ballot votes = votes_to_release(turn, message->table, &contender->proposer);
     enum tn__lease_outcome outcome = give_to_proposer(&contender->proposer, message, &answer);
     switch (outcome) {
     case TN__LEASE_NOTHING:
@@ -360,6 +368,7 @@ void tn__lease_on_answer(struct tn__lease_turn *turn, const struct tn_message *m
     case TN__LEASE_COUNTED:
         break;
     case TN__LEASE_PROPOSE: /* P3: broadcast Accept */
+        contender->is_successor = 0;
         send_accept(turn, message->table, contender, contender->proposer.voters, 0);
         wait_for_answers(turn, message->table, contender, 0);
         break;
@@ -369,27 +378,13 @@ void tn__lease_on_answer(struct tn__lease_turn *turn, const struct tn_message *m
         lease_activated(turn, message->table, contender, outcome);
         break;
     case TN__LEASE_ABANDONED:
+        release_votes(turn, message->table, contender, votes);
         attempt_failed(turn, message->table, contender, reason_of(message), message->lease);
-        if (message->kind == TN_MESSAGE_REFUSED) { /* H5: to the others its Accept ended its wait */
-            tn__lease_turns_announce(turn, message->table, contender);
-        }
         break;
     }
 }
 
 /* ---- Giving up ------------------------------------------------------------------------------ */
-
-/* Nothing is held or tried any more: wait for the next attempt, or leave the table. */
-static void wait_or_leave(struct tn__lease_turn *turn, uint32_t table,
-                          struct tn__lease_contender *contender, tn_time wake)
-{
-    tn_assert(contender->proposer.lease_deadline == 0);
-    if (contender->wanted != 0) {
-        tn__lease_attempt_wait(turn, table, contender, wake);
-    } else {
-        tn__lease_table_withdraw(tn__lease_table_at(turn->lease, table), contender);
-    }
-}
 
 /* This node has owned the name until now. */
 static void tell_end(struct tn__lease_turn *turn, uint32_t table,
@@ -423,10 +418,11 @@ void tn__lease_give_away(struct tn__lease_turn *turn, uint32_t table,
     /* H4: the giver stands back, also if it asks for the name again. Its own lease is open to its
      * Prepare, which would outbid the heir's attempt. */
     contender->wanted = 0;
-    contender->turn = TN_TURN_NONE;
+    contender->reported = TN__STATUS_ABSENT; /* the heir's Accept reports it */
+    contender->passed_to = 0;
     contender->heir_of = (struct tn_ballot){0};
     contender->stand_back_until = turn->now + 2 * place->options.back_off_ns;
-    tn__lease_attempt_wait(turn, table, contender, turn->now);
+    tn__lease_wait_until(turn, table, contender, turn->now);
 }
 
 /* P6: stop acting as owner, end the attempt in flight, tell the others. */
@@ -439,33 +435,33 @@ static void let_go(struct tn__lease_turn *turn, uint32_t table,
     bool held = proposer->lease_deadline != 0;
     uint64_t token = proposer->token;
     tn_node_id successor = contender->successor;
+    /* H5: an attempt without votes is withdrawn by a hint. A Release would raise the promises (A3),
+     * so that the owner's renewal could be refused. */
+    bool needs_release =
+        held || proposer->phase == TN__LEASE_ACCEPTING || contender->turn == TN_TURN_NONE;
     struct tn_ballot ballots[2];
     uint32_t count = tn__lease_proposer_release(proposer, ballots); /* P6 */
     tn_assert(count <= 2 && (count > 0 || !held));
     tn_assert(!tn__lease_proposer_holds(proposer, turn->now)); /* P6: it stops acting first */
 
-    for (uint32_t i = 0; i < count; i++) {
+    for (uint32_t i = 0; i < count && needs_release; i++) {
         tn__lease_send(turn, table, contender->name, TN_MESSAGE_RELEASE,
                        tn__members_all(lease->members_count), ballots[i])
             ->successor = successor; /* H1 */
     }
+    if (count > 0 && needs_release) {
+        contender->passed_to = successor;
+        contender->passed_counter = ballots[count - 1].counter;
+        contender->retry_at = turn->now + 2 * place->options.back_off_ns; /* H1 */
+    }
     tn__lease_table_place_ending(place, contender);
     if (held) {
+        /* H5: after an attempt a hint follows, because its Release may be taken for one of P7. */
+        contender->reported = successor != 0 ? TN__STATUS_ACTIVE : TN__STATUS_ABSENT;
+        contender->heir_of = (struct tn_ballot){0};
         tell_end(turn, table, contender, successor, ballots[count - 1], token);
     }
-    if (successor != 0) { /* H1: the former owner waits like the others */
-        contender->stand_back_until =
-            tn__larger(contender->stand_back_until, turn->now + 2 * place->options.back_off_ns);
-    }
-    tn_time wake = turn->now + tn__lease_back_off(turn, table, contender);
-    if (successor != 0 && held && contender->wanted == 0) {
-        /* H1: it stays in the table for that time, because the name may be asked for again. */
-        contender->heir_of = (struct tn_ballot){0};
-        contender->stand_back_until = turn->now + 2 * place->options.back_off_ns;
-        tn__lease_attempt_wait(turn, table, contender, wake);
-        return;
-    }
-    wait_or_leave(turn, table, contender, wake);
+    tn__lease_waits_after_release(turn, table, contender);
 }
 
 void tn__lease_give_up(struct tn__lease_turn *turn, uint32_t table,
@@ -501,33 +497,55 @@ static bool is_too_late(const struct tn__lease_turn *turn, uint32_t table,
            proposer->attempt_deadline - turn->now < whole / 4;
 }
 
+/* Has one member refused while the others are silent, and can the attempt end without harm? */
+static bool is_stuck(const struct tn__lease_turn *turn, uint32_t table,
+                     const struct tn__lease_proposer *proposer)
+{
+    return proposer->closed != 0 ||
+           (proposer->refused != 0 && !tn_ballot_is_none(votes_to_release(turn, table, proposer)));
+}
+
+/* P5: no majority has answered. If the attempt began while members were in their restart wait, that
+ * says nothing about them, and only the next attempt counts. */
+static void end_unanswered(struct tn__lease_turn *turn, uint32_t table,
+                           struct tn__lease_contender *contender)
+{
+    tn_time whole = tn__lease_table_at(turn->lease, table)->options.proposer_ns;
+    tn_time votes_from = restart_waits_end(turn, table, contender);
+    bool was_early = votes_from != 0 && contender->proposer.attempt_deadline < votes_from + whole;
+    bool was_in_time = turn->now < contender->proposer.attempt_deadline;
+    abandon_attempt(turn, table, contender);
+    if (!was_early) {
+        attempt_failed(turn, table, contender, TN_REASON_NO_QUORUM, (struct tn_ballot){0});
+    }
+    if (was_early || was_in_time) { /* no member has refused, so there is no duel */
+        tn__lease_wait_until(turn, table, contender, turn->now);
+    }
+}
+
 /* P3: repeat to the silent. P5: give up at t_d, or sooner where that is wiser. */
 static void work_due(struct tn__lease_turn *turn, uint32_t table,
                      struct tn__lease_contender *contender)
 {
     struct tn__lease_proposer *proposer = &contender->proposer;
     tn_assert(proposer->phase != TN__LEASE_IDLE);
-    if (turn->now >= proposer->attempt_deadline) {
-        tn__lease_proposer_abandon(proposer); /* P5: at t_d at the latest */
-        attempt_failed(turn, table, contender, TN_REASON_NO_QUORUM, (struct tn_ballot){0});
+    if (turn->now >= proposer->attempt_deadline) { /* P5: at t_d at the latest */
+        end_unanswered(turn, table, contender);
         return;
     }
-    if (proposer->phase == TN__LEASE_PREPARING && proposer->closed != 0) {
-        /* P5: one member has refused, and the others are silent. Try a higher ballot at once. To
-         * wait for them until t_d would cost a whole lease if a member is down. */
+    if (is_stuck(turn, table, proposer)) {
+        /* P5: to wait for the silent members until t_d would cost a whole lease if one is down. */
         enum tn_reason reason = proposer->hint == 0 ? TN_REASON_OUTBID : TN_REASON_HELD;
-        tn__lease_proposer_abandon(proposer);
+        abandon_attempt(turn, table, contender);
         attempt_failed(turn, table, contender, reason, (struct tn_ballot){0});
         return;
     }
     if (is_too_late(turn, table, proposer)) {
-        tn__lease_proposer_abandon(proposer); /* P5: nobody has refused, so there is no duel */
-        attempt_failed(turn, table, contender, TN_REASON_NO_QUORUM, (struct tn_ballot){0});
-        tn__lease_attempt_wait(turn, table, contender, turn->now);
+        end_unanswered(turn, table, contender);
         return;
     }
     if (proposer->version < turn->lease->change.newest.version) {
-        tn__lease_proposer_abandon(proposer); /* J2: the others have moved on, or will */
+        abandon_attempt(turn, table, contender); /* J2: the others have moved on, or will */
         tn__lease_attempt_start(turn, table, contender);
         return;
     }
@@ -564,10 +582,8 @@ void tn__lease_attempts_due(struct tn__lease_turn *turn, uint32_t table)
            contender->wake <= turn->now) {
         if (contender->place == TN__CONTENDER_LEAVING) {
             let_go(turn, table, contender);
-        } else if (tn__lease_contender_rests(contender)) {
-            tn__lease_table_withdraw(place, contender);
         } else {
-            tn__lease_attempt_start(turn, table, contender);
+            tn__lease_waits_due(turn, table, contender);
         }
     }
 }
@@ -591,9 +607,10 @@ static void lease_lost(struct tn__lease_turn *turn, uint32_t table,
     tn__lease_table_place_ending(place, contender);
     if (contender->place == TN__CONTENDER_LEAVING) {
         tn__lease_proposer_abandon(proposer);
-        wait_or_leave(turn, table, contender, turn->now);
+        contender->passed_to = 0;
+        tn__lease_waits_after_release(turn, table, contender);
     } else if (contender->place == TN__CONTENDER_RENEWING) {
-        tn__lease_attempt_wait(turn, table, contender, turn->now);
+        tn__lease_wait_until(turn, table, contender, turn->now);
     }
 }
 

@@ -2,10 +2,11 @@
  *
  *   lease.c             options, memory, the step that only dispatches, the timer
  *   lease_answers.c     the acceptor's side: Prepare, Accept, Release, and Learn     A1-A4 F1 L1
- *   lease_attempts.c    the proposer's side: start, answers, retry, renewal          P1-P5 H2 H3
+ *   lease_attempts.c    the proposer's side: start, answers, retry, renewal          P1-P7
  *   lease_requests.c    what the embedding program asks for                          P6 H1 H2
  *   lease_refusals.c    whether refusals show an owner                               L2
- *   lease_turns.c       members that wait for one name take turns                    H5
+ *   lease_turns.c       which members want a name, and whose turn is next            H5
+ *   lease_waits.c       when an idle contender starts its next attempt               P5 H1-H3 H7
  *   lease_voters.c      the voters change                                            J1-J10
  *   lease_view.c        who, next, status, counters, check
  *
@@ -63,6 +64,7 @@ struct tn_lease {
     tn_time incident_at[32]; /* by reason: when it was last reported, so that floods are not */
     tn_time vanished_ns;     /* A4: restart wait of tables that are gone; 0: waited out */
     tn_time vanished_end;    /* when it will be */
+    tn_time restart_seen_at; /* A4: when a new process of another member was last seen; 0: never */
     struct tn__lease_member known[TN_MEMBERS_MAX];
     struct tn_lease_counters counters;
     uint64_t tables_at[TN_TABLES_MAX]; /* offsets of the tables from this struct */
@@ -88,10 +90,28 @@ static inline tn_node_id tn__lease_self(const struct tn_lease *lease)
     return lease->members[lease->self];
 }
 
+/* The set that holds the member with this id. It is empty if the id is 0 or no member's. */
+static inline tn_member_set tn__lease_member_of(const struct tn_lease *lease, tn_node_id node)
+{
+    tn_member_set found = 0;
+    for (uint32_t i = 0; i < lease->members_count && node != 0; i++) {
+        found |= lease->members[i] == node ? 1U << i : 0;
+    }
+    return found;
+}
+
+/* J3: may this node begin an attempt? Not before it has executed the record of the version that it
+ * votes in, again after a restart. A member that does not vote lets go of its leases. */
+static inline bool tn__lease_may_attempt(const struct tn_lease *lease)
+{
+    const struct tn__voters *newest = &lease->change.newest;
+    return newest->version >= lease->voter.version && (newest->voters >> lease->self & 1U) != 0;
+}
+
 /* ---- lease.c: putting effects out ---------------------------------------------------------- */
 
-/* Room is kept for what the rest of a full frame may need; work beyond it waits for the next step.
- */
+/* Is there room for the effects of one more piece of due work? The rest waits for the next step.
+ * The items of a frame do not ask: each puts out at most two messages and two notices. */
 bool tn__lease_has_room(const struct tn__lease_turn *turn);
 
 /* A message of `kind` about a name, filled in as far as it follows from the context. */
@@ -137,19 +157,11 @@ void tn__lease_on_answer(struct tn__lease_turn *turn, const struct tn_message *m
 void tn__lease_attempt_start(struct tn__lease_turn *turn, uint32_t table,
                              struct tn__lease_contender *contender);
 
-/* Let an idle contender wait for its next attempt, until `wake` at the earliest. */
-void tn__lease_attempt_wait(struct tn__lease_turn *turn, uint32_t table,
-                            struct tn__lease_contender *contender, tn_time wake);
-
 /* The queues' due work, as far as there is room: resends, abandoned attempts, renewals, retries. */
 void tn__lease_attempts_due(struct tn__lease_turn *turn, uint32_t table);
 
 /* Leases whose deadline has passed, or that were forsaken. */
 void tn__lease_endings_due(struct tn__lease_turn *turn, uint32_t table);
-
-/* A random wait for retries; H3: the less preferred, the longer. */
-tn_time tn__lease_back_off(struct tn__lease_turn *turn, uint32_t table,
-                           const struct tn__lease_contender *contender);
 
 /* P6, H1: give up what is held and what is tried, in favour of `successor` (0: of no member), and
  * tell the others. A lease that is held stays so until `not_before`, or until it runs out, without

@@ -191,6 +191,15 @@ enum tn__lease_outcome tn__lease_proposer_refused(struct tn__lease_proposer *pro
     return TN__LEASE_ABANDONED;
 }
 
+struct tn_ballot tn__lease_proposer_votes_to_release(const struct tn__lease_proposer *proposer,
+                                                     tn_time now)
+{
+    bool renews = tn__lease_proposer_holds(proposer, now);
+    bool inherits = !tn_ballot_is_none(proposer->heir_of);
+    bool releases = proposer->phase == TN__LEASE_ACCEPTING && !renews && !inherits; /* P7 */
+    return releases ? proposer->ballot : (struct tn_ballot){0};
+}
+
 void tn__lease_proposer_disregard(struct tn__lease_proposer *proposer)
 {
     if (proposer->phase != TN__LEASE_IDLE) {

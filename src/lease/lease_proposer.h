@@ -1,6 +1,6 @@
 /* The proposer of one lease name: a rule object, a plain value with pure functions.
  *
- * Rules: P1 to P6, T1, L1 for the owner itself, H4. J3: an attempt names one version of the voters.
+ * Rules: P1 to P7, T1, L1 for the owner itself, H4. J3: an attempt names one version of the voters.
  *
  *            start (P1)            open quorum, now < t_d (P3)
  *     IDLE ------------> PREPARING ---------------------------> ACCEPTING
@@ -114,6 +114,12 @@ enum tn__lease_outcome tn__lease_proposer_refused(struct tn__lease_proposer *pro
 
 /* P5: give the attempt up, keep what is held. */
 void tn__lease_proposer_abandon(struct tn__lease_proposer *proposer);
+
+/* P7: the ballot to release if the attempt in flight fails, or none. An attempt that has sent
+ * Accept may have votes. Those of a renewal or an heir may have replaced a lease that is still in
+ * use. */
+struct tn_ballot tn__lease_proposer_votes_to_release(const struct tn__lease_proposer *proposer,
+                                                     tn_time now);
 
 /* P6, later: the lease will be released, so no answer to the attempt in flight counts any more. Its
  * ballot is kept, because acceptors may hold it: the release names it. */

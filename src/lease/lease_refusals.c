@@ -2,6 +2,7 @@
  * attempt to acquire the lease. See lease_refusals.h. */
 #include "lease/lease_refusals.h"
 
+#include "lease/lease_waits.h"
 #include "lease/quorum.h"
 
 struct tn_ballot tn__lease_announced(const struct tn__lease_turn *turn, uint32_t table,
@@ -67,13 +68,7 @@ bool tn__lease_refusals_confirm(const struct tn__lease_turn *turn, uint32_t tabl
            tn__quorum_reached(refusals->members & voters, voters);
 }
 
-/*
- * Does another node seem to own this lease? If so, the caller starts a Paxos round to confirm it.
- * If winners are configured to announce their leases, only an announcement counts as evidence. A
- * ballot that this node has accepted does not count then: that ballot's round may still be in
- * flight, and the caller's new round would preempt it.
- */
-static bool expects_other_owner(const struct tn__lease_turn *turn, uint32_t table, uint32_t slot)
+bool tn__lease_expects_owner(const struct tn__lease_turn *turn, uint32_t table, uint32_t slot)
 {
     const struct tn__lease_table *names = tn__lease_table_at(turn->lease, table);
     const struct tn__lease_acceptor *acceptor = &tn__lease_table_name(names, slot)->acceptor;
@@ -105,7 +100,7 @@ bool tn__lease_refusals_probe(struct tn__lease_turn *turn, uint32_t table,
                               struct tn__lease_contender *contender)
 {
     if (contender->proposer.lease_deadline != 0 ||
-        !expects_other_owner(turn, table, contender->name)) {
+        !tn__lease_expects_owner(turn, table, contender->name)) {
         return false;
     }
     if ((turn->lease->change.newest.voters & tn__member_bit(turn->lease->self)) == 0) {
@@ -117,9 +112,10 @@ bool tn__lease_refusals_probe(struct tn__lease_turn *turn, uint32_t table,
      * successor can win (H1). Another node seems to have won already, so the delay is not needed.
      */
     contender->stand_back_until = 0;
+    contender->passed_to = 0;
     contender->refusals.is_due = contender->proposer.phase != TN__LEASE_IDLE;
     if (contender->refusals.is_due == 0) {
-        tn__lease_attempt_wait(turn, table, contender, turn->now);
+        tn__lease_wait_until(turn, table, contender, turn->now);
     }
     return true;
 }

@@ -42,6 +42,13 @@ bool tn__lease_refusals_confirm(const struct tn__lease_turn *turn, uint32_t tabl
                                 const struct tn__lease_contender *contender);
 
 /*
+ * Does another node seem to own this lease? If winners announce their leases, only an announcement
+ * counts as evidence. A ballot that this node has accepted does not count then: that ballot's round
+ * may still be in flight, and a new round would preempt it.
+ */
+bool tn__lease_expects_owner(const struct tn__lease_turn *turn, uint32_t table, uint32_t slot);
+
+/*
  * Handle a non-blocking request for a lease that another node seems to hold. The request fails only
  * when a Paxos round confirms that holder, so schedule a round and return true. The round starts at
  * once, or after the round in flight has failed without a confirmation.

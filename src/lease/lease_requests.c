@@ -6,6 +6,7 @@
 #include "lease/lease_machine.h"
 #include "lease/lease_refusals.h"
 #include "lease/lease_turns.h"
+#include "lease/lease_waits.h"
 #include "lease/quorum.h"
 
 static bool request_names_one(const struct tn_request *request)
@@ -36,20 +37,6 @@ static void refuse_full(struct tn__lease_turn *turn, const struct tn_request *re
     }
 }
 
-/* L1: a name that is known to be held is not tried before it may be free. */
-static tn_time known_remaining(const struct tn__lease_turn *turn,
-                               const struct tn__lease_table *table, uint32_t slot,
-                               struct tn_ballot heir_of)
-{
-    const struct tn__lease_acceptor *acceptor = &tn__lease_table_name(table, slot)->acceptor;
-    bool other = tn_ballot_node(acceptor->accepted) != tn__lease_self(turn->lease);
-    if (other && tn__lease_acceptor_is_live(acceptor, turn->now) &&
-        !tn__lease_is_inherited(acceptor->accepted, heir_of)) {
-        return acceptor->deadline - turn->now;
-    }
-    return 0;
-}
-
 /* H4: take the name over, at once. An attempt without this has been refused, or will be. */
 static void inherit(struct tn__lease_turn *turn, const struct tn_request *request,
                     struct tn__lease_contender *contender)
@@ -60,11 +47,12 @@ static void inherit(struct tn__lease_turn *turn, const struct tn_request *reques
     }
     contender->heir_of = request->heir_of;
     contender->stand_back_until = 0;
+    contender->passed_to = 0;
     if (contender->place == TN__CONTENDER_WORKING) {
         tn__lease_proposer_abandon(&contender->proposer);
     }
     if (contender->wanted != 0) {
-        tn__lease_attempt_wait(turn, request->table, contender, turn->now);
+        tn__lease_wait_until(turn, request->table, contender, turn->now);
     }
 }
 
@@ -84,23 +72,13 @@ static void report_vote(struct tn__lease_turn *turn, uint32_t table, uint32_t sl
 static void begin_contending(struct tn__lease_turn *turn, const struct tn_request *request,
                              struct tn__lease_contender *contender)
 {
-    struct tn__lease_table *table = tn__lease_table_at(turn->lease, request->table);
-    uint32_t slot = contender->name;
     if (contender->place != TN__CONTENDER_NOWHERE && contender->place != TN__CONTENDER_WAITING) {
         return;
     }
-    tn_time remaining = known_remaining(turn, table, slot, contender->heir_of);
-    if (remaining == 0 && contender->priority == 0 && turn->now >= contender->stand_back_until &&
-        !tn__lease_turns_is_second(turn, request->table, contender)) {
-        tn__lease_table_place(table, contender, TN__CONTENDER_NOWHERE, 0);
-        tn__lease_attempt_start(turn, request->table, contender);
-        return;
+    tn_time remaining = tn__lease_vote_remaining(turn, request->table, contender);
+    if (!tn__lease_waits_begin(turn, request->table, contender) && remaining != 0) {
+        report_vote(turn, request->table, contender->name, remaining);
     }
-    if (remaining != 0) {
-        report_vote(turn, request->table, slot, remaining);
-    }
-    tn_time wait = remaining + tn__lease_back_off(turn, request->table, contender);
-    tn__lease_attempt_wait(turn, request->table, contender, turn->now + wait);
 }
 
 static void acquire(struct tn__lease_turn *turn, const struct tn_request *request)
@@ -114,14 +92,19 @@ static void acquire(struct tn__lease_turn *turn, const struct tn_request *reques
         return;
     }
     tn_assert(contender->name == slot);
+    uint8_t former_priority = tn__lease_turns_priority(contender);
     contender->priority = request->priority;
+    contender->never_yields = request->never_yields != 0;
     if (!tn_ballot_is_none(request->heir_of)) {
         inherit(turn, request, contender);
     }
     bool was_wanted = contender->wanted != 0;
     contender->wanted = 1;
-    if (request->turn == TN_TURN_WAIT || (request->turn == TN_TURN_TRY && !was_wanted)) {
+    if (request->turn == TN_TURN_WAIT || !was_wanted) {
         contender->turn = (uint8_t)request->turn;
+    }
+    if (tn__lease_turns_priority(contender) != former_priority) {
+        contender->uninformed = UINT16_MAX; /* H7: all waiters must compute the same order */
     }
     if (request->turn == TN_TURN_TRY && tn__lease_refusals_probe(turn, request->table, contender)) {
         return;
@@ -129,10 +112,7 @@ static void acquire(struct tn__lease_turn *turn, const struct tn_request *reques
     if (!was_wanted) { /* else it is tried for or held already, and the attempts go on */
         begin_contending(turn, request, contender);
     }
-    if (request->turn == TN_TURN_WAIT &&
-        (was_wanted || contender->place == TN__CONTENDER_WAITING)) {
-        tn__lease_turns_announce(turn, request->table, contender);
-    }
+    tn__lease_waits_review(turn, request->table, contender);
 }
 
 /* Renew now, so that the next client's holding has a token of its own. */
@@ -147,7 +127,6 @@ static void reopen(struct tn__lease_turn *turn, const struct tn_request *request
         tn__lease_turns_pass(turn, request->table, contender, request->priority, 0)) {
         contender->turn = TN_TURN_WAIT; /* H5: this node waits for its next turn */
         contender->priority = request->priority;
-        tn__lease_turns_announce(turn, request->table, contender);
         return;
     }
     contender->proposer.reopen = 1;
@@ -176,14 +155,13 @@ static void on_named_request(struct tn__lease_turn *turn, const struct tn_reques
         return;
     }
     contender->wanted = request->kind == TN_REQUEST_DROP;
-    contender->turn = TN_TURN_NONE;
-    contender->passed_to = 0;
-    if (request->kind == TN_REQUEST_RELEASE && request->turn == TN_TURN_WAIT) { /* H5 */
-        if (tn__lease_turns_pass(turn, request->table, contender, TN__LEASE_PRIORITY_MAX,
-                                 request->not_before)) {
-            return;
-        }
-        tn__lease_turns_withdraw(turn, request->table, contender);
+    if (request->kind == TN_REQUEST_RELEASE && request->turn == TN_TURN_WAIT && /* H5 */
+        tn__lease_turns_pass(turn, request->table, contender, TN__LEASE_PRIORITY_MAX,
+                             request->not_before)) {
+        return;
+    }
+    if (contender->place == TN__CONTENDER_LEAVING) {
+        contender->passed_to = 0; /* this request names the successor */
     }
     if (contender->wanted != 0) { /* H2: a node that gave up does not start for two leases */
         contender->stand_back_until = turn->now + 2 * table->options.proposer_ns;

@@ -48,6 +48,12 @@ struct tn__lease_spelling *tn__lease_table_spelling(const struct tn__lease_table
     return (struct tn__lease_spelling *)array_at(table, table->spellings_at) + slot;
 }
 
+uint16_t *tn__lease_table_active(const struct tn__lease_table *table, uint32_t slot)
+{
+    tn_assert(slot < table->names_used);
+    return (uint16_t *)array_at(table, table->actives_at) + slot;
+}
+
 struct tn__lease_learner *tn__lease_table_learner(const struct tn__lease_table *table,
                                                   uint32_t slot)
 {
@@ -110,6 +116,7 @@ size_t tn__lease_table_bytes(const struct tn_lease_table_options *options)
     return tn__whole_lines(index_slots(options->names_max) * sizeof(uint32_t)) +
            tn__whole_lines(names * sizeof(struct tn__lease_name)) +
            tn__whole_lines(names * sizeof(struct tn__lease_spelling)) +
+           tn__whole_lines(names * sizeof(uint16_t)) +
            (observes(options) ? tn__whole_lines(names * sizeof(struct tn__lease_learner)) : 0) +
            tn__whole_lines(contenders * sizeof(struct tn__lease_contender)) +
            tn__whole_lines(contenders * sizeof(struct tn__heap_entry)) +
@@ -138,6 +145,7 @@ void tn__lease_table_init(struct tn__lease_table *table, void *arrays,
     table->index_at = take_room(table, &at, ((size_t)table->index_mask + 1) * sizeof(uint32_t));
     table->names_at = take_room(table, &at, names * sizeof(struct tn__lease_name));
     table->spellings_at = take_room(table, &at, names * sizeof(struct tn__lease_spelling));
+    table->actives_at = take_room(table, &at, names * sizeof(uint16_t));
     if (observes(options)) {
         table->learners_at = take_room(table, &at, names * sizeof(struct tn__lease_learner));
     }
@@ -241,6 +249,7 @@ uint32_t tn__lease_table_add(struct tn__lease_table *table, struct tn__lease_key
     struct tn__lease_spelling *spelling = tn__lease_table_spelling(table, slot);
     *spelling = (struct tn__lease_spelling){.bytes_count = (uint8_t)key.bytes_count};
     memcpy(spelling->bytes, key.bytes, key.bytes_count); /* and zeros behind: it is copied whole */
+    *tn__lease_table_active(table, slot) = 0;
     index_insert(table, slot, key.hash);
     table->names_count++;
     tn__index_list_append(&table->ages, age_links(table), slot);

@@ -7,6 +7,7 @@
  *   index       u32 open addressing, at most half full, linear probing     name -> slot
  *   names       one cache line each: acceptor object, age link, contender    hot
  *   spellings   the names themselves                                       cold
+ *   actives     the other members that attempt or own each name (H5)       warm
  *   learners    hints, only where the table observes                       warm
  *   contenders  proposer records, only for names this node wants or owns
  *
@@ -15,7 +16,7 @@
  *                    queue for each length of the wait, so that each is in order
  *          renewals  contenders that hold and idle: renewal start          P1 again
  *          endings   contenders that hold: lease_deadline                  lost
- *          waiting   heap: contenders backing off until a jittered time    P5's retry
+ *          waiting   heap: contenders that wait for a review or a timer    P5, H7
  *                    and those that let go of their lease at a set time    P6
  *
  * Invariants (tn__lease_table_check)
@@ -47,6 +48,7 @@ struct tn__lease_name {
 };
 
 _Static_assert(sizeof(struct tn__lease_name) == 64, "a name's hot record is one cache line");
+_Static_assert(TN_MEMBERS_MAX <= 16, "a set of members fits 16 bits");
 
 struct tn__lease_spelling {
     uint8_t bytes_count; /* 0: the slot is free */
@@ -73,11 +75,17 @@ struct tn__lease_refusals {
     uint32_t is_due; /* 1: a try has come during the attempt, and needs the next one at once */
 };
 
+/* H5: a member's interest in a name (lease_turns.h). */
+enum tn__contender_status { TN__STATUS_ABSENT = 0, TN__STATUS_WAITING, TN__STATUS_ACTIVE };
+
 struct tn__lease_contender {
     struct tn__lease_proposer proposer;
     tn_time wake;             /* key in its queue */
+    tn_time retry_at;         /* P5, WAITING: when it starts if no message lets it start sooner */
+    tn_time retrying_since;   /* H7: the first failure of a series of retries; 0: there is none */
     tn_time stand_back_until; /* H1, H2: no attempt before */
     tn_time handed_over;      /* H3: when it last yielded to a preferred node; 0: never */
+    uint64_t passed_counter;  /* H1, with `passed_to`: of the lease that was handed over */
     uint64_t epoch;           /* M1: of the latest tenure; 0: it has opened none */
     struct tn_ballot heir_of; /* H4: whose leases its attempts take over; none */
     struct tn__link queue;    /* in work, renewals or the free list */
@@ -86,7 +94,8 @@ struct tn__lease_contender {
     tn_member_set waiting; /* H5: the other members that wait for the name */
     uint32_t name;         /* slot */
     tn_node_id successor;  /* H1, LEAVING: the node that the release will name; 0: none */
-    tn_node_id passed_to;  /* H5: the node whose release ends the stand-back; 0: none */
+    tn_node_id passed_to;  /* H1: the successor of a hand-over that has not ended; 0: none */
+    uint16_t uninformed;   /* H5: the members that may not know that this node waits */
     uint8_t place;         /* enum tn__contender_place */
     uint8_t wanted;
     uint8_t priority; /* H3 */
@@ -94,13 +103,17 @@ struct tn__lease_contender {
     uint8_t ends;     /* 1: in endings */
     uint8_t resends;  /* of the phase in flight, at most TN__RESEND_LEVELS - 1: which work queue */
     uint8_t held;     /* 1: the last attempt found the lease of another node */
-    uint8_t turn;     /* H5: enum tn_turn; TN_TURN_NONE while it is not wanted */
+    uint8_t turn;     /* H5: enum tn_turn */
+    uint8_t reported; /* H5: enum tn__contender_status, as the other members know it */
+    uint8_t is_successor; /* H1, 1: it was named as the successor, and has sent no Accept since */
+    uint8_t never_yields; /* H3, 1: it keeps the name from a preferred member */
+    uint8_t retries; /* H7: attempts that failed without a known rival since the last Release */
     uint8_t priorities[TN_MEMBERS_MAX]; /* H5: of each member in `waiting`, by place */
-    uint8_t reserved[5];
+    uint8_t reserved[7];
 };
 
-/* H1: the node has handed the name over and does not want it. The contender only keeps the time
- * until which the node stands back. */
+/* H1: the node has handed the name over and does not want it. The contender stays for two
+ * back-offs, to end the hand-over and to keep the set of waiters. */
 static inline bool tn__lease_contender_rests(const struct tn__lease_contender *contender)
 {
     return contender->wanted == 0 && contender->place == TN__CONTENDER_WAITING;
@@ -118,6 +131,7 @@ struct tn__lease_table {
     uint64_t index_at; /* offsets of the arrays from this struct */
     uint64_t names_at;
     uint64_t spellings_at;
+    uint64_t actives_at;
     uint64_t learners_at; /* 0: the table does not observe */
     uint64_t contenders_at;
     uint64_t waiting_at;
@@ -200,6 +214,8 @@ void tn__lease_table_place_ending(struct tn__lease_table *table,
 struct tn__lease_name *tn__lease_table_name(const struct tn__lease_table *table, uint32_t slot);
 struct tn__lease_spelling *tn__lease_table_spelling(const struct tn__lease_table *table,
                                                     uint32_t slot);
+/* H5: the set of the other members that are active for the name (lease_turns.h). */
+uint16_t *tn__lease_table_active(const struct tn__lease_table *table, uint32_t slot);
 /* NULL where the table does not observe. */
 struct tn__lease_learner *tn__lease_table_learner(const struct tn__lease_table *table,
                                                   uint32_t slot);

@@ -1,6 +1,7 @@
-/* Round-robin among the members that wait for a lease: see lease_turns.h. */
+/* The status of the members that contend for a name: see lease_turns.h. */
 #include "lease/lease_turns.h"
 
+#include "base/assert.h"
 #include "lease/quorum.h"
 
 bool tn__lease_turns_is_hint(const struct tn_message *message)
@@ -9,9 +10,12 @@ bool tn__lease_turns_is_hint(const struct tn_message *message)
            message->ballot.counter == tn_ballot_node(message->ballot);
 }
 
-static tn_member_set hint_receivers(const struct tn_lease *lease)
+/* ---- This node's status ---------------------------------------------------------------------- */
+
+uint8_t tn__lease_turns_priority(const struct tn__lease_contender *contender)
 {
-    return tn__members_all(lease->members_count) & ~tn__member_bit(lease->self);
+    /* H3: no owner yields to a node that is gone after one refusal. */
+    return contender->turn == TN_TURN_TRY ? TN__LEASE_PRIORITY_MAX : contender->priority;
 }
 
 static struct tn_message *send_hint(struct tn__lease_turn *turn, uint32_t table, uint32_t slot,
@@ -22,103 +26,119 @@ static struct tn_message *send_hint(struct tn__lease_turn *turn, uint32_t table,
     return tn__lease_send(turn, table, slot, kind, to, ballot);
 }
 
-/*
- * Report to the members in `to` that this node waits for the lease of `contender`. The report is a
- * hint: a Prepare with a ballot below all real ones, which starts no Paxos round. The hint is
- * dropped if the output buffer is full, because the next real Prepare has the same effect.
- */
-static void announce_to(struct tn__lease_turn *turn, uint32_t table,
-                        const struct tn__lease_contender *contender, tn_member_set to)
+void tn__lease_turns_report(struct tn__lease_turn *turn, uint32_t table,
+                            struct tn__lease_contender *contender)
 {
-    const struct tn__lease_table *names = tn__lease_table_at(turn->lease, table);
-    tn_member_set self = tn__member_bit(turn->lease->self);
-    if (to == 0 || contender->turn != TN_TURN_WAIT || contender->proposer.lease_deadline != 0 ||
-        (turn->lease->change.newest.voters & self) == 0 || !tn__lease_has_room(turn)) {
+    const struct tn_lease *lease = turn->lease;
+    tn_assert(contender->proposer.phase == TN__LEASE_IDLE);
+    tn_assert(contender->proposer.lease_deadline == 0);
+    if (contender->turn == TN_TURN_NONE || contender->passed_to != 0) {
         return;
     }
-    struct tn_message *hint = send_hint(turn, table, contender->name, TN_MESSAGE_PREPARE, to);
-    hint->priority = contender->priority;
-    hint->durations = names->durations;
-    hint->remaining = tn__lease_named_time(turn, table, turn->now + names->options.proposer_ns);
-}
-
-void tn__lease_turns_announce(struct tn__lease_turn *turn, uint32_t table,
-                              const struct tn__lease_contender *contender)
-{
-    announce_to(turn, table, contender, hint_receivers(turn->lease));
-}
-
-bool tn__lease_turns_is_second(const struct tn__lease_turn *turn, uint32_t table,
-                               const struct tn__lease_contender *contender)
-{
-    const struct tn__lease_table *names = tn__lease_table_at(turn->lease, table);
-    const struct tn__lease_name *name = tn__lease_table_name(names, contender->name);
-    struct tn_ballot promised = name->acceptor.promised;
-    /* Does the promised ballot come from a Prepare? A Release message also raises that ballot, to
-     * block a late Accept (A3), but sets its restart_word to UINT64_MAX. */
-    bool is_attempt = promised.restart_word != UINT64_MAX &&
-                      /* Promises start at `floor` (F2), so only a higher one proves a Prepare. */
-                      tn_ballot_compare(promised, turn->lease->floor) > 0;
-    bool is_recent =
-        turn->now + names->options.acceptor_ns < name->kept_until + names->options.back_off_ns;
-    return contender->turn == TN_TURN_WAIT && tn_ballot_is_none(contender->heir_of) && is_attempt &&
-           is_recent && tn_ballot_node(promised) != tn__lease_self(turn->lease);
-}
-
-void tn__lease_turns_withdraw(struct tn__lease_turn *turn, uint32_t table,
-                              const struct tn__lease_contender *contender)
-{
-    tn_member_set to = hint_receivers(turn->lease);
-    if (to != 0 && contender->proposer.phase == TN__LEASE_IDLE &&
-        contender->proposer.lease_deadline == 0) {
+    bool waits = contender->wanted != 0 && tn__lease_may_attempt(lease) &&
+                 turn->now >= contender->stand_back_until;
+    enum tn__contender_status status = waits ? TN__STATUS_WAITING : TN__STATUS_ABSENT;
+    tn_member_set to = tn__members_all(lease->members_count) & ~tn__member_bit(lease->self);
+    if (status == contender->reported) {
+        to &= waits ? contender->uninformed : 0;
+    }
+    contender->reported = (uint8_t)status;
+    contender->uninformed = 0;
+    if (to != 0 && waits) {
+        const struct tn__lease_table *names = tn__lease_table_at(lease, table);
+        struct tn_message *hint = send_hint(turn, table, contender->name, TN_MESSAGE_PREPARE, to);
+        hint->priority = tn__lease_turns_priority(contender);
+        hint->durations = names->durations;
+        hint->remaining = tn__lease_named_time(turn, table, turn->now + names->options.proposer_ns);
+    } else if (to != 0) {
         (void)send_hint(turn, table, contender->name, TN_MESSAGE_RELEASE, to);
     }
 }
 
-/*
- * Handle a Release from the member to which this node has handed the lease. This node may compete
- * for the lease again at once, unless the Release names a third member as the successor.
- */
-static void end_stand_back(const struct tn__lease_turn *turn, const struct tn_message *release,
+/* ---- The status of the others ---------------------------------------------------------------- */
+
+static void note_activity(const struct tn__lease_turn *turn, const struct tn_message *message,
+                          uint16_t *active)
+{
+    bool is_active = message->kind == TN_MESSAGE_RELEASE ? message->successor != 0
+                                                         : !tn__lease_turns_is_hint(message);
+    tn_member_set sender = tn__member_bit(turn->event->from);
+    tn_member_set members = is_active ? *active | sender : *active & ~sender;
+    if (message->kind == TN_MESSAGE_ACCEPT && !tn_ballot_is_none(message->lease)) {
+        /* H4: the former owner sends no Release, so its heir reports for it. */
+        members &= ~tn__lease_member_of(turn->lease, tn_ballot_node(message->lease)) | sender;
+    }
+    *active = (uint16_t)members;
+}
+
+static void note_waiter(const struct tn__lease_turn *turn, const struct tn_message *message,
+                        const struct tn__lease_name *name, struct tn__lease_contender *contender)
+{
+    tn_member_set sender = tn__member_bit(turn->event->from);
+    if (message->kind == TN_MESSAGE_RELEASE || message->kind == TN_MESSAGE_LEARN) {
+        contender->waiting &= ~sender;
+    }
+    if (message->kind != TN_MESSAGE_PREPARE) {
+        return; /* the sender of an Accept may still lose, and keeps its turn */
+    }
+    bool renews = tn__lease_acceptor_is_live(&name->acceptor, turn->now) &&
+                  tn_ballot_same_owner(name->acceptor.accepted, message->ballot) &&
+                  !tn__lease_turns_is_hint(message);
+    if (!renews) {
+        contender->uninformed |= (uint16_t)(sender & ~contender->waiting);
+    }
+    contender->waiting |= sender;
+    contender->priorities[turn->event->from] = message->priority;
+}
+
+/* H1: a hand-over ends when a member asks for votes after it, or when the successor withdraws.
+ * Messages of earlier attempts may still arrive, and have lower ballots. */
+static void note_successor(const struct tn__lease_turn *turn, const struct tn_message *message,
                            struct tn__lease_contender *contender)
 {
-    if (contender->passed_to != turn->lease->members[turn->event->from]) {
-        return;
-    }
-    contender->passed_to = 0;
-    if (release->successor == 0 || release->successor == tn__lease_self(turn->lease)) {
-        contender->stand_back_until = 0;
+    bool is_later = message->ballot.counter > contender->passed_counter;
+    bool withdraws = contender->passed_to == turn->lease->members[turn->event->from] &&
+                     message->kind == TN_MESSAGE_RELEASE &&
+                     (is_later || tn__lease_turns_is_hint(message));
+    if (contender->place == TN__CONTENDER_LEAVING) { /* P6: the Release has not left yet */
+        contender->successor = withdraws ? 0 : contender->successor;
+    } else if (withdraws || (message->kind == TN_MESSAGE_ACCEPT && is_later)) {
+        contender->passed_to = 0;
     }
 }
 
-void tn__lease_turns_note(struct tn__lease_turn *turn, const struct tn_message *message,
-                          uint32_t slot)
+struct tn__lease_contender *tn__lease_turns_note(struct tn__lease_turn *turn,
+                                                 const struct tn_message *message, uint32_t slot)
 {
-    const struct tn_lease *lease = turn->lease;
-    const struct tn__lease_table *names = tn__lease_table_at(lease, message->table);
+    if (turn->event->from == turn->lease->self) {
+        return NULL;
+    }
+    const struct tn__lease_table *names = tn__lease_table_at(turn->lease, message->table);
+    note_activity(turn, message, tn__lease_table_active(names, slot));
     const struct tn__lease_name *name = tn__lease_table_name(names, slot);
     struct tn__lease_contender *contender = tn__lease_table_contender(names, name);
-    tn_member_set sender = tn__member_bit(turn->event->from);
-    if (contender == NULL || turn->event->from == lease->self) {
-        return;
+    if (contender != NULL) {
+        note_waiter(turn, message, name, contender);
+        note_successor(turn, message, contender);
     }
-    if (message->kind == TN_MESSAGE_PREPARE) {
-        bool renews = tn__lease_acceptor_is_live(&name->acceptor, turn->now) &&
-                      tn_ballot_same_owner(name->acceptor.accepted, message->ballot);
-        announce_to(turn, message->table, contender, renews ? 0 : sender & ~contender->waiting);
-        contender->waiting |= sender;
-        contender->priorities[turn->event->from] = message->priority;
-        return;
-    }
-    contender->waiting &= ~sender;
-    if (message->kind == TN_MESSAGE_RELEASE) {
-        for (uint32_t i = 0; i < lease->members_count; i++) {
-            if (message->successor == lease->members[i]) {
-                contender->waiting &= ~tn__member_bit(i);
-            }
+    return contender;
+}
+
+/* ---- Whose turn it is ------------------------------------------------------------------------ */
+
+tn_member_set tn__lease_turns_ahead(const struct tn_lease *lease,
+                                    const struct tn__lease_contender *contender)
+{
+    tn_member_set waiting = contender->waiting & lease->change.newest.voters;
+    tn_member_set ahead = 0;
+    uint8_t own = tn__lease_turns_priority(contender);
+    for (uint32_t i = 0; i < lease->members_count && waiting != 0; i++) {
+        uint8_t other = contender->priorities[i];
+        if (other < own || (other == own && lease->members[i] > tn__lease_self(lease))) {
+            ahead |= tn__member_bit(i);
         }
-        end_stand_back(turn, message, contender);
     }
+    return ahead & waiting;
 }
 
 /*
@@ -153,8 +173,8 @@ bool tn__lease_turns_pass(struct tn__lease_turn *turn, uint32_t table,
         !tn__lease_proposer_holds(&contender->proposer, turn->now)) {
         return false;
     }
-    contender->waiting &= ~tn__member_bit(next);
     contender->passed_to = lease->members[next];
+    contender->passed_counter = contender->proposer.active.counter;
     tn__lease_give_up(turn, table, contender, lease->members[next], not_before);
     return true;
 }

@@ -15,6 +15,7 @@
 #include "base/assert.h"
 #include "base/numbers.h"
 #include "lease/lease_machine.h"
+#include "lease/lease_waits.h"
 #include "lease/quorum.h"
 
 /* A report is about no name. */
@@ -51,10 +52,11 @@ static void forget_place(struct tn__lease_turn *turn, uint32_t place)
         for (uint32_t slot = 0; slot < table->names_used; slot++) {
             struct tn__lease_contender *contender =
                 tn__lease_table_contender(table, tn__lease_table_name(table, slot));
+            *tn__lease_table_active(table, slot) &= (uint16_t)~tn__member_bit(place);
             if (contender != NULL && contender->place == TN__CONTENDER_WORKING &&
                 (contender->proposer.voters & tn__member_bit(place)) != 0) {
                 tn__lease_proposer_abandon(&contender->proposer);
-                tn__lease_attempt_wait(turn, i, contender, turn->now);
+                tn__lease_wait_until(turn, i, contender, turn->now);
             }
         }
     }

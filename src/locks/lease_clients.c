@@ -408,7 +408,6 @@ void tn__lease_clients_check(const struct tn__lease_clients *clients, tn_time no
         tn_assert(held || name->waiting > 0);                 /* 2 */
         tn_assert(name->ending == TN__CLIENT_OK || held);     /* C6 */
         tn_assert(name->phase != TN__CLIENTS_REOPENING || name->node_deadline != 0);
-        tn_assert(!held || name->priority == 0); /* C5 */
         tn_assert(tn__clients_find_name(clients, name->table, name->name, name->name_bytes) == i);
         if (held) {
             check_holder(clients, name, i);

@@ -5,7 +5,7 @@
  *
  *              first client: ACQUIRE               OPENED
  *     (unused) ---------------------> ASKED ------------------> HELD <-----------+
- *        ^                             ^  | priority > 0, or     |               |
+ *        ^                             ^  |                      |               |
  *        |                             |  | little time: REOPEN  | holder ends,  | REOPENED
  *        |                        LOST |  v                      v queue: REOPEN |
  *        |                             +--------------------- REOPENING ---------+
@@ -21,7 +21,7 @@
  *   C4  Each lock has a token of its own: that of the activation that was asked for after the
  *       client was chosen (OPENED or REOPENED). So the tokens of a name rise strictly.
  *   C5  While a client holds a name, the machine must not hand it over by itself (H3). A priority
- *       is for competing only, and is pinned to the best before the name is granted.
+ *       is for competing only, so each request to the machine has `never_yields`.
  *   C6  An operator ends a lock by a hand-over (H1) or by force: it can't be renewed any more, and
  *       the name goes on when the holder releases it or when its time is over.
  *   C7  A lock belongs to one client. For every other client its id is an unknown one.
@@ -76,7 +76,7 @@
 #define TN__CLIENT_TTL_NS_MIN (10 * TN_MILLISECOND)
 #define TN__CLIENT_TTL_NS_MAX (86400 * TN_SECOND)
 
-/* C10: attempts that collide block a name for one lease time, and seldom collide again. */
+/* C10: after a fault, the votes of a failed attempt can block a name for one lease time. */
 #define TN__CLIENT_TRY_LEASES 6U
 
 #define TN__CLIENT_PRIORITIES 16U

@@ -199,7 +199,7 @@ enum tn__client_verdict tn__lease_clients_take(struct tn__lease_clients *clients
     tn__clients_end_at(clients, added, holder->told);
     name->holder = added;
     name->phase = TN__CLIENTS_HELD;
-    name->priority = 0; /* C5 */
+    name->priority = 0; /* H3: the heir starts at once */
     clients->status.holding++;
     clients->status.taken++;
     tn__clients_end_tries(&turn, slot, TN__CLIENT_HELD, 0, holder->told - turn.now);

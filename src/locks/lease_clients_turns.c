@@ -59,6 +59,7 @@ struct tn_request *tn__clients_request(struct tn__clients_turn *turn,
         .kind = (uint8_t)kind, .table = name->table, .name_bytes = name->name_bytes};
     if (kind == TN_REQUEST_ACQUIRE) {
         asked->priority = name->priority;
+        asked->never_yields = 1; /* C5 */
         asked->turn = name->trying > 0 && name->patient == 0 ? TN_TURN_TRY : TN_TURN_WAIT;
     }
     memcpy(asked->name, name->name, name->name_bytes);
@@ -140,7 +141,7 @@ static void grant_to_next(struct tn__clients_turn *turn, uint32_t slot)
 {
     struct tn__clients_name *name = tn__clients_name(turn->clients, slot);
     tn_assert(name->holder == TN__NO_CLIENT && name->waiting > 0);
-    tn_assert(name->node_deadline != 0 && name->priority == 0); /* C5 */
+    tn_assert(name->node_deadline != 0);
     uint32_t next = tn__index_list_first(&name->queue);
     struct tn__client *client = tn__clients_client(turn->clients, next);
     tn__clients_dequeue(turn, name, next);
@@ -310,13 +311,6 @@ static void name_activated(struct tn__clients_turn *turn, uint32_t slot,
         tn__clients_own(turn, name);
         return;
     }
-    if (name->priority != 0) { /* C5: pin it before anybody is told that it holds */
-        name->priority = 0;
-        name->phase = TN__CLIENTS_REOPENING;
-        tn__clients_request(turn, name, TN_REQUEST_ACQUIRE);
-        tn__clients_request(turn, name, TN_REQUEST_REOPEN);
-        return;
-    }
     /* C3: an attempt that took long leaves little of its lease. A holder with so little time would
      * lose its lock by the first short fault, so renew first. Only once for each client, as a slow
      * network may never leave more. */
@@ -390,7 +384,7 @@ static void confirm_owner(struct tn__clients_turn *turn, const struct tn__client
     }
 }
 
-/* C11: the name has gone to another member, so the queue competes with its own priority again. */
+/* C11: the name has gone to another member, so the queue competes with its best priority. */
 static void compete_again(struct tn__clients_turn *turn, struct tn__clients_name *name)
 {
     if (name->phase == TN__CLIENTS_ASKED && name->priority != best_priority(name)) {

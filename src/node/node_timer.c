@@ -93,12 +93,13 @@ void tn__node_timer_close(struct tn_node *node)
     }
 }
 
-/* The machine's deadline as the slack moves it. */
+/* The machine's deadline as the slack moves it. The deadline 0 is work that a step had no room
+ * for. */
 static tn_time machine_due(const struct tn_node *node)
 {
     tn_time deadline = tn__replica_lease_deadline(node->replica);
     tn_time earliest = node->timer_ran_at + node->slack;
-    if (node->timer_more || deadline >= earliest) {
+    if (node->timer_more || deadline == 0 || deadline >= earliest) {
         return deadline;
     }
     return earliest;

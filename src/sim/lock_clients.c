@@ -28,6 +28,7 @@ struct client {
     enum state state;
     uint32_t process;
     uint32_t name;
+    uint8_t priority;
     uint32_t rate_ppm;
     uint32_t calls; /* acquires so far: an answer to an earlier one is not for this one */
     uint64_t word;  /* of the run that it has asked */
@@ -232,7 +233,6 @@ static void ask(struct tn__lock_clients *clients, struct client *client, tn_time
     client->state = WAITING;
     uint64_t secret = tn__random_next(&clients->random);
     client->request = is_new ? secret | 1 : client->request;
-    bool has_priority = is_new && client->name != SCRIPTED && below(clients, 5) == 0;
     struct tn__client_acquire call = {
         .cookie = (uint64_t)client->calls * TN_LOCK_CLIENTS_MAX + number,
         .now = tn__world_local(world, process),
@@ -241,7 +241,7 @@ static void ask(struct tn__lock_clients *clients, struct client *client, tn_time
         .secret = {.high = number + 1, .low = secret},
         .client = number + 1,
         .request = client->request,
-        .priority = has_priority ? (uint8_t)below(clients, 3) : 0,
+        .priority = is_new ? client->priority : 0,
         .name_bytes = 1,
         .client_bytes = 1,
         .request_bytes = sizeof(client->request),
@@ -342,6 +342,7 @@ static void do_next(struct tn__lock_clients *clients, struct client *client)
         if (tn__world_runs(world, client->process)) {
             client->name = (uint32_t)below(clients, clients->options.names_count);
             client->until = client->token = 0;
+            client->priority = below(clients, 5) == 0 ? (uint8_t)below(clients, 3) : 0;
             tn_time wait = below(clients, 4) == 0 ? 0 : 1 + below(clients, 4 * lease);
             bool is_long = below(clients, 2) == 0;
             ask(clients, client, wait,
@@ -435,18 +436,20 @@ void tn__lock_clients_listen(struct tn__lock_clients *clients,
     clients->listener = *listener;
 }
 
-void tn__lock_clients_acquire(struct tn__lock_clients *clients, uint32_t number, uint32_t process,
-                              tn_time wait_ns, tn_time ttl_ns)
+void tn__lock_clients_acquire(struct tn__lock_clients *clients, uint32_t number,
+                              const struct tn__lock_request *request)
 {
+    uint32_t process = request->process;
     tn_assert(clients->is_stopped && clients->listener.answered != NULL &&
               number < TN_LOCK_CLIENTS_MAX);
     struct client *client = &clients->clients[number];
     client->process = process;
     client->name = SCRIPTED;
+    client->priority = request->priority;
     client->until = client->token = 0;
     tn__lease_clients_use_time(clients->desks[process].queue, 0,
                                clients->world->processes[process].replica->lease_ns[0]);
-    ask(clients, client, wait_ns, ttl_ns);
+    ask(clients, client, request->wait_ns, request->ttl_ns);
 }
 
 void tn__lock_clients_leave(struct tn__lock_clients *clients, uint32_t number)

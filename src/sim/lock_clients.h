@@ -54,9 +54,15 @@ struct tn__lock_listener {
 void tn__lock_clients_listen(struct tn__lock_clients *clients,
                              const struct tn__lock_listener *listener);
 
-/* The client asks a process that runs. wait_ns 0: it tries once. */
-void tn__lock_clients_acquire(struct tn__lock_clients *clients, uint32_t client, uint32_t process,
-                              tn_time wait_ns, tn_time ttl_ns);
+struct tn__lock_request {
+    uint32_t process; /* it must run */
+    uint8_t priority;
+    tn_time wait_ns; /* 0: the client tries once */
+    tn_time ttl_ns;
+};
+
+void tn__lock_clients_acquire(struct tn__lock_clients *clients, uint32_t client,
+                              const struct tn__lock_request *request);
 
 /* The client releases its lock, or gives up its wait. */
 void tn__lock_clients_leave(struct tn__lock_clients *clients, uint32_t client);

@@ -10,6 +10,7 @@
 
 #define ENTRANTS_MAX 6U
 #define TURNS_EACH 3U
+#define CHURN_STEPS 40U
 
 /* Time limits, in lease durations: for the answer to a try-lock, and for a waiter to get the lock.
  * Before a member grants a lock to its client, a majority must vote to lease the lock to that
@@ -27,6 +28,7 @@
 struct entrant {
     uint32_t process;
     uint32_t turns; /* locks that it was granted in this trial */
+    uint8_t priority;
     bool is_waiting;
     bool is_holding;
     /* The client has lost the lock, because the member that serves it could not renew the lease by
@@ -52,6 +54,8 @@ struct tn__lock_trials {
     uint32_t entrants_count;
     /* When a member first got the lock's lease in this test; TN_TIME_NEVER: none has. */
     tn_time won;
+    /* Since when a client has waited while no client holds the lock; TN_TIME_NEVER: not now. */
+    tn_time free_since;
     tn_time hold_ns;  /* how long a client holds the lock */
     tn_time think_ns; /* between a release and the next request */
     bool repeats;     /* the clients release the lock after hold_ns, and request it again */
@@ -77,6 +81,36 @@ static void run_until(struct tn__lock_trials *trials, trial_condition *is_over, 
     }
 }
 
+/* Whether a member may give up too early when it collects a majority's votes for a lock. It aborts
+ * an attempt after resend_ns if one voter has refused and the others have not replied (P5). A voter
+ * refuses until its earlier vote for another member expires. So if resend_ns is below three message
+ * delays (a round trip plus a margin), that one voter can make every attempt fail. Meanwhile the
+ * member can neither get nor renew the lock. */
+static bool do_attempts_end_early(const struct tn__lock_trials *trials)
+{
+    return trials->world->options.lease.tables[0].resend_ns < 3 * trials->options.delay_ns;
+}
+
+/* Check lock.prompt. Call this after each change of a client's state. */
+static void judge_promptness(struct tn__lock_trials *trials)
+{
+    bool is_wanted = false;
+    bool is_held = false;
+    for (uint32_t i = 0; i < trials->entrants_count; i++) {
+        is_wanted = is_wanted || trials->entrants[i].is_waiting;
+        is_held = is_held || trials->entrants[i].is_holding;
+    }
+    tn_time now = trials->world->now;
+    tn_time since = tn__smaller(trials->free_since, now);
+    trials->free_since = is_wanted && !is_held ? since : TN_TIME_NEVER;
+    tn_time delay = trials->options.delay_ns + trials->options.step_ns;
+    if (now - since > TN_LOCK_FREE_DELAYS_MAX * delay && !do_attempts_end_early(trials)) {
+        tn__world_object(trials->world, TN_WORLD_NONE, "lock.prompt",
+                         "a name is free for %u message delays while a client waits for it",
+                         (uint32_t)((now - since) / delay));
+    }
+}
+
 /* ---- Clients --------------------------------------------------------------------------------- */
 
 static void acquire(struct tn__lock_trials *trials, uint32_t number, tn_time wait_ns)
@@ -84,8 +118,13 @@ static void acquire(struct tn__lock_trials *trials, uint32_t number, tn_time wai
     struct entrant *entrant = &trials->entrants[number];
     entrant->is_waiting = true;
     entrant->asked = trials->world->now;
-    tn__lock_clients_acquire(trials->clients, number, entrant->process, wait_ns,
-                             2ULL * TURN_LEASES * trials->options.lease_ns);
+    judge_promptness(trials);
+    const struct tn__lock_request request = {.process = entrant->process,
+                                             .priority = entrant->priority,
+                                             .wait_ns = wait_ns,
+                                             .ttl_ns =
+                                                 2ULL * TURN_LEASES * trials->options.lease_ns};
+    tn__lock_clients_acquire(trials->clients, number, &request);
 }
 
 static void leave(struct tn__lock_trials *trials, uint32_t number)
@@ -93,6 +132,10 @@ static void leave(struct tn__lock_trials *trials, uint32_t number)
     struct entrant *entrant = &trials->entrants[number];
     if (entrant->is_waiting || entrant->is_holding) {
         entrant->is_waiting = entrant->is_holding = false;
+        judge_promptness(trials);
+        if (trials->free_since != TN_TIME_NEVER) { /* the lock may have been on its way to it */
+            trials->free_since = trials->world->now;
+        }
         tn__lock_clients_leave(trials->clients, number);
     }
 }
@@ -113,16 +156,6 @@ static void end_turn(void *context, uint64_t number)
         tn__world_wake(trials->world, trials->world->now + trials->think_ns, ask_again, trials,
                        number);
     }
-}
-
-/* Whether a member may give up too early when it collects a majority's votes for a lock. It aborts
- * an attempt after resend_ns if one voter has refused and the others have not replied (P5). A voter
- * refuses until its earlier vote for another member expires. So if resend_ns is below three message
- * delays (a round trip plus a margin), that one voter can make every attempt fail. Meanwhile the
- * member can neither get nor renew the lock. */
-static bool do_attempts_end_early(const struct tn__lock_trials *trials)
-{
-    return trials->world->options.lease.tables[0].resend_ns < 3 * trials->options.delay_ns;
 }
 
 /* Check fairness after the member `process` has granted the lock to one of its clients. Each client
@@ -162,6 +195,7 @@ static void take_answer(void *context, uint32_t number, const struct tn__client_
     entrant->turns += entrant->is_holding;
     entrant->verdict = (enum tn__client_verdict)answer->verdict;
     entrant->answered = trials->world->now;
+    judge_promptness(trials);
     if (entrant->is_holding && trials->repeats) {
         judge_turn(trials, entrant->process);
         tn__world_wake(trials->world, trials->world->now + trials->hold_ns, end_turn, trials,
@@ -358,6 +392,41 @@ void tn__lock_trials_queue(struct tn__lock_trials *trials)
     run_for(trials, trials->hold_ns + trials->think_ns); /* let the clients' timers fire */
 }
 
+/* An idle client makes a request, a holder releases the lock, and a waiter may give up. */
+static void churn_once(struct tn__lock_trials *trials, uint32_t number, bool has_priorities)
+{
+    struct entrant *entrant = &trials->entrants[number];
+    if (entrant->is_holding || (entrant->is_waiting && draw(trials, 2) == 0)) {
+        leave(trials, number);
+    } else if (!entrant->is_waiting) {
+        entrant->process = trials->voters[draw(trials, trials->voters_count)];
+        entrant->priority = has_priorities ? (uint8_t)draw(trials, 3) : 0;
+        acquire(trials, number, draw(trials, 3) == 0 ? 0 : TURN_LEASES * trials->options.lease_ns);
+    }
+}
+
+static bool is_held_or_unwanted(const struct tn__lock_trials *trials)
+{
+    return trials->free_since == TN_TIME_NEVER;
+}
+
+void tn__lock_trials_churn(struct tn__lock_trials *trials)
+{
+    if (!begin_trial(trials, 2 + (uint32_t)draw(trials, ENTRANTS_MAX - 1))) {
+        return;
+    }
+    bool has_priorities = draw(trials, 3) == 0;
+    tn_time pause_ns = trials->options.delay_ns << draw(trials, 4) >> 1;
+    for (uint32_t i = 0; i < CHURN_STEPS; i++) {
+        churn_once(trials, (uint32_t)draw(trials, trials->entrants_count), has_priorities);
+        run_for(trials, draw(trials, pause_ns));
+        if (draw(trials, 4) == 0) { /* a later request must not hide that the lock is stuck */
+            run_until(trials, is_held_or_unwanted, TURN_LEASES * trials->options.lease_ns);
+        }
+    }
+    end_trial(trials);
+}
+
 struct tn__lock_trials *tn__lock_trials_new(struct tn__world *world,
                                             struct tn__lock_clients *clients,
                                             const struct tn__lock_trials_options *options)
@@ -368,6 +437,7 @@ struct tn__lock_trials *tn__lock_trials_new(struct tn__world *world,
     trials->clients = clients;
     trials->options = *options;
     trials->random = options->seed;
+    trials->free_since = TN_TIME_NEVER;
     tn__lock_clients_listen(clients, &(struct tn__lock_listener){trials, take_answer, note_tenure});
     return trials;
 }

@@ -12,6 +12,9 @@
  *   lock.fast    a lock that no other client wants is granted after two round trips, also when a
  *                client of another member has tried it or waited for it before
  *   lock.wait    a wait for a lock that stays held ends at its limit, with a timeout
+ *   lock.prompt  while a client waits for a lock or tries it, the lock is never without a holder
+ *                for more than TN_LOCK_FREE_DELAYS_MAX message delays after the last client has
+ *                released it or given up. All tests check this
  *
  * The tests require that all voters run, that no message is lost, and that the simulator's random
  * lock workload has been stopped. */
@@ -19,6 +22,8 @@
 #define TN_SIM_LOCK_TRIALS_H
 
 #include "sim/lock_clients.h"
+
+#define TN_LOCK_FREE_DELAYS_MAX 20U
 
 struct tn__lock_trials_options {
     uint64_t seed;
@@ -51,5 +56,9 @@ void tn__lock_trials_race(struct tn__lock_trials *trials);
 
 /* Let several clients take one lock repeatedly. Check that no client starves (lock.turns). */
 void tn__lock_trials_queue(struct tn__lock_trials *trials);
+
+/* Let clients of any priority wait for one lock, try it, release it and give up, all at random
+ * times within a few message delays. Check that the lock does not stay free (lock.prompt). */
+void tn__lock_trials_churn(struct tn__lock_trials *trials);
 
 #endif

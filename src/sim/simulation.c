@@ -201,6 +201,7 @@ static void try_locks(struct tn__simulation *simulation)
     tn__lock_trials_race(simulation->lock_trials);
     tn__lock_trials_race(simulation->lock_trials);
     tn__lock_trials_queue(simulation->lock_trials);
+    tn__lock_trials_churn(simulation->lock_trials);
 }
 
 static bool are_settled(const struct tn__simulation *simulation)

@@ -16,7 +16,6 @@ import tap
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
 RULE_PAGES = {"lease.md", "log.md", "members.md", "renewals.md", "disk_format.md"}
 FAULTS = "src/sim/faults.h"
-LINKS_NOT_CHECKED = {"exploration.md", "simulation.md"}
 NOT_RULES = {"C11", "C17", "C99"}  # standards of C
 NAME = r"(?:inv\.|fault\.)?[A-Z]\d{1,2}"
 CITED = re.compile(rf"(?<![\w./#-])({NAME})(?![\w-])")
@@ -42,7 +41,7 @@ def faults_of(pages, sources):
             for name in sorted(set(CITED.findall(block)) - NOT_RULES):
                 if name not in homes and not ("." in name and name in listed):
                     yield f"{page}: {name} is not defined"
-                elif len(homes.get(name, ())) > 1 and page not in homes[name] | LINKS_NOT_CHECKED \
+                elif len(homes.get(name, ())) > 1 and page not in homes[name] \
                         and not any(re.search(rf"[(/]{home}", block) for home in homes[name]):
                     yield f"{page}: whose {name}? Link to {' or '.join(sorted(homes[name]))}"
     known = {*homes, *listed, *NOT_RULES}

@@ -7,34 +7,91 @@
 
 #include <cmocka.h>
 
+#include "base/numbers.h"
+#include "base/random.h"
 #include "sim/lock_trials.h"
 #include "support/world_script.h"
 
 #define DELAY (20 * TN_MILLISECOND)
 #define LEASE (3 * TN_SECOND)
-#define SEEDS 30U
+#define SEEDS 84U
+
+/* With BY_LINK, a direct message may always be slower than several round trips over other links. */
+enum delays { ALL_EQUAL, BY_DISTANCE, BY_FRAME, BY_LINK, DELAYS_COUNT };
+
+struct network {
+    struct tn__world *world;
+    enum delays delays;
+    uint64_t random;
+    tn_time position[TN_MEMBERS_MAX]; /* on a line */
+    tn_time link_delay[TN_MEMBERS_MAX][TN_MEMBERS_MAX];
+    tn_time last_arrival[TN_MEMBERS_MAX][TN_MEMBERS_MAX];
+};
+
+/* From DELAY / 64 to DELAY. */
+static tn_time random_delay(struct network *network)
+{
+    return DELAY >> tn__random_below(&network->random, 7);
+}
+
+static void lay_out(struct network *network)
+{
+    for (uint32_t from = 0; from < TN_MEMBERS_MAX; from++) {
+        network->position[from] = random_delay(network);
+        for (uint32_t to = 0; to < TN_MEMBERS_MAX; to++) {
+            network->link_delay[from][to] = random_delay(network);
+        }
+    }
+}
+
+static tn_time delay_of(struct network *network, uint32_t from, uint32_t to)
+{
+    tn_time near = tn__smaller(network->position[from], network->position[to]);
+    tn_time far = tn__larger(network->position[from], network->position[to]);
+    switch (network->delays) {
+    case BY_DISTANCE:
+        return DELAY / 64 + far - near;
+    case BY_FRAME:
+        return random_delay(network);
+    case BY_LINK:
+        return network->link_delay[from][to];
+    default:
+        return DELAY;
+    }
+}
 
 static void frame_sent(void *context, struct tn__world_frame *frame)
 {
-    struct tn__world *world = context;
-    tn__world_plan_frame(world, frame, world->now + DELAY);
+    struct network *network = context;
+    tn_time *arrival = &network->last_arrival[frame->from][frame->to];
+    *arrival =
+        tn__larger(*arrival, network->world->now + delay_of(network, frame->from, frame->to));
+    tn__world_plan_frame(network->world, frame, *arrival);
 }
 
 /* The rounds follow each other without a pause, so each begins while a release is on its way. */
 static void run_seed(void (*trial)(struct tn__lock_trials *), uint32_t rounds, uint32_t seed)
 {
+    static const uint32_t sizes[] = {3, 5, 3, 5, 1, 2, 4};
     const struct tn__world_options options = {
-        .nodes_count = seed % 2 == 0 ? 3 : 5,
+        .nodes_count = sizes[seed % 7],
         .seed = seed,
         .lease = {.tables_count = 1,
                   .tables = {{.proposer_ns = LEASE, .names_max = 16, .observe = seed % 3}}}};
     const struct tn__lock_clients_options locks = {
         .seed = seed, .think_ns = LEASE, .count = 1, .names_count = 1};
-    const struct tn__lock_trials_options limits = {
-        .seed = seed, .delay_ns = DELAY, .lease_ns = LEASE + LEASE / 100};
     struct tn__world *world = tn__world_new(&options, NULL, 0);
     assert_non_null(world);
-    world->hooks = (struct tn__world_hooks){.context = world, .sent = frame_sent};
+    /* The order of turns is not promised for BY_LINK (H5). */
+    uint32_t networks = trial == tn__lock_trials_queue ? BY_LINK : DELAYS_COUNT;
+    struct network network = {.world = world, .delays = seed / 3 % networks, .random = seed};
+    lay_out(&network);
+    world->hooks = (struct tn__world_hooks){.context = &network, .sent = frame_sent};
+    const struct tn__lock_trials_options limits = {.seed = seed,
+                                                   .delay_ns = DELAY,
+                                                   .jitter_ns =
+                                                       network.delays == ALL_EQUAL ? 0 : DELAY,
+                                                   .lease_ns = LEASE + LEASE / 100};
     struct world_script script = {world, tn__lease_judge_new(world)};
     struct tn__lock_clients *clients = tn__lock_clients_new(world, &locks);
     tn__lock_clients_stop(clients);
@@ -81,12 +138,19 @@ static void H5_a_lock_without_contention_takes_two_round_trips(void **state)
     run(tn__lock_trials_alone, 1);
 }
 
+static void H7_a_name_with_a_waiter_does_not_stay_free(void **state)
+{
+    (void)state;
+    run(tn__lock_trials_churn, 10);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(C10_one_of_several_tries_gets_a_free_name),
         cmocka_unit_test(H5_members_with_waiters_take_turns),
         cmocka_unit_test(H5_a_lock_without_contention_takes_two_round_trips),
+        cmocka_unit_test(H7_a_name_with_a_waiter_does_not_stay_free),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -542,7 +542,8 @@ static void H1_a_release_that_crosses_an_attempt_is_heard(void **state)
         struct tn_ballot mine = cross(bench, i % 2 == 1, successor);
         tn_time wake = tn_lease_deadline(bench->lease);
         if (successor == 1) { /* named: it need not wait, and not for what it has not heard yet */
-            assert_int_equal(wake, bench->now);
+            assert_int_equal(bench->effects.messages[0].kind, TN_MESSAGE_PREPARE);
+            assert_true(tn_ballot_compare(bench->effects.messages[0].ballot, mine) > 0);
         } else if (i != 0) { /* what refused it is no more; a node that is not named stands back */
             tn_time back_off = bench->options.tables[0].back_off_ns;
             tn_time least = successor == 0 ? 0 : back_off;
@@ -664,7 +665,8 @@ static void P3_what_is_not_answered_is_repeated_to_the_silent_until_the_deadline
     assert_int_equal(bench->effects.messages[0].to, 3); /* all but member 2 */
     bench->now = deadline;                              /* P5: at t_d at the latest */
     step(bench, (struct tn_event){.kind = TN_EVENT_TIMER});
-    assert_int_equal(bench->effects.messages_count, 0);
+    assert_int_equal(bench->effects.messages_count, 1);
+    assert_int_equal(bench->effects.messages[0].kind, TN_MESSAGE_RELEASE); /* P7 */
     assert_int_equal(bench->effects.notices[0].reason, TN_REASON_NO_QUORUM);
     assert_counted(bench, abandons);
     end(bench);

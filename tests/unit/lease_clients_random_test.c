@@ -183,7 +183,7 @@ static void carry_out(struct world *world, const struct tn_request *request)
     switch ((enum tn_request_kind)request->kind) {
     case TN_REQUEST_ACQUIRE:
         name->wanted = true;
-        name->priority = request->priority;
+        name->priority = request->never_yields != 0 ? 0 : request->priority;
         break;
     case TN_REQUEST_REOPEN:
         assert_true(name->wanted && name->owned);

@@ -190,12 +190,13 @@ static void C4_a_token_of_its_own_is_waited_for(void **state)
     assert_int_equal(tells(stage, TN__CLIENT_GRANTED, second)->token, 40);
 }
 
-static void C5_a_priority_is_pinned_before_anybody_holds(void **state)
+static void C5_a_priority_is_only_for_competing(void **state)
 {
     struct stage *stage = *state;
     struct tn__lock_id first;
     acquire(stage, (struct wish){.wait = TN_SECOND, .priority = 5}, &first);
     assert_int_equal(stage->out.requests[0].priority, 5);
+    assert_int_equal(stage->out.requests[0].never_yields, 1);
     struct tn__lock_id second;
     acquire(stage, (struct wish){.wait = TN_SECOND, .priority = 3}, &second);
     asks(stage, "a");
@@ -203,17 +204,8 @@ static void C5_a_priority_is_pinned_before_anybody_holds(void **state)
     acquire(stage, (struct wish){.wait = TN_SECOND, .priority = 9}, &second);
     asks(stage, "");
     notice(stage, TN_NOTICE_OPENED, 10, LEASE, 0);
-    tells(stage, 0, NOBODY);
-    asks(stage, "ao");
-    assert_int_equal(stage->out.requests[0].priority, 0);
-    notice(stage, TN_NOTICE_RELEASED, 10, 0, 0); /* H3 struck in the same step: nobody was told */
-    tells(stage, 0, NOBODY);
-    asks(stage, "a");
-    assert_int_equal(stage->out.requests[0].priority, 3); /* C11 */
-    notice(stage, TN_NOTICE_OPENED, 11, LEASE, 0);
-    asks(stage, "ao");
-    notice(stage, TN_NOTICE_REOPENED, 12, LEASE, 0);
-    assert_int_equal(tells(stage, TN__CLIENT_GRANTED, first)->token, 12);
+    assert_int_equal(tells(stage, TN__CLIENT_GRANTED, first)->token, 10);
+    asks(stage, "");
 }
 
 static void C6_a_hand_over_waits_for_the_holder(void **state)
@@ -646,7 +638,7 @@ int main(void)
         STORY(C2_time_is_counted_from_the_send_less_the_drift),
         STORY(C3_nobody_is_told_more_than_the_nodes_own_lease),
         STORY(C4_a_token_of_its_own_is_waited_for),
-        STORY(C5_a_priority_is_pinned_before_anybody_holds),
+        STORY(C5_a_priority_is_only_for_competing),
         STORY(C6_a_hand_over_waits_for_the_holder),
         STORY(C6_a_hand_over_follows_a_release_at_once),
         STORY(C10_a_try_is_refused_only_for_a_confirmed_owner),

@@ -149,6 +149,93 @@ static void H5_a_member_whose_accept_was_refused_still_gets_its_turn(void **stat
     world_free(world);
 }
 
+static void P7_a_collision_beside_a_dead_member_costs_no_lease_time(void **state)
+{
+    (void)state;
+    struct lease_world *world = three(TN_OBSERVE_ONLINE);
+    world_crash(world, 2);
+    world_request(world, 0, TN_REQUEST_ACQUIRE, NAME);
+    deliver_to(world, 0, 1);
+    world_request(world, 1, TN_REQUEST_ACQUIRE, NAME);
+    world_run(world, world->now + D_P / 4);
+    assert_true(world_owns(world, 0, NAME) || world_owns(world, 1, NAME));
+    world_free(world);
+}
+
+static void H1_a_former_owner_does_not_stand_back_after_the_name_has_moved_on(void **state)
+{
+    (void)state;
+    struct lease_world *world = three(TN_OBSERVE_ONLINE);
+    for (uint32_t node = 0; node < 3; node++) {
+        in_turn(world, node, TN_REQUEST_ACQUIRE, 0);
+    }
+    for (uint32_t node = 0; node < 3; node++) {
+        in_turn(world, node, TN_REQUEST_RELEASE, 0);
+    }
+    in_turn(world, 0, TN_REQUEST_ACQUIRE, 0);
+    assert_true(world_owns(world, 0, NAME));
+    world_free(world);
+}
+
+static void H7_a_waiter_that_has_crashed_delays_those_behind_it_once(void **state)
+{
+    (void)state;
+    struct lease_world *world = three(TN_OBSERVE_ONLINE);
+    for (uint32_t node = 0; node < 3; node++) {
+        in_turn(world, node, TN_REQUEST_ACQUIRE, 0);
+    }
+    world_crash(world, 2);
+    submit(world, 0, TN_REQUEST_RELEASE, TN_TURN_NONE, 0);
+    world_run(world, world->now + D_P / 10);
+    assert_true(world_owns(world, 1, NAME));
+    in_turn(world, 1, TN_REQUEST_REOPEN, 0);
+    assert_true(world_owns(world, 1, NAME));
+    world_free(world);
+}
+
+/* The votes of the other two stay, so each attempt fails although no member is active. */
+static void H7_retries_against_votes_whose_release_was_lost_are_bounded(void **state)
+{
+    (void)state;
+    struct lease_world *world = three(TN_OBSERVE_ONLINE);
+    in_turn(world, 0, TN_REQUEST_ACQUIRE, 0);
+    submit(world, 0, TN_REQUEST_RELEASE, TN_TURN_WAIT, 0);
+    deliver_to(world, 0, 1);
+    world->mail_count = 0;
+    world_crash(world, 0);
+    in_turn(world, 1, TN_REQUEST_ACQUIRE, 0);
+    world_run(world, world->now + 2 * D_P);
+    assert_true(world_owns(world, 1, NAME));
+    assert_in_range(world_count(world, 1, TN_NOTICE_FAILED), 1, 17);
+    world_free(world);
+}
+
+static void A4_a_try_that_begins_in_a_restart_wait_is_granted_at_its_end(void **state)
+{
+    (void)state;
+    for (uint32_t asker = 0; asker < 3; asker++) {
+        struct lease_world *world = three(TN_OBSERVE_ONLINE);
+        for (uint32_t node = 1; node < 3; node++) {
+            world_crash(world, node);
+            world_start(world, node);
+            const struct tn_event connected = {.kind = TN_EVENT_CONNECTED,
+                                               .from = node,
+                                               .now = world->now,
+                                               .restart_word =
+                                                   world->nodes[node].options.restart_word};
+            tn__replica_lease(world->nodes[0].replica, &connected);
+        }
+        tn_time end = world->now + world->nodes[1].options.tables[0].restart_wait_ns;
+        submit(world, asker, TN_REQUEST_ACQUIRE, TN_TURN_TRY, 0);
+        world_run(world, end);
+        assert_true(world_owns(world, asker, NAME));
+        for (uint32_t i = 0; i < world->nodes[asker].notices_count; i++) {
+            assert_int_not_equal(world->nodes[asker].notices[i].reason, TN_REASON_NO_QUORUM);
+        }
+        world_free(world);
+    }
+}
+
 static void L2_a_vote_for_an_attempt_that_has_lost_shows_no_owner(void **state)
 {
     (void)state;
@@ -157,6 +244,8 @@ static void L2_a_vote_for_an_attempt_that_has_lost_shows_no_owner(void **state)
     world_request(world, 0, TN_REQUEST_ACQUIRE, NAME);
     deliver_to(world, 0, 1);
     world_request(world, 1, TN_REQUEST_ACQUIRE, NAME);
+    world_run(world, world->now);
+    world->cut = 1U << 0; /* its Release (P7) is lost */
     world_run(world, world->now + D_P / 2);
     assert_false(world_owns(world, 0, NAME) || world_owns(world, 1, NAME));
     assert_int_equal(world_last(world, 1, TN_NOTICE_FAILED)->reason, TN_REASON_CONTENDED);
@@ -241,6 +330,11 @@ int main(void)
         cmocka_unit_test(H5_a_waiter_that_has_crashed_costs_one_stand_back),
         cmocka_unit_test(H5_a_waiter_does_not_outbid_an_attempt_that_came_first),
         cmocka_unit_test(H5_a_member_whose_accept_was_refused_still_gets_its_turn),
+        cmocka_unit_test(P7_a_collision_beside_a_dead_member_costs_no_lease_time),
+        cmocka_unit_test(H1_a_former_owner_does_not_stand_back_after_the_name_has_moved_on),
+        cmocka_unit_test(H7_a_waiter_that_has_crashed_delays_those_behind_it_once),
+        cmocka_unit_test(H7_retries_against_votes_whose_release_was_lost_are_bounded),
+        cmocka_unit_test(A4_a_try_that_begins_in_a_restart_wait_is_granted_at_its_end),
         cmocka_unit_test(L2_a_vote_for_an_attempt_that_has_lost_shows_no_owner),
         cmocka_unit_test(L2_a_try_finds_the_owner_at_once_and_does_not_unseat_it),
         cmocka_unit_test(L2_a_try_gets_a_name_whose_release_its_member_has_missed),

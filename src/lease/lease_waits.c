@@ -1,0 +1,310 @@
+/* When an idle contender starts its next attempt: see lease_waits.h. */
+#include "lease/lease_waits.h"
+
+#include "base/assert.h"
+#include "base/numbers.h"
+#include "base/random.h"
+#include "lease/lease_refusals.h"
+#include "lease/lease_turns.h"
+
+/* The key of a contender in the heap while its review is due. It is before every timer. */
+#define REVIEW_KEY 0U
+
+/* The random part of a wait doubles with each failure in a row, at most this often. */
+#define FAILURES_WIDEN_MAX 4U
+
+/* Retries without a back-off, in a row. It ends them also if the clock does not move. */
+#define RETRIES_MAX 16U
+
+static const struct tn_lease_table_options *wait_options(const struct tn__lease_turn *turn,
+                                                         uint32_t table)
+{
+    return &tn__lease_table_at(turn->lease, table)->options;
+}
+
+static uint16_t *active_rivals(const struct tn__lease_turn *turn, uint32_t table,
+                               const struct tn__lease_contender *contender)
+{
+    return tn__lease_table_active(tn__lease_table_at(turn->lease, table), contender->name);
+}
+
+static bool waits_for_messages(const struct tn__lease_contender *contender)
+{
+    return contender->turn != TN_TURN_NONE && tn_ballot_is_none(contender->heir_of) &&
+           contender->proposer.lease_deadline == 0;
+}
+
+/* ---- The timer ------------------------------------------------------------------------------- */
+
+tn_time tn__lease_back_off(struct tn__lease_turn *turn, uint32_t table,
+                           const struct tn__lease_contender *contender)
+{
+    const struct tn_lease_table_options *options = wait_options(turn, table);
+    uint32_t widen =
+        contender->failures < FAILURES_WIDEN_MAX ? contender->failures : FAILURES_WIDEN_MAX;
+    tn_time window = tn__smaller(options->back_off_ns << widen, options->proposer_ns);
+    return tn__random_below(&turn->lease->random, window) +
+           contender->priority * options->back_off_ns; /* H3: a preferred node starts sooner */
+}
+
+tn_time tn__lease_vote_remaining(const struct tn__lease_turn *turn, uint32_t table,
+                                 const struct tn__lease_contender *contender)
+{
+    const struct tn__lease_acceptor *acceptor =
+        &tn__lease_table_name(tn__lease_table_at(turn->lease, table), contender->name)->acceptor;
+    bool closes = tn__lease_acceptor_is_live(acceptor, turn->now) &&
+                  tn_ballot_node(acceptor->accepted) != tn__lease_self(turn->lease) &&
+                  !tn__lease_is_inherited(acceptor->accepted, contender->heir_of);
+    return closes ? acceptor->deadline - turn->now : 0;
+}
+
+void tn__lease_wait_until(struct tn__lease_turn *turn, uint32_t table,
+                          struct tn__lease_contender *contender, tn_time wake)
+{
+    tn_assert(contender->proposer.phase == TN__LEASE_IDLE);
+    tn_assert(contender->wanted != 0 || contender->proposer.lease_deadline == 0);
+    contender->retry_at = tn__larger(wake, contender->stand_back_until); /* H1, H2 */
+    tn__lease_table_place(tn__lease_table_at(turn->lease, table), contender, TN__CONTENDER_WAITING,
+                          contender->retry_at <= turn->now ? REVIEW_KEY : contender->retry_at);
+}
+
+/* P5: wait for a lease with `remaining` time left, and for a random time more. H7: a contender that
+ * waits for messages gives them one back-off at least. H1: a hand-over keeps its own timer. */
+static void wait_for_lease(struct tn__lease_turn *turn, uint32_t table,
+                           struct tn__lease_contender *contender, tn_time remaining)
+{
+    tn_time least = waits_for_messages(contender) ? wait_options(turn, table)->back_off_ns : 0;
+    tn_time wake =
+        turn->now + tn__larger(remaining, least) + tn__lease_back_off(turn, table, contender);
+    tn__lease_wait_until(turn, table, contender,
+                         contender->passed_to != 0 ? contender->retry_at : wake);
+    tn__lease_waits_review(turn, table, contender);
+}
+
+/* The timer has fired. Unless a lease explains the wait, the members that the contender has waited
+ * for are gone, or their messages were lost. */
+static void forget_silent_members(struct tn__lease_turn *turn, uint32_t table,
+                                  struct tn__lease_contender *contender)
+{
+    if (tn__lease_vote_remaining(turn, table, contender) != 0 ||
+        !tn_ballot_is_none(tn__lease_announced(turn, table, contender->name))) {
+        return;
+    }
+    uint16_t *active = active_rivals(turn, table, contender);
+    contender->waiting &= ~(*active != 0 ? *active : tn__lease_turns_ahead(turn->lease, contender));
+    *active = 0;
+}
+
+/* ---- Reviews --------------------------------------------------------------------------------- */
+
+static bool stands_back(const struct tn__lease_turn *turn,
+                        const struct tn__lease_contender *contender)
+{
+    return contender->passed_to != 0 || turn->now < contender->stand_back_until;
+}
+
+/* H7: the table in the header. */
+static bool has_turn(const struct tn__lease_turn *turn, uint32_t table,
+                     const struct tn__lease_contender *contender)
+{
+    if (stands_back(turn, contender) || contender->retries >= RETRIES_MAX ||
+        !tn__lease_may_attempt(turn->lease) || *active_rivals(turn, table, contender) != 0) {
+        return false;
+    }
+    return contender->is_successor != 0 || contender->retrying_since != 0 ||
+           tn__lease_turns_ahead(turn->lease, contender) == 0;
+}
+
+void tn__lease_waits_review(struct tn__lease_turn *turn, uint32_t table,
+                            struct tn__lease_contender *contender)
+{
+    if (contender->place == TN__CONTENDER_WAITING && waits_for_messages(contender)) {
+        tn__lease_table_place(tn__lease_table_at(turn->lease, table), contender,
+                              TN__CONTENDER_WAITING, REVIEW_KEY);
+    }
+}
+
+void tn__lease_waits_due(struct tn__lease_turn *turn, uint32_t table,
+                         struct tn__lease_contender *contender)
+{
+    tn_assert(contender->place == TN__CONTENDER_WAITING);
+    struct tn__lease_table *names = tn__lease_table_at(turn->lease, table);
+    bool is_timeout = turn->now >= contender->retry_at;
+    if (is_timeout && contender->passed_to != 0) {
+        contender->waiting &= ~tn__lease_member_of(turn->lease, contender->passed_to);
+        contender->passed_to = 0;
+    } else if (is_timeout && waits_for_messages(contender)) {
+        forget_silent_members(turn, table, contender);
+    }
+    bool starts =
+        contender->wanted != 0 &&
+        (is_timeout || (waits_for_messages(contender) && has_turn(turn, table, contender)));
+    if (starts) {
+        tn__lease_attempt_start(turn, table, contender);
+        return;
+    }
+    contender->retrying_since = 0;
+    tn__lease_turns_report(turn, table, contender);
+    /* H5: a former owner rests until its timer, so that it still knows the waiters if it asks
+     * again. */
+    if (contender->wanted != 0 || !is_timeout) {
+        tn__lease_table_place(names, contender, TN__CONTENDER_WAITING, contender->retry_at);
+    } else {
+        tn__lease_table_withdraw(names, contender);
+    }
+}
+
+void tn__lease_waits_end_step(struct tn__lease_turn *turn)
+{
+    for (uint32_t table = 0; table < turn->lease->tables_count; table++) {
+        const struct tn__lease_table *names = tn__lease_table_at(turn->lease, table);
+        while (names->waiting_count != 0 && tn__lease_has_room(turn)) {
+            struct tn__lease_contender *first = tn__lease_table_first(names, TN__CONTENDER_WAITING);
+            if (first->wake != REVIEW_KEY || first->place != TN__CONTENDER_WAITING) {
+                break;
+            }
+            tn__lease_waits_due(turn, table, first);
+        }
+    }
+}
+
+/* ---- What makes a contender wait ------------------------------------------------------------- */
+
+static bool may_begin(const struct tn__lease_turn *turn, uint32_t table,
+                      const struct tn__lease_contender *contender)
+{
+    if (!waits_for_messages(contender)) {
+        return !stands_back(turn, contender) && contender->priority == 0 &&
+               tn__lease_vote_remaining(turn, table, contender) == 0;
+    }
+    /* L2: where no winner announces itself, only an attempt can find the answer to a try. */
+    bool must_ask =
+        contender->turn == TN_TURN_TRY && wait_options(turn, table)->observe == TN_OBSERVE_OWNER;
+    return must_ask ? !stands_back(turn, contender) : has_turn(turn, table, contender);
+}
+
+bool tn__lease_waits_begin(struct tn__lease_turn *turn, uint32_t table,
+                           struct tn__lease_contender *contender)
+{
+    if (may_begin(turn, table, contender)) {
+        tn__lease_attempt_start(turn, table, contender);
+        return true;
+    }
+    wait_for_lease(turn, table, contender, tn__lease_vote_remaining(turn, table, contender));
+    return false;
+}
+
+void tn__lease_waits_after_failure(struct tn__lease_turn *turn, uint32_t table,
+                                   struct tn__lease_contender *contender, enum tn_reason reason,
+                                   tn_time remaining)
+{
+    wait_for_lease(turn, table, contender, remaining);
+    if (!waits_for_messages(contender) || *active_rivals(turn, table, contender) != 0) {
+        return;
+    }
+    if (contender->retrying_since == 0) {
+        contender->retrying_since = tn__larger(turn->now, 1);
+    }
+    tn_time wait = turn->now - tn__smaller(contender->retrying_since, turn->now);
+    bool was_refused =
+        reason == TN_REASON_HELD || reason == TN_REASON_CONTENDED || reason == TN_REASON_OUTBID;
+    bool goes_on = was_refused && wait < wait_options(turn, table)->back_off_ns &&
+                   contender->retries + 1U < RETRIES_MAX;
+    contender->retries = (uint8_t)(goes_on ? contender->retries + 1U : RETRIES_MAX);
+    if (goes_on && wait != 0) {
+        tn__lease_table_place(tn__lease_table_at(turn->lease, table), contender,
+                              TN__CONTENDER_WAITING, turn->now + wait);
+    }
+}
+
+void tn__lease_waits_after_release(struct tn__lease_turn *turn, uint32_t table,
+                                   struct tn__lease_contender *contender)
+{
+    tn_assert(contender->proposer.lease_deadline == 0);
+    if (contender->wanted == 0 && contender->passed_to == 0) {
+        tn__lease_turns_report(turn, table, contender);
+        tn__lease_table_withdraw(tn__lease_table_at(turn->lease, table), contender);
+        return;
+    }
+    if (contender->wanted == 0) {
+        contender->stand_back_until = 0; /* H2 is for a node that wants the name */
+    }
+    contender->is_successor = 0;
+    contender->retrying_since = 0;
+    wait_for_lease(turn, table, contender, 0);
+}
+
+/* ---- Messages -------------------------------------------------------------------------------- */
+
+/* Does this release end an attempt in flight? An attempt that has sent Accept goes on, because it
+ * may have won. An earlier one ends if it was refused for a lease that is no more. The successor
+ * begins anew, because refusals may still be on their way. A contender that takes no turns stands
+ * back for any successor (H1). The others do not, as a release may arrive after the name has moved
+ * on. */
+static bool is_crossed(const struct tn__lease_turn *turn, const struct tn_message *release,
+                       const struct tn__lease_contender *contender)
+{
+    const struct tn__lease_proposer *proposer = &contender->proposer;
+    bool obeys_successor = release->successor == tn__lease_self(turn->lease) ||
+                           (release->successor != 0 && !waits_for_messages(contender));
+    return contender->place == TN__CONTENDER_WORKING && proposer->phase == TN__LEASE_PREPARING &&
+           !tn__lease_proposer_holds(proposer, turn->now) &&
+           (proposer->closed != 0 || obeys_successor);
+}
+
+/* Another member has released a lease or the votes of an attempt. */
+static void wake_contender(struct tn__lease_turn *turn, const struct tn_message *release,
+                           struct tn__lease_contender *contender)
+{
+    uint32_t table = release->table;
+    contender->retries = 0;
+    contender->retrying_since = 0;
+    bool is_named = release->successor == tn__lease_self(turn->lease);
+    if (is_named) { /* H1 comes before H2 */
+        contender->is_successor = 1;
+        contender->stand_back_until = 0;
+        contender->passed_to = 0;
+    }
+    if (!is_named && waits_for_messages(contender) &&
+        tn__lease_expects_owner(turn, table, contender->name)) {
+        /* The sender has lost to the owner, or came before it. A try still needs its refusals. */
+        tn__lease_waits_review(turn, table, contender);
+        return;
+    }
+    if (is_crossed(turn, release, contender)) {
+        /* P5: its refusals would have it wait for the released lease to run out. */
+        tn__lease_proposer_abandon(&contender->proposer);
+    } else if (contender->place != TN__CONTENDER_WAITING) {
+        return;
+    }
+    contender->refusals.attempt = 0; /* L2: those on their way may name the released lease */
+    if (waits_for_messages(contender)) {
+        wait_for_lease(turn, table, contender, tn__lease_vote_remaining(turn, table, contender));
+    } else if (is_named) {
+        tn__lease_wait_until(turn, table, contender, turn->now);
+    } else {
+        if (release->successor != 0) { /* H1 */
+            contender->stand_back_until = turn->now + wait_options(turn, table)->back_off_ns;
+        }
+        wait_for_lease(turn, table, contender, 0);
+    }
+}
+
+void tn__lease_waits_on_message(struct tn__lease_turn *turn, const struct tn_message *message,
+                                uint32_t slot)
+{
+    struct tn__lease_contender *contender = tn__lease_turns_note(turn, message, slot);
+    if (contender == NULL) {
+        return;
+    }
+    bool is_release = turn->event->kind == TN_EVENT_CRASHED || /* A5: whatever its ballot is */
+                      (message->kind == TN_MESSAGE_RELEASE && !tn__lease_turns_is_hint(message));
+    if (is_release && message->successor == tn__lease_self(turn->lease)) {
+        *active_rivals(turn, message->table, contender) = 0; /* H1: it waits for no other member */
+    }
+    if (is_release && contender->wanted != 0) {
+        wake_contender(turn, message, contender);
+    } else {
+        tn__lease_waits_review(turn, message->table, contender);
+    }
+}

@@ -1,0 +1,74 @@
+/* When an idle contender starts its next attempt (P5, H1 to H3, H7).
+ *
+ * Every idle contender has a timer, `retry_at`. It lies a random back-off after the end of the
+ * lease in the way. A contender that takes no turns (TN_TURN_NONE), an heir (H4) and an owner whose
+ * renewal has failed use only this timer.
+ *
+ * All other contenders wait for messages, and need the timer only after a fault (H7). After each
+ * message about the name, such a contender is *reviewed* at the end of the step:
+ *
+ *     it hands the name over, or stands back (H1, H2)     it does not start
+ *     another member is active (lease_turns.h)            it reports that it waits
+ *     it is the named successor, or its last attempt      it starts
+ *       has failed without a known rival
+ *     a waiting member is ahead of it                     it reports that it waits
+ *     otherwise                                           it starts
+ *
+ * Why the name does not stay free. An active member becomes the owner, or reports another status.
+ * When no member is active and all reports have arrived, all waiters compute the same order, and
+ * the first one starts. Attempts that collide end in the same way, because each loser sees an
+ * active rival and waits.
+ *
+ * An attempt can also fail while no member is known to be active. Then a message is still on its
+ * way, or was lost. The contender tries again at once, and then after as long as these retries have
+ * taken so far. It falls back on the timer when that wait reaches one back-off.
+ *
+ * When the timer fires, the members that the contender has waited for count as absent. */
+#ifndef TN_LEASE_LEASE_WAITS_H
+#define TN_LEASE_LEASE_WAITS_H
+
+#include "lease/lease_machine.h"
+
+/* A random wait for retries; H3: the less preferred, the longer. */
+tn_time tn__lease_back_off(struct tn__lease_turn *turn, uint32_t table,
+                           const struct tn__lease_contender *contender);
+
+/* Set the timer of an idle contender to `wake`, or to the end of its stand-back if that is later. A
+ * timer that is due already fires at the end of this step. */
+void tn__lease_wait_until(struct tn__lease_turn *turn, uint32_t table,
+                          struct tn__lease_contender *contender, tn_time wake);
+
+/* Have the contender reviewed at the end of the step, if it waits for messages. */
+void tn__lease_waits_review(struct tn__lease_turn *turn, uint32_t table,
+                            struct tn__lease_contender *contender);
+
+/* The program has begun to want the name. Start an attempt and return true, or wait. */
+bool tn__lease_waits_begin(struct tn__lease_turn *turn, uint32_t table,
+                           struct tn__lease_contender *contender);
+
+/* An attempt has failed for this reason. Its refusals have named a lease for `remaining` more. */
+void tn__lease_waits_after_failure(struct tn__lease_turn *turn, uint32_t table,
+                                   struct tn__lease_contender *contender, enum tn_reason reason,
+                                   tn_time remaining);
+
+/* The contender has given up its lease or its attempt. It waits if the name is still wanted or is
+ * being handed over. Otherwise it leaves the table. */
+void tn__lease_waits_after_release(struct tn__lease_turn *turn, uint32_t table,
+                                   struct tn__lease_contender *contender);
+
+/* A Prepare, Accept, Learn, Release or hint has arrived, and the acceptor has dealt with it. */
+void tn__lease_waits_on_message(struct tn__lease_turn *turn, const struct tn_message *message,
+                                uint32_t slot);
+
+/* The review or the timer of a waiting contender is due. */
+void tn__lease_waits_due(struct tn__lease_turn *turn, uint32_t table,
+                         struct tn__lease_contender *contender);
+
+/* The end of a step: review the contenders that need it, as far as there is room. */
+void tn__lease_waits_end_step(struct tn__lease_turn *turn);
+
+/* How much longer this node's own vote for another member closes the name to the contender. */
+tn_time tn__lease_vote_remaining(const struct tn__lease_turn *turn, uint32_t table,
+                                 const struct tn__lease_contender *contender);
+
+#endif

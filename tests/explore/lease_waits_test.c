@@ -1,0 +1,344 @@
+/* An exhaustive search of H5 and H7 with whole lease machines: a name that has a waiter gets an
+ * owner by messages alone. No timer fires, because the clock stands still.
+ *
+ * Links keep their order. Any link may deliver its next frame, and any program may make its next
+ * request. In each state at most one member owns the name. When no frame is in flight, the name has
+ * an owner if any member wants it, and each try has its answer.
+ *
+ * A frame is not overtaken by more than RETRIES_MAX failed attempts of one member: later retries
+ * would wait for the clock. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "base/numbers.h"
+#include "lease/lease_machine.h"
+#include "support/search.h"
+
+#define MEMBERS_MAX 3U
+#define LINK_FRAMES_MAX 16U
+#define FRAME_ITEMS_MAX 4U
+#define OWN_ITEMS_MAX 64U
+#define RETRIES_MAX 2U
+#define NOW (100 * TN_SECOND)
+
+struct setting {
+    uint32_t members_count;
+    uint8_t requests[MEMBERS_MAX]; /* how often each member asks for the name */
+    uint8_t turns[MEMBERS_MAX];    /* enum tn_turn */
+    uint8_t give_ups;              /* how often a waiter gives up, in all */
+    uint8_t releases;              /* how often an owner releases, in all */
+};
+
+struct frame {
+    uint64_t counter;
+    uint64_t count;
+    struct tn_message items[FRAME_ITEMS_MAX];
+};
+
+/* Machines and frames are stored once each, and a state has their indexes. */
+struct state {
+    uint32_t machines[MEMBERS_MAX];
+    uint16_t links[MEMBERS_MAX][MEMBERS_MAX][LINK_FRAMES_MAX]; /* index + 1; 0: the end */
+    uint8_t requests[MEMBERS_MAX];                             /* that are left */
+    uint8_t wants[MEMBERS_MAX];
+    uint8_t give_ups;
+    uint8_t releases;
+};
+
+struct explorer {
+    const struct setting *setting;
+    struct search states;
+    struct search machines;
+    struct search frames;
+    struct tn_lease *lease; /* the machine that takes a step */
+    struct tn_effects effects;
+};
+
+/* One member's reaction to one event, with all that follows from it at that member. */
+struct reaction {
+    struct explorer *explorer;
+    struct state next;
+    uint32_t member;
+    struct frame out[MEMBERS_MAX];
+    struct tn_message own[OWN_ITEMS_MAX];
+    uint32_t own_count;
+    bool has_learned; /* a notice has named an owner */
+    bool is_refused;  /* a notice has confirmed one */
+};
+
+static uint32_t store_machine(struct explorer *explorer)
+{
+    explorer->lease->counters = (struct tn_lease_counters){0};
+    explorer->lease->random = 0;
+    return search_reach(&explorer->machines, explorer->lease, (struct search_step){0});
+}
+
+static void load_machine(struct explorer *explorer, uint32_t index)
+{
+    memcpy(explorer->lease, search_state(&explorer->machines, index),
+           explorer->machines.state_bytes);
+}
+
+static void step(struct reaction *reaction, struct tn_event event)
+{
+    const struct tn_effects *effects = &reaction->explorer->effects;
+    event.now = NOW;
+    tn_lease_step(reaction->explorer->lease, &event, &reaction->explorer->effects);
+    for (uint32_t i = 0; i < effects->messages_count; i++) {
+        for (uint32_t to = 0; to < MEMBERS_MAX; to++) {
+            struct frame *frame = &reaction->out[to];
+            if ((effects->messages[i].to >> to & 1U) == 0) {
+                continue;
+            }
+            if (to == reaction->member) {
+                assert_true(reaction->own_count < OWN_ITEMS_MAX);
+                reaction->own[reaction->own_count++] = effects->messages[i];
+            } else {
+                assert_true(frame->count < FRAME_ITEMS_MAX);
+                frame->items[frame->count++] = effects->messages[i];
+            }
+        }
+    }
+    for (uint32_t i = 0; i < effects->notices_count; i++) {
+        reaction->has_learned |= effects->notices[i].kind == TN_NOTICE_LEARNED;
+        reaction->is_refused |= effects->notices[i].reason == TN_REASON_HELD;
+    }
+}
+
+static struct tn_event frame_event(uint32_t from, const struct tn_message *items, uint64_t count)
+{
+    return (struct tn_event){.kind = TN_EVENT_FRAME,
+                             .from = from,
+                             .restart_word = 1,
+                             .items = items,
+                             .items_count = (uint32_t)count};
+}
+
+/* As the replica does it: a member gets its own messages before any other event. */
+static void run_event(struct reaction *reaction, struct tn_event event)
+{
+    step(reaction, event);
+    for (uint32_t i = 0; i < reaction->own_count; i++) {
+        step(reaction, frame_event(reaction->member, &reaction->own[i], 1));
+    }
+    reaction->own_count = 0;
+}
+
+static void run_request(struct reaction *reaction, enum tn_request_kind kind)
+{
+    bool acquires = kind == TN_REQUEST_ACQUIRE;
+    const struct tn_request request = {
+        .kind = (uint8_t)kind,
+        .name_bytes = 1,
+        .turn = acquires ? reaction->explorer->setting->turns[reaction->member] : TN_TURN_WAIT,
+        .name = "n"};
+    reaction->next.wants[reaction->member] = acquires;
+    run_event(reaction, (struct tn_event){.kind = TN_EVENT_REQUEST, .request = &request});
+}
+
+static bool owns(const struct tn_lease *lease)
+{
+    struct tn_lease_view view;
+    return tn_lease_who(lease, 0, "n", 1, NOW, &view) == 0 && view.owned != 0;
+}
+
+/* What the queue of lock clients does for a try (C10). */
+static void serve_try(struct reaction *reaction)
+{
+    if (reaction->explorer->setting->turns[reaction->member] != TN_TURN_TRY ||
+        reaction->next.wants[reaction->member] == 0 || owns(reaction->explorer->lease)) {
+        return;
+    }
+    if (reaction->has_learned && !reaction->is_refused) {
+        run_request(reaction, TN_REQUEST_ACQUIRE);
+    }
+    if (reaction->is_refused) {
+        run_request(reaction, TN_REQUEST_RELEASE);
+    }
+}
+
+static uint32_t retries_of(const struct tn_lease *lease)
+{
+    const struct tn__lease_table *table = tn__lease_table_at(lease, 0);
+    const struct tn__lease_contender *contender =
+        table->names_used == 0 ? NULL
+                               : tn__lease_table_contender(table, tn__lease_table_name(table, 0));
+    return contender != NULL ? contender->retries : 0;
+}
+
+static struct reaction begin(struct explorer *explorer, const struct state *from, uint32_t member)
+{
+    load_machine(explorer, from->machines[member]);
+    return (struct reaction){.explorer = explorer, .next = *from, .member = member};
+}
+
+static void finish(struct reaction *reaction, struct search_step how)
+{
+    struct explorer *explorer = reaction->explorer;
+    serve_try(reaction);
+    if (retries_of(explorer->lease) > RETRIES_MAX) {
+        return;
+    }
+    for (uint32_t to = 0; to < MEMBERS_MAX; to++) {
+        uint16_t *link = reaction->next.links[reaction->member][to];
+        uint32_t length = 0;
+        while (link[length] != 0) {
+            length++;
+        }
+        if (reaction->out[to].count != 0) {
+            reaction->out[to].counter = explorer->lease->counter_seen;
+            uint32_t frame = search_reach(&explorer->frames, &reaction->out[to], how);
+            assert_true(length + 1 < LINK_FRAMES_MAX && frame < UINT16_MAX);
+            link[length] = (uint16_t)(frame + 1);
+        }
+    }
+    reaction->next.machines[reaction->member] = store_machine(explorer);
+    (void)search_reach(&explorer->states, &reaction->next, how);
+}
+
+static void deliver(struct explorer *explorer, const struct state *state, uint32_t index,
+                    uint32_t from, uint32_t to)
+{
+    struct reaction reaction = begin(explorer, state, to);
+    uint16_t *link = reaction.next.links[from][to];
+    const struct frame frame = *(const struct frame *)search_state(&explorer->frames, link[0] - 1U);
+    memmove(link, link + 1, (LINK_FRAMES_MAX - 1) * sizeof(*link));
+    struct tn_event event = frame_event(from, frame.items, frame.count);
+    event.counter = frame.counter;
+    run_event(&reaction, event);
+    finish(&reaction, (struct search_step){"deliver, from and to", index, 10 * from + to + 11});
+}
+
+static void request(struct explorer *explorer, const struct state *state, uint32_t index,
+                    uint32_t member)
+{
+    struct reaction reaction = begin(explorer, state, member);
+    bool wants = state->wants[member] != 0;
+    uint8_t *left = !wants                  ? &reaction.next.requests[member]
+                    : owns(explorer->lease) ? &reaction.next.releases
+                                            : &reaction.next.give_ups;
+    if (*left > 0) {
+        (*left)--;
+        run_request(&reaction, wants ? TN_REQUEST_RELEASE : TN_REQUEST_ACQUIRE);
+        finish(&reaction, (struct search_step){wants ? "release" : "acquire", index, member + 1});
+    }
+}
+
+/* Returns what is wrong with the state, or NULL. */
+static const char *judge(struct explorer *explorer, const struct state *state)
+{
+    uint32_t owners = 0;
+    bool is_wanted = false;
+    bool is_tried = false;
+    bool is_quiet = true;
+    for (uint32_t i = 0; i < explorer->setting->members_count; i++) {
+        bool is_owner = owns(search_state(&explorer->machines, state->machines[i]));
+        owners += is_owner;
+        is_wanted |= state->wants[i] != 0;
+        is_tried |= state->wants[i] != 0 && !is_owner && explorer->setting->turns[i] == TN_TURN_TRY;
+        for (uint32_t to = 0; to < MEMBERS_MAX; to++) {
+            is_quiet &= state->links[i][to][0] == 0;
+        }
+    }
+    return owners > 1                             ? "two owners"
+           : is_quiet && is_wanted && owners == 0 ? "the name is free, and a member waits"
+           : is_quiet && is_tried                 ? "a try has no answer"
+                                                  : NULL;
+}
+
+static void start(struct explorer *explorer)
+{
+    const struct setting *setting = explorer->setting;
+    struct state first = {.give_ups = setting->give_ups, .releases = setting->releases};
+    memcpy(first.requests, setting->requests, sizeof(first.requests));
+    struct tn_lease_options options = {.members = {1, 2, 3},
+                                       .members_count = setting->members_count,
+                                       .restart_word = 1,
+                                       .diskless = 1,
+                                       .tables = {{.names_max = 1}}};
+    assert_int_equal(tn_lease_options_complete(&options, NULL, 0), 0);
+    size_t bytes = tn_lease_size(&options);
+    explorer->lease = aligned_alloc(TN_CACHE_LINE_BYTES, bytes);
+    assert_non_null(explorer->lease);
+    explorer->machines = search_new(bytes);
+    explorer->frames = search_new(sizeof(struct frame));
+    explorer->states = search_new(sizeof(struct state));
+    for (options.self = 0; options.self < setting->members_count; options.self++) {
+        memset(explorer->lease, 0, bytes);
+        (void)tn_lease_init(explorer->lease, &options, 0);
+        for (uint32_t from = 0; from < setting->members_count; from++) {
+            struct tn_event greeting = frame_event(from, NULL, 0);
+            tn_lease_step(explorer->lease, &greeting, &explorer->effects);
+        }
+        first.machines[options.self] = store_machine(explorer);
+    }
+    (void)search_reach(&explorer->states, &first, (struct search_step){0});
+}
+
+static void explore(const struct setting *setting)
+{
+    static struct explorer explorer;
+    explorer.setting = setting;
+    start(&explorer);
+    for (uint32_t index = 0; index < explorer.states.count; index++) {
+        const struct state state = *(const struct state *)search_state(&explorer.states, index);
+        const char *wrong = judge(&explorer, &state);
+        if (wrong != NULL) {
+            search_print_trace(&explorer.states, index);
+            fail_msg("%s", wrong);
+        }
+        for (uint32_t member = 0; member < setting->members_count; member++) {
+            request(&explorer, &state, index, member);
+            for (uint32_t from = 0; from < setting->members_count; from++) {
+                if (state.links[from][member][0] != 0) {
+                    deliver(&explorer, &state, index, from, member);
+                }
+            }
+        }
+    }
+    printf("# %u states\n", explorer.states.count);
+    search_free(&explorer.states);
+    search_free(&explorer.frames);
+    search_free(&explorer.machines);
+    free(explorer.lease);
+}
+
+#define WAIT TN_TURN_WAIT
+#define TRY TN_TURN_TRY
+
+static void H7_two_members_ask_release_and_give_up_in_any_order(void **state)
+{
+    (void)state;
+    explore(&(struct setting){2, {2, 2}, {WAIT, WAIT}, .give_ups = 2, .releases = 4});
+    explore(&(struct setting){2, {2, 2}, {WAIT, TRY}, .give_ups = 1, .releases = 4});
+}
+
+static void H7_two_of_three_members_ask_and_release(void **state)
+{
+    (void)state;
+    explore(&(struct setting){3, {1, 1}, {WAIT, WAIT}, .give_ups = 1, .releases = 2});
+    explore(&(struct setting){3, {1, 1}, {WAIT, TRY}, .releases = 2});
+}
+
+static void H7_three_members_collide(void **state)
+{
+    (void)state;
+    explore(&(struct setting){3, {1, 1, 1}, {WAIT, WAIT, WAIT}, .releases = 0});
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(H7_two_members_ask_release_and_give_up_in_any_order),
+        cmocka_unit_test(H7_two_of_three_members_ask_and_release),
+        cmocka_unit_test(H7_three_members_collide),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
