@@ -1,7 +1,8 @@
 /* The keys of durable locks, and a search of all states of a short queue (locks/durable_queue.h).
  *
  * In the search a client arrives, reads the queue, or leaves, in any order. A waiter reads again
- * only after a deletion that it watches, and only a window. The invariants do not use the code under test. */
+ * only after a deletion that it watches, and only a window. The invariants do not use the code
+ * under test. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
