@@ -118,6 +118,7 @@ static bool begin(struct lock_client *client)
     case LOCK_OPEN:
         open_session(client);
         return true;
+    case LOCK_TAKE:
     case LOCK_WAIT:
         create(client, "/", EPHEMERAL_SEQUENTIAL);
         return true;
@@ -133,7 +134,7 @@ static bool begin(struct lock_client *client)
         begin_request(client, &packet, OP_CLOSE);
         break;
     default:
-        lock_fail("the recipe for ZooKeeper always waits");
+        return false;
     }
     send_packet(client, &packet);
     return true;
@@ -191,7 +192,7 @@ static bool receive(struct lock_client *client, const char *reply, size_t length
     if (error != 0 && !(client->step == STEP_PARENT && error == ERROR_NODE_EXISTS)) {
         lock_fail("ZooKeeper has answered with the error %d", error);
     }
-    if (client->operation != LOCK_WAIT) {
+    if (client->operation != LOCK_TAKE && client->operation != LOCK_WAIT) {
         return true;
     }
     if (client->step == STEP_FIRST) {

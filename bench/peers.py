@@ -22,8 +22,8 @@ from servers import ROOT, cluster, result_of
 
 TARGETS = ("program_tenured", "program_tenure", "locks_bench", "libraft_bench")
 LOADS = cluster.BUILD / "bench"
-# Java compiles the code that runs often, so ZooKeeper needs this many rounds to reach its speed.
-ZOOKEEPER_WARM_UP_ROUNDS = 20
+# Java compiles only code that has run thousands of times, and a fight alone has too few requests.
+ZOOKEEPER_WARM_UP = ("many", "many", "many", "fight") * 6
 
 Ports = dict[str, list[int]]  # by "redis", "zookeeper", and "tenure-" with the number of members
 
@@ -46,8 +46,8 @@ def measure_locks(folder: pathlib.Path, plan: rows.Plan, figures: rows.Figures) 
              for count in (1, 3)}
     ports["redis"] = peer_servers.start_redis(folder / "redis")
     ports["zookeeper"] = peer_servers.start_zookeeper(folder / "zookeeper")
-    for _ in range(ZOOKEEPER_WARM_UP_ROUNDS):
-        run_load(ports, peer_rows.LOCK_LOADS["fight"], "zookeeper", plan.seconds)
+    for row in ZOOKEEPER_WARM_UP:
+        run_load(ports, peer_rows.LOCK_LOADS[row], "zookeeper", plan.seconds)
     for number in range(plan.rounds):
         print(f"locks: round {number + 1} of {plan.rounds}", flush=True)
         for row, load in peer_rows.LOCK_LOADS.items():
