@@ -83,20 +83,12 @@ static void attempt_failed(struct tn__lease_turn *turn, uint32_t table,
     }
 }
 
-/* An attempt begun before the self-check found the clock suspended: its t_d cannot be believed
- * either, so it must not activate. */
-static bool is_forsaken(const struct tn__lease_table *table,
-                        const struct tn__lease_proposer *proposer)
-{
-    return proposer->phase != TN__LEASE_IDLE && proposer->attempt_deadline <= table->forsaken;
-}
-
-/* P7: the ballot to release if the attempt fails, or none. A forsaken attempt may be the renewal of
- * a lease that a client still counts on. */
+/* P7: the ballot to release if the attempt fails, or none. P6: after a suspension a client may
+ * still count on a lease that this node has lost, so nothing is released for one lease time. */
 static struct tn_ballot votes_to_release(const struct tn__lease_turn *turn, uint32_t table,
                                          const struct tn__lease_proposer *proposer)
 {
-    return is_forsaken(tn__lease_table_at(turn->lease, table), proposer)
+    return turn->now < tn__lease_table_at(turn->lease, table)->forsaken
                ? (struct tn_ballot){0}
                : tn__lease_proposer_votes_to_release(proposer, turn->now);
 }
@@ -310,6 +302,14 @@ static enum tn_reason reason_of(const struct tn_message *message)
         return TN_REASON_DUPLICATE_NODE;
     }
     return tn_ballot_is_none(message->lease) ? TN_REASON_OUTBID : TN_REASON_HELD;
+}
+
+/* An attempt begun before the self-check found the clock suspended: its t_d cannot be believed
+ * either, so it must not activate. */
+static bool is_forsaken(const struct tn__lease_table *table,
+                        const struct tn__lease_proposer *proposer)
+{
+    return proposer->phase != TN__LEASE_IDLE && proposer->attempt_deadline <= table->forsaken;
 }
 
 /* L2: an attempt ends as soon as it cannot win, so an owner may be confirmed by a later answer.

@@ -47,7 +47,7 @@ struct named {
     struct grant grant;
     struct tn_ballot told; /* of a Learn that no notice has justified yet; none: all are */
     tn_time told_until;
-    tn_time won_until;  /* the deadline of the lease won last, also after it was lost */
+    tn_time won_until;  /* of the lease won last, also after it was lost; 0 after its release */
     tn_time kept_until; /* P6: the program's last request to let go allows no Release before */
 };
 
@@ -626,6 +626,9 @@ static void on_notice(struct tn__lease_judge *judge, const struct tn__sight *sig
         judge_activation(judge, sight, name);
     } else if (notice->kind == TN_NOTICE_LOST || notice->kind == TN_NOTICE_RELEASED) {
         note_ended(judge, sight, name);
+        if (notice->kind == TN_NOTICE_RELEASED) {
+            judge->persons[sight->process].names[name].won_until = 0;
+        }
     }
 }
 
