@@ -422,7 +422,7 @@ static void on_message(struct tn__lease_turn *turn, const struct tn_message *mes
 }
 
 /* Some items at once: their records are fetched from memory while the others are handled. Without
- * this a third of a renewal's time was spent waiting for the index (bench/README.md). */
+ * this a third of a renewal's time was spent waiting for the index. */
 static void on_items(struct tn__lease_turn *turn, const struct tn_message *items, uint32_t count)
 {
     struct tn__lease_key keys[ITEMS_AT_ONCE];

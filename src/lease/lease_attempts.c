@@ -497,12 +497,15 @@ static bool is_too_late(const struct tn__lease_turn *turn, uint32_t table,
            proposer->attempt_deadline - turn->now < whole / 4;
 }
 
-/* Has one member refused while the others are silent, and can the attempt end without harm? */
+/* Has one member refused while the others are silent, and can the attempt end without harm? The
+ * silent ones may have accepted it. Where winners do not announce themselves, their votes pass for
+ * an owner (L2), so there an attempt that has sent Accept goes on. */
 static bool is_stuck(const struct tn__lease_turn *turn, uint32_t table,
                      const struct tn__lease_proposer *proposer)
 {
-    return proposer->closed != 0 ||
-           (proposer->refused != 0 && !tn_ballot_is_none(votes_to_release(turn, table, proposer)));
+    bool announces = tn__lease_table_at(turn->lease, table)->options.observe != TN_OBSERVE_OWNER;
+    return proposer->closed != 0 || (proposer->refused != 0 && announces &&
+                                     !tn_ballot_is_none(votes_to_release(turn, table, proposer)));
 }
 
 /* P5: no majority has answered. If the attempt began while members were in their restart wait, that
