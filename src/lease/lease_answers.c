@@ -123,6 +123,16 @@ static uint32_t slot_to_answer_from(struct tn__lease_turn *turn, const struct tn
     return slot;
 }
 
+/* H5: a Prepare or Accept that gets no vote still shows that its sender is active. */
+static void note_unanswered(struct tn__lease_turn *turn, const struct tn_message *message,
+                            const struct tn__lease_table *table)
+{
+    uint32_t slot = tn__lease_table_find(table, turn->key);
+    if (slot != TN__SLOT_NONE) {
+        tn__lease_waits_on_message(turn, message, slot);
+    }
+}
+
 /* What the rule object knows that the proposer should: a higher promise, and the lease in the
  * way. */
 static void report(struct tn_message *sent, const struct tn__lease_acceptor *acceptor, tn_time now)
@@ -203,6 +213,7 @@ void tn__lease_on_prepare(struct tn__lease_turn *turn, const struct tn_message *
     uint64_t after = 0;
     uint32_t slot = slot_to_answer_from(turn, message, table, TN_MESSAGE_REJECTED, &after);
     if (slot == TN__SLOT_NONE) {
+        note_unanswered(turn, message, table);
         return;
     }
     struct tn__lease_acceptor *acceptor = &tn__lease_table_name(table, slot)->acceptor;
@@ -254,6 +265,7 @@ void tn__lease_on_accept(struct tn__lease_turn *turn, const struct tn_message *m
     uint32_t slot = slot_to_answer_from(turn, message, table, TN_MESSAGE_REFUSED, &after);
     tn_time hold_ns = slot != TN__SLOT_NONE ? tn__lease_hold_time(turn, message) : 0; /* Q1, Q2 */
     if (hold_ns == 0) {
+        note_unanswered(turn, message, table);
         return;
     }
     struct tn__lease_acceptor *acceptor = &tn__lease_table_name(table, slot)->acceptor;

@@ -450,6 +450,7 @@ static void let_go(struct tn__lease_turn *turn, uint32_t table,
             ->successor = successor; /* H1 */
     }
     if (count > 0 && needs_release) {
+        contender->waiting &= ~tn__lease_member_of(lease, successor); /* H5: it has had its turn */
         contender->passed_to = successor;
         contender->passed_counter = ballots[count - 1].counter;
         contender->retry_at = turn->now + 2 * place->options.back_off_ns; /* H1 */

@@ -131,7 +131,6 @@ void tn__lease_waits_due(struct tn__lease_turn *turn, uint32_t table,
     struct tn__lease_table *names = tn__lease_table_at(turn->lease, table);
     bool is_timeout = turn->now >= contender->retry_at;
     if (is_timeout && contender->passed_to != 0) {
-        contender->waiting &= ~tn__lease_member_of(turn->lease, contender->passed_to);
         contender->passed_to = 0;
     } else if (is_timeout && waits_for_messages(contender)) {
         forget_silent_members(turn, table, contender);

@@ -193,6 +193,40 @@ static void H7_a_waiter_that_has_crashed_delays_those_behind_it_once(void **stat
     world_free(world);
 }
 
+/* The third member's timer may end the hand-over before that of the former owner does. */
+static void H5_a_waiter_that_has_crashed_gets_one_turn_from_each_owner(void **state)
+{
+    (void)state;
+    struct lease_world *world = three(TN_OBSERVE_ONLINE);
+    for (uint32_t node = 0; node < 3; node++) {
+        in_turn(world, node, TN_REQUEST_ACQUIRE, 0);
+    }
+    world_crash(world, 1);
+    in_turn(world, 0, TN_REQUEST_REOPEN, 0);
+    world_run(world, world->now + D_P / 10);
+    for (uint32_t turn = 0; turn < 4; turn++) {
+        uint32_t owner = turn % 2 == 0 ? 2 : 0;
+        assert_true(world_owns(world, owner, NAME));
+        in_turn(world, owner, TN_REQUEST_REOPEN, 0);
+    }
+    world_free(world);
+}
+
+static void H5_a_member_in_its_restart_wait_takes_turns_without_a_timer(void **state)
+{
+    (void)state;
+    struct lease_world *world = three(TN_OBSERVE_ONLINE);
+    world_crash(world, 1);
+    world_start(world, 1);
+    in_turn(world, 0, TN_REQUEST_ACQUIRE, 0);
+    in_turn(world, 1, TN_REQUEST_ACQUIRE, 0);
+    for (uint32_t turn = 0; turn < 6; turn++) {
+        assert_true(world_owns(world, turn % 2, NAME));
+        in_turn(world, turn % 2, TN_REQUEST_REOPEN, 0);
+    }
+    world_free(world);
+}
+
 /* The votes of the other two stay, so each attempt fails although no member is active. */
 static void H7_retries_against_votes_whose_release_was_lost_are_bounded(void **state)
 {
@@ -333,6 +367,8 @@ int main(void)
         cmocka_unit_test(P7_a_collision_beside_a_dead_member_costs_no_lease_time),
         cmocka_unit_test(H1_a_former_owner_does_not_stand_back_after_the_name_has_moved_on),
         cmocka_unit_test(H7_a_waiter_that_has_crashed_delays_those_behind_it_once),
+        cmocka_unit_test(H5_a_waiter_that_has_crashed_gets_one_turn_from_each_owner),
+        cmocka_unit_test(H5_a_member_in_its_restart_wait_takes_turns_without_a_timer),
         cmocka_unit_test(H7_retries_against_votes_whose_release_was_lost_are_bounded),
         cmocka_unit_test(A4_a_try_that_begins_in_a_restart_wait_is_granted_at_its_end),
         cmocka_unit_test(L2_a_vote_for_an_attempt_that_has_lost_shows_no_owner),
