@@ -112,6 +112,37 @@ static void abandon_attempt(struct tn__lease_turn *turn, uint32_t table,
     release_votes(turn, table, contender, votes);
 }
 
+/* Has one member refused while the others are silent, and can the attempt end without harm? The
+ * silent ones may have accepted it. Where winners do not announce themselves, their votes pass for
+ * an owner (L2), so there an attempt that has sent Accept goes on. */
+static bool is_stuck(const struct tn__lease_turn *turn, uint32_t table,
+                     const struct tn__lease_proposer *proposer)
+{
+    bool announces = tn__lease_table_at(turn->lease, table)->options.observe != TN_OBSERVE_OWNER;
+    return proposer->closed != 0 || (proposer->refused != 0 && announces &&
+                                     !tn_ballot_is_none(votes_to_release(turn, table, proposer)));
+}
+
+static void end_refused(struct tn__lease_turn *turn, uint32_t table,
+                        struct tn__lease_contender *contender)
+{
+    enum tn_reason reason = contender->proposer.hint == 0 ? TN_REASON_OUTBID : TN_REASON_HELD;
+    abandon_attempt(turn, table, contender);
+    attempt_failed(turn, table, contender, reason, (struct tn_ballot){0});
+}
+
+/* A4, H7: could only this node's own acceptor still make a majority, which is in its restart
+ * wait? */
+static bool needs_silent_self(const struct tn__lease_turn *turn, uint32_t table,
+                              const struct tn__lease_contender *contender)
+{
+    const struct tn__lease_proposer *proposer = &contender->proposer;
+    tn_member_set lost = tn__member_bit(turn->lease->self) | proposer->closed | proposer->refused;
+    return turn->now < tn__lease_table_at(turn->lease, table)->restart_wait_end &&
+           contender->turn != TN_TURN_NONE && tn__quorum_ruled_out(lost, proposer->voters) &&
+           is_stuck(turn, table, proposer);
+}
+
 /* ---- Starting ------------------------------------------------------------------------------- */
 
 /* A4: when this node and all members that it has seen restart are past their restart wait. It is 0
@@ -366,6 +397,9 @@ void tn__lease_on_answer(struct tn__lease_turn *turn, const struct tn_message *m
         }
         break;
     case TN__LEASE_COUNTED:
+        if (needs_silent_self(turn, message->table, contender)) {
+            end_refused(turn, message->table, contender);
+        }
         break;
     case TN__LEASE_PROPOSE: /* P3: broadcast Accept */
         contender->is_successor = 0;
@@ -498,17 +532,6 @@ static bool is_too_late(const struct tn__lease_turn *turn, uint32_t table,
            proposer->attempt_deadline - turn->now < whole / 4;
 }
 
-/* Has one member refused while the others are silent, and can the attempt end without harm? The
- * silent ones may have accepted it. Where winners do not announce themselves, their votes pass for
- * an owner (L2), so there an attempt that has sent Accept goes on. */
-static bool is_stuck(const struct tn__lease_turn *turn, uint32_t table,
-                     const struct tn__lease_proposer *proposer)
-{
-    bool announces = tn__lease_table_at(turn->lease, table)->options.observe != TN_OBSERVE_OWNER;
-    return proposer->closed != 0 || (proposer->refused != 0 && announces &&
-                                     !tn_ballot_is_none(votes_to_release(turn, table, proposer)));
-}
-
 /* P5: no majority has answered. If the attempt began while members were in their restart wait, that
  * says nothing about them, and only the next attempt counts. */
 static void end_unanswered(struct tn__lease_turn *turn, uint32_t table,
@@ -539,9 +562,7 @@ static void work_due(struct tn__lease_turn *turn, uint32_t table,
     }
     if (is_stuck(turn, table, proposer)) {
         /* P5: to wait for the silent members until t_d would cost a whole lease if one is down. */
-        enum tn_reason reason = proposer->hint == 0 ? TN_REASON_OUTBID : TN_REASON_HELD;
-        abandon_attempt(turn, table, contender);
-        attempt_failed(turn, table, contender, reason, (struct tn_ballot){0});
+        end_refused(turn, table, contender);
         return;
     }
     if (is_too_late(turn, table, proposer)) {

@@ -227,6 +227,23 @@ static void H5_a_member_in_its_restart_wait_takes_turns_without_a_timer(void **s
     world_free(world);
 }
 
+/* Its own acceptor is silent, so one refusal decides the attempt. */
+static void H7_a_successor_in_its_restart_wait_retries_at_once(void **state)
+{
+    (void)state;
+    struct lease_world *world = three(TN_OBSERVE_ONLINE);
+    world_crash(world, 1);
+    world_start(world, 1);
+    in_turn(world, 0, TN_REQUEST_ACQUIRE, 0);
+    in_turn(world, 1, TN_REQUEST_ACQUIRE, 0);
+    submit(world, 0, TN_REQUEST_RELEASE, TN_TURN_WAIT, 0);
+    deliver_to(world, 0, 1);
+    deliver_to(world, 1, 2);
+    world_run(world, world->now);
+    assert_true(world_owns(world, 1, NAME));
+    world_free(world);
+}
+
 /* The votes of the other two stay, so each attempt fails although no member is active. */
 static void H7_retries_against_votes_whose_release_was_lost_are_bounded(void **state)
 {
@@ -369,6 +386,7 @@ int main(void)
         cmocka_unit_test(H7_a_waiter_that_has_crashed_delays_those_behind_it_once),
         cmocka_unit_test(H5_a_waiter_that_has_crashed_gets_one_turn_from_each_owner),
         cmocka_unit_test(H5_a_member_in_its_restart_wait_takes_turns_without_a_timer),
+        cmocka_unit_test(H7_a_successor_in_its_restart_wait_retries_at_once),
         cmocka_unit_test(H7_retries_against_votes_whose_release_was_lost_are_bounded),
         cmocka_unit_test(A4_a_try_that_begins_in_a_restart_wait_is_granted_at_its_end),
         cmocka_unit_test(L2_a_vote_for_an_attempt_that_has_lost_shows_no_owner),
