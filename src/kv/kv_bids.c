@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "base/numbers.h"
 
 struct indexed_bid {
     const struct tn__kv_key *key;
@@ -111,17 +112,17 @@ void tn__kv_bids_remove(struct tn__kv_store *store, const struct tn__kv_version 
 
 /* ---- Searches -------------------------------------------------------------------------------- */
 
-/* Does the request ask for one key with the prefix NAME/, sorted by create_revision? */
+/* Does the request ask for a few keys with the prefix NAME/, sorted by create_revision? */
 static bool is_bid_query(const struct tn__etcd_range_request *request)
 {
     struct tn__span name = request->key;
     struct tn__span end = request->range_end;
-    return request->sort_target == TN_ETCD_SORT_CREATE && request->limit == 1 &&
-           !request->count_only && request->min_mod_revision == 0 &&
-           request->max_mod_revision == 0 && request->min_create_revision == 0 &&
-           request->max_create_revision >= 0 && name.count > 0 && end.count == name.count &&
-           name.at[name.count - 1] == '/' && end.at[end.count - 1] == '/' + 1 &&
-           memcmp(name.at, end.at, name.count - 1) == 0;
+    return request->sort_target == TN_ETCD_SORT_CREATE && request->limit >= 1 &&
+           request->limit <= TN_KV_BIDS_LIMIT_MAX && !request->count_only &&
+           request->min_mod_revision == 0 && request->max_mod_revision == 0 &&
+           request->min_create_revision == 0 && request->max_create_revision >= 0 &&
+           name.count > 0 && end.count == name.count && name.at[name.count - 1] == '/' &&
+           end.at[end.count - 1] == '/' + 1 && memcmp(name.at, end.at, name.count - 1) == 0;
 }
 
 /*
@@ -159,13 +160,36 @@ static bool select_bid(const struct tn__kv_tree *bids, const struct tn__etcd_ran
         found->matches = count_before(bids, &walk, tn__kv_bid_place(probe), 0, &found->looks);
     }
     if (has_all && found->matches > 0) {
-        uint64_t passed = request->sort_order == TN_ETCD_SORT_DESCEND ? found->matches - 1 : 0;
+        uint64_t count = tn__smaller(found->matches, (uint64_t)request->limit);
+        uint64_t passed = request->sort_order == TN_ETCD_SORT_DESCEND ? found->matches - count : 0;
         const struct indexed_bid *bid = tn__kv_tree_pass(&walk, NULL, 0, &passed);
         tn_assert(bid != NULL && passed == 0);
         found->version = bid->key->last;
+        found->younger = walk;
+        found->younger_count = count - 1;
+        found->looks += count - 1;
     }
     found->looks += walk.entered;
     return has_all;
+}
+
+void tn__kv_bids_next(struct tn__kv_found_bid *found)
+{
+    found->version = NULL;
+    if (found->younger_count > 0) {
+        const struct indexed_bid *bid = tn__kv_tree_next(&found->younger);
+        found->younger_count -= 1;
+        found->version = bid->key->last;
+    }
+}
+
+/* Has no key of the response changed after `revision`? */
+static bool are_unchanged(struct tn__kv_found_bid found, int64_t revision)
+{
+    while (found.version != NULL && found.version->mod_revision <= revision) {
+        tn__kv_bids_next(&found);
+    }
+    return found.version == NULL;
 }
 
 bool tn__kv_bids_find(const struct tn__kv_store *store,
@@ -184,5 +208,5 @@ bool tn__kv_bids_find(const struct tn__kv_store *store,
     struct indexed_bid *probe = new_bid(store, request->key, 0);
     bool is_known = select_bid(&store->bids, request, probe, found);
     free_bid(store, probe);
-    return is_known && (found->version == NULL || found->version->mod_revision <= revision);
+    return is_known && are_unchanged(*found, revision);
 }

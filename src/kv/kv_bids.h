@@ -30,8 +30,13 @@ struct tn__kv_place tn__kv_bid_place(const void *item);
 void tn__kv_bids_add(struct tn__kv_store *store, const struct tn__kv_version *version);
 void tn__kv_bids_remove(struct tn__kv_store *store, const struct tn__kv_version *version);
 
+/* The highest limit of a request that the index answers. A search is one step. */
+#define TN_KV_BIDS_LIMIT_MAX 1024
+
 struct tn__kv_found_bid {
-    const struct tn__kv_version *version; /* NULL: no key matches */
+    const struct tn__kv_version *version; /* the oldest key of the response; NULL: there is none */
+    struct tn__kv_walk younger;           /* the other keys of the response */
+    uint64_t younger_count;
     uint64_t count;                       /* keys in the range */
     uint64_t matches;                     /* keys in the range that pass max_create_revision */
     /* Cost of the search in tree steps; set even if the search fails. */
@@ -40,11 +45,14 @@ struct tn__kv_found_bid {
 
 /*
  * Answer a range request from the index of lock keys (NAME/LEASE). The request must be for the
- * prefix NAME/, sorted by create_revision, with limit 1. Returns false for any other request, if
+ * prefix NAME/, sorted by create_revision, with a limit. Returns false for any other request, if
  * the range has a key that is not in the index, or if keys have changed after `revision`.
  */
 bool tn__kv_bids_find(const struct tn__kv_store *store,
                       const struct tn__etcd_range_request *request, int64_t revision,
                       struct tn__kv_found_bid *found);
+
+/* Move found->version to the next younger key of the response. The store must not have changed. */
+void tn__kv_bids_next(struct tn__kv_found_bid *found);
 
 #endif

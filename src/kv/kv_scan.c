@@ -4,7 +4,7 @@
  *   WALK --> COUNT --> GIVE      in the order of keys: each step gives what it has found
  *   WALK --> COUNT --> COUNT --> WALK --> SORT --> GIVE       the last keys, in descending order
  *
- * Before these, SEARCH asks kv_bids.h for one key of a lock. If that has the answer, GIVE follows.
+ * Before these, SEARCH asks kv_bids.h for keys of a lock. If that has the answer, SORT follows.
  * WALK looks at each key, until the response has all its pairs. COUNT takes the number of the other
  * keys from the tree, and looks only at those that were created or deleted after the revision. So a
  * page costs its own keys. For the last keys of a range, a second COUNT passes all before them.
@@ -241,11 +241,13 @@ static void search_bids(struct tn__kv_scan *scan)
     struct tn__kv_found_bid bid;
     bool is_known = tn__kv_bids_find(scan->store, scan->request, scan->revision, &bid);
     scan->looks += bid.looks;
-    scan->state = is_known ? GIVE : WALK;
-    if (is_known && bid.version != NULL) {
-        keep(scan, bid.version);
-    }
+    scan->state = WALK;
     if (is_known) {
+        for (; bid.version != NULL; tn__kv_bids_next(&bid)) {
+            keep(scan, bid.version);
+        }
+        scan->heap_count = scan->found_count;
+        scan->state = scan->heap_count > 1 ? SORT : GIVE;
         scan->count = (int64_t)bid.count;
         scan->matches = (int64_t)bid.matches;
     }

@@ -99,6 +99,21 @@ static uint64_t expect_waiter(struct stage *stage, int64_t before, int64_t expec
     return looks;
 }
 
+/* A waiter for a lock with a limit reads that many keys before its own. */
+static void expect_waiters(struct stage *stage, int64_t before, int64_t last, int64_t limit)
+{
+    struct tn__etcd_range_request request = search_of(before);
+    struct tn__etcd_range_response response;
+    uint64_t looks = tn__kv_looks(stage->kv);
+    request.limit = limit;
+    assert_int_equal(range(stage, &request, &response), NONE);
+    assert_int_equal(response.kvs.count, limit);
+    for (int64_t i = 0; i < limit; i++) {
+        assert_int_equal(response.kvs.at[i].lease, lease_of(last - i));
+    }
+    assert_in_range(tn__kv_looks(stage->kv) - looks, 1, SEARCH_LOOKS + 10 * limit);
+}
+
 static void leave(struct stage *stage, int64_t waiter)
 {
     char key[KEY_BYTES];
@@ -121,6 +136,7 @@ static void test_a_search_costs_little_however_many_wait(void **state)
             }
         }
         uint64_t last = expect_waiter(&stage, count + 1, count - 2);
+        expect_waiters(&stage, count + 1, count - 2, 20);
         leave(&stage, count / 2);
         uint64_t middle = expect_waiter(&stage, count / 2 + 3, count / 2 - 1);
         leave(&stage, 0);
@@ -179,6 +195,7 @@ static void compare_with_a_walk(struct stage *stage, uint64_t *random, int64_t c
     int64_t old = present - (int64_t)tn__random_below(random, 4);
     request.sort_order = (uint32_t)tn__random_below(random, 3);
     request.max_create_revision = tn__random_below(random, 3) == 0 ? 0 : bound;
+    request.limit = 1 + (int64_t)tn__random_below(random, 5);
     request.revision = old >= compacted ? old : 0;
     assert_int_equal(range(stage, &request, &found), NONE);
     request.min_create_revision = 1;
@@ -186,9 +203,10 @@ static void compare_with_a_walk(struct stage *stage, uint64_t *random, int64_t c
     assert_int_equal(found.count, walked.count);
     assert_int_equal(found.more, walked.more);
     assert_int_equal(found.kvs.count, walked.kvs.count);
-    assert_true(found.kvs.count == 0 ||
-                (found.kvs.at[0].key.at == walked.kvs.at[0].key.at &&
-                 found.kvs.at[0].mod_revision == walked.kvs.at[0].mod_revision));
+    for (size_t i = 0; i < found.kvs.count; i++) {
+        assert_ptr_equal(found.kvs.at[i].key.at, walked.kvs.at[i].key.at);
+        assert_int_equal(found.kvs.at[i].mod_revision, walked.kvs.at[i].mod_revision);
+    }
     request.revision = request.max_create_revision = 0;
     request.sort_order = TN_ETCD_SORT_ASCEND;
     assert_int_equal(range(stage, &request, &walked), NONE);
