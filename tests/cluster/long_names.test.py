@@ -11,7 +11,7 @@ import urllib.parse
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE), str(HERE.parent / "house")]
 import tap  # noqa: E402
-from cluster import PATIENCE, Cluster, play, wait_for  # noqa: E402
+from cluster import PATIENCE, TENURE, Cluster, play, run, wait_for  # noqa: E402
 
 FOLDER = "tenants/6f1c2a34-9b1d-4e0a-8c55-0d7e3f6a1b22/jobs/" + "é" * 480 + "/"
 NAME = FOLDER + "a" * 13  # 1024 bytes
@@ -93,6 +93,10 @@ def check_locking():
         NAME + "a", NAME[:31] + "\x1f" + "a" * 32, abbreviation(NAME), "log/" + "a" * 100)]
     suite.check("too_long_forged_and_reserved_names_are_refused",
                 errors == ["bad_request", "bad_request", "reserved", "reserved"], errors)
+    told = [call(0, "acquire", name="é\u2764\ufe0f")["message"],
+            run([TENURE, "lock", "ab\u200c", "--endpoints", cluster.endpoint(0), "--", "true"])[2]]
+    suite.check("an_invisible_character_is_named",
+                "U+FE0F as character 3" in told[0] and "U+200C as character 3" in told[1], told)
     answers = [call(0, "hand-over", name=NAME, to="n2")["status"],
                call(0, "force-release", name=abbreviation(SIBLING))["status"],
                *(call(0, "renew", holding=lock["holding"])["error"] for lock in (first, second)),

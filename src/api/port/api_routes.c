@@ -171,6 +171,28 @@ static bool find_text(struct tn__api_call *call, const char *field, char *text, 
     return true;
 }
 
+/* The user can't see the character, so the error has its code point and position. */
+static void refuse_hidden_character(struct tn__api_call *call, const char *field, const char *text,
+                                    size_t length)
+{
+    for (size_t at = 0, position = 1; at < length; position++) {
+        uint32_t character = 0;
+        size_t size = tn__plain_decode(text + at, length - at, &character);
+        if (size == 0) {
+            break;
+        }
+        if (tn__plain_is_hidden(character)) {
+            BAD(call,
+                "\"%s\" has U+%04X as character %zu: remove it. Control characters and characters "
+                "that can't be seen are not allowed",
+                field, (unsigned)character, position);
+            return;
+        }
+        at += size;
+    }
+    BAD(call, "\"%s\" must be UTF-8", field);
+}
+
 bool tn__api_take_text(struct tn__api_call *call, const char *field, char *text, size_t size,
                        size_t *length, bool required)
 {
@@ -187,9 +209,7 @@ bool tn__api_take_text(struct tn__api_call *call, const char *field, char *text,
         return false;
     }
     if (!tn__plain(text, *length)) {
-        BAD(call,
-            "\"%s\" must be UTF-8 without control characters or characters that can't be seen",
-            field);
+        refuse_hidden_character(call, field, text, *length);
         return false;
     }
     return true;
