@@ -62,6 +62,10 @@ def hold(one, scratch):
     suite.check("the_lock_does_not_name_a_member", got[0] == 2 and "--name" in got[2], got)
     got = tenure(one, "hold", "job", "--", "env", "TENURE_NAME=own", *init)
     suite.check("a_script_may_still_name_one", got[0] == 0 and '"own"' in got[1], got)
+    got = tenure(one, "hold", "job", "--", TENURE, "init", "--name", "a", "--data-dir",
+                 str(scratch / "single"))
+    suite.check("init_shows_the_start_of_a_single_server",
+                f"tenured --name a --data-dir {scratch / 'single'}\n" in got[1], got)
 
 
 def acquire_and_release(one):

@@ -5,6 +5,7 @@ import pathlib
 import subprocess
 import sys
 import tempfile
+import threading
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE), str(HERE.parent / "house")]
@@ -12,7 +13,7 @@ import cluster  # noqa: E402
 import logins  # noqa: E402
 import tap  # noqa: E402
 from cluster import TENURE, run, wait_for  # noqa: E402
-from fake_server import FakeServer  # noqa: E402
+from fake_server import FakeServer, granted  # noqa: E402
 from logins import PASSWORD, Caller  # noqa: E402
 
 SCRATCH = pathlib.Path(tempfile.mkdtemp(prefix="lock-waits-"))
@@ -80,6 +81,27 @@ def final_refusals(at):
               "permission denied")
 
 
+def a_renewal_is_refused():
+    """The last attempts have less time than the check of a password takes."""
+    over = threading.Event()
+
+    def renew(number):
+        if number > 2:
+            over.wait(cluster.PATIENCE)
+        return 400, {"code": 3, "message": "invalid user ID or password"}
+
+    fakes = [FakeServer(lambda number, _: [granted(valid_ms=2000), 5] if number == 1 else
+                        (400, {"error": "unauthorized"}), renew) for _ in range(2)]
+    jobs = {at: cluster.start([TENURE, "lock", "k", "--endpoints", at, "--", "sleep", "60"],
+                              stderr=subprocess.PIPE)
+            for at in (fakes[0].endpoint, f"{fakes[1].endpoint},{fakes[1].endpoint}")}
+    check_end("a_holder_reports_the_refusal_and_not_a_later_timeout", jobs, 4,
+              "invalid user ID or password")
+    over.set()
+    for fake in fakes:
+        fake.stop()
+
+
 def quorum_is_lost():
     """The first endpoint is a witness. The waiters' leases end while no member serves."""
     three = cluster.Cluster(3, scratch=tempfile.mkdtemp(dir=SCRATCH))
@@ -113,6 +135,7 @@ def main():
     server_is_down(member)
     logins_are_refused(member.endpoint(0))
     final_refusals(member.endpoint(0))
+    a_renewal_is_refused()
     quorum_is_lost()
 
 

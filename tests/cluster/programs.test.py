@@ -47,6 +47,7 @@ def helps_and_versions():
     said = expect("help_shows_what_is_required", [TENURE, "init", "--help"], 0,
                   out="Usage: tenure init [OPTION...] --name NAME --data-dir DIR")
     suite.check("help_is_about_its_command_alone", "backup" not in said, said)
+    expect("help_of_lock_has_status_75", [TENURE, "lock", "--help"], 0, out="75 ")
 
 
 def wrong_usage():

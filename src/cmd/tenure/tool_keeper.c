@@ -131,6 +131,7 @@ static bool renew(struct tn__keeper *keeper, int wake, tn_time until)
     }
     tn_time before = keeper->deadline;
     if (answer.status == 200) {
+        keeper->refusal[0] = '\0';
         tn_time valid = (tn_time)tn__tool_number(answer.json, "valid_ms", 0) * TN_MILLISECOND;
         if (answer.sent + valid > keeper->deadline) {
             keeper->deadline = answer.sent + valid;
@@ -145,7 +146,7 @@ static bool renew(struct tn__keeper *keeper, int wake, tn_time until)
     } else if (strcmp(tn__tool_text(answer.json, "error", ""), "ending") == 0) {
         move_on(keeper, TN_KEEPER_ENDING, true, "an operator has ended it");
     } else {
-        snprintf(keeper->why, sizeof(keeper->why), "%.100s: %.300s", calls->endpoint,
+        snprintf(keeper->refusal, sizeof(keeper->refusal), "%.100s: %.300s", calls->endpoint,
                  tn__tool_text(answer.json, "message", "refuses to renew"));
     }
     json_decref(answer.json);
@@ -236,6 +237,9 @@ tn_time tn__keeper_tend(struct tn__keeper *keeper, int wake)
             keeper->is_moving ? tn__keeper_follow(keeper, wake, until) : renew(keeper, wake, until);
         if (renewed && keeper->state == TN_KEEPER_LOCKED) { /* an earlier fault is over */
             keeper->why[0] = keeper->error[0] = '\0';
+        } else if (keeper->state == TN_KEEPER_LOCKED && keeper->refusal[0] != '\0') {
+            /* The last attempts have little time, so their timeout is not the reason. */
+            snprintf(keeper->why, sizeof(keeper->why), "%s", keeper->refusal);
         }
         tn__will_update(keeper);
         plan_renewal(keeper, renewed);

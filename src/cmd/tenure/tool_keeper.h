@@ -93,6 +93,7 @@ struct tn__keeper {
     int status;                      /* why there is no lock: the command's status, */
     char error[32];                  /* the word for programs, */
     char why[TN_TOOL_MESSAGE_BYTES]; /* and the sentence. In ENDING and LOST: why it ends */
+    char refusal[416]; /* the server's last refusal of a renewal; empty after a success */
 };
 
 void tn__keeper_init(struct tn__keeper *keeper, struct tn__tool *tool);

@@ -603,7 +603,8 @@ int tn__tool_init(struct tn__tool *tool)
         tn__tool_print(json_pack("{s:s, s:s}", "name", name, "data_dir", directory));
     } else {
         tn__cmd_print(stdout,
-                      "%s founds a cluster. Now start it: tenured --name %s --data-dir %s "
+                      "%s founds a cluster. Now start it: tenured --name %s --data-dir %s\n"
+                      "Unless it stays a single server, add: "
                       "--listen-peer HOST:PORT --join OTHER_MEMBERS --cluster-key-file FILE\n"
                       "Do not run tenure init to replace a member of a cluster that exists.\n",
                       name, name, directory);

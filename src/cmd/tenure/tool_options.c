@@ -41,8 +41,8 @@ static const struct tn__flags_command command_table[] = {
                       .epilogue =
                           "Status: that of the command, or 128 + the number of the signal that "
                           "ended it.\n1 failed, 2 wrong usage, 3 locked by another client, 4 lock "
-                          "lost, 124 time limit\npassed, 126 the command cannot be run, 127 there "
-                          "is no such command.\n"},
+                          "lost, 75 not\ndecided: try again, 124 time limit passed, 126 the "
+                          "command cannot be run,\n127 there is no such command.\n"},
     [TN_TOOL_UNLOCK] = {.name = "unlock",
                         .arguments = "ID | --force NAME",
                         .help = "end a detached lock, or the lock of another program",

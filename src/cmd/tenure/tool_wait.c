@@ -194,7 +194,7 @@ static enum tn__keeper_outcome take_grant(struct tn__keeper *keeper, const json_
     const char *table = tn__flag_text(&keeper->tool->options, "table");
     keeper->state = TN_KEEPER_LOCKED;
     keeper->dismissed = false;
-    keeper->why[0] = '\0';
+    keeper->why[0] = keeper->refusal[0] = '\0';
     keeper->locked = tn__clock_now();
     keeper->deadline = sent + (tn_time)tn__tool_number(grant, "valid_ms", 0) * TN_MILLISECOND;
     keeper->lease_ns = (tn_time)tn__tool_number(grant, "ttl_ms", 0) * TN_MILLISECOND;
