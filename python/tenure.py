@@ -87,6 +87,11 @@ def now():
     return time.clock_gettime(_CLOCK)
 
 
+def _check_seconds(option: str, value: object) -> None:
+    if value is not None and not hasattr(value, "__float__"):
+        raise TypeError(f"{option}={value!r}: write a number of seconds, such as {option}=5")
+
+
 class Error(Exception):
     """`code` is the error's name, as in docs/api.md; "unreachable" if no server has answered."""
 
@@ -391,6 +396,10 @@ class Client:
                  timeout=5.0, user=None, password=None):
         if (user is None) != (password is None):
             raise ValueError("a login needs both `user` and `password`")
+        if isinstance(endpoints, bytes) or not hasattr(endpoints, "split"):
+            raise TypeError(f"endpoints={endpoints!r}: write one str with commas, such as "
+                            '"db1:2379,db2:2379"')
+        _check_seconds("timeout", timeout)
         self._login = None if user is None else _Login(user, password)
         context = None
         if ca is not None or certificate is not None:
@@ -416,6 +425,7 @@ class Client:
         on_lost   a function that gets the lock when it can't be kept, while a quarter of its time
                   is left. It runs in a thread of its own. The program must then stop its work.
         """
+        _check_seconds("ttl", ttl)
         body = {"name": name, "table": table, "label": label,
                 "ttl_ms": None if ttl is None else int(ttl * 1000)}
         return Lock(self, body, wait, on_lost)
@@ -445,6 +455,7 @@ class Client:
             raise ValueError("a lock is shared or has a limit: leave one of them out")
         if limit is not None and (type(limit) is not int or not 1 <= limit <= _LIMIT_MAX):
             raise ValueError(f"limit={limit!r}: write a whole number from 1 to {_LIMIT_MAX}")
+        _check_seconds("ttl", ttl)
         if not 0 < ttl < math.inf:
             raise ValueError(f"ttl={ttl!r}: write a number of seconds above 0")
         kind = "shared" if shared else _WRITER if limit is None else f"limit{limit}"
@@ -799,6 +810,7 @@ class _Claim:
     release_seconds = 10.0  # how long release() waits for _give_back()
 
     def __init__(self, name: str, wait: float | None) -> None:
+        _check_seconds("wait", wait)
         self.name = name
         self.token = 0
         self.caller = _caller()
@@ -989,13 +1001,15 @@ class _ServerClaim(_Claim):
 
     def _keep(self) -> None:
         pause = self.remaining() / 2
+        refusal = ""  # the last attempts have little time, so their timeout is not the reason
         while self._await_renewal(pause) and self.held():
             before = self._until
             try:
                 self._renew()
-                self._trouble = self.TIME_OVER
+                self._trouble, refusal = self.TIME_OVER, ""
             except Exception as error:  # whatever it is, the time that was granted stays valid
-                self._trouble = str(error) or repr(error)
+                refusal = str(error) if isinstance(error, Error) else refusal
+                self._trouble = refusal or str(error) or repr(error)
                 if getattr(error, "code", "") == "ending":  # by an operator
                     while self.held():
                         self.released.wait(min(self.remaining(), 1.0))

@@ -9,6 +9,7 @@ import signal
 import sys
 import tempfile
 import threading
+import unittest
 import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "house"))
@@ -151,17 +152,50 @@ def a_long_step_makes_the_renewal_early(name, _kind):
         assert "held for only" in str(failure_of(lock.check, 600)) and lock.held()
 
 
+def a_loss_reports_the_refusal_and_not_a_later_timeout(name, _kind):
+    over = threading.Event()
+
+    def renew(number):
+        if number > 1:
+            over.wait(cluster.PATIENCE)
+        return 403, {"error": "forbidden", "message": "permission denied"}
+
+    fake = Answers(lambda body: (403, {"error": "forbidden"}) if fake.count("/v1/renew") else
+                   (200, granted(valid_ms=1500)))
+    fake.renew = renew
+    lock = tenure.Client(fake.endpoint).lock(name)
+    lock.acquire()
+    assert wait_for(lambda: not lock.held())
+    loss = failure_of(lock.check)
+    over.set()
+    assert "permission denied" in str(loss), loss
+
+
+def wrong_types_get_advice(name, kind):
+    client = tenure.Client(kind.endpoint)
+    for advice, call in (("with commas", lambda: tenure.Client([kind.endpoint])),
+                         ("timeout='5s'", lambda: tenure.Client(timeout="5s")),
+                         ("wait='5s'", lambda: client.lock(name, wait="5s").acquire()),
+                         ("wait='5s'", lambda: client.durable_lock(name, wait="5s").acquire()),
+                         ("ttl='5s'", lambda: client.lock(name, ttl="5s")),
+                         ("ttl='5s'", lambda: client.durable_lock(name, ttl="5s"))):
+        with unittest.TestCase().assertRaisesRegex(TypeError, advice):
+            call()
+
+
 def main():
     signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # as many programs for the shell do
     server = cluster.Cluster(1, lease="8s", scratch=SCRATCH).start_all().wait_ready()
     python_uses.run(suite, [
         *python_lock_uses.OF_CLIENTS, a_child_does_not_keep_the_wait_of_a_dead_parent,
         the_end_of_the_program_releases_its_lock, an_error_can_be_sent_to_another_process,
-        daemon_threads_end_quietly_and_keep_their_locks], "lock", Locks(server.endpoints))
+        wrong_types_get_advice, daemon_threads_end_quietly_and_keep_their_locks],
+        "lock", Locks(server.endpoints))
     signal.signal(signal.SIGPIPE, signal.SIG_IGN)  # for the fake server
     python_uses.run(suite, [
         a_grant_on_its_way_is_given_back, only_held_is_reported_as_held,
         an_unknown_503_leads_to_the_next_server, a_wait_too_short_for_a_vote_gets_a_free_lock,
+        a_loss_reports_the_refusal_and_not_a_later_timeout,
         on_lost_may_be_a_coroutine_function, a_long_step_makes_the_renewal_early],
         "fake server", Locks(server.endpoints))
 
