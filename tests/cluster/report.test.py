@@ -149,6 +149,8 @@ def history():
     figures = first.send("/v1/history?seconds=3600")
     suite.check("each_figure_has_each_sample", len(figures["ago_ms"]) == len(figures["requests"])
                 == len(figures["sync_p99_us"]) > 0 and min(figures["memory_bytes"]) > 0, figures)
+    suite.check("the_first_sample_comes_before_a_whole_period", figures["interval_ms"][0] < 5000,
+                figures)
 
 
 def rights():

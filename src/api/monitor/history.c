@@ -8,6 +8,9 @@
 #include "base/numbers.h"
 #include "os/process.h"
 
+/* A member can serve sooner than one period after its start, and has figures by then. */
+#define FIRST_PERIOD_NS TN_SECOND
+
 static uint64_t p99_us_since(const struct tn__histogram *histogram,
                              uint64_t counts[TN_HISTOGRAM_BUCKETS])
 {
@@ -64,7 +67,7 @@ void tn__history_sample(struct tn__api *api, tn_time now)
 #undef TAKE_FIGURE
     }
     history->totals = totals;
-    history->sample_at = now + TN_HISTORY_PERIOD_NS;
+    history->sample_at = now + (history->sample_at != 0 ? TN_HISTORY_PERIOD_NS : FIRST_PERIOD_NS);
 }
 
 static void append_figure(json_t *body, const char *name, uint64_t figure)
