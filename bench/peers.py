@@ -30,8 +30,11 @@ Ports = dict[str, list[int]]  # by "redis", "zookeeper", and "tenure-" with the 
 
 def run_load(ports: Ports, load: peer_rows.LockLoad, side: str, seconds: float) -> dict[str, float]:
     recipe, servers = (load.recipe, f"tenure-{load.members}") if side == "tenure" else (side, side)
-    result: dict[str, float] = result_of([str(word) for word in (
-        LOADS / "locks_bench", recipe, load.kind, load.clients, seconds, *ports[servers])])
+    try:
+        result: dict[str, float] = result_of([str(word) for word in (
+            LOADS / "locks_bench", recipe, load.kind, load.clients, seconds, *ports[servers])])
+    except RuntimeError as error:
+        raise RuntimeError(f'{servers}, load "{load.kind}": {error}') from error
     return result
 
 
