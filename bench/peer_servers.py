@@ -2,12 +2,16 @@
 
 Each function returns the client ports when the servers are ready. A leader's port comes first.
 """
+import contextlib
 import json
 import pathlib
 import re
 import shutil
 import socket
+import struct
 import subprocess
+import threading
+import time
 import urllib.request
 from typing import Any
 
@@ -80,6 +84,17 @@ def redis_version(port: int) -> str:
     return f"Valkey {found['valkey']}" if "valkey" in found else f"Redis {found['redis']}"
 
 
+def keep_zookeeper_committing(port: int) -> None:
+    """ZooKeeper 3.8.0 can miss a commit until the next one arrives (ZOOKEEPER-4537), which would
+    stop a load for good. Each new session is a commit. Returns when the server has ended."""
+    new_session = struct.pack(">iiqiqi16x", 44, 0, 0, 4000, 0, 16)
+    with contextlib.suppress(ConnectionError):
+        while True:
+            with socket.create_connection(("127.0.0.1", port)) as connection:
+                connection.sendall(new_session)
+                time.sleep(0.2)
+
+
 def start_zookeeper(folder: pathlib.Path) -> list[int]:
     """Three servers that sync each write, as they do by default."""
     if not shutil.which("java") or not (JARS / "zookeeper.jar").exists():
@@ -100,7 +115,9 @@ def start_zookeeper(folder: pathlib.Path) -> list[int]:
                      own / "log")
     if not cluster.wait_for(lambda: all("Mode: " in reply(port, b"srvr") for port in ports), 120):
         raise RuntimeError(f"ZooKeeper does not start: {(folder / '0/log').read_text()[-2000:]}")
-    return sorted(ports, key=lambda port: "Mode: leader" not in reply(port, b"srvr"))
+    ports.sort(key=lambda port: "Mode: leader" not in reply(port, b"srvr"))
+    threading.Thread(target=keep_zookeeper_committing, args=(ports[0],), daemon=True).start()
+    return ports
 
 
 def zookeeper_version(port: int) -> str:
