@@ -47,7 +47,7 @@ TITLES_WITHOUT_RECIPE = {
         "What is served", "Differences", "Limits", "Hostile clients",  # no procedure
     ],
     "PYTHON": [  # tests/cluster/python.test.py
-        "A lock that is lost is always reported", "A server that is stopped", "TLS",
+        "A lost lock", "A server that is stopped", "TLS",
         "Threads, signals and fork()",  # tests/cluster/python_client.test.py
     ],
     "KUBERNETES": [  # as above
@@ -56,7 +56,10 @@ TITLES_WITHOUT_RECIPE = {
         "kubeadm can also run `tenured` as its own etcd pods", "From etcd to tenure",
     ],
     "FROM_ETCD": ["Before you switch"],  # no procedure
-    "RECOVERY": ["Never delete a data directory during an outage"],  # no procedure
+    "RECOVERY": [
+        "Never delete a data directory during an outage",  # no procedure
+        "A single server without a backup",  # no command; its warning: log_levels.test.py
+    ],
     "WITNESS": ["What you give up", "Limits"],  # likewise
 }
 
