@@ -37,8 +37,8 @@ struct tn__kv_found_bid {
     const struct tn__kv_version *version; /* the oldest key of the response; NULL: there is none */
     struct tn__kv_walk younger;           /* the other keys of the response */
     uint64_t younger_count;
-    uint64_t count;                       /* keys in the range */
-    uint64_t matches;                     /* keys in the range that pass max_create_revision */
+    uint64_t count;   /* keys in the range */
+    uint64_t matches; /* keys in the range that pass max_create_revision */
     /* Cost of the search in tree steps; set even if the search fails. */
     uint64_t looks;
 };
