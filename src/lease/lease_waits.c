@@ -296,7 +296,7 @@ void tn__lease_waits_on_message(struct tn__lease_turn *turn, const struct tn_mes
     if (contender == NULL) {
         return;
     }
-    bool is_release = turn->event->kind == TN_EVENT_CRASHED || /* A5: whatever its ballot is */
+    bool is_release = turn->event->kind == TN_EVENT_CRASHED || /* A5: with any ballot */
                       (message->kind == TN_MESSAGE_RELEASE && !tn__lease_turns_is_hint(message));
     if (is_release && message->successor == tn__lease_self(turn->lease)) {
         *active_rivals(turn, message->table, contender) = 0; /* H1: it waits for no other member */

@@ -244,20 +244,20 @@ static void H7_a_successor_in_its_restart_wait_retries_at_once(void **state)
     world_free(world);
 }
 
-/* The votes of the other two stay, so each attempt fails although no member is active. */
+/* Three of five members keep their votes, so each attempt fails although no member is active. */
 static void H7_retries_against_votes_whose_release_was_lost_are_bounded(void **state)
 {
     (void)state;
-    struct lease_world *world = three(TN_OBSERVE_ONLINE);
+    const struct tn_lease_table_options table = {.proposer_ns = D_P, .names_max = 64};
+    struct lease_world *world = world_new(5, &table, true);
     in_turn(world, 0, TN_REQUEST_ACQUIRE, 0);
     submit(world, 0, TN_REQUEST_RELEASE, TN_TURN_WAIT, 0);
     deliver_to(world, 0, 1);
     world->mail_count = 0;
-    world_crash(world, 0);
     in_turn(world, 1, TN_REQUEST_ACQUIRE, 0);
+    assert_int_equal(world_count(world, 1, TN_NOTICE_FAILED), 16);
     world_run(world, world->now + 2 * D_P);
     assert_true(world_owns(world, 1, NAME));
-    assert_in_range(world_count(world, 1, TN_NOTICE_FAILED), 1, 17);
     world_free(world);
 }
 
