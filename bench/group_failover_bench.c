@@ -4,7 +4,7 @@
  * moment of its lease. Each survivor measures the longest time between two of its writes that were
  * committed. One JSON object a kill.
  *
- * Each member has a reporter (replica/crash.h). With "silent" none has, as if the machine was lost:
+ * Each member has a reporter (crash.h). With "silent" none has, as if the machine was lost:
  * then the lease has to run out. */
 #define _GNU_SOURCE
 #include <pthread.h>

@@ -40,9 +40,9 @@ MANUAL = ("lease.md", "log.md", "simulation.md")
 # is left out. Its functions remain unresolved imports of the module, and the page aborts a run that
 # calls one.
 SOURCES = ("base/*.c", "wire/*.c", "store/*.c", "lease/*.c", "log/*.c", "convert/*.c",
-           "replica/*.c", "check/growing_text.c", "check/sequence.c", "check/linear*.c",
-           "sim/scenario*.c", "sim/world*.c", "sim/sim_disk*.c", "sim/machines.c",
-           "sim/lease_judge.c", "sim/log_judge*.c")
+           "replica/**/*.c", "check/growing_text.c", "check/sequence.c", "check/linear*.c",
+           "sim/scenario/*.c", "sim/world/*.c", "sim/judges/lease_judge.c",
+           "sim/judges/log_judge*.c")
 LEFT_OUT = ("world_service*.c", "world_streams*.c")
 
 RULES = """
@@ -109,7 +109,7 @@ def build_modules(folder: pathlib.Path, mutants: list[str]) -> dict[str, bytes]:
     (folder / "include").mkdir(parents=True, exist_ok=True)
     shutil.copy2(pathlib.Path(headers) / "xxhash.h", folder / "include")
     host = sorted(set(re.findall(r"tn__sim_service_\w+", "".join(
-        (ROOT / "src/sim" / name).read_text()
+        (ROOT / "src/sim/world" / name).read_text()
         for name in ("world_internal.h", "world_service.h")))))
     (folder / "imports.txt").write_text("\n".join(["tn__assert_failed", *host]) + "\n")
     (folder / "build.ninja").write_text(plan(mutants))

@@ -39,7 +39,7 @@ function objectionSentence({rule, text}) {
     return OBJECTIONS[rule] ?? `${text.split(/;| \(ballot/)[0]}.`;
 }
 
-/** The notation of tn__story_ballot() and tn__story_log_ballot() in src/sim/scenario_text.c. */
+/** The notation of tn__story_ballot() and tn__story_log_ballot() in scenario_text.c. */
 const BALLOT = new RegExp("^(?:(?<lease>\\S+):|(?<token>\\d+)\\.)?(?<restarted>c\\d+\\+)?" +
     "(?<attempt>\\d+)\\.(?<node>\\d+)(?<run>#\\d+)?(?<released>\\+)?$");
 

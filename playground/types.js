@@ -1,7 +1,7 @@
 // Types of the data that the page receives. This file is only for type checks; it is not in the
 // page.
 
-// ---- By the scenario player: tn__scenario_json() in src/sim/scenario_json.c
+// ---- By the scenario player: tn__scenario_json() in src/sim/scenario/scenario_json.c
 
 /**
  * @typedef {object} Played

@@ -18,7 +18,7 @@ import sys
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 FOLDERS = "base wire store etcd lease log kv convert replica service locks start".split()
 INTERFACE = """tenure/error.h tenure/version.h tenure/lease.h tenure/log.h replica/replica.h
-    locks/lease_clients.h replica/greeting.h kv/kv.h service/etcd_call.h""".split()
+    locks/lease_clients.h replica/peers/greeting.h kv/kv.h service/etcd_call.h""".split()
 INCLUDE = re.compile(r'^#include [<"](.+)[>"]\n', re.MULTILINE)
 
 INTRODUCTION = """\
@@ -69,7 +69,7 @@ def main():
     target.mkdir(parents=True, exist_ok=True)
     copied = set()
     header = "".join(copy(path_of(name), copied) for name in INTERFACE)
-    sources = [path for folder in FOLDERS for path in sorted((ROOT / "src" / folder).glob("*.c"))]
+    sources = [path for folder in FOLDERS for path in sorted((ROOT / "src" / folder).rglob("*.c"))]
     source = "".join(copy(path, copied) for path in sources)
     (target / "tenure_core.h").write_text(
         INTRODUCTION.format(about="The core of tenure: leases, replicated logs and whole nodes.") +

@@ -147,7 +147,7 @@ class Drawn:
     """One line of the sources, changed."""
 
     def __init__(self, name, number, before, after):
-        folder, file = name.rsplit("/", 1)
+        folder, file = "/".join(name.split("/")[:2]), name.rsplit("/", 1)[1]
         words = file[:-len(".c")].split("_")
         parts = [words, words[1:], words[:2], words[:1]]
         named = ["*/" + "_".join(part) + "*_test" for part in parts if part]
@@ -184,7 +184,7 @@ def draw(count, seed, only):
     """`count` faults, at most one a line; those that do not compile are left out later."""
     places = []
     for folder in DRAWN_TESTS:
-        for path in sorted((ROOT / folder).glob("*.c")):
+        for path in sorted((ROOT / folder).rglob("*.c")):
             name = path.relative_to(ROOT).as_posix()
             for number, line in enumerate(path.read_text().split("\n")):
                 if changes_of(line) and re.search(only, f"{name}:{number + 1}"):

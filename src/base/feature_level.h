@@ -1,4 +1,4 @@
-/* Feature levels: what a cluster may store and send. replica/levels.h has the rules by which the
+/* Feature levels: what a cluster may store and send. levels.h has the rules by which the
  * level rises, and TN_FEATURE_LEVEL is the highest one that this program knows.
  *
  * Each name below is the level from which a feature may be used. A released level never changes.
@@ -56,7 +56,7 @@
 #define TN_FEATURE_MEMBER_ORDERS 2U
 
 /* From this feature level on, a new member can join even if the member lists that the voters were
- * started with do not name it (replica/old_lists.h). At lower levels such a member is refused. */
+ * started with do not name it (old_lists.h). At lower levels such a member is refused. */
 #define TN_FEATURE_OLD_LISTS 2U
 
 /* From this feature level on, members may be configured with different lease durations
@@ -84,17 +84,17 @@
 #define TN_FEATURE_LONG_ANSWERS 2U
 
 /* From this feature level on, each replicated log records two settings, and its members compare
- * them (replica/settings.h): how many slots may be in flight, and whether a leader needs a
+ * them (replica/members/settings.h): how many slots may be in flight, and whether a leader needs a
  * lease. */
 #define TN_FEATURE_GROUP_SETTINGS 3U
 
 /* From this feature level (format version) on, a member that applies the log more slowly than its
- * peers does not campaign, and steps down if it is the leader (replica/lag.h). */
+ * peers does not campaign, and steps down if it is the leader (replica/apply/lag.h). */
 #define TN_FEATURE_LAG_QUERIES 3U
 
 /* From this feature level on, a checkpoint has two more parts. One has the last executed log slot
  * of each state machine that is in the checkpoint and also persists its own state. The other lists
- * the slots that had no effect, such as duplicate requests (replica/skipped_slots.h). */
+ * the slots that had no effect, such as duplicate requests (replica/apply/skipped_slots.h). */
 #define TN_FEATURE_CHECKPOINT_SLOTS 3U
 
 /* From this feature level on, a checkpoint may omit the state machines that keep their state in
@@ -105,11 +105,11 @@
 #define TN_FEATURE_ADDRESS_LISTS 3U
 
 /* From this feature level (format version) on, members report their health problems to each other
- * (replica/health.h). */
+ * (replica/peers/health.h). */
 #define TN_FEATURE_HEALTH 3U
 
 /* From this feature level on, a member may be a witness (log/log_witness.h), and a group may have
- * members of its own (replica/placement.h). */
+ * members of its own (replica/members/placement.h). */
 #define TN_FEATURE_HOLDINGS 3U
 
 /* From this feature level on, a member can ask the others for their busiest clients and slow

@@ -1,6 +1,6 @@
 /*
  * A membership change that an operator or a program waits for. This node repeats its proposal until
- * the change is committed or the deadline has passed (replica/replica_changes.c).
+ * the change is committed or the deadline has passed (replica/members/replica_changes.c).
  *
  *   PENDING --> DECIDED --> DONE
  *      '-----------'------> FAILED
@@ -87,7 +87,7 @@ struct tn__member_change {
      * membership changes. */
     void (*report)(struct tn__member_change *change, tn_time now);
 
-    /* The caller only reads the fields below. replica/replica_changes.c writes them. */
+    /* The caller only reads the fields below. replica/members/replica_changes.c writes them. */
     enum tn__change_state state;
     enum tn__change_state reported;
     /* In state FAILED: TN_ERROR_TIMEOUT (the change may still happen), TN_ERROR_REMOVED (this node

@@ -8,7 +8,7 @@
  *   fixed        version 0. All members vote, and are in ascending order of their ids. So two
  *                rosters of the same members are equal however they were written down.
  *   changeable   version 1, 2, 3 ... The cluster log decides one version after the other
- *                (replica/membership.h). Version 1 has the members that founded the cluster.
+ *                (membership.h). Version 1 has the members that founded the cluster.
  *
  * Pure. */
 #ifndef TN_BASE_ROSTER_H

@@ -18,7 +18,7 @@
 #include "os/clock.h"
 #include "os/entropy.h"
 #include "os/file_posix.h"
-#include "replica/checkpoints.h"
+#include "replica/durable/checkpoints.h"
 #include "start/founding.h"
 
 #define UNFINISHED TN_NODE_FILE_PREPARED

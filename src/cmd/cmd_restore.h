@@ -22,7 +22,7 @@
 #define TN_CMD_CMD_RESTORE_H
 
 #include "kv/kv.h"
-#include "replica/system_state.h"
+#include "replica/apply/system_state.h"
 #include "store/node_file.h"
 #include "store/recovery_ceiling.h"
 

@@ -8,7 +8,7 @@
  *   former_groups.h      its consensus groups (replicated logs), which may lack checkpoints, and
  *                        whose first log slot does not list the voters
  *
- * A converted directory still differs from a new one. replica/log_envelope.h reads the old headers
+ * A converted directory still differs from a new one. log_envelope.h reads the old headers
  * (envelopes) of its log entries, and recovery and the replica call former_groups.h for its
  * consensus groups. The formats of later releases are not converted: the normal readers accept each
  * feature level (base/feature_level.h).

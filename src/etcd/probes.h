@@ -66,7 +66,7 @@ enum tn__fact {
     TN_FACT_NO_COPY,        /* X5: a group waits for a member that has its only copy */
     TN_FACT_ONE_COPY,       /* beside a witness, one member has the newest writes */
     TN_FACT_MEMBER_AWAY,    /* another member is not connected */
-    TN_FACT_MEMBER_TROUBLE, /* another member has reported a problem (replica/health.h) */
+    TN_FACT_MEMBER_TROUBLE, /* another member has reported a problem (replica/peers/health.h) */
     TN_FACT_BACKUP,         /* this member's last scheduled backup has failed */
     TN_FACT_CERTIFICATE,    /* one of this member's certificates expires soon */
     TN_FACTS_END,

@@ -14,7 +14,7 @@
 #include <tenure/sim.h>
 
 #include "base/span.h"
-#include "sim/world.h"
+#include "sim/world/world.h"
 
 #define TN_HARNESS_PATH_BYTES 4096U
 #define TN_HARNESS_ORIGIN_BYTES 192U

@@ -9,7 +9,7 @@
 #include "base/assert.h"
 #include "base/numbers.h"
 #include "base/random.h"
-#include "sim/faults.h"
+#include "sim/faults/faults.h"
 
 #define FOUNDERS 3U
 #define STANDBY 2U

@@ -2,7 +2,7 @@
  * Changing the lease time (the duration of a lease) while the cluster runs, one member at a time.
  *
  * A node's options request a lease time, but the node may *use* another one, which
- * replica/replica_times.c chooses (Q5). Safety does not depend on that choice: the rules below
+ * replica_times.c chooses (Q5). Safety does not depend on that choice: the rules below
  * prevent overlapping leases, whatever times the members use.
  *
  * Q1  Prepare and Accept carry the lease time that the proposer relies on. The acceptor keeps the

@@ -1,4 +1,4 @@
-/* Finds the members that have synced more log slots to disk than the leader (replica/stall.h). */
+/* Finds the members that have synced more log slots to disk than the leader (stall.h). */
 #ifndef TN_LOG_LOG_OUTRUN_H
 #define TN_LOG_LOG_OUTRUN_H
 

@@ -110,7 +110,7 @@ struct tn__peers_events {
                                         const struct tn__frame_header *header);
     /* The bulk connection to a connected member stands; NULL: never mind. */
     void (*on_bulk)(void *owner, uint32_t member);
-    /* A HELLO has arrived: fill in the answer (replica/greeting.h decides). */
+    /* A HELLO has arrived: fill in the answer (replica/peers/greeting.h decides). */
     void (*on_hello)(void *owner, const struct tn__hello_arrival *arrival,
                      struct tn__hello_answer *answer);
     /* Both sides have accepted. False: the connection is refused all the same, and the member may

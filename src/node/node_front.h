@@ -22,7 +22,7 @@
 #include "node/node_events.h"
 #include "node/node_health.h"
 #include "node/node_start.h"
-#include "replica/greeting.h"
+#include "replica/peers/greeting.h"
 #include "replica/replica.h"
 #include "store/node_file.h"
 #include "wire/lock_codec.h"

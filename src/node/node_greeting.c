@@ -1,4 +1,4 @@
-/* Greetings of members: replica/greeting.h decides, the peers carry the bytes, and the writer of
+/* Greetings of members: greeting.h decides, the peers carry the bytes, and the writer of
  * the node file keeps what must outlast this process. */
 #define _GNU_SOURCE
 #include <stdio.h>

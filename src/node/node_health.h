@@ -1,7 +1,7 @@
 /*
  * The health of a node.
  *
- * This module detects the health problems that the consensus code (replica/health.h) can't see,
+ * This module detects the health problems that the consensus code (health.h) can't see,
  * such as a failed backup. They are sent to the other members at each timer tick of the peer
  * connections.
  *

@@ -185,7 +185,7 @@ void tn__node_reporter_on_contact(void *owner, uint32_t member,
 void tn__node_reporter_on_report(void *owner, uint32_t member, uint64_t restart_word,
                                  const struct tn__report *report);
 
-/* ---- Greetings of members (replica/greeting.h) ------------------------------------------ */
+/* ---- Greetings of members (greeting.h) ------------------------------------------------------- */
 
 /* What this node states about itself. */
 void tn__node_greeting_hello(const struct tn_node *node, struct tn__hello *hello);

@@ -1,6 +1,6 @@
 /*
  * Applies two kinds of cluster-wide change to the running node: a new feature level (cluster
- * version, replica/levels.h), and a new duration for a set of leases (replica_times.c, Q5). The
+ * version, levels.h), and a new duration for a set of leases (replica_times.c, Q5). The
  * consensus code makes such a change only when all members agree.
  *
  * A new feature level takes effect in three stages:

@@ -5,7 +5,7 @@
 
 #include <tenure/node.h>
 
-#include "replica/levels.h"
+#include "replica/peers/levels.h"
 
 /* Apply a change of the feature level (cluster version): refuse peers that do not support the new
  * level, and write the level to disk. The consensus code calls this, with the node as `context`. */

@@ -1,5 +1,5 @@
 /* The members of the cluster, as the runtime keeps them: names and addresses for people and
- * connections. Who is a member is decided by the replica (replica/replica_members.c).
+ * connections. Who is a member is decided by the replica (replica/members/replica_members.c).
  *
  *   start:   node file --> roster --> replica, greeting, peers
  *   change:  replica --> world_members() --> greeting and node file at once
@@ -17,7 +17,7 @@
 
 #include "base/assert.h"
 #include "base/random.h"
-#include "replica/replica_copies.h"
+#include "replica/members/replica_copies.h"
 
 static bool open_log(void *context);
 

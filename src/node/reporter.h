@@ -1,5 +1,5 @@
 /* The reporter: a small process beside a node, which says that the node's process has ended
- * (replica/crash.h). This header has what the two share.
+ * (replica/peers/crash.h). This header has what the two share.
  *
  *   node_reporter.c  the node's side: starts the process, and keeps the memory true
  *   reporter.c       the process: sleeps, and then speaks with the members
@@ -12,7 +12,7 @@
 #include <stdatomic.h>
 
 #include "net/peers.h"
-#include "replica/crash.h"
+#include "replica/peers/crash.h"
 
 struct tn__reporter_contact {
     _Atomic uint32_t version; /* 1 or 2: the one that is whole; 0: there is none */

@@ -42,7 +42,7 @@
 #include "base/random.h"
 #include "lease/quorum.h"
 #include "log/log_outrun.h"
-#include "replica/replica_status.h"
+#include "replica/peers/replica_status.h"
 
 /* ---- Names ----------------------------------------------------------------------------------- */
 

@@ -12,9 +12,9 @@
 
 #include "base/assert.h"
 #include "base/random.h"
-#include "replica/replica_placements.h"
-#include "replica/replica_status.h"
-#include "replica/replica_witness.h"
+#include "replica/members/replica_placements.h"
+#include "replica/peers/replica_status.h"
+#include "replica/durable/replica_witness.h"
 
 /* ---- Groups ---------------------------------------------------------------------------------- */
 

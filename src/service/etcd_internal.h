@@ -172,7 +172,7 @@ void tn__etcd_account_end(struct tn__etcd_call *call, tn_time took);
 
 /* ---- etcd_activity.c ------------------------------------------------------------------------- */
 
-/* Kinds of notes, above those of api/v1/api_hints.h and replica/health.h. */
+/* Kinds of notes, above those of api/v1/api_hints.h and replica/peers/health.h. */
 #define TN_ACTIVITY_QUERY 768U
 #define TN_ACTIVITY_REPORT 769U
 

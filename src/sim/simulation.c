@@ -10,10 +10,10 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/random.h"
-#include "sim/lead_judge.h"
-#include "sim/lock_trials.h"
-#include "sim/members_judge.h"
-#include "sim/placement_judge.h"
+#include "sim/judges/lead_judge.h"
+#include "sim/judges/lock_trials.h"
+#include "sim/judges/members_judge.h"
+#include "sim/judges/placement_judge.h"
 
 #define EVENTS_MAX_DEFAULT 20000U
 #define STORE_EVENTS_MAX_DEFAULT 4000U

@@ -15,7 +15,7 @@
 #ifndef TN_SIM_SIMULATION_H
 #define TN_SIM_SIMULATION_H
 
-#include "sim/lease_judge.h"
+#include "sim/judges/lease_judge.h"
 #include "sim/swarm.h"
 
 enum tn__simulation_phase {

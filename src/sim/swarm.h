@@ -6,10 +6,10 @@
 #define TN_SIM_SWARM_H
 
 #include "base/text.h"
-#include "sim/faults.h"
-#include "sim/lock_clients.h"
-#include "sim/log_clients.h"
-#include "sim/service_clients.h"
+#include "sim/faults/faults.h"
+#include "sim/clients/lock_clients.h"
+#include "sim/clients/log_clients.h"
+#include "sim/clients/service_clients.h"
 
 /* What a run is about. */
 enum tn__workload {

@@ -8,7 +8,7 @@
 #include "base/assert.h"
 #include "base/feature_level.h"
 #include "base/numbers.h"
-#include "replica/membership.h"
+#include "replica/members/membership.h"
 
 /* So much of the SHA-256 of a backup stands in a message. */
 #define BACKUP_BYTES_SHOWN 4

@@ -10,7 +10,7 @@
  *
  * A member that is asked first ends its other connections. So what an earlier founder has sent is
  * lost when the second answer leaves. The members then join the cluster by the ids of their
- * directories, as any newcomer does (replica/membership.h).
+ * directories, as any newcomer does (replica/members/membership.h).
  *
  * Answers die with the process that has asked. A member that belongs to a cluster never says that
  * it is empty. So if one of the list does, there is no second cluster: the others join its one.

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "replica/membership.h"
+#include "replica/members/membership.h"
 
 int tn__founding_init(struct tn__node_file *file, const struct tn__founding_options *options,
                       char *why, size_t why_size)

@@ -62,7 +62,7 @@
 #define TN_CHECKPOINT_PART_COVERED TN_MACHINE_SYSTEM
 
 /* From feature level 3 on. LAST, before the machines: the id of each one that saves, and the slot
- * of its last value. SKIPPED: the slots whose values had no effect (replica/skipped_slots.h). */
+ * of its last value. SKIPPED: the slots whose values had no effect (skipped_slots.h). */
 #define TN_CHECKPOINT_PART_LAST (TN_MACHINE_RESERVED_MIN + 8U)
 #define TN_CHECKPOINT_PART_SKIPPED (TN_MACHINE_RESERVED_MIN + 9U)
 

@@ -1,6 +1,6 @@
 /* File operations as a table: the store asks for files through it and never calls a kernel.
  *
- * os/file_posix.h has the real table, sim/sim_disk.h one that loses, tears and fails. What the
+ * os/file_posix.h has the real table, sim_disk.h one that loses, tears and fails. What the
  * store may rely on is exactly this:
  *  - nothing written is durable before sync() of that file has returned 0, and no name created,
  *    renamed or removed is before sync_directory() has. Until then any part of it may survive a

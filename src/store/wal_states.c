@@ -42,7 +42,7 @@ struct tn__wal_state *tn__wal_states_find(const struct tn__wal_states *states, u
 }
 
 /* V4: may a promise under this new key be lost? A group that is deleted goes on under the next key
- * (replica/recovery.h). If the log has lost what came after the last promise of the former key, it
+ * (recovery.h). If the log has lost what came after the last promise of the former key, it
  * may have lost the deletion, too, and promises under the new key. */
 static bool is_doubtful(const struct tn__wal_states *states, uint32_t key)
 {

@@ -14,7 +14,7 @@
  *       32      8  the highest ballot counter the sender has seen
  *       40      2  the sender's node id; 0 in a PROOF or REFUSAL without a sender
  *       42      2  the receiver's node id; in a HELLO 0 means any member
- *       44      1  from version 5 on: the feature level that the sender uses (replica/levels.h);
+ *       44      1  from version 5 on: the feature level that the sender uses (levels.h);
  *                  0: the body has nothing that depends on it
  *       45      3  zero
  *

@@ -1,5 +1,5 @@
 /* HELLO and REFUSAL frames to bytes and back. Whether they are accepted is decided in
- * replica/greeting.c. */
+ * replica/peers/greeting.c. */
 #include "wire/handshake.h"
 
 #include <string.h>

@@ -1,6 +1,6 @@
 /* The handshake: in its first frame each side sends its identity and its configuration.
  *
- * Each side sends one HELLO, reads one, and compares. What is accepted, replica/greeting.h decides.
+ * Each side sends one HELLO, reads one, and compares. What is accepted, greeting.h decides.
  * The side that does not accept answers with a REFUSAL, which carries a sentence, and closes. The
  * other side reports that sentence, so both operators read the same. There is no word of consent:
  * the first frame that is no REFUSAL is one.
@@ -158,7 +158,7 @@ struct tn__hello_accepted {
     struct tn__program program;
 };
 
-/* What the receiver of a HELLO answers (replica/greeting.h). */
+/* What the receiver of a HELLO answers (replica/peers/greeting.h). */
 struct tn__hello_answer {
     int error; /* 0: accepted */
     uint32_t

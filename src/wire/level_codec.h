@@ -1,6 +1,6 @@
 /*
  * Encodes and decodes LEVEL frames, which members exchange to raise the feature level (the cluster
- * version, replica/levels.h). This module does no I/O.
+ * version, replica/peers/levels.h). This module does no I/O.
  *
  *   offset  bytes  field, after the frame header
  *        0      1  kind: QUESTION, ANSWER or NOTICE (enum tn__level_message_kind)

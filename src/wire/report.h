@@ -1,5 +1,5 @@
 /* Frames between a reporter and a member: the process of another member has ended
- * (replica/crash.h).
+ * (replica/peers/crash.h).
  *
  *   CONTACT   member -> member, when they have connected: a nonce, from which codes are made
  *   ENDED     reporter -> member

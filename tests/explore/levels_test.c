@@ -1,4 +1,4 @@
-/* Exhaustive search of the feature level rules (replica/levels.h). Three members restart, upgrade
+/* Exhaustive search of the feature level rules (levels.h). Three members restart, upgrade
  * and downgrade at any moment. The third may also join at any moment, with either version.
  *
  * The rules are the real code. Their environment is modelled: a connection outlives its process
@@ -16,7 +16,7 @@
 
 #include "base/assert.h"
 #include "base/random.h"
-#include "replica/levels.h"
+#include "replica/peers/levels.h"
 
 enum { MEMBERS = 3, OLD = 1, NEW = 2, SEEN_BITS = 22 };
 

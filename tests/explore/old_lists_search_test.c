@@ -1,5 +1,5 @@
 /* Exhaustive search of membership changes while some machines keep a static member list in their
- * configuration (replica/old_lists.h). The real rules of membership.h decide each change. `--long`
+ * configuration (old_lists.h). The real rules of membership.h decide each change. `--long`
  * searches with more machines.
  *
  * There are two lists: the short one names the initial members, the long one some more machines. At
@@ -25,7 +25,7 @@
 
 #include "base/crc32c.h"
 #include "check/explore.h"
-#include "replica/membership.h"
+#include "replica/members/membership.h"
 
 #define MACHINES_MAX 7U
 

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "replica/greeting.h"
+#include "replica/peers/greeting.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

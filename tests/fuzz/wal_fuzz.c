@@ -11,7 +11,7 @@
 #include "base/bytes.h"
 #include "base/crc32c.h"
 #include "os/memory.h"
-#include "sim/sim_disk.h"
+#include "sim/world/sim_disk.h"
 #include "store/wal.h"
 #include "store/wal_codec.h"
 

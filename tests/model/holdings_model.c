@@ -8,8 +8,8 @@
 #include "base/crc32c.h"
 #include "lease/quorum.h"
 #include "log/log_witness.h"
-#include "replica/membership.h"
-#include "replica/placement.h"
+#include "replica/members/membership.h"
+#include "replica/members/placement.h"
 
 #define BIT(member) (1U << (member))
 #define PLACES HOLDINGS_PLACES

@@ -1,7 +1,7 @@
 /* A model of a cluster and one of its groups, of which each member holds everything, only votes, or
  * nothing.
  *
- * The rules are the real code: replica/membership.h, replica/placement.h, and X3 of
+ * The rules are the real code: replica/members/membership.h, replica/members/placement.h, and X3 of
  * log/log_witness.h. The logs are modelled. The cluster log decides at once while a majority of the
  * voters is up. In the group's log, each slot has the configuration that governs after it. A
  * proposed configuration is committed at any later time, and each member stores slots as committed

@@ -13,7 +13,7 @@
 
 #include "base/lasting.h"
 #include "net/peers_internal.h"
-#include "replica/greeting.h"
+#include "replica/peers/greeting.h"
 #include "support/hello.h"
 
 /* Rounds of the loop that are waited for anything: each lasts at most a tick. */

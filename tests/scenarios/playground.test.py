@@ -190,7 +190,7 @@ def newcomer(window):
                 in window.text("#rule[open]") and "the restart wait" in window.text("#rule-terms"))
     window.press(browser.ENTER)
     cluster.wait_for(lambda: window.value("document.activeElement.id") == "why-rule")
-    sources = "".join(path.read_text() for path in (SOURCE / "src/sim").glob("scenario*.c"))
+    sources = "".join(path.read_text() for path in (SOURCE / "src/sim/scenario").glob("*.c"))
     named = set(re.findall(r'"([A-Z]\d+)"', sources))
     missing = named - set(window.value("Object.keys(DATA.rules)"))
     suite.check("each_rule_of_a_sentence_is_in_the_page", len(named) > 10 and not missing, missing)

@@ -9,8 +9,8 @@
 #include <cmocka.h>
 
 #include "base/random.h"
-#include "replica/crash.h"
-#include "sim/world.h"
+#include "replica/peers/crash.h"
+#include "sim/world/world.h"
 
 #define NODES 3U
 

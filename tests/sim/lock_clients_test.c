@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "sim/lock_clients.h"
+#include "sim/clients/lock_clients.h"
 #include "support/world_script.h"
 
 struct stage {

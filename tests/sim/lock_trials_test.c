@@ -1,4 +1,4 @@
-/* The lock trials (sim/lock_trials.h) on slow links that keep the order of frames, as TCP does. */
+/* The lock trials (lock_trials.h) on slow links that keep the order of frames, as TCP does. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -9,7 +9,7 @@
 
 #include "base/numbers.h"
 #include "base/random.h"
-#include "sim/lock_trials.h"
+#include "sim/judges/lock_trials.h"
 #include "support/world_script.h"
 
 #define DELAY (20 * TN_MILLISECOND)

@@ -11,7 +11,7 @@
 
 #include <string.h>
 
-#include "sim/log_judge.h"
+#include "sim/judges/log_judge.h"
 #include "sim/simulation.h"
 
 /* ---- Broken worlds --------------------------------------------------------------------------- */

@@ -1,6 +1,6 @@
 /* Stories of a log: what the verbs do that the stories of tests/scenarios do not show, what the
  * judge sees, and commands that are wrong. The stories themselves are played by scenario_test.c. */
-#include "sim/scenario.h"
+#include "sim/scenario/scenario.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

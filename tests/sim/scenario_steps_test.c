@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "sim/scenario.h"
+#include "sim/scenario/scenario.h"
 
 #define ASKED "cluster\nacquire node=1\n"
 

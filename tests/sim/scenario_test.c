@@ -12,7 +12,7 @@
 #include <cmocka.h>
 
 #include "check/text_diff.h"
-#include "sim/scenario.h"
+#include "sim/scenario/scenario.h"
 
 #define FILES_MAX 200
 #define PATH_BYTES_MAX 600

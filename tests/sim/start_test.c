@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "sim/start_world.h"
+#include "sim/start/start_world.h"
 
 static void B1_to_B6_hold_with_faults_and_an_operators_mistakes(void **state)
 {

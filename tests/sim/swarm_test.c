@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "sim/faults.h"
+#include "sim/faults/faults.h"
 #include "sim/swarm.h"
 
 static void A_seed_means_the_same_whatever_is_left_off(void **state)

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "start/takeover.h"
-#include "sim/takeover_world.h"
+#include "sim/start/takeover_world.h"
 
 #define SEEDS 1000U
 

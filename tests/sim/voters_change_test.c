@@ -10,7 +10,7 @@
 
 #include "base/random.h"
 #include "lease/lease_voters.h"
-#include "sim/world.h"
+#include "sim/world/world.h"
 
 #define LEASES 100U
 #define CHANGES 24U

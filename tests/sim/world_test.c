@@ -11,8 +11,8 @@
 #include <string.h>
 
 #include "base/random.h"
-#include "sim/log_clients.h"
-#include "sim/machines.h"
+#include "sim/clients/log_clients.h"
+#include "sim/world/machines.h"
 #include "support/judged_world.h"
 
 static struct tn__log_clients *clients;

@@ -2,8 +2,8 @@
 #ifndef TN_TESTS_CLUSTER_STORY_H
 #define TN_TESTS_CLUSTER_STORY_H
 
-#include "sim/log_judge.h"
-#include "sim/world.h"
+#include "sim/judges/log_judge.h"
+#include "sim/world/world.h"
 
 #define STORY_PLACES 6U
 #define STORY_CLUSTER_GROUP 1U /* the last one */

@@ -2,8 +2,8 @@
 #ifndef TN_TESTS_JUDGED_WORLD_H
 #define TN_TESTS_JUDGED_WORLD_H
 
-#include "sim/log_judge.h"
-#include "sim/world.h"
+#include "sim/judges/log_judge.h"
+#include "sim/world/world.h"
 
 extern struct tn__world *world;
 extern struct tn__log_judge *judge;

@@ -12,7 +12,7 @@
 #include "base/numbers.h"
 #include "base/random.h"
 #include "log/log_witness.h"
-#include "replica/recovery.h"
+#include "replica/durable/recovery.h"
 
 #define PAYLOADS_MAX 65536U
 #define WRITES_MAX 8192U

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
-#include "replica/frames.h"
+#include "replica/peers/frames.h"
 
 static inline void *test_allocate(void *context, void *block, size_t bytes)
 {

@@ -13,7 +13,7 @@
 #include "base/crc32c.h"
 #include "base/random.h"
 #include "os/memory.h"
-#include "replica/log_writer.h"
+#include "replica/durable/log_writer.h"
 #include "store/wal_codec.h"
 
 enum {

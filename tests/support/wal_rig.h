@@ -7,7 +7,7 @@
 #ifndef TN_TESTS_SUPPORT_WAL_RIG_H
 #define TN_TESTS_SUPPORT_WAL_RIG_H
 
-#include "sim/sim_disk.h"
+#include "sim/world/sim_disk.h"
 #include "store/wal.h"
 
 enum {

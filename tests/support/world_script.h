@@ -2,8 +2,8 @@
 #ifndef TN_TESTS_WORLD_SCRIPT_H
 #define TN_TESTS_WORLD_SCRIPT_H
 
-#include "sim/lease_judge.h"
-#include "sim/world.h"
+#include "sim/judges/lease_judge.h"
+#include "sim/world/world.h"
 
 struct world_script {
     struct tn__world *world;

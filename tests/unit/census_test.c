@@ -16,7 +16,7 @@
 #include "base/feature_level.h"
 #include "base/random.h"
 #include "start/census.h"
-#include "replica/membership.h"
+#include "replica/members/membership.h"
 
 #define MEMBERS 4U /* of the model: with three, the ids of the directories are not needed */
 

@@ -9,9 +9,9 @@
 #include <cmocka.h>
 
 #include "os/memory.h"
-#include "replica/checkpoints.h"
-#include "replica/recovery.h"
-#include "sim/sim_disk.h"
+#include "replica/durable/checkpoints.h"
+#include "replica/durable/recovery.h"
+#include "sim/world/sim_disk.h"
 
 enum {
     GROUP = 2,

@@ -11,7 +11,7 @@
 
 #include "base/crc32c.h"
 #include "base/random.h"
-#include "sim/sim_disk.h"
+#include "sim/world/sim_disk.h"
 #include "store/checkpoint.h"
 
 enum {

@@ -9,8 +9,8 @@
 #include <cmocka.h>
 
 #include "os/memory.h"
-#include "replica/executor.h"
-#include "sim/sim_disk.h"
+#include "replica/apply/executor.h"
+#include "sim/world/sim_disk.h"
 
 #define MIB (1ULL << 20)
 

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "os/memory.h"
-#include "replica/executor.h"
+#include "replica/apply/executor.h"
 
 #define MACHINE 7U
 

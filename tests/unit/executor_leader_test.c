@@ -11,7 +11,7 @@
 
 #include "base/bytes.h"
 #include "os/memory.h"
-#include "replica/executor.h"
+#include "replica/apply/executor.h"
 
 #define MACHINE 7U
 #define SELF 1U

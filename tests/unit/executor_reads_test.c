@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "os/memory.h"
-#include "replica/executor.h"
+#include "replica/apply/executor.h"
 
 #define ITEMS_MAX 4U
 

@@ -12,7 +12,7 @@
 #include <string.h>
 
 #include "base/random.h"
-#include "replica/executor.h"
+#include "replica/apply/executor.h"
 
 #define COUNTER 7U
 #define OTHER 8U

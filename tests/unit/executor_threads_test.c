@@ -12,7 +12,7 @@
 #include <stdlib.h>
 
 #include "os/memory.h"
-#include "replica/executor.h"
+#include "replica/apply/executor.h"
 #include "support/slow_build.h"
 
 #define MACHINE 7U

@@ -9,8 +9,8 @@
 #include <string.h>
 
 #include "base/crc32c.h"
-#include "replica/frames.h"
-#include "replica/payload.h"
+#include "replica/peers/frames.h"
+#include "replica/apply/payload.h"
 #include "support/replica_world.h"
 #include "wire/codec.h"
 #include "wire/log_codec.h"

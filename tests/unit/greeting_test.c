@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "base/crc32c.h"
-#include "replica/greeting.h"
+#include "replica/peers/greeting.h"
 #include "support/hello.h"
 
 static const struct tn__member_start none[TN_MEMBERS_MAX];

@@ -8,7 +8,7 @@
 
 #include <pthread.h>
 
-#include "replica/latest.h"
+#include "replica/apply/latest.h"
 
 static void R7_state_is_the_latest_when_the_slot_is_executed(void **state)
 {

@@ -8,7 +8,7 @@
 
 #include <string.h>
 
-#include "replica/log_envelope.h"
+#include "replica/apply/log_envelope.h"
 
 static const struct tn__log_envelope sample = {
     .machine = 0x04030201,

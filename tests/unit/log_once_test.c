@@ -12,7 +12,7 @@
 
 #include "base/feature_level.h"
 #include "base/random.h"
-#include "replica/log_once.h"
+#include "replica/apply/log_once.h"
 
 /* ---- Memory that may fail -------------------------------------------------------------------- */
 

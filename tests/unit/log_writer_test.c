@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "base/random.h"
-#include "replica/log_writer.h"
+#include "replica/durable/log_writer.h"
 
 #define QUIET (100 * TN_MILLISECOND)
 

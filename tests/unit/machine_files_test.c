@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "sim/sim_disk.h"
+#include "sim/world/sim_disk.h"
 #include "store/machine_files.h"
 
 enum { MACHINE = 3, BLOCK_BYTES = 512, FILES_COUNT = 4 };

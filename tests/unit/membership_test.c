@@ -14,7 +14,7 @@
 
 #include "base/random.h"
 #include "base/feature_level.h"
-#include "replica/membership.h"
+#include "replica/members/membership.h"
 
 static void *resize(void *context, void *block, size_t bytes)
 {

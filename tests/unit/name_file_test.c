@@ -9,7 +9,7 @@
 
 #include <tenure/error.h>
 
-#include "sim/sim_disk.h"
+#include "sim/world/sim_disk.h"
 #include "store/name_file.h"
 
 static char found[TN_NAME_BYTES_MAX + 1];

@@ -16,7 +16,7 @@
 #include "base/bytes.h"
 #include "base/crc32c.h"
 #include "base/random.h"
-#include "sim/sim_disk.h"
+#include "sim/world/sim_disk.h"
 #include "start/directory.h"
 #include "store/node_file.h"
 #include "node_file_life.h"

@@ -1,4 +1,4 @@
-/* New members join while the initial members keep their static member list (replica/old_lists.h).
+/* New members join while the initial members keep their static member list (old_lists.h).
  * tests/explore/old_lists_search_test.c has the exhaustive search. */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -11,7 +11,7 @@
 #include <tenure/error.h>
 
 #include "base/crc32c.h"
-#include "replica/membership.h"
+#include "replica/members/membership.h"
 
 /* Machines a, b and so on. The first `listed` of them run with a list of exactly those machines. */
 struct model {

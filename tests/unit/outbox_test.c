@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "base/random.h"
-#include "replica/outbox.h"
+#include "replica/peers/outbox.h"
 
 #define SLOTS 16U
 #define ENTRIES 64U

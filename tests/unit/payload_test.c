@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "replica/payload.h"
+#include "replica/apply/payload.h"
 #include "support/replica_world.h"
 
 static uint32_t blocks;

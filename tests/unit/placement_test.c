@@ -1,4 +1,4 @@
-/* The rules of replica/placement.h one by one, and those of the roster for witnesses and added
+/* The rules of placement.h one by one, and those of the roster for witnesses and added
  * members. tests/explore/holdings_test.c searches their interplay. */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -11,7 +11,7 @@
 #include <tenure/error.h>
 
 #include "base/crc32c.h"
-#include "replica/membership.h"
+#include "replica/members/membership.h"
 
 enum { A = 1, B = 2, C = 4, D = 8, ALL = 15 };
 

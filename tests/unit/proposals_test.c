@@ -10,8 +10,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "replica/call.h"
-#include "replica/proposals.h"
+#include "replica/apply/call.h"
+#include "replica/apply/proposals.h"
 
 #define NODE 3U
 #define WORD 77U

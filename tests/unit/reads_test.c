@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "log/log_machine.h"
-#include "replica/reads.h"
+#include "replica/apply/reads.h"
 
 #define AGAIN_NS (20 * TN_MILLISECOND)
 

@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "os/memory.h"
-#include "replica/recovery.h"
+#include "replica/durable/recovery.h"
 
 enum {
     GROUP = 3,

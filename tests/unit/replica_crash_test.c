@@ -8,7 +8,7 @@
 #include <cmocka.h>
 #include <string.h>
 
-#include "replica/crash.h"
+#include "replica/peers/crash.h"
 #include "support/lease_world.h"
 
 #define D_P (10 * TN_SECOND)

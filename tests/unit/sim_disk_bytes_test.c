@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "base/random.h"
-#include "sim/sim_disk_files.h"
+#include "sim/world/sim_disk_files.h"
 
 #define SECTOR TN_DISK_SECTOR_BYTES
 #define BYTES_MAX (6U * SECTOR)

@@ -10,7 +10,7 @@
 
 #include <tenure/error.h>
 
-#include "sim/sim_disk.h"
+#include "sim/world/sim_disk.h"
 
 enum {
     SECTOR = 512,

@@ -13,7 +13,7 @@
 #include <tenure/error.h>
 
 #include "base/random.h"
-#include "replica/system_state.h"
+#include "replica/apply/system_state.h"
 
 /* ---- A checkpoint in memory ------------------------------------------------------------------ */
 

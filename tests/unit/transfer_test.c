@@ -13,8 +13,8 @@
 #include "base/crc32c.h"
 #include "base/random.h"
 #include "os/memory.h"
-#include "replica/transfer.h"
-#include "sim/sim_disk.h"
+#include "replica/durable/transfer.h"
+#include "sim/world/sim_disk.h"
 
 enum {
     MEMBERS = 4,

@@ -14,7 +14,7 @@
 
 #include "base/random.h"
 #include "os/memory.h"
-#include "sim/sim_disk.h"
+#include "sim/world/sim_disk.h"
 #include "store/wal_index.h"
 #include "store/wal_scan.h"
 #include "store/wal_states.h"

@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "replica/log_writer.h"
+#include "replica/durable/log_writer.h"
 #include "store/wal_codec.h"
 #include "support/wal_rig.h"
 

@@ -13,7 +13,7 @@
 #include "node/disk/node_store_fault.h"
 #include "node/group/group_name.h"
 #include "os/clock.h"
-#include "replica/replica_copies.h"
+#include "replica/members/replica_copies.h"
 
 #define LOOK_NS (50 * TN_MILLISECOND)
 

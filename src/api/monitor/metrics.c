@@ -10,8 +10,8 @@
 #include "api/monitor/metrics_text.h"
 #include "base/assert.h"
 #include "node/disk/node_store_fault.h"
-#include "replica/replica_copies.h"
-#include "replica/replica_witness.h"
+#include "replica/members/replica_copies.h"
+#include "replica/durable/replica_witness.h"
 
 /* By its name the metric is a counter or a gauge. */
 static const char *kind_of(const char *name)

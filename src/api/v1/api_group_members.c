@@ -7,7 +7,7 @@
 #include <tenure/error.h>
 
 #include "node/group/node_group_members.h"
-#include "replica/replica_placements.h"
+#include "replica/members/replica_placements.h"
 
 #define LIMIT_DEFAULT 100U
 #define LIMIT_MAX 1000U

@@ -8,8 +8,8 @@
 #include <tenure/error.h>
 
 #include "node/group/group_name.h"
-#include "replica/replica_copies.h"
-#include "replica/replica_placements.h"
+#include "replica/members/replica_copies.h"
+#include "replica/members/replica_placements.h"
 
 /* A call that waits for a removal is answered "busy" if that is not decided for so long. */
 #define DECIDE_NS (500 * TN_MILLISECOND)

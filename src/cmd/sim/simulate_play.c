@@ -7,7 +7,7 @@
 #include "check/text_diff.h"
 #include "cmd/sim/simulate.h"
 #include "flags/flags.h"
-#include "sim/scenario.h"
+#include "sim/scenario/scenario.h"
 
 static const struct tn__flag option_table[] = {
     TN_FLAG(SWITCH, "rewrite", "write the results of this run into the files"),

@@ -17,7 +17,7 @@
 #include <unistd.h>
 
 #include "cmd/sim/simulate_run.h"
-#include "sim/members_judge.h"
+#include "sim/judges/members_judge.h"
 
 #define FAILED_SEEDS_MAX 32U
 

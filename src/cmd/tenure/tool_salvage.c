@@ -2,7 +2,7 @@
  *
  *   checkpoint --> store at its slot --> the log behind it, slot by slot --> the first gap: the end
  *
- * What follows a gap is left out, though it can be read. The executor (replica/executor.h) is the
+ * What follows a gap is left out, though it can be read. The executor (executor.h) is the
  * one that a member uses.
  *
  * All that the member has accepted counts, as after `tenure recover`. The log notes a commit only
@@ -22,7 +22,7 @@
 #include "os/clock.h"
 #include "os/file_posix.h"
 #include "os/memory.h"
-#include "replica/executor.h"
+#include "replica/apply/executor.h"
 #include "store/wal_scan.h"
 
 /* A slot of the log. */

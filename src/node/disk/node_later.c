@@ -6,7 +6,7 @@
 #include "node/node_internal.h"
 #include "os/file_posix.h"
 #include "os/memory.h"
-#include "replica/checkpoints.h"
+#include "replica/durable/checkpoints.h"
 #include "store/wal_scan.h"
 
 struct search {

@@ -5,7 +5,7 @@
 
 #include "node/group/node_groups.h"
 #include "os/clock.h"
-#include "replica/replica_placements.h"
+#include "replica/members/replica_placements.h"
 
 /* Rate limit for logging failed reads: a lagging member requests a slot many times a second. */
 #define FAILED_READ_LOG_NS (60 * TN_SECOND)

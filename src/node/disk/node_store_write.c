@@ -1,4 +1,4 @@
-/* Writing the log of a node: the owners of the log, as replica/log_writer.h decides.
+/* Writing the log of a node: the owners of the log, as replica/durable/log_writer.h decides.
  *
  * The loop asks for the next job at the end of each turn, and owns the log for a batch that the
  * kernel's ring writes (os/file_ring.h): no thread sleeps on the disk. All else is the thread's:
@@ -14,7 +14,7 @@
 #include "node/disk/node_store_fault.h"
 #include "os/clock.h"
 #include "os/thread.h"
-#include "replica/repair.h"
+#include "replica/durable/repair.h"
 
 /* After this time without a write, a seal confirms the last batch. */
 #define QUIET_NS TN_SECOND

@@ -1,4 +1,4 @@
-/* Appliers: the threads that run the executors (replica/executor.h), each for the groups whose id
+/* Appliers: the threads that run the executors (executor.h), each for the groups whose id
  * falls to it.
  *
  *   loop:     the replica has put something into a group's queue --> the group is given to its

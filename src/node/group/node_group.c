@@ -21,7 +21,7 @@
 #include "node/group/node_group_covered.h"
 #include "os/clock.h"
 #include "os/thread.h"
-#include "replica/replica_placements.h"
+#include "replica/members/replica_placements.h"
 
 #define WINDOW_SLOTS_DEFAULT 1024U
 #define CALLS_BYTES_DEFAULT (128ULL << 20)

@@ -1,4 +1,4 @@
-/* Closed groups: their last writes are waited for, and they are deleted. replica/recovery.h decides
+/* Closed groups: their last writes are waited for, and they are deleted. recovery.h decides
  * both. This file has the waiting, the log and the files: the checkpoint of a deleted group goes
  * last, or at the next start. */
 #define _GNU_SOURCE
@@ -8,7 +8,7 @@
 
 #include "node/group/node_groups.h"
 #include "os/clock.h"
-#include "replica/replica_placements.h"
+#include "replica/members/replica_placements.h"
 
 /* Another key is reported so often, once it has lasted longer than a new member needs to find the
  * right one (replica_foundings.c). */

@@ -6,7 +6,7 @@
 
 #include "lease/quorum.h"
 #include "node/group/node_groups.h"
-#include "replica/replica_placements.h"
+#include "replica/members/replica_placements.h"
 
 /* A founder may join the cluster a moment after the program has opened the group. */
 #define UNFOUNDED_PATIENCE_NS (5 * TN_SECOND)

@@ -1,5 +1,5 @@
 /* The members of groups for programs and operators (tenure/group_members.h). The replica decides:
- * see replica/replica_placements.h. All of this runs on the loop. */
+ * see replica/members/replica_placements.h. All of this runs on the loop. */
 #ifndef TN_NODE_GROUP_NODE_GROUP_MEMBERS_H
 #define TN_NODE_GROUP_NODE_GROUP_MEMBERS_H
 

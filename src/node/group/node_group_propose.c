@@ -1,6 +1,6 @@
 /* Proposals and reads on the side of the callers, on any thread. A call is one allocation, and one
- * atomic exchange leaves it for the loop. What happens to it then: replica/proposals.h and
- * replica/reads.h. */
+ * atomic exchange leaves it for the loop. What happens to it then: replica/apply/proposals.h and
+ * replica/apply/reads.h. */
 #define _GNU_SOURCE
 #include <stdlib.h>
 #include <string.h>

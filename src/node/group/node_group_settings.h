@@ -1,6 +1,6 @@
 /* Handles mismatches in the settings of a consensus group, such as its limit on slots in flight.
  * This node's options may differ from the settings that the group has stored, or from the settings
- * of another member (G7; replica/settings.h has the rules). */
+ * of another member (G7; replica/members/settings.h has the rules). */
 #ifndef TN_NODE_NODE_GROUP_SETTINGS_H
 #define TN_NODE_NODE_GROUP_SETTINGS_H
 

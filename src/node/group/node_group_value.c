@@ -12,7 +12,7 @@
 #include "base/random.h"
 #include "node/group/node_groups.h"
 #include "os/clock.h"
-#include "replica/replica_values.h"
+#include "replica/apply/replica_values.h"
 
 /* How long tn_group_value() waits for a slot to be applied, and how often it polls. */
 #define EXECUTION_WAIT_NS (10 * TN_SECOND)

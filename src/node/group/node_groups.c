@@ -10,7 +10,7 @@
 #include "base/random.h"
 #include "node/disk/node_store_fault.h"
 #include "os/memory.h"
-#include "replica/replica_placements.h"
+#include "replica/members/replica_placements.h"
 
 #define BY_ID_BYTES ((TN_GROUP_ID_MAX + 1) * sizeof(struct tn_group *))
 

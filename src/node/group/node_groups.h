@@ -13,7 +13,7 @@
  *   node_applier.c        threads that execute what is committed
  *   node_relief.c         another thread takes over from a slow group
  *   node_store.c          the write-ahead log: opening and recovery
- *   node_store_write.c    writes it, on the loop or by a thread (replica/log_writer.h)
+ *   node_store_write.c    writes it, on the loop or by a thread (replica/durable/log_writer.h)
  *   node_store_read.c     the thread that reads it back by slot
  *
  * Threads. The replica and the connections belong to the loop. Other threads leave `ops`
@@ -179,7 +179,7 @@ struct tn__store {
     struct tn__store_batch batches[2];
     uint16_t *places;           /* by group id: 1 more than its place in the gathering batch */
     tn_time heal_at;            /* W3: when all groups are looked at next */
-    bool hangs;                 /* the job under way takes too long (replica/stall.h) */
+    bool hangs;                 /* the job under way takes too long (replica/durable/stall.h) */
     bool lost_promise_told;     /* the message about a lost promise was written [loop] */
     struct tn__file_ring *ring; /* NULL: the kernel offers none, or the writes are not direct */
     uv_poll_t ring_poll;
@@ -201,7 +201,7 @@ struct tn__store {
 };
 
 /* W3: a single node with a damaged log gives its program so long to open its groups
- * (replica/repair.h). */
+ * (replica/durable/repair.h). */
 #define TN_HEAL_NS (600 * TN_SECOND)
 
 /* Open the log of the node's directory, recover it, start the threads [not loop]. */
@@ -431,7 +431,7 @@ void tn__groups_disk(struct tn__groups *groups, enum tn__log_disk disk);
 void tn__group_leader_changes(void *group, const struct tn__leader_record *former,
                               const struct tn__leader_record *leader, bool is_made);
 
-/* Wait until the closed group may be opened or deleted (replica/recovery.h) [not loop].
+/* Wait until the closed group may be opened or deleted (replica/durable/recovery.h) [not loop].
  * *was_deleted: a deletion has ended. Errors: as tn__recovery_settle(); TN_ERROR_BUSY: the disk
  * takes too long; TN_ERROR_CLOSED. `why` gets the reason. */
 int tn__group_settle(struct tn__groups *groups, uint32_t id, bool *was_deleted, char *why,

@@ -2,7 +2,7 @@
  * Frees memory and disk space when the state of a replicated state machine shrinks. The caller must
  * know the size of that state. The functions run on the event loop.
  *
- * Disk space is freed by a checkpoint, and replica/checkpoints.h decides when to write one. When
+ * Disk space is freed by a checkpoint, and checkpoints.h decides when to write one. When
  * the state has shrunk by an eighth of its peak, this module returns free memory to the OS. It
  * repeats that step a few times, because old log entries stay in memory until the checkpoint is
  * written. For a short time at each step, the allocator also releases pages eagerly (os/memory.h).

@@ -1,4 +1,4 @@
-/* A node that is a witness (replica/replica_witness.h). It has no program that opens groups, so the
+/* A node that is a witness (replica_witness.h). It has no program that opens groups, so the
  * opener's thread opens each one that the replica asks for (X9):
  *
  *   replica --> `keys` --> the opener: a group of that id with a lower key is closed and deleted,

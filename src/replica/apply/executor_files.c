@@ -1,0 +1,97 @@
+/* Machines that keep their state in files of their own (K6).
+ *
+ * A checkpoint has only the slot of such a machine's last value. It is not saved before the machine
+ * covers that slot, so the log is kept until the machine's files are durable:
+ *
+ *   the checkpoint is begun --> covered() is asked after each run --> the loop has it saved
+ *
+ * When another member needs the state, the executor makes an *export* between two runs. It pins the
+ * machines' files, and writes a checkpoint that lists them. That checkpoint has no name, and never
+ * becomes the group's. transfer.h sends both. */
+#include "replica/apply/executor.h"
+
+#include "base/assert.h"
+
+/* While a checkpoint waits for an idle machine, covered() is asked so often. */
+#define COVERED_POLL_NS (250 * TN_MILLISECOND)
+
+void tn__executor_await_covered(struct tn__executor *executor)
+{
+    bool awaits = false;
+    for (uint32_t i = 0; i < executor->options.machines_count; i++) {
+        bool has_files = tn__machine_uses_files(&executor->machines[i], executor->state.level);
+        executor->files.awaited[i] = has_files ? executor->given[i] : 0;
+        awaits = awaits || executor->files.awaited[i] != 0;
+    }
+    atomic_store(&executor->checkpoints.awaits_machines, awaits);
+}
+
+tn_time tn__executor_poll_covered(struct tn__executor *executor, tn_time now)
+{
+    if (!tn__executor_awaits_covered(executor)) {
+        return TN_TIME_NEVER;
+    }
+    for (uint32_t i = 0; i < executor->options.machines_count; i++) {
+        const struct tn_state_machine *machine = &executor->machines[i];
+        if (executor->files.awaited[i] != 0 &&
+            machine->covered(machine->data, executor->options.group) < executor->files.awaited[i]) {
+            return now + COVERED_POLL_NS;
+        }
+    }
+    atomic_store(&executor->checkpoints.awaits_machines, false);
+    tn__executor_ask(executor);
+    return TN_TIME_NEVER;
+}
+
+void tn__executor_unpin_files(void *context)
+{
+    struct tn__executor *executor = context;
+    for (uint32_t i = 0; i < executor->options.machines_count; i++) {
+        const struct tn_state_machine *machine = &executor->machines[i];
+        if ((executor->files.pinned >> i & 1U) != 0 && machine->unpin_files != NULL) {
+            machine->unpin_files(machine->data, executor->options.group);
+        }
+    }
+    executor->files.pinned = 0;
+}
+
+static int pin_files(struct tn__executor *executor, struct tn_files *files)
+{
+    int error = TN_OK;
+    for (uint32_t i = 0; i < executor->options.machines_count && error == TN_OK; i++) {
+        const struct tn_state_machine *machine = &executor->machines[i];
+        if (machine->pin_files != NULL) {
+            tn__files_begin_machine(files, machine->id);
+            int failure = machine->pin_files(machine->data, executor->options.group, files);
+            executor->files.pinned |= failure == TN_OK ? 1U << i : 0;
+            error = tn__files_end_machine(files);
+            error = error == TN_OK ? failure : error;
+        }
+    }
+    return error;
+}
+
+enum tn__export_verdict tn__executor_may_export(void *context, uint64_t above)
+{
+    const struct tn__executor *executor = context;
+    if (executor->state.level < TN_FEATURE_MACHINE_FILES) {
+        return TN_EXPORT_NOT_NEEDED;
+    }
+    bool is_whole = executor->run.machines == 0 && executor->state.slot >= executor->covered_most &&
+                    tn__executor_passed_over(executor) == 0 &&
+                    tn__executor_halted(executor) == TN_HALT_NONE &&
+                    tn__executor_saves_all(executor, false);
+    return is_whole && executor->state.slot > above ? TN_EXPORT_POSSIBLE : TN_EXPORT_IMPOSSIBLE;
+}
+
+int tn__executor_export(void *context, uint64_t random, struct tn_files *files, tn__file *file)
+{
+    struct tn__executor *executor = context;
+    tn_assert(executor->files.pinned == 0);
+    int error = pin_files(executor, files);
+    return error == TN_OK
+               ? tn__checkpoints_export(&executor->checkpoints.options, random, &executor->state,
+                                        executor->machines, executor->options.machines_count,
+                                        executor->given, files, file)
+               : error;
+}

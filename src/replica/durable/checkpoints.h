@@ -1,0 +1,310 @@
+/* The checkpoints of a group: when one is made, by whom, and what of the log may go then (K1).
+ *
+ * A checkpoint holds the state of a group at one slot: tenure's own (system_state.h) and that of
+ * all state machines. A start loads it and executes only what the log has after it. So without a
+ * checkpoint the log can't be shortened.
+ *
+ * One side owns the object at a time, and hands it on by storing the next state:
+ *
+ *   RESTS   the loop      The log since the last checkpoint is long enough, the state has shrunk,
+ *     |                   or a program asks. Stores WANTED and wakes the executor.
+ *     v
+ *   WANTED  the executor  Between two executions it writes the system state, saves the machines
+ *     |                   without pin(), and pins the others.
+ *     v
+ *   BEGUN   the loop      Waits until the log has all slots of the checkpoint on the disk. So the
+ *     |                   disk never has a state without the log that led to it.
+ *     v
+ *   SAVING  the saver     A thread beside the executions. It saves the pinned machines, syncs the
+ *     |                   file and renames it. Then the world calls tn__replica_saved().
+ *     v
+ *   RESTS   the loop      Success: it gives up the log below the checkpoint.
+ *     or
+ *   PAUSES  the loop      Failure: the old checkpoint and the log stay. It tries again a minute
+ *                         later, or when a program asks.
+ *
+ * The length of the log is the sum of the values that were executed since the last checkpoint. A
+ * restart executes the same values again, so the sum need not be stored.
+ *
+ * A group may report the size of its state. When that has fallen to a quarter, most of the last
+ * checkpoint and of the log is deleted data. So a checkpoint is due, and it keeps a shorter tail.
+ *
+ * Some groups make no checkpoints and keep their log: those with a machine that can't save, and
+ * those that have passed over a value because its machine is not registered here. That machine may
+ * be registered after a restart, and then needs the log.
+ *
+ * A start finds the checkpoint of an earlier process in the page cache. Its name may never have
+ * reached the disk: if the sync of the directory had failed, later syncs prove nothing. So the log
+ * is given up only below a checkpoint that this process has made.
+ *
+ * A machine with durable state of its own may be ahead after a start (covered() in
+ * state_machine.h). No checkpoint is made before the executor has reached that slot, as the machine
+ * would save a later state than the others. Such a machine does not know of the slots after its
+ * last value. So a checkpoint has the slot of that value, and a machine that has it is not loaded.
+ *
+ * Truncation (former.h). A program of release c710730 has machines with covered() and without
+ * save(), and reports up to which slot their states are durable. From its first report on, the
+ * group makes checkpoints. In place of such a machine's state they have the last slot that it has
+ * executed. The checkpoint stays BEGUN until a report reaches that slot, and is loaded only where
+ * the machine covers it.
+ *
+ * Files (K6, executor_files.c). A machine with pin_files() is stored in the same way. The
+ * checkpoint stays BEGUN until the executor has seen that the machine covers its slot.
+ *
+ * Invariants (tn__checkpoints_check):
+ *   1. The slot of a checkpoint is never above the last executed one, and never falls.
+ *   2. The first slot that the log must keep is at most the one after the checkpoint. Without a
+ *      checkpoint it is 1.
+ *   3. A file is open only while BEGUN or SAVING. */
+#ifndef TN_REPLICA_CHECKPOINTS_H
+#define TN_REPLICA_CHECKPOINTS_H
+
+#include <stdatomic.h>
+
+#include <tenure/limits.h>
+#include <tenure/state_machine.h>
+
+#include "base/feature_level.h"
+#include "replica/apply/skipped_slots.h"
+#include "replica/apply/system_state.h"
+#include "store/machine_files.h"
+
+enum tn__checkpoints_state {
+    TN_CHECKPOINTS_REST = 0,
+    TN_CHECKPOINTS_WANTED,
+    TN_CHECKPOINTS_BEGUN,
+    TN_CHECKPOINTS_SAVING,
+    TN_CHECKPOINTS_PAUSE,
+};
+
+struct tn__checkpoints_options {
+    struct tn__checkpoint_place place;
+    uint8_t cluster_id[16];
+    uint32_t group;         /* its id */
+    uint32_t key;           /* its key: the id, and how often it was deleted */
+    uint32_t block_bytes;   /* [TN_CHECKPOINT_BLOCK_BYTES_DEFAULT] */
+    uint64_t log_bytes_min; /* a shorter log needs no checkpoint [64 MiB] */
+    /* Kept below a checkpoint, for members that are a little behind. Long values are kept up to
+     * `log_bytes_min` only. */
+    uint64_t keep_slots;
+    /* Of the checkpoint that the group was loaded from; 0: there is none. */
+    uint64_t slot;
+    uint64_t bytes;
+};
+
+/* A machine that is saved beside executions. */
+struct tn__pinned {
+    const struct tn_state_machine *machine;
+    void *pinned;
+};
+
+struct tn__checkpoints {
+    struct tn__checkpoints_options options;
+    _Atomic uint32_t state; /* enum tn__checkpoints_state */
+    /* BEGUN: a machine with files does not cover its last value yet. The executor sets it before it
+     * begins, and clears it. The loop clears it when it gives the checkpoint up. */
+    _Atomic bool awaits_machines;
+
+    /* The loop. */
+    uint64_t slot;          /* of the last checkpoint; 0: there is none */
+    uint64_t bytes;         /* of its file */
+    uint64_t tail_slots;    /* so many took `log_bytes_min`: no more are kept below it */
+    uint64_t executed_then; /* bytes that were executed before it, since the start */
+    uint64_t asked;         /* a program wants a checkpoint of this slot or a later one; 0: none */
+    uint64_t hold;          /* a program needs the log from this slot on; UINT64_MAX: none does */
+    /* K2: the last copied checkpoint has taken the place of the slots from `gap_first` to before
+     * `gap_end`. Held slots before them stay readable. Both 0: none was copied. */
+    uint64_t gap_first;
+    uint64_t gap_end;
+    uint64_t truncated; /* the machines cover this slot, and the log above it stays; 0: no report */
+    uint64_t state_bytes_most; /* the highest size of the state since it has last shrunk */
+    bool has_shrunk;           /* the state, since the last checkpoint was wanted */
+    uint64_t short_tail_slots; /* if the last checkpoint followed that, at most so many are kept */
+    uint64_t tries;            /* that have ended */
+    tn_time wanted_at;         /* when the last try began */
+    tn_time resume_at;         /* PAUSES: until then */
+    int error;                 /* of the last try; 0: it succeeded */
+    uint8_t id[TN_CHECKPOINT_ID_BYTES]; /* of the next file */
+
+    /* The job: from WANTED until the loop has it back. */
+    struct tn_checkpoint *to;
+    bool job_follows_shrinking;
+    uint64_t job_slot;
+    uint64_t job_executed; /* bytes, since the start */
+    uint64_t job_bytes;
+    uint64_t job_covered;                 /* `truncated` must reach this slot */
+    uint32_t job_level;                   /* the feature level of the group at `job_slot` */
+    struct tn__skipped_slots job_skipped; /* SAVING: a copy of the loop's */
+    int job_error;
+    uint32_t failed_machine; /* whose save() has failed; 0: none has */
+    uint32_t pinned_count;
+    struct tn__pinned pinned[TN_MACHINES_MAX];
+};
+
+void tn__checkpoints_init(struct tn__checkpoints *checkpoints,
+                          const struct tn__checkpoints_options *options);
+
+/* ---- The loop -------------------------------------------------------------------------------- */
+
+/* Is a checkpoint to be made now? Then the state is WANTED, and the executor is to be woken.
+ * `executed`: the last executed slot; `executed_bytes`: of all values executed since the start;
+ * `random`: for the file's id. */
+bool tn__checkpoints_look(struct tn__checkpoints *checkpoints, uint64_t executed,
+                          uint64_t executed_bytes, tn_time now, uint64_t random);
+
+/* One was begun, and the log has its slots on the disk: all up to `stored`. Then it is SAVING: have
+ * tn__checkpoints_save() called. */
+bool tn__checkpoints_may_save(struct tn__checkpoints *checkpoints, uint64_t stored);
+
+/* It has just become SAVING, and the saver has not begun: the file is to have these slots (K4). */
+void tn__checkpoints_add_skipped(struct tn__checkpoints *checkpoints,
+                                 const struct tn__skipped_slots *skipped);
+
+/* The loop has to look again, as the executor or the log's disk is not done. */
+bool tn__checkpoints_are_awaited(const struct tn__checkpoints *checkpoints);
+
+/* Give up one that waits for its machines, as they are to be loaded from another member. */
+void tn__checkpoints_stop_waiting(struct tn__checkpoints *checkpoints);
+
+/* The group ends, and no side runs: give up one that was begun. */
+void tn__checkpoints_close(struct tn__checkpoints *checkpoints);
+
+/* A program wants a checkpoint of this slot or a later one. */
+void tn__checkpoints_ask(struct tn__checkpoints *checkpoints, uint64_t slot);
+
+/* The state has about so many bytes now. Returns true if that makes a checkpoint due. */
+bool tn__checkpoints_sized(struct tn__checkpoints *checkpoints, uint64_t state_bytes);
+
+/* A program reports that the durable states of its machines cover this slot. */
+void tn__checkpoints_truncate(struct tn__checkpoints *checkpoints, uint64_t slot);
+
+/* The saver is done. Returns the error of the try; 0: there is a new checkpoint. */
+int tn__checkpoints_saved(struct tn__checkpoints *checkpoints, tn_time now);
+
+/* How many bytes the log needs until it is shortened again, with what it keeps then. 0: the group
+ * has made no checkpoint. */
+uint64_t tn__checkpoints_log_ahead(const struct tn__checkpoints *checkpoints);
+
+/* How many slots the log keeps below a checkpoint. */
+uint64_t tn__checkpoints_tail(const struct tn__checkpoints *checkpoints);
+
+/* The first slot that the log must keep. */
+uint64_t tn__checkpoints_first_kept(const struct tn__checkpoints *checkpoints);
+
+/* Bytes of the log that a start would execute. */
+uint64_t tn__checkpoints_log_bytes(const struct tn__checkpoints *checkpoints,
+                                   uint64_t executed_bytes);
+
+/* A machine may have save() and load(), or plain data. */
+static inline bool tn__machine_saves(const struct tn_state_machine *machine)
+{
+    return machine->save != NULL || machine->data_bytes > 0;
+}
+
+/* K6: does the state of the machine stay out of the checkpoints of this feature level? */
+static inline bool tn__machine_uses_files(const struct tn_state_machine *machine, uint32_t level)
+{
+    return machine->pin_files != NULL && level >= TN_FEATURE_MACHINE_FILES;
+}
+
+/* What is wrong with the functions of a machine, as a sentence. NULL: nothing. */
+const char *tn__machine_fault(const struct tn_state_machine *machine);
+
+/* ---- The executor ---------------------------------------------------------------------------- */
+
+static inline bool tn__checkpoints_are_wanted(const struct tn__checkpoints *checkpoints)
+{
+    return atomic_load_explicit(&checkpoints->state, memory_order_acquire) == TN_CHECKPOINTS_WANTED;
+}
+
+/* Begin one at the slot of `state`. given[i]: the last slot that machine i has executed. It is read
+ * only if a machine has covered(). */
+void tn__checkpoints_begin(struct tn__checkpoints *checkpoints,
+                           const struct tn__system_state *state,
+                           const struct tn_state_machine *machines, uint32_t machines_count,
+                           const uint64_t *given, uint64_t executed_bytes);
+
+/* K6: write an export at the slot of `state`, which lists `files`. `random`: for its id. On success
+ * the caller owns `*file`. Errors: those of the files and of save(). */
+int tn__checkpoints_export(const struct tn__checkpoints_options *options, uint64_t random,
+                           const struct tn__system_state *state,
+                           const struct tn_state_machine *machines, uint32_t machines_count,
+                           const uint64_t *given, const struct tn_files *files, tn__file *file);
+
+/* Make a witness's position durable as its checkpoint, and return its length in *bytes. `holders`:
+ * see positions.h. Blocks. Errors: those of the files. */
+int tn__checkpoints_write_position(const struct tn__checkpoints_options *options, uint64_t random,
+                                   const struct tn__system_state *state, tn_member_set holders,
+                                   uint64_t *bytes);
+
+/* There can be none now: the try ends with this error. */
+void tn__checkpoints_refuse(struct tn__checkpoints *checkpoints, int error);
+
+/* ---- The saver ------------------------------------------------------------------------------- */
+
+/* Make the checkpoint that was begun durable. Blocks. tn__checkpoints_saved() has the result. */
+void tn__checkpoints_save(struct tn__checkpoints *checkpoints);
+
+/* Give it up instead. */
+void tn__checkpoints_cancel(struct tn__checkpoints *checkpoints);
+
+/* ---- A start --------------------------------------------------------------------------------- */
+
+/* Open a group's checkpoint and load its system state into `state`. Errors: as
+ * tn__checkpoint_open(), and TN_ERROR_MALFORMED: the file is whole, but its parts don't fit
+ * together. After TN_ERROR_NOT_FOUND and TN_ERROR_DAMAGED `state` is as before, and the group has
+ * no checkpoint. */
+int tn__checkpoints_read(struct tn_checkpoint **from, const struct tn__checkpoint_place *place,
+                         const uint8_t cluster_id[16], uint32_t key, struct tn__system_state *state,
+                         char *why, size_t why_size);
+
+/* The same for a group that goes on from it: the checkpoint is durable afterwards, and half a copy
+ * of another one is removed. Errors: as tn__checkpoints_read(), and those of the files. */
+int tn__checkpoints_open(struct tn_checkpoint **from, const struct tn__checkpoint_place *place,
+                         const uint8_t cluster_id[16], uint32_t key, struct tn__system_state *state,
+                         char *why, size_t why_size);
+
+/* Load `state` from the first part of a checkpoint that was just opened. Errors: as above. */
+int tn__checkpoints_load_system(struct tn_checkpoint *from, struct tn__system_state *state);
+
+/* K2: a copy of another member's checkpoint is on the disk, under the name of
+ * TN_CHECKPOINT_RECEIVED. Check it, load its system state, and let it take the place of the group's
+ * own. Errors: as tn__checkpoints_open(). */
+int tn__checkpoints_receive(struct tn_checkpoint **from, const struct tn__checkpoint_place *place,
+                            const uint8_t cluster_id[16], uint32_t key,
+                            struct tn__system_state *state, char *why, size_t why_size);
+
+/* The group has loaded it: a start would execute nothing. The loop owns the object [loop]. */
+void tn__checkpoints_received(struct tn__checkpoints *checkpoints, uint64_t slot, uint64_t bytes,
+                              uint64_t executed_bytes);
+
+/* None is being made [loop]. */
+bool tn__checkpoints_rest(const struct tn__checkpoints *checkpoints);
+
+/* The machines that a checkpoint is loaded into. */
+struct tn__checkpoint_target {
+    uint32_t group;
+    uint32_t machines_count;
+    const struct tn_state_machine *machines;
+    const struct tn__checkpoint_place *place; /* of the checkpoint; read for machines with files */
+    const uint64_t *covered;           /* by the durable state of each machine, at the start */
+    uint64_t *given;                   /* the last slot that each one has; the load raises it */
+    struct tn__skipped_slots *skipped; /* an empty set that gets the checkpoint's; may be NULL */
+    const struct tn__memory *memory;   /* of `skipped` */
+    /* Results. */
+    bool is_foreign;  /* the checkpoint has the state of a machine that is not registered here */
+    uint32_t machine; /* the id of the machine that has failed, or 0 */
+    tn_member_set holders; /* of a witness's position */
+};
+
+/* Load the machines from the rest of the checkpoint. One with covered() that has all its values
+ * already is left alone. Errors: those of load(), TN_ERROR_INVALID (the machine has no load(), or
+ * it has not read all that save() wrote), TN_ERROR_OUT_OF_DATE (its state is not in the checkpoint,
+ * and it covers too few slots), those of load_files(), TN_ERROR_CONFLICT (after that, covered()
+ * does not fit the checkpoint). */
+int tn__checkpoints_load(struct tn_checkpoint *from, struct tn__checkpoint_target *target);
+
+/* Check the invariants [loop]. */
+void tn__checkpoints_check(const struct tn__checkpoints *checkpoints, uint64_t executed);
+
+#endif

@@ -1,0 +1,264 @@
+/* Opening a checkpoint, and loading the system state and the machines. See checkpoints.h. */
+#include "replica/durable/checkpoints.h"
+
+#include <string.h>
+
+#include <tenure/error.h>
+
+#include "base/numbers.h"
+#include "base/text.h"
+
+/* The system state is that of the head's slot, or the file is none of ours. Bytes behind it are
+ * fields of a later version. */
+int tn__checkpoints_load_system(struct tn_checkpoint *from, struct tn__system_state *state)
+{
+    const struct tn__checkpoint_head *head = tn__checkpoint_head(from);
+    uint32_t part = 0;
+    int error = tn__checkpoint_next_part(from, &part);
+    error = error == TN_ERROR_NOT_FOUND || (error == TN_OK && part != TN_CHECKPOINT_PART_SYSTEM)
+                ? TN_ERROR_DAMAGED
+                : error;
+    error = error == TN_OK ? tn__system_state_load(state, from) : error;
+    error = error == TN_OK && !tn__checkpoint_part_is_read(from) ? TN_ERROR_VERSION : error;
+    bool fits = error != TN_OK || (state->slot == head->slot && state->checksum == head->checksum);
+    return fits ? error : TN_ERROR_MALFORMED;
+}
+
+static int open_named(struct tn_checkpoint **from, const struct tn__checkpoint_place *place,
+                      const char *suffix, const uint8_t cluster_id[16], uint32_t key,
+                      struct tn__system_state *state, char *why, size_t why_size)
+{
+    char name[TN_CHECKPOINT_NAME_BYTES];
+    tn__checkpoint_name(name, key, suffix);
+    int error = tn__checkpoint_open(from, place, name, cluster_id, key, why, why_size);
+    if (error != TN_OK) {
+        return error;
+    }
+    error = tn__checkpoints_load_system(*from, state);
+    if (error != TN_OK) {
+        struct tn__text text;
+        tn__text_init(&text, why, why_size);
+        tn__text_add(&text, "checkpoint %s: the state of the log in it can't be used: %s", name,
+                     error == TN_ERROR_VERSION ? "it " TN_WRITTEN_LATER : tn_strerror(error));
+        tn__checkpoint_close(*from);
+        *from = NULL;
+    }
+    return error;
+}
+
+int tn__checkpoints_read(struct tn_checkpoint **from, const struct tn__checkpoint_place *place,
+                         const uint8_t cluster_id[16], uint32_t key, struct tn__system_state *state,
+                         char *why, size_t why_size)
+{
+    return open_named(from, place, "", cluster_id, key, state, why, why_size);
+}
+
+int tn__checkpoints_open(struct tn_checkpoint **from, const struct tn__checkpoint_place *place,
+                         const uint8_t cluster_id[16], uint32_t key, struct tn__system_state *state,
+                         char *why, size_t why_size)
+{
+    char name[TN_CHECKPOINT_NAME_BYTES];
+    tn__checkpoint_name(name, key, TN_CHECKPOINT_RECEIVED); /* half a copy */
+    (void)place->files.operations->unlink(place->files.context, place->directory, name);
+    int error = tn__checkpoints_read(from, place, cluster_id, key, state, why, why_size);
+    if (error != TN_OK) {
+        return error;
+    }
+    /* K1: an earlier process may have ended before the file's name was durable. */
+    error = place->files.operations->sync_directory(place->files.context, place->directory);
+    if (error != TN_OK) {
+        struct tn__text text;
+        tn__text_init(&text, why, why_size);
+        tn__text_add(&text, "the data directory can't be synced: %s. Check the disk",
+                     tn_strerror(error));
+        tn__checkpoint_close(*from);
+        *from = NULL;
+    }
+    return error;
+}
+
+int tn__checkpoints_receive(struct tn_checkpoint **from, const struct tn__checkpoint_place *place,
+                            const uint8_t cluster_id[16], uint32_t key,
+                            struct tn__system_state *state, char *why, size_t why_size)
+{
+    char name[TN_CHECKPOINT_NAME_BYTES];
+    tn__checkpoint_name(name, key, TN_CHECKPOINT_RECEIVED);
+    int error =
+        open_named(from, place, TN_CHECKPOINT_RECEIVED, cluster_id, key, state, why, why_size);
+    if (error != TN_OK) {
+        return error;
+    }
+    error = tn__checkpoint_switch(place, key, name, tn__checkpoint_head(*from)->block_bytes);
+    if (error != TN_OK) {
+        tn__checkpoint_close(*from);
+        *from = NULL;
+    }
+    return error;
+}
+
+/* Into a copy first, as a struct of another version of the program may have another size. */
+static int load_data(struct tn_checkpoint *from, const struct tn_state_machine *machine)
+{
+    const struct tn__memory *memory = tn__checkpoint_memory(from);
+    void *copy = memory->allocate(memory->context, NULL, machine->data_bytes);
+    size_t count = 0;
+    if (copy == NULL) {
+        return TN_ERROR_NO_MEMORY;
+    }
+    int error = tn_checkpoint_read(from, copy, machine->data_bytes, &count);
+    if (error == TN_OK && (count != machine->data_bytes || !tn__checkpoint_part_is_read(from))) {
+        error = TN_ERROR_INVALID;
+    }
+    if (error == TN_OK) {
+        memcpy(machine->data, copy, machine->data_bytes);
+    }
+    (void)memory->allocate(memory->context, copy, 0);
+    return error;
+}
+
+static int load_machine(struct tn_checkpoint *from, uint32_t group,
+                        const struct tn_state_machine *machine)
+{
+    if (machine->load == NULL && machine->data_bytes > 0) {
+        return load_data(from, machine);
+    }
+    if (machine->load == NULL) {
+        return TN_ERROR_INVALID; /* an earlier version of the program could save it */
+    }
+    int error = machine->load(machine->data, group, from);
+    return error == TN_OK && !tn__checkpoint_part_is_read(from) ? TN_ERROR_INVALID : error;
+}
+
+/* The place of the machine with this id; `machines_count`: there is none. */
+static uint32_t place_of_machine(const struct tn__checkpoint_target *target, uint64_t id)
+{
+    uint32_t place = 0;
+    while (place < target->machines_count && target->machines[place].id != id) {
+        place++;
+    }
+    return place;
+}
+
+/* Read a part of save_pairs(). slots[i] is set for each machine i that it names. */
+static int load_pairs(struct tn_checkpoint *from, struct tn__checkpoint_target *target,
+                      uint64_t slots[TN_MACHINES_MAX])
+{
+    uint64_t pairs[TN_MACHINES_MAX][2];
+    size_t bytes = 0;
+    int error = tn_checkpoint_read(from, pairs, sizeof(pairs), &bytes);
+    if (error == TN_OK && (bytes % sizeof(pairs[0]) != 0 || !tn__checkpoint_part_is_read(from))) {
+        error = TN_ERROR_MALFORMED;
+    }
+    for (size_t pair = 0; error == TN_OK && pair < bytes / sizeof(pairs[0]); pair++) {
+        uint32_t i = place_of_machine(target, pairs[pair][0]);
+        if (i < target->machines_count) {
+            slots[i] = pairs[pair][1];
+        } else {
+            target->is_foreign = true;
+        }
+    }
+    return error;
+}
+
+/* K6: a machine that does not cover the slot `needed` gets the files that came with the checkpoint.
+ * Values that it has only executed do not count, as a start would find this checkpoint. */
+static int load_files(struct tn__checkpoint_target *target, const struct tn__checkpoint_head *head,
+                      uint32_t place, uint64_t needed)
+{
+    const struct tn_state_machine *machine = &target->machines[place];
+    if (machine->covered(machine->data, target->group) < needed) {
+        char path[TN_FILES_PATH_BYTES];
+        int error = tn__files_find_inbox(target->place, head, machine->id, path);
+        if (error != TN_OK) {
+            return error == TN_ERROR_NOT_FOUND ? TN_ERROR_OUT_OF_DATE : error;
+        }
+        error = machine->load_files(machine->data, target->group, path);
+        if (error != TN_OK) {
+            return error;
+        }
+        uint64_t covered = machine->covered(machine->data, target->group);
+        if (covered < needed || covered > head->slot) {
+            return TN_ERROR_CONFLICT;
+        }
+    }
+    target->given[place] = tn__larger(target->given[place], needed);
+    tn__files_remove_inbox(target->place, head, machine->id); /* inv. files 2 */
+    return TN_OK;
+}
+
+/* Check the machines against the part that save_covered() has written. */
+static int load_covered(struct tn_checkpoint *from, struct tn__checkpoint_target *target)
+{
+    uint64_t needed[TN_MACHINES_MAX] = {0};
+    int error = load_pairs(from, target, needed);
+    for (uint32_t i = 0; error == TN_OK && i < target->machines_count; i++) {
+        if (target->machines[i].load_files != NULL) {
+            error = load_files(target, tn__checkpoint_head(from), i, needed[i]);
+        } else if (target->covered[i] < needed[i]) {
+            error = TN_ERROR_OUT_OF_DATE;
+        }
+        target->machine = error != TN_OK ? target->machines[i].id : 0;
+    }
+    return error;
+}
+
+/* last[i]: no later value is in the state of machine i. A machine that has had no value is loaded
+ * in any case, as its state may not be the first one of the others. */
+static int load_part(struct tn_checkpoint *from, struct tn__checkpoint_target *target, uint32_t id,
+                     const uint64_t *last)
+{
+    uint32_t i = place_of_machine(target, id);
+    if (i == target->machines_count) {
+        target->is_foreign = true;
+        return TN_OK;
+    }
+    const struct tn_state_machine *machine = &target->machines[i];
+    if (machine->covered != NULL && target->given[i] != 0 && target->given[i] >= last[i]) {
+        return TN_OK;
+    }
+    int error = load_machine(from, target->group, machine);
+    if (error == TN_OK) {
+        target->given[i] = last[i];
+    } else {
+        target->machine = id;
+    }
+    return error;
+}
+
+static int load_holders(struct tn_checkpoint *from, struct tn__checkpoint_target *target)
+{
+    uint64_t pair[2] = {0};
+    size_t bytes = 0;
+    int error = tn_checkpoint_read(from, pair, sizeof(pair), &bytes);
+    target->holders = (tn_member_set)pair[0];
+    return error == TN_OK && bytes != sizeof(pair) ? TN_ERROR_MALFORMED : error;
+}
+
+int tn__checkpoints_load(struct tn_checkpoint *from, struct tn__checkpoint_target *target)
+{
+    uint64_t last[TN_MACHINES_MAX];
+    uint32_t part = 0;
+    target->is_foreign = false;
+    target->machine = 0;
+    for (uint32_t i = 0; i < TN_MACHINES_MAX; i++) {
+        last[i] = tn__checkpoint_head(from)->slot;
+    }
+    int error;
+    while ((error = tn__checkpoint_next_part(from, &part)) == TN_OK) {
+        if (part == TN_CHECKPOINT_PART_COVERED) {
+            error = load_covered(from, target);
+        } else if (part == TN_CHECKPOINT_PART_LAST) {
+            error = load_pairs(from, target, last);
+        } else if (part == TN_CHECKPOINT_PART_HOLDERS) {
+            error = load_holders(from, target);
+        } else if (part < TN_MACHINE_RESERVED_MIN) {
+            error = load_part(from, target, part, last);
+        } else if (part == TN_CHECKPOINT_PART_SKIPPED && target->skipped != NULL) {
+            error = tn__skipped_slots_load(target->skipped, target->memory, from);
+        }
+        if (error != TN_OK) {
+            return error;
+        }
+    }
+    return error == TN_ERROR_NOT_FOUND ? TN_OK : error;
+}

@@ -1,0 +1,503 @@
+/* See recovery.h. */
+#include "replica/durable/recovery.h"
+
+#include <string.h>
+
+#include <tenure/error.h>
+#include <tenure/limits.h>
+
+#include "base/assert.h"
+#include "log/log_configuration.h"
+
+/* ---- Memory ---------------------------------------------------------------------------------- */
+
+int tn__recovery_init(struct tn__recovery *recovery, const struct tn__memory *memory,
+                      uint32_t groups_count, const struct tn__wal_report *report)
+{
+    tn_assert(groups_count >= 1 && groups_count <= TN_GROUP_ID_MAX + 1);
+    size_t bytes = groups_count * sizeof(recovery->groups[0]);
+    *recovery =
+        (struct tn__recovery){.memory = memory, .groups_count = groups_count, .report = report};
+    recovery->groups = (struct tn__recovery_group **)memory->allocate(memory->context, NULL, bytes);
+    if (recovery->groups == NULL) {
+        return TN_ERROR_NO_MEMORY;
+    }
+    memset((void *)recovery->groups, 0, bytes);
+    return 0;
+}
+
+static void release_block(const struct tn__recovery *recovery, void *block)
+{
+    if (block != NULL) {
+        (void)recovery->memory->allocate(recovery->memory->context, block, 0);
+    }
+}
+
+void tn__recovery_free(struct tn__recovery *recovery)
+{
+    for (uint32_t id = 0; recovery->groups != NULL && id < recovery->groups_count; id++) {
+        struct tn__recovery_group *group = recovery->groups[id];
+        if (group != NULL) {
+            release_block(recovery, group->changes);
+            release_block(recovery, group);
+        }
+    }
+    release_block(recovery, (void *)recovery->groups);
+    recovery->groups = NULL;
+    recovery->groups_count = 0;
+}
+
+void tn__recovery_check(const struct tn__recovery *recovery)
+{
+    for (uint32_t id = 0; id < recovery->groups_count; id++) {
+        const struct tn__recovery_group *group = recovery->groups[id];
+        if (group == NULL) {
+            continue;
+        }
+        tn_assert((group->key & TN_GROUP_ID_MAX) == id); /* R1 */
+        for (uint32_t i = 1; i < group->changes_count; i++) {
+            tn_assert(group->changes[i - 1].slot < group->changes[i].slot); /* R2 */
+        }
+    }
+}
+
+struct tn__recovery_group *tn__recovery_group(struct tn__recovery *recovery, uint32_t id)
+{
+    tn_assert(id < recovery->groups_count);
+    const struct tn__memory *memory = recovery->memory;
+    if (recovery->groups[id] == NULL) {
+        struct tn__recovery_group *made = memory->allocate(memory->context, NULL, sizeof(*made));
+        if (made != NULL) {
+            /* W3, V4: what it had may be gone, and what it promised too. */
+            *made = (struct tn__recovery_group){
+                .key = id, .recovered.damaged = recovery->report->damaged ? 2 : 0};
+        }
+        recovery->groups[id] = made;
+    }
+    return recovery->groups[id];
+}
+
+uint64_t tn__recovery_bytes(const struct tn__recovery *recovery, uint32_t key, uint64_t slots)
+{
+    const struct tn__recovery_group *group = recovery->groups[key & TN_GROUP_ID_MAX];
+    return group->found_entries > 0 ? group->found_bytes / group->found_entries * slots : 0;
+}
+
+bool tn__recovery_is_empty(const struct tn__recovery_group *group)
+{
+    bool has_lost = group->is_proven && group->recovered.damaged != 0; /* V4: a promise, too */
+    return group->highest == 0 && group->recovered.committed == 0 && !has_lost &&
+           tn_log_ballot_is_none(group->recovered.promise);
+}
+
+enum tn__first_members tn__recovery_first(struct tn__recovery_group *group, uint32_t founded)
+{
+    const struct tn_log_entry *first = group->changes_count > 0 ? &group->changes[0] : NULL;
+    bool has_first = first != NULL && first->slot == 1;
+    bool is_named = has_first && first->value.version >= founded;
+    bool has_begun = has_first || group->recovered.committed > 0;
+    if (group->first == 0) {
+        group->first = founded == 1 || is_named || !has_begun ? TN_FIRST_NAMED : TN_FIRST_FOUNDERS;
+    }
+    return group->first;
+}
+
+/* ---- What the log shows ---------------------------------------------------------------------- */
+
+/* The log has something of the group under this key: the highest key counts. NULL: an older one;
+ * *error: no memory, or no group of this world. */
+static struct tn__recovery_group *find_group_of_key(struct tn__recovery *recovery, uint32_t key,
+                                                    int *error)
+{
+    uint32_t id = key & TN_GROUP_ID_MAX;
+    *error = id < recovery->groups_count ? TN_ERROR_NO_MEMORY : TN_ERROR_DAMAGED;
+    struct tn__recovery_group *group =
+        id < recovery->groups_count ? tn__recovery_group(recovery, id) : NULL;
+    if (group == NULL) {
+        return NULL;
+    }
+    *error = 0;
+    if (key > group->key) {
+        group->key = key;
+        group->highest = 0;
+        group->changes_count = 0;
+    }
+    return key == group->key ? group : NULL;
+}
+
+static int visit_state(void *context, const struct tn_log_record *record,
+                       const struct tn_log_recovered *state)
+{
+    (void)state; /* tn__wal_found() has it */
+    int error;
+    (void)find_group_of_key(context, record->group, &error);
+    return error;
+}
+
+/* The slot holds this entry now, in place of what it held. Errors: TN_ERROR_NO_MEMORY. */
+static int note_change(const struct tn__recovery *recovery, struct tn__recovery_group *group,
+                       const struct tn_log_entry *entry)
+{
+    const struct tn__memory *memory = recovery->memory;
+    bool changes = entry->value.kind == TN_LOG_VALUE_CONFIGURATION;
+    uint32_t count = group->changes_count;
+    uint32_t at = count;
+    while (at > 0 && group->changes[at - 1].slot >= entry->slot) {
+        at--;
+    }
+    bool known = at < count && group->changes[at].slot == entry->slot;
+    if (!known && !changes) {
+        return 0;
+    }
+    if (!known) {
+        struct tn_log_entry *grown =
+            memory->allocate(memory->context, group->changes, (count + 1) * sizeof(*grown));
+        if (grown == NULL) {
+            return TN_ERROR_NO_MEMORY;
+        }
+        group->changes = grown;
+    }
+    if (known != changes) { /* one more, or one less */
+        uint32_t from = at + (known ? 1 : 0);
+        uint32_t to = at + (known ? 0 : 1);
+        memmove(&group->changes[to], &group->changes[from], (count - from) * sizeof(*entry));
+        group->changes_count = known ? count - 1 : count + 1;
+    }
+    if (changes) {
+        group->changes[at] = *entry;
+    }
+    return 0;
+}
+
+static int visit_record(void *context, const struct tn_log_record *record,
+                        const struct tn_log_entry *entries, const void *const *bytes)
+{
+    (void)bytes;
+    int error;
+    struct tn__recovery_group *group = find_group_of_key(context, record->group, &error);
+    for (uint32_t i = 0; group != NULL && i < record->entries_count && error == 0; i++) {
+        group->highest = entries[i].slot > group->highest ? entries[i].slot : group->highest;
+        group->found_entries += 1;
+        group->found_bytes += entries[i].value.bytes;
+        error = note_change(context, group, &entries[i]);
+    }
+    return error;
+}
+
+struct tn__wal_visitor tn__recovery_visitor(struct tn__recovery *recovery)
+{
+    return (struct tn__wal_visitor){
+        .context = recovery, .state = visit_state, .record = visit_record};
+}
+
+static void take_group(struct tn__recovery_group *group, struct tn__wal *wal)
+{
+    struct tn_log_recovered *recovered = &group->recovered;
+    (void)tn__wal_found(wal, group->key, recovered); /* false: all zero but `damaged` */
+    tn_assert(recovered->damaged <= 2);
+    recovered->damaged_upto = recovered->damaged ? group->highest : recovered->damaged_upto;
+}
+
+void tn__recovery_finish(struct tn__recovery *recovery, struct tn__wal *wal)
+{
+    tn_assert(recovery->report->segment > 0); /* the log is open */
+    for (uint32_t id = 0; id < recovery->groups_count; id++) {
+        struct tn__recovery_group *group = recovery->groups[id];
+        if (group == NULL) {
+            continue;
+        }
+        take_group(group, wal);
+        for (uint32_t key = id; key < group->key; key += TN_GROUP_KEY_STEP) {
+            tn__wal_drop(wal, key); /* it was deleted */
+        }
+    }
+    tn__recovery_check(recovery);
+}
+
+/* ---- Where a group begins -------------------------------------------------------------------- */
+
+/* What has changed the members from slot `first` to `last`, as the start has found it (G2). */
+static void learn_changes(const struct tn__recovery_group *group, uint64_t first, uint64_t last,
+                          struct tn_log_configurations *configurations)
+{
+    for (uint32_t i = 0; i < group->changes_count && group->changes[i].slot <= last; i++) {
+        const struct tn_log_entry *change = &group->changes[i];
+        if (change->slot >= first) {
+            tn_maybe(tn__log_configuration_learn(configurations, change->slot, &change->value));
+        }
+    }
+}
+
+/* The checksum over all slots up to one. */
+struct point {
+    uint64_t slot;
+    uint64_t checksum;
+};
+
+/* Continue the chain from `point` to slot `last` with the values of the log. False: one is missing.
+ * */
+static int follow_chain(const struct tn__recovery_group *group,
+                        const struct tn__recovery_source *source, struct point *point,
+                        uint64_t last, bool *is_there)
+{
+    int error = 0;
+    tn_assert(point->slot <= last);
+    while (point->slot < last && error == 0) {
+        const struct tn_log_entry *entry = NULL;
+        const void *bytes = NULL;
+        error = source->read(source->context, group->key, point->slot + 1, &entry, &bytes);
+        if (error == 0) {
+            point->slot += 1;
+            point->checksum = tn_log_checksum(point->checksum, point->slot, &entry->value);
+        }
+    }
+    *is_there = error == 0;
+    return error == TN_ERROR_NOT_FOUND || error == TN_ERROR_DAMAGED ? 0 : error;
+}
+
+/* The group begins with nothing but its checkpoint. */
+static void begin_at(const struct tn__system_state *state, struct tn_log_recovered *recovered)
+{
+    recovered->committed = state->slot;
+    recovered->checksum = state->checksum;
+    recovered->retained = state->slot + 1;
+    recovered->passed = state->slot;
+}
+
+/* Put the checkpoint and the committed prefix of the log together. *is_there is false if the log
+ * lacks a part of what it has committed behind the checkpoint. An older value of a slot comes up
+ * again where a newer one was lost, so the checksums decide. */
+static int join_log_to_checkpoint(const struct tn__recovery *recovery,
+                                  const struct tn__recovery_group *group,
+                                  const struct tn__recovery_source *source,
+                                  struct tn_log_recovered *recovered, bool *is_there)
+{
+    const struct tn__system_state *state = source->state;
+    bool doubts = !group->is_proven && (recovered->damaged != 0 || recovery->report->lost != 0);
+    *is_there = true;
+    if (recovered->committed < state->slot) {
+        /* What a checkpoint holds is committed, though the log may not say so yet. Members that lag
+         * can get the log below only if it has these very values. */
+        struct point point = {.slot = recovered->committed, .checksum = recovered->checksum};
+        bool leads = false;
+        int error = follow_chain(group, source, &point, state->slot, &leads);
+        if (leads && point.checksum == state->checksum) {
+            if (doubts) { /* nothing proves what is older */
+                recovered->retained = recovered->committed + 1;
+                recovered->passed = recovered->committed;
+            }
+            recovered->committed = point.slot;
+            recovered->checksum = point.checksum;
+        } else {
+            begin_at(state, recovered);
+        }
+        return error;
+    }
+    *is_there = recovered->committed == 0 || recovered->retained <= state->slot + 1;
+    if (*is_there && doubts) {
+        struct point point = {.slot = state->slot, .checksum = state->checksum};
+        int error = follow_chain(group, source, &point, recovered->committed, is_there);
+        *is_there = *is_there && point.checksum == recovered->checksum;
+        if (*is_there) { /* nothing proves what is older */
+            recovered->retained = state->slot + 1;
+            recovered->passed = state->slot;
+        }
+        return error;
+    }
+    return 0;
+}
+
+/* A node without other members goes on with what it has. If its machines cover the gap, a new chain
+ * of checksums begins behind it: no other member has the old one. */
+static int accept_loss(const struct tn__recovery_group *group,
+                       const struct tn__recovery_source *source, bool is_there,
+                       struct tn_log_recovered *recovered)
+{
+    recovered->damaged = 0;
+    recovered->damaged_upto = 0;
+    if (is_there) {
+        return 0;
+    }
+    struct point point = {.slot = recovered->retained - 1};
+    if (source->covered < point.slot) {
+        return TN_ERROR_DAMAGED;
+    }
+    recovered->applied = point.slot;
+    int error = follow_chain(group, source, &point, recovered->committed, &is_there);
+    recovered->checksum = point.checksum;
+    return error == 0 && !is_there ? TN_ERROR_DAMAGED : error;
+}
+
+/* K1: the group's next record will give up the slots that `recovered` has passed. Then only the
+ * checkpoint has them. Without space for a copy the found file has to do, as a member that can't
+ * start frees no space either (W4). */
+static int secure_checkpoint(const struct tn__recovery_group *group,
+                             const struct tn__recovery_source *source,
+                             const struct tn_log_recovered *recovered)
+{
+    bool replaces_log = group->highest > 0 && recovered->passed > group->recovered.passed &&
+                        recovered->retained > group->recovered.retained;
+    if (!replaces_log || source->place == NULL) {
+        return 0;
+    }
+    tn_assert(recovered->passed <= source->state->slot);
+    int error = tn__checkpoint_renew(source->place, group->key);
+    return error == TN_ERROR_DISK_FULL ? 0 : error;
+}
+
+int tn__recovery_begin(const struct tn__recovery *recovery, const struct tn__recovery_group *group,
+                       const struct tn__recovery_source *source, struct tn_log_recovered *recovered)
+{
+    const struct tn__system_state *state = source->state;
+    *recovered = group->recovered;
+    recovered->applied = state->slot;
+    uint64_t highest =
+        group->highest > recovered->committed ? group->highest : recovered->committed;
+    bool is_there = true;
+    int error = join_log_to_checkpoint(recovery, group, source, recovered, &is_there);
+    if (error == 0 && source->accepts_loss) {
+        error = accept_loss(group, source, is_there, recovered);
+    } else if (!is_there) {
+        recovered->damaged = recovered->damaged == 0 ? 1 : recovered->damaged;
+        begin_at(state, recovered);
+    }
+    if (!group->is_proven || !is_there || group->recovered.committed < state->slot) {
+        recovered->configurations = state->configurations;
+        learn_changes(group, state->slot + 1, recovered->committed, &recovered->configurations);
+    }
+    if (source->accepts_loss && recovered->committed > 0 &&
+        recovered->configurations.list[0].voters == TN_LOG_UNFOUNDED) {
+        recovered->configurations.list[0].voters = 1U << source->self; /* slot 1 is lost (G5) */
+    }
+    highest = highest > recovered->committed ? highest : recovered->committed;
+    if (recovered->damaged != 0 && highest > recovered->damaged_upto) {
+        recovered->damaged_upto = highest;
+    }
+    recovered->retained = recovered->retained == 0 ? 1 : recovered->retained;
+    tn__log_configuration_trim(&recovered->configurations, recovered->committed + 1);
+    tn_assert(recovered->damaged == 0 || recovered->damaged_upto >= recovered->committed);
+    tn_assert(error != 0 || recovered->applied <= recovered->committed);
+    return error == 0 ? secure_checkpoint(group, source, recovered) : error;
+}
+
+/* ---- The machine ----------------------------------------------------------------------------- */
+
+static int restore_entry(const struct tn__recovery_source *source, struct tn_log *log,
+                         const struct tn_log_entry *entry, const void *bytes)
+{
+    struct tn_log_entry copy = *entry;
+    copy.value.handle = 0;
+    if (entry->value.kind == TN_LOG_VALUE_PAYLOAD) {
+        copy.value.handle = source->give(source->context, bytes, entry->value.bytes);
+        if (copy.value.handle == 0) {
+            return TN_ERROR_NO_MEMORY;
+        }
+    }
+    uint64_t forgotten = 0;
+    bool taken = tn_log_restore(log, &copy, &forgotten);
+    tn_assert(forgotten == 0); /* each slot is restored once */
+    if (!taken && copy.value.handle != 0) {
+        source->take_back(source->context, copy.value.handle);
+    }
+    return 0;
+}
+
+int tn__recovery_fill(const struct tn__recovery_group *group,
+                      const struct tn__recovery_source *source,
+                      const struct tn_log_recovered *recovered, struct tn_log *log)
+{
+    int error = 0;
+    uint64_t first = source->serve_from != 0 ? source->serve_from : recovered->committed + 1;
+    tn_assert(first <= recovered->committed + 1);
+    for (uint64_t slot = first; slot <= group->highest && error == 0; slot++) {
+        const struct tn_log_entry *entry = NULL;
+        const void *bytes = NULL;
+        error = source->read(source->context, group->key, slot, &entry, &bytes);
+        if (error == 0) {
+            tn_assert(entry->slot == slot);
+            error = restore_entry(source, log, entry, bytes);
+        } else if (error == TN_ERROR_NOT_FOUND) {
+            error = 0; /* a hole: nothing was accepted there, or it is lost (W3) */
+        }
+    }
+    return error;
+}
+
+/* ---- Closed groups --------------------------------------------------------------------------- */
+
+void tn__recovery_close(struct tn__recovery *recovery, uint32_t id, const struct tn_log *log,
+                        uint64_t unwritten, tn_time now)
+{
+    struct tn__recovery_group *group = recovery->groups[id];
+    struct tn_log_status status;
+    tn_log_status(log, now, &status);
+    tn_assert(group != NULL && group->next_key == 0); /* since it was opened */
+    group->recovered.promise = status.promise;
+    tn_log_forwarded(log, group->recovered.forwarded);
+    group->recovered.passed = tn_log_passed(log);
+    /* W3: a damaged group begins with nothing committed. What the log says of that stays true. */
+    if (status.committed >= group->recovered.committed) {
+        group->recovered.committed = status.committed;
+        group->recovered.checksum = status.checksum;
+        group->recovered.retained = status.retained;
+        tn_log_configurations(log, &group->recovered.configurations);
+        group->is_proven = true;
+    }
+    /* V4: a promise that is lost stays lost. W3: a group that was stopped has healed nothing. */
+    if (group->recovered.damaged != 2 && status.state != TN_LOG_STATE_STOPPED) {
+        group->recovered.damaged = status.state == TN_LOG_STATE_DAMAGED;
+    }
+    group->highest = status.proposed > group->highest ? status.proposed : group->highest;
+    group->unwritten = unwritten;
+}
+
+void tn__recovery_written(struct tn__recovery *recovery, uint32_t key, uint64_t write)
+{
+    struct tn__recovery_group *group = recovery->groups[key & TN_GROUP_ID_MAX];
+    tn_assert(write > 0);
+    if (group != NULL && group->unwritten <= write) {
+        group->unwritten = 0;
+    }
+}
+
+int tn__recovery_settle(struct tn__recovery *recovery, uint32_t id, enum tn__log_disk disk,
+                        uint32_t *deleted)
+{
+    struct tn__recovery_group *group = tn__recovery_group(recovery, id);
+    *deleted = TN_NO_GROUP;
+    if (group == NULL) {
+        return TN_ERROR_NO_MEMORY;
+    }
+    if (group->unwritten != 0) {
+        return disk == TN_LOG_DISK_FAILED ? TN_ERROR_IO
+               : disk == TN_LOG_DISK_FULL ? TN_ERROR_DISK_FULL
+                                          : TN_ERROR_BUSY;
+    }
+    if (group->next_key != 0) {
+        tn_assert(group->next_key > group->key);
+        *deleted = group->key;
+        release_block(recovery, group->changes);
+        *group = (struct tn__recovery_group){
+            .key = group->next_key,
+            .recovered.damaged = group->recovered.damaged == 2 ? 2 : 0, /* V4 */
+        };
+    }
+    return 0;
+}
+
+int tn__recovery_delete(struct tn__recovery *recovery, uint32_t id, struct tn_log_record *record)
+{
+    struct tn__recovery_group *group = recovery->groups[id];
+    if (group == NULL || tn__recovery_is_empty(group)) {
+        return TN_ERROR_NOT_FOUND;
+    }
+    if (group->key >= UINT32_MAX - 2 * TN_GROUP_KEY_STEP) {
+        return TN_ERROR_FULL;
+    }
+    tn_assert(group->next_key == 0 && group->unwritten == 0);
+    group->next_key = group->key + TN_GROUP_KEY_STEP;
+    group->unwritten = 1;
+    *record = (struct tn_log_record){
+        .group = group->next_key, .kind = TN_LOG_RECORD_PROMISE, .write = group->unwritten};
+    return 0;
+}

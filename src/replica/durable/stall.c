@@ -1,0 +1,38 @@
+/* See stall.h. */
+#include "replica/durable/stall.h"
+
+#include "base/assert.h"
+
+/* A disk counts as stalled when no write has completed for this many leader lease durations. The
+ * checks and the leadership transfer take one more lease duration. */
+#define STALL_LEASES 2U
+#define STALL_CHECKS_PER_LEASE 4U
+
+tn_time tn__stall_next_look(const struct tn__stall *stall, tn_time now, tn_time lease_ns)
+{
+    tn_time step = lease_ns / STALL_CHECKS_PER_LEASE;
+    tn_assert(step > 0);
+    tn_assert(stall->since <= now);
+    return now - stall->since >= step ? now + step : TN_TIME_NEVER;
+}
+
+enum tn__stall_verdict tn__stall_look(struct tn__stall *stall, tn_time now, tn_time lease_ns,
+                                      bool leads, bool is_outrun)
+{
+    tn_assert(stall->since <= now && stall->outrun_at <= now);
+    tn_assert(leads || !is_outrun);
+    tn_time waits = now - stall->since;
+    if (is_outrun && stall->outrun_at == 0) {
+        stall->outrun_at = now;
+    }
+    if (waits < STALL_LEASES * lease_ns) {
+        return TN_STALL_NONE;
+    }
+    if (!leads) {
+        return waits / 2 >= stall->last_ns ? TN_STALL_STANDS_ASIDE : TN_STALL_NONE;
+    }
+    if (!is_outrun) {
+        return TN_STALL_LEADS_ON;
+    }
+    return now - stall->outrun_at >= lease_ns ? TN_STALL_HANDS_OVER : TN_STALL_NONE;
+}

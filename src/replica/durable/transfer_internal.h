@@ -1,0 +1,51 @@
+/* What transfer.c (the loop's half) and transfer_disk.c (the executor's half) share. */
+#ifndef TN_REPLICA_TRANSFER_INTERNAL_H
+#define TN_REPLICA_TRANSFER_INTERNAL_H
+
+#include "base/bytes.h"
+#include "replica/durable/transfer.h"
+
+static inline uint32_t job_of(const _Atomic uint32_t *job)
+{
+    return atomic_load_explicit(job, memory_order_acquire);
+}
+
+static inline void hand_on_job(_Atomic uint32_t *job, enum tn__transfer_job next)
+{
+    atomic_store_explicit(job, next, memory_order_release);
+}
+
+static inline void *resize(const struct tn__transfer *transfer, void *block, size_t bytes)
+{
+    const struct tn__memory *memory = &transfer->options.place.memory;
+    return memory->allocate(memory->context, block, bytes);
+}
+
+static inline void drop_piece(const struct tn__transfer *transfer, struct tn__piece *piece)
+{
+    if (piece->bytes != NULL) {
+        (void)resize(transfer, piece->bytes, 0);
+    }
+    *piece = (struct tn__piece){0};
+}
+
+static inline void close_file(const struct tn__transfer *transfer, tn__file *file)
+{
+    const struct tn__files *files = &transfer->options.place.files;
+    if (*file != TN_FILE_NONE) {
+        files->operations->close(files->context, *file);
+        *file = TN_FILE_NONE;
+    }
+}
+
+/* A file is known in messages by the first half of its random id. */
+static inline uint64_t id_of(const struct tn__checkpoint_head *head)
+{
+    uint64_t id = tn__get_u64(head->id);
+    return id != 0 ? id : 1;
+}
+
+/* Close the sender's file, and end its export if it is one. The caller owns the sender's job. */
+void tn__transfer_close_sent(struct tn__transfer *transfer);
+
+#endif

@@ -1,0 +1,294 @@
+/* The state machine of the cluster log, and its values: see membership.h. */
+#include "replica/members/membership.h"
+
+#include "base/bytes.h"
+
+/* ---- Foundings (G5) -------------------------------------------------------------------------- */
+
+#define FOUNDING_HEAD_BYTES 16U
+#define FOUNDING_SETTINGS_BYTES 4U
+
+uint32_t tn__founding_write(uint8_t *bytes, const struct tn__roster *roster, const uint32_t *groups,
+                            uint32_t count)
+{
+    tn_assert(count >= 1 && count <= TN_CLUSTER_GROUPS_MAX);
+    tn__put_u16(bytes, 0);
+    tn__put_u16(bytes + 2, (uint16_t)count);
+    tn__put_u32(bytes + 4, roster->version);
+    tn__put_u32(bytes + 8, roster->voters);
+    tn__put_u32(bytes + 12, tn__roster_members(roster) & ~roster->voters);
+    for (uint32_t i = 0; i < count; i++) {
+        tn__put_u32(bytes + FOUNDING_HEAD_BYTES + 4 * (size_t)i, groups[i]);
+    }
+    return FOUNDING_HEAD_BYTES + 4 * count;
+}
+
+uint32_t tn__founding_add_settings(uint8_t *bytes, uint32_t length, uint32_t window_slots,
+                                   uint32_t mode)
+{
+    _Static_assert(TN_LOG_WINDOW_MAX <= UINT16_MAX, "two bytes");
+    tn_assert(length + FOUNDING_SETTINGS_BYTES <= TN_ROSTER_BYTES_MAX);
+    tn__put_u16(bytes + length, (uint16_t)window_slots);
+    tn__put_u16(bytes + length + 2, (uint16_t)mode);
+    return length + FOUNDING_SETTINGS_BYTES;
+}
+
+/* How many groups this value names; 0: it is no such value. */
+static uint32_t count_groups(const uint8_t *bytes, size_t length)
+{
+    bool is_list = length >= FOUNDING_HEAD_BYTES && tn__get_u16(bytes) == 0;
+    uint32_t count = is_list ? tn__get_u16(bytes + 2) : 0;
+    size_t keys_end = FOUNDING_HEAD_BYTES + 4 * (size_t)count;
+    bool fits = length == keys_end || length == keys_end + FOUNDING_SETTINGS_BYTES;
+    return count <= TN_CLUSTER_GROUPS_MAX && fits ? count : 0;
+}
+
+static void publish_founding(struct tn__cluster_log *cluster_log, struct tn__founding *founding)
+{
+    founding->next = atomic_load(&cluster_log->foundings);
+    while (!atomic_compare_exchange_weak(&cluster_log->foundings, &founding->next, founding)) {
+    }
+}
+
+static int execute_founding(struct tn__cluster_log *cluster_log, const uint8_t *bytes,
+                            size_t length, uint32_t count)
+{
+    const struct tn__memory *memory = cluster_log->memory;
+    if (tn__get_u32(bytes + 4) < cluster_log->decided) {
+        return TN_EXECUTED; /* void: it is proposed once more, with the newest members */
+    }
+    struct tn__founding *founding = memory->allocate(
+        memory->context, NULL, sizeof(*founding) + count * sizeof(founding->groups[0]));
+    if (founding == NULL) {
+        return TN_EXECUTE_RETRY;
+    }
+    *founding = (struct tn__founding){.version = tn__get_u32(bytes + 4),
+                                      .voters = tn__get_u32(bytes + 8),
+                                      .learners = tn__get_u32(bytes + 12),
+                                      .count = count};
+    for (uint32_t i = 0; i < count; i++) {
+        founding->groups[i] = tn__get_u32(bytes + FOUNDING_HEAD_BYTES + 4 * (size_t)i);
+    }
+    size_t keys_end = FOUNDING_HEAD_BYTES + 4 * (size_t)count;
+    if (length > keys_end) {
+        founding->window_slots = tn__get_u16(bytes + keys_end);
+        founding->mode = bytes[keys_end + 2];
+    }
+    publish_founding(cluster_log, founding);
+    return TN_EXECUTED;
+}
+
+bool tn__foundings_take(struct tn__cluster_log *cluster_log, struct tn__founding **all)
+{
+    struct tn__founding *news = atomic_exchange(&cluster_log->foundings, NULL);
+    struct tn__founding *last = news;
+    if (news == NULL) {
+        return false;
+    }
+    while (last->next != NULL) {
+        last = last->next;
+    }
+    last->next = *all;
+    *all = news;
+    return true;
+}
+
+const struct tn__founding *tn__founding_of(const struct tn__founding *all, uint32_t group)
+{
+    const struct tn__founding *oldest = NULL;
+    for (; all != NULL; all = all->next) {
+        for (uint32_t i = 0; i < all->count; i++) {
+            oldest = all->groups[i] == group ? all : oldest;
+        }
+    }
+    return oldest;
+}
+
+uint32_t tn__foundings_last_key(const struct tn__founding *all, uint32_t key)
+{
+    for (; all != NULL; all = all->next) {
+        for (uint32_t i = 0; i < all->count; i++) {
+            bool is_same_id = ((all->groups[i] ^ key) & TN_GROUP_ID_MAX) == 0;
+            key = is_same_id && all->groups[i] > key ? all->groups[i] : key;
+        }
+    }
+    return key;
+}
+
+void tn__foundings_free(struct tn__founding *all, const struct tn__memory *memory)
+{
+    while (all != NULL) {
+        struct tn__founding *next = all->next;
+        (void)memory->allocate(memory->context, all, 0);
+        all = next;
+    }
+}
+
+/* ---- Feature levels (U3) --------------------------------------------------------------------- */
+
+#define LEVEL_VALUE_MARK 0xffff0000U
+
+void tn__level_value_write(uint8_t bytes[TN_LEVEL_VALUE_BYTES], uint32_t level, uint32_t version)
+{
+    tn__put_u32(bytes, LEVEL_VALUE_MARK);
+    tn__put_u32(bytes + 4, version);
+    tn__put_u32(bytes + 8, level);
+}
+
+static int execute_level(struct tn__cluster_log *cluster_log, const uint8_t *bytes)
+{
+    uint32_t level = tn__get_u32(bytes + 8);
+    if (tn__get_u32(bytes + 4) < cluster_log->decided) {
+        return TN_EXECUTED; /* void: a member that has come since may not know the level */
+    }
+    if (level > cluster_log->known) {
+        return TN_EXECUTE_UNKNOWN; /* this member has gone back after all had announced it */
+    }
+    if (level > atomic_load(&cluster_log->level)) {
+        atomic_store(&cluster_log->level, level);
+    }
+    return TN_EXECUTED;
+}
+
+uint32_t tn__cluster_log_take_level(struct tn__cluster_log *cluster_log)
+{
+    return atomic_exchange(&cluster_log->level, 0);
+}
+
+/* ---- The state machine ----------------------------------------------------------------------- */
+
+static void publish_roster(struct tn__cluster_log *cluster_log, struct tn__roster *roster)
+{
+    const struct tn__memory *memory = cluster_log->memory;
+    struct tn__roster *older = atomic_exchange(&cluster_log->news, roster);
+    if (older != NULL) {
+        (void)memory->allocate(memory->context, older, 0);
+    }
+}
+
+/* The blocks of a placement, and of its founding if it has one. */
+struct placement_blocks {
+    struct tn__placement_value *value;
+    struct tn__founding *founding;
+};
+
+static bool make_placement(const struct tn__memory *memory, const struct tn__placement_value *value,
+                           struct placement_blocks *blocks)
+{
+    const struct tn__placement *placement = &value->placement;
+    blocks->value = memory->allocate(memory->context, NULL, sizeof(*value));
+    if (blocks->value == NULL) {
+        return false;
+    }
+    *blocks->value = *value;
+    if (!value->founds) {
+        return true;
+    }
+    blocks->founding =
+        memory->allocate(memory->context, NULL, sizeof(*blocks->founding) + sizeof(uint32_t));
+    if (blocks->founding == NULL) {
+        tn__placements_free(blocks->value, memory);
+        return false;
+    }
+    *blocks->founding = (struct tn__founding){.version = placement->version,
+                                              .voters = placement->voters,
+                                              .learners = placement->members & ~placement->voters,
+                                              .window_slots = value->window_slots,
+                                              .mode = value->mode,
+                                              .count = 1};
+    blocks->founding->groups[0] = placement->key;
+    return true;
+}
+
+static void publish_placement(struct tn__cluster_log *cluster_log,
+                              const struct placement_blocks *blocks)
+{
+    struct tn__placement_value *value = blocks->value;
+    if (blocks->founding != NULL) {
+        publish_founding(cluster_log, blocks->founding);
+    }
+    value->next = atomic_load(&cluster_log->placements);
+    while (!atomic_compare_exchange_weak(&cluster_log->placements, &value->next, value)) {
+    }
+}
+
+/* A roster whose version is not a later one is void: another change was decided first. The loop
+ * relies on the order in which the parts are published (replica_placements.c). */
+static int execute_roster(struct tn__cluster_log *cluster_log, const uint8_t *bytes, size_t count)
+{
+    const struct tn__memory *memory = cluster_log->memory;
+    struct tn__placement_value value;
+    struct placement_blocks blocks = {0};
+    size_t head = tn__placement_value_read(bytes, count, &value) ? TN_PLACEMENT_VALUE_BYTES : 0;
+    struct tn__roster *roster = memory->allocate(memory->context, NULL, sizeof(*roster));
+    if (roster == NULL) {
+        return TN_EXECUTE_RETRY;
+    }
+    bool is_roster =
+        count > head && tn__roster_read(bytes + head, count - head, roster) == count - head;
+    uint32_t version = value.placement.version = is_roster ? roster->version : 0;
+    bool is_void = version <= cluster_log->decided;
+    if (is_void || (head != 0 && !make_placement(memory, &value, &blocks))) {
+        (void)memory->allocate(memory->context, roster, 0);
+        return !is_roster ? TN_EXECUTE_UNKNOWN : is_void ? TN_EXECUTED : TN_EXECUTE_RETRY;
+    }
+    if (version > cluster_log->version) {
+        cluster_log->version = version;
+        publish_roster(cluster_log, roster);
+    } else { /* G4: it is from before the recovery */
+        (void)memory->allocate(memory->context, roster, 0);
+    }
+    if (blocks.value != NULL) {
+        publish_placement(cluster_log, &blocks);
+    }
+    cluster_log->decided = version;
+    return TN_EXECUTED;
+}
+
+static int execute_change(void *data, const struct tn_execution *execution)
+{
+    struct tn__cluster_log *cluster_log = data;
+    uint32_t groups = count_groups(execution->bytes, execution->bytes_count);
+    if (groups > 0) {
+        return execute_founding(cluster_log, execution->bytes, execution->bytes_count, groups);
+    }
+    if (execution->bytes_count == TN_LEVEL_VALUE_BYTES &&
+        tn__get_u32(execution->bytes) == LEVEL_VALUE_MARK) {
+        return execute_level(cluster_log, execution->bytes);
+    }
+    return execute_roster(cluster_log, execution->bytes, execution->bytes_count);
+}
+
+void tn__cluster_log_init(struct tn__cluster_log *cluster_log, const struct tn__memory *memory,
+                          const struct tn__roster *roster, uint32_t known)
+{
+    *cluster_log =
+        (struct tn__cluster_log){.version = roster->founded, .known = known, .memory = memory};
+}
+
+void tn__cluster_log_free(struct tn__cluster_log *cluster_log)
+{
+    if (cluster_log->memory != NULL) {
+        publish_roster(cluster_log, NULL);
+        tn__foundings_free(atomic_exchange(&cluster_log->foundings, NULL), cluster_log->memory);
+        tn__placements_free(atomic_exchange(&cluster_log->placements, NULL), cluster_log->memory);
+    }
+}
+
+struct tn_state_machine tn__cluster_log_machine(struct tn__cluster_log *cluster_log)
+{
+    return (struct tn_state_machine){
+        .id = TN_CLUSTER_MACHINE, .data = cluster_log, .execute = execute_change};
+}
+
+bool tn__cluster_log_take(struct tn__cluster_log *cluster_log, struct tn__roster *roster)
+{
+    const struct tn__memory *memory = cluster_log->memory;
+    struct tn__roster *news = memory != NULL ? atomic_exchange(&cluster_log->news, NULL) : NULL;
+    if (news == NULL) {
+        return false;
+    }
+    *roster = *news;
+    (void)memory->allocate(memory->context, news, 0);
+    return true;
+}

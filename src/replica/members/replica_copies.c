@@ -1,0 +1,119 @@
+/* See replica_copies.h. */
+#include "replica/members/replica_copies.h"
+
+#include "lease/quorum.h"
+#include "replica/members/replica_placements.h"
+
+static bool has_state(const struct tn__replica_group *group, const struct tn_log_status *status,
+                      uint32_t member)
+{
+    const struct tn__replica *replica = group->replica;
+    if (member == replica->frames.options.self) {
+        tn_member_set unheard;
+        return status->state != TN_LOG_STATE_DAMAGED && status->state != TN_LOG_STATE_STOPPED &&
+               status->state != TN_LOG_STATE_BEHIND &&
+               tn__log_witnesses_ahead(group->log, &unheard) == 0;
+    }
+    uint32_t lacks = TN_TROUBLE_DAMAGED | TN_TROUBLE_BEHIND;
+    return (replica->frames.connected[TN_CHANNEL_CONTROL] >> member & 1U) != 0 &&
+           (tn__replica_troubles(replica, member) & lacks) == 0;
+}
+
+static struct tn__copies count_copies(const struct tn__replica_group *group)
+{
+    const struct tn__replica *replica = group->replica;
+    const struct tn__roster *roster = &replica->members.roster;
+    tn_member_set connected = tn__replica_view(replica).connected;
+    tn_member_set stored = group->executor->positions.holders;
+    struct tn__copies copies = {.group = group->id};
+    struct tn_log_status status;
+    tn_log_status(group->log, replica->now, &status);
+    tn_member_set full =
+        (status.voters | status.learners) & tn__roster_members(roster) & ~roster->witnesses;
+    int32_t leader = tn__roster_find(roster, status.leader);
+    /* A leader lists itself. Without it the list is of a former one. */
+    tn_member_set listed = tn__log_holders(group->log);
+    if (roster->witnesses != 0 && leader >= 0 && ((connected & listed) >> leader & 1U) != 0) {
+        copies.holders = listed & full;
+    }
+    if (copies.holders == 0 && stored != 0 && (stored & connected) == 0) {
+        full &= stored; /* until a leader says that another member has caught up */
+    }
+    for (uint32_t i = 0, is_told = copies.holders != 0; i < roster->count && !is_told; i++) {
+        bool holds = (full >> i & 1U) != 0 && has_state(group, &status, i);
+        copies.holders |= holds ? tn__member_bit(i) : 0;
+    }
+    if (copies.holders == 0) {
+        copies.awaited = status.voters & full & ~connected;
+    }
+    copies.holders &= ~(roster->leaving | group->placement.leaving);
+    return copies;
+}
+
+/* The group at this place of the order, if it has copies to count. */
+static const struct tn__replica_group *counted_group(const struct tn__replica *replica,
+                                                     uint32_t rank)
+{
+    const struct tn__replica_group *group = &replica->groups[replica->order[rank]];
+    struct tn_log_status status = {0};
+    if (group->executor != NULL && group->id != replica->members.group && group->peers != 0) {
+        tn_log_status(group->log, replica->now, &status);
+    }
+    return status.voters != 0 ? group : NULL;
+}
+
+struct tn__copies tn__replica_fewest_copies(const struct tn__replica *replica)
+{
+    struct tn__copies fewest = {.group = TN_NO_GROUP};
+    for (uint32_t i = 0; i < replica->groups_count; i++) {
+        const struct tn__replica_group *group = counted_group(replica, i);
+        const struct tn__copies copies = group != NULL ? count_copies(group) : fewest;
+        if (fewest.group == TN_NO_GROUP ||
+            tn__members_in(copies.holders) < tn__members_in(fewest.holders)) {
+            fewest = copies;
+        }
+    }
+    return fewest;
+}
+
+/* Just after a start, this member may not know yet that it lacks slots. */
+static bool is_only_copy(const struct tn__replica_group *group, uint32_t member, bool is_away)
+{
+    const struct tn__replica *replica = group->replica;
+    const struct tn__copies copies = count_copies(group);
+    tn_member_set unheard;
+    (void)tn__log_witnesses_ahead(group->log, &unheard);
+    bool is_unsure = copies.holders == tn__member_bit(replica->frames.options.self) &&
+                     (unheard & replica->frames.connected[TN_CHANNEL_CONTROL]) != 0;
+    return (copies.holders | copies.awaited) == tn__member_bit(member) || (is_away && is_unsure);
+}
+
+uint32_t tn__replica_only_copy(const struct tn__replica *replica, uint32_t member,
+                               bool has_successor)
+{
+    const struct tn__roster *roster = &replica->members.roster;
+    uint32_t placed = tn__replica_placed_only_on(replica, member, has_successor);
+    if (placed != TN_NO_GROUP || roster->witnesses == 0 || tn__roster_is_witness(roster, member)) {
+        return placed;
+    }
+    bool is_away = ((roster->voters & ~tn__replica_view(replica).connected) >> member & 1U) != 0;
+    for (uint32_t i = 0; i < replica->groups_count; i++) {
+        const struct tn__replica_group *group = counted_group(replica, i);
+        if (group != NULL && (group->peers >> member & 1U) != 0 &&
+            is_only_copy(group, member, is_away)) {
+            return group->id;
+        }
+    }
+    return is_away ? tn__replica_closed_group(replica) : TN_NO_GROUP;
+}
+
+struct tn__members_view tn__replica_view_with_copies(const struct tn__replica *replica,
+                                                     bool has_successor)
+{
+    struct tn__members_view view = tn__replica_view(replica);
+    for (uint32_t i = 0; i < replica->members.roster.count; i++) {
+        view.needed |=
+            tn__replica_only_copy(replica, i, has_successor) != TN_NO_GROUP ? tn__member_bit(i) : 0;
+    }
+    return view;
+}

@@ -1,0 +1,188 @@
+/* The first members of each group (G5).
+ *
+ * The members of a cluster come and go, and a group can be opened for the first time at any time.
+ * All members must agree on the voters of its first slots. So the cluster log decides them: one of
+ * its slots names the group, and the members of the cluster at that slot, who found the group.
+ *
+ *   a group is opened --> has it slot 1? --yes--> it lives by its own log from there on (G2)
+ *                              |no
+ *                              v
+ *                 has the cluster log named it? --yes--> its log machine gets slot 1: these members
+ *                              |no
+ *                              '--> have the cluster log name it, and look again
+ *
+ * From feature level 3 on, that slot also names the window and the mode with which its proposer has
+ * opened the group, and slot 1 records them (G7).
+ *
+ * A group that is opened with the names of its founders is named by a placement instead (G8).
+ *
+ * Each founder gives slot 1 to its own machine. A member that comes later gets it from another one,
+ * as any committed slot (C2). Until then the group has no voters, so nothing can be decided in it.
+ * A restart finds slot 1 on the disk. The groups of a converted cluster have no such slot: their
+ * founding names no voters (convert/former_groups.h).
+ *
+ * A new member does not know how often a group was deleted (recovery.h), so it opens the group
+ * under a key that the others may have dropped. While its machine is blank, the group takes the
+ * highest key that the cluster log names for its id. The member has never voted under a higher key
+ * than its own (V4), and it has nothing under its own that it could lose. */
+#include <tenure/error.h>
+
+#include "base/assert.h"
+#include "convert/former_groups.h"
+#include "lease/quorum.h"
+#include "replica/members/replica_placements.h"
+
+/* The ballot of slot 1. It is below all that a proposer can have. */
+static const struct tn_log_ballot founding_ballot = {.node = 1};
+
+static bool is_founded(const struct tn__replica_group *group)
+{
+    struct tn_log_status status;
+    tn_log_status(group->log, group->replica->now, &status);
+    return status.voters != 0;
+}
+
+static void found_group(struct tn__replica_group *group, const struct tn__founding *founding)
+{
+    const struct tn_log_entry first = {.slot = 1,
+                                       .ballot = founding_ballot,
+                                       .value = {.kind = TN_LOG_VALUE_CONFIGURATION,
+                                                 .voters = founding->voters,
+                                                 .learners = founding->learners,
+                                                 .version = founding->version,
+                                                 .window_slots = founding->window_slots,
+                                                 .mode = founding->mode}};
+    struct tn_log_event event = {.kind = TN_LOG_EVENT_FOUND, .entries = &first, .entries_count = 1};
+    tn__replica_event(group->replica, group, &event);
+    tn__replica_look(group->replica, group, 0); /* it may lead now */
+}
+
+/* The machine has stored nothing, and no other member has shown it a slot or a ballot. */
+static bool is_blank(const struct tn__replica_group *group)
+{
+    struct tn_log_status status;
+    tn_log_status(group->log, group->replica->now, &status);
+    return group->line.appended == 0 && status.committed == 0 && status.proposed == 0 &&
+           status.ahead == 0 && status.leader == 0 && tn_log_ballot_is_none(status.promise) &&
+           status.state != TN_LOG_STATE_DAMAGED && status.state != TN_LOG_STATE_STOPPED;
+}
+
+/* A group that gets a higher key moves back in the order, so the order is walked from its end. */
+static void take_last_keys(struct tn__replica *replica)
+{
+    for (uint32_t i = replica->groups_count; i-- > 0 && replica->world.rekey != NULL;) {
+        struct tn__replica_group *group = &replica->groups[replica->order[i]];
+        if (group->presence != TN__GROUP_HERE || !is_blank(group)) {
+            continue;
+        }
+        uint32_t key = tn__foundings_last_key(replica->members.foundings, group->id);
+        if (key != group->id) {
+            tn__replica_rekey(replica, group, key);
+        }
+    }
+}
+
+static bool is_founder(const struct tn__replica *replica, const struct tn__founding *founding)
+{
+    uint32_t self = replica->frames.options.self;
+    return founding->voters != 0 && ((founding->voters | founding->learners) >> self & 1U) != 0 &&
+           tn__members_means(&replica->members.roster, self, founding->version);
+}
+
+/* The groups that one value of the cluster log names. They have the other fields in common. */
+struct unnamed_groups {
+    uint32_t keys[TN_CLUSTER_GROUPS_MAX];
+    uint32_t count;
+    bool are_former; /* they begin with the cluster's founders */
+    struct tn__settings settings;
+};
+
+/* A group that does not fit in is named by a later value. */
+static void add_unnamed(struct unnamed_groups *unnamed, const struct tn__replica_group *group,
+                        bool is_former)
+{
+    const struct tn__settings *settings = &group->comparison.own;
+    if (unnamed->count == 0) {
+        unnamed->are_former = is_former;
+        unnamed->settings = *settings;
+    }
+    if (unnamed->count < TN_CLUSTER_GROUPS_MAX && is_former == unnamed->are_former &&
+        tn__settings_are_equal(settings, &unnamed->settings)) {
+        unnamed->keys[unnamed->count++] = group->id;
+    }
+}
+
+/* Have the cluster log name these groups. */
+static void name_groups(struct tn__replica *replica, const struct unnamed_groups *unnamed)
+{
+    struct tn__roster roster = replica->members.roster;
+    const struct tn__members_view view = tn__replica_view(replica);
+    if (!tn__quorum_reached(view.connected & roster.voters, roster.voters)) {
+        return;
+    }
+    uint8_t bytes[TN_ENVELOPE_BYTES_MIN + TN_ROSTER_BYTES_MAX];
+    uint8_t *value = bytes + TN_ENVELOPE_BYTES_MIN;
+    roster.voters = unnamed->are_former ? 0 : roster.voters;
+    uint32_t length = tn__founding_write(value, &roster, unnamed->keys, unnamed->count);
+    if (!unnamed->are_former && tn__replica_level(replica) >= TN_FEATURE_GROUP_SETTINGS) {
+        length = tn__founding_add_settings(value, length, unnamed->settings.window_slots,
+                                           unnamed->settings.mode);
+    }
+    (void)tn__replica_decide(replica, bytes, TN_ENVELOPE_BYTES_MIN + length);
+}
+
+int tn__replica_found_placed(struct tn__replica *replica, uint32_t key, const char *names,
+                             const struct tn__settings *settings)
+{
+    const struct tn__roster *roster = &replica->members.roster;
+    struct tn__placement_value value = {.founds = true};
+    tn_member_set founders;
+    if (settings != NULL) {
+        value.window_slots = (uint16_t)settings->window_slots;
+        value.mode = settings->mode;
+    }
+    int error = tn__roster_find_names(roster, names, &founders);
+    error = error == TN_OK ? tn__placement_found(roster, key, founders, &value.placement) : error;
+    return error == TN_OK ? tn__replica_propose_placement(replica, &value) : error;
+}
+
+static void found_on_founders(struct tn__replica *replica, const struct tn__replica_group *group)
+{
+    int error =
+        tn__replica_found_placed(replica, group->id, group->founders, &group->comparison.own);
+    if (error != TN_ERROR_BUSY && replica->world.unfounded != NULL) {
+        replica->world.unfounded(replica->world.context, group->id, error);
+    }
+}
+
+bool tn__replica_found_groups(struct tn__replica *replica)
+{
+    struct tn__replica_members *members = &replica->members;
+    struct unnamed_groups unnamed = {0};
+    bool all = true;
+    if (!tn__replica_knows_placements(replica)) {
+        return false;
+    }
+    take_last_keys(replica);
+    for (uint32_t i = 0; i < replica->groups_count; i++) {
+        struct tn__replica_group *group = &replica->groups[replica->order[i]];
+        bool is_former = tn__former_group_has_founders(&members->roster, group->id);
+        if (group->presence != TN__GROUP_HERE || group->peers == 0 ||
+            (!is_former && is_founded(group))) {
+            continue;
+        }
+        const struct tn__founding *founding = tn__founding_of(members->foundings, group->id);
+        if (founding != NULL && !is_founded(group) && is_founder(replica, founding)) {
+            found_group(group, founding);
+        } else if (founding == NULL && group->founders != NULL && !is_former) {
+            found_on_founders(replica, group);
+        } else if (founding == NULL && !group->is_witnessed) {
+            add_unnamed(&unnamed, group, is_former);
+        }
+        all = all && is_founded(group);
+    }
+    if (unnamed.count > 0) {
+        name_groups(replica, &unnamed);
+    }
+    return all;
+}

@@ -1,0 +1,369 @@
+/* See replica_placements.h. */
+#include "replica/members/replica_placements.h"
+
+#include <tenure/error.h>
+
+#include "base/numbers.h"
+#include "lease/quorum.h"
+#include "replica/durable/replica_witness.h"
+
+/* Between two checks while a deletion waits for the executor. */
+#define DELETION_POLL_NS (50 * TN_MILLISECOND)
+
+/* ---- What the cluster log has decided -------------------------------------------------------- */
+
+/* The executor publishes the roster, the founding, the placement and `decided`, in this order. The
+ * loop takes them in the reverse order. So each comes with all that was published before it. */
+void tn__replica_take_placements(struct tn__replica *replica)
+{
+    struct tn__replica_members *members = &replica->members;
+    struct tn__cluster_log *cluster_log = &members->cluster_log;
+    members->decided = atomic_load(&cluster_log->decided);
+    struct tn__placement_value *news = atomic_exchange(&cluster_log->placements, NULL);
+    if (tn__foundings_take(cluster_log, &members->foundings)) {
+        members->proposed_until = 0; /* a value was decided: the next one need not wait */
+        members->applied_version = 0;
+    }
+    tn__placements_merge(&members->placements, news, members->foundings, cluster_log->memory);
+}
+
+bool tn__replica_has_read_cluster_log(const struct tn__replica *replica)
+{
+    const struct tn__cluster_log *cluster_log = &replica->members.cluster_log;
+    const struct tn__replica_group *group = tn__replica_here(replica, replica->members.group);
+    struct tn_log_status status;
+    if (group == NULL) {
+        return false;
+    }
+    tn_log_status(group->log, replica->now, &status);
+    return tn__executor_executed(group->executor) >= status.committed &&
+           atomic_load(&cluster_log->news) == NULL &&
+           atomic_load(&cluster_log->foundings) == NULL &&
+           atomic_load(&cluster_log->placements) == NULL;
+}
+
+int tn__replica_placement(const struct tn__replica *replica, uint32_t id,
+                          struct tn__placement *placement)
+{
+    const struct tn__replica_members *members = &replica->members;
+    uint32_t key = tn__foundings_last_key(members->foundings, id);
+    *placement = tn__placements_find(members->placements, &members->roster, key);
+    if (!tn__replica_knows_placements(replica)) {
+        return TN_ERROR_BUSY;
+    }
+    return tn__founding_of(members->foundings, key) != NULL ? TN_OK : TN_ERROR_NOT_FOUND;
+}
+
+uint32_t tn__replica_next_group(const struct tn__replica *replica, uint32_t first)
+{
+    uint32_t next = TN_NO_GROUP;
+    const struct tn__founding *founding = replica->members.foundings;
+    for (; founding != NULL; founding = founding->next) {
+        for (uint32_t i = 0; i < founding->count; i++) {
+            uint32_t id = founding->groups[i] & TN_GROUP_ID_MAX;
+            next = id >= first && id < next ? id : next;
+        }
+    }
+    return next;
+}
+
+struct tn__placed_members tn__replica_placed_members(const struct tn__replica *replica)
+{
+    const struct tn__replica_members *members = &replica->members;
+    struct tn__placed_members all = {0};
+    if (!tn__replica_knows_placements(replica)) {
+        return (struct tn__placed_members){UINT32_MAX, UINT32_MAX};
+    }
+    for (const struct tn__placement_value *at = members->placements; at != NULL; at = at->next) {
+        const struct tn__placement placement =
+            tn__placement_resolve(&at->placement, &members->roster);
+        tn__placed_members_add(&all, &placement, &members->roster);
+    }
+    return all;
+}
+
+uint32_t tn__replica_placed_only_on(const struct tn__replica *replica, uint32_t member,
+                                    bool has_successor)
+{
+    const struct tn__replica_members *members = &replica->members;
+    for (const struct tn__placement_value *at = members->placements; at != NULL; at = at->next) {
+        const struct tn__placement placement =
+            tn__placement_resolve(&at->placement, &members->roster);
+        if ((tn__placement_needed(&placement, &members->roster, has_successor) >> member & 1U) !=
+            0) {
+            return placement.key;
+        }
+    }
+    return TN_NO_GROUP;
+}
+
+bool tn__replica_placements_spare(const struct tn__replica *replica, uint32_t member,
+                                  tn_member_set fit)
+{
+    const struct tn__replica_members *members = &replica->members;
+    for (const struct tn__placement_value *at = members->placements; at != NULL; at = at->next) {
+        const struct tn__placement placement =
+            tn__placement_resolve(&at->placement, &members->roster);
+        tn_member_set others = fit & placement.voters & ~tn__member_bit(member);
+        if ((placement.members >> member & 1U) != 0 &&
+            (placement.is_followed == 0 || (placement.leaving & ~placement.voters) != 0 ||
+             ((placement.voters >> member & 1U) != 0 &&
+              !tn__quorum_reached(others, placement.voters)))) {
+            return false;
+        }
+    }
+    return tn__replica_knows_placements(replica);
+}
+
+/* ---- The peers of a group -------------------------------------------------------------------- */
+
+static void resolve_group(struct tn__replica_group *group)
+{
+    const struct tn__replica_members *members = &group->replica->members;
+    group->placement = tn__placements_find(members->placements, &members->roster, group->id);
+    if (group->founders != NULL && tn__founding_of(members->foundings, group->id) != NULL) {
+        group->founders = NULL;
+    }
+    group->peers = tn__replica_is_outside(group)   ? 0
+                   : group->placement.version != 0 ? group->placement.members
+                                                   : UINT32_MAX;
+}
+
+/* A halted executor has set its own refusal, and that one stays. */
+static void refuse_calls_outside(struct tn__replica_group *group)
+{
+    if (group->executor == NULL || tn__executor_halted(group->executor) != TN_HALT_NONE) {
+        return;
+    }
+    if (tn__replica_is_outside(group)) {
+        tn__proposals_halt(group->proposals, TN_ERROR_NOT_IN_GROUP);
+        tn__reads_halt(&group->reads, TN_ERROR_NOT_IN_GROUP);
+    } else {
+        group->proposals->refusal = group->reads.refusal = TN_OK;
+    }
+}
+
+void tn__replica_begin_placement(struct tn__replica_group *group)
+{
+    const struct tn__replica *replica = group->replica;
+    struct tn_log_status status;
+    tn_log_status(group->log, replica->now, &status);
+    if (tn__replica_knows_placements(replica)) {
+        resolve_group(group);
+    } else {
+        group->placement = tn__placement_of_all(&replica->members.roster, group->id);
+        group->peers = status.voters != 0 ? UINT32_MAX : 0;
+    }
+    refuse_calls_outside(group);
+}
+
+static void apply_placement(struct tn__replica_group *group)
+{
+    struct tn__replica *replica = group->replica;
+    tn_member_set before = group->peers;
+    resolve_group(group);
+    tn__replica_show_roles(group);
+    if (group->peers != before) {
+        tn__replica_show_members(group);
+        tn__replica_show_connected(group, group->peers & ~before);
+    }
+    if (group->peers == 0 || before == 0) {
+        refuse_calls_outside(group);
+        tn__replica_follow(replica, group);
+    }
+}
+
+/* ---- Deleting (G10) -------------------------------------------------------------------------- */
+
+static void drop_witnessed(struct tn__replica_group *group, const struct tn_log_status *status,
+                           const struct tn_log_configurations *known)
+{
+    struct tn__replica *replica = group->replica;
+    struct tn__positions *positions = &group->executor->positions;
+    if (status->committed <= group->executor->passed) {
+        return;
+    }
+    if (positions->storing.slot < status->committed || positions->has_failed) {
+        positions->next = (struct tn__log_position){.slot = status->committed,
+                                                    .checksum = status->checksum,
+                                                    .configurations = *known,
+                                                    .is_safe = 1};
+        positions->is_urgent = true;
+    }
+    tn__replica_begin_position(group);
+    tn__replica_follow(replica, group);
+    tn__replica_look_at_members(replica, replica->now + DELETION_POLL_NS);
+}
+
+/* A damaged log may have more committed slots on the disk than its machine knows of. */
+static void drop_own_log(struct tn__replica_group *group, uint64_t committed)
+{
+    struct tn__replica *replica = group->replica;
+    const struct tn__recovery_group *found = replica->recovery->groups[group->id & TN_GROUP_ID_MAX];
+    struct tn_log_event event = {.kind = TN_LOG_EVENT_DISCARD};
+    group->executor->checkpoints.hold = UINT64_MAX;
+    tn__replica_event(replica, group, &event);
+    tn__replica_drop_log(group, tn__larger(committed, found->recovered.committed) + 1);
+}
+
+static void delete_part(struct tn__replica_group *group)
+{
+    struct tn__replica *replica = group->replica;
+    struct tn_log_status status;
+    struct tn_log_configurations known;
+    tn_log_status(group->log, replica->now, &status);
+    tn_log_configurations(group->log, &known);
+    bool is_released = tn__placement_releases(&group->placement, replica->frames.options.self,
+                                              known.list[known.count - 1].version);
+    if (group->part == TN_GROUP_KEPT && is_released) {
+        if (group->is_witnessed) {
+            drop_witnessed(group, &status, &known);
+        } else if (status.committed == 0 && status.state == TN_LOG_STATE_DAMAGED) {
+            drop_own_log(group, 0); /* the rest of an earlier deletion */
+        } else if (status.committed != 0) {
+            group->part = TN_GROUP_DELETING;
+            tn__executor_halt(group->executor, TN_HALT_LEFT);
+        }
+    }
+    if (group->part != TN_GROUP_DELETING) {
+        return;
+    }
+    if (tn__executor_begin_removal(group->executor)) {
+        group->part = TN_GROUP_DELETED;
+        drop_own_log(group, status.committed);
+        if (replica->world.placed != NULL) {
+            replica->world.placed(replica->world.context);
+        }
+    } else {
+        tn__replica_look_at_members(replica, replica->now + DELETION_POLL_NS);
+    }
+    tn__replica_wake_executor(group, true);
+    tn__replica_follow(replica, group);
+}
+
+void tn__replica_await_placements(struct tn__replica *replica)
+{
+    for (uint32_t i = 0; i < replica->groups_count && !tn__replica_knows_placements(replica); i++) {
+        struct tn__replica_group *group = &replica->groups[replica->order[i]];
+        struct tn_log_status status;
+        if (group->presence == TN__GROUP_HERE) {
+            tn_log_status(group->log, replica->now, &status);
+            group->peers = status.voters != 0 ? group->peers : 0;
+        }
+    }
+}
+
+void tn__replica_apply_placements(struct tn__replica *replica)
+{
+    struct tn__replica_members *members = &replica->members;
+    if (!tn__replica_knows_placements(replica)) {
+        return;
+    }
+    bool is_news = members->applied_version != members->roster.version;
+    members->applied_version = members->roster.version;
+    for (uint32_t i = 0; i < replica->groups_count; i++) {
+        struct tn__replica_group *group = &replica->groups[replica->order[i]];
+        if (group->presence == TN__GROUP_HERE && is_news) {
+            apply_placement(group);
+        }
+        if (group->executor != NULL && group->peers == 0) {
+            delete_part(group);
+        }
+    }
+    if (is_news && replica->world.placed != NULL) {
+        replica->world.placed(replica->world.context);
+    }
+}
+
+/* ---- Steps ----------------------------------------------------------------------------------- */
+
+int tn__replica_propose_placement(struct tn__replica *replica,
+                                  const struct tn__placement_value *value)
+{
+    uint8_t bytes[TN_ENVELOPE_BYTES_MIN + TN_PLACEMENT_VALUE_BYTES + TN_ROSTER_BYTES_MAX];
+    uint32_t length = TN_ENVELOPE_BYTES_MIN + TN_PLACEMENT_VALUE_BYTES;
+    struct tn__roster next = replica->members.roster;
+    tn_assert(tn__replica_knows_placements(replica));
+    if (tn__replica_level(replica) < TN_FEATURE_HOLDINGS) {
+        return TN_ERROR_VERSION;
+    }
+    if (!tn__replica_has_quorum(replica)) {
+        return TN_ERROR_NO_QUORUM;
+    }
+    next.placed = ++next.version;
+    tn__placement_value_write(bytes + TN_ENVELOPE_BYTES_MIN, value);
+    length += tn__roster_write(bytes + length, &next);
+    return tn__replica_decide(replica, bytes, length);
+}
+
+static bool next_of_leader(const struct tn__replica_group *group, struct tn__placement *next)
+{
+    const struct tn__replica *replica = group->replica;
+    const struct tn__roster *roster = &replica->members.roster;
+    struct tn_log_status status;
+    struct tn_log_configurations known;
+    tn_log_status(group->log, replica->now, &status);
+    tn_log_configurations(group->log, &known);
+    const struct tn_log_configuration *newest = &known.list[known.count - 1];
+    if (status.able == 0 || known.count > 1) {
+        return false; /* it does not lead, or the newest configuration does not govern yet */
+    }
+    tn_member_set connected = tn__replica_view(replica).connected;
+    const struct tn__placement_view view = {
+        .is_followed = tn__placement_governs(&group->placement, roster, newest),
+        .is_stored = status.stored + 1 >= newest->first_slot,
+        .voters = newest->voters,
+        .connected = connected,
+        .able = status.able & connected,
+        .caught_up =
+            tn__log_may_get_vote(group->log) & (tn__log_holders(group->log) | roster->witnesses)};
+    return tn__placement_step(&group->placement, roster, &view, next);
+}
+
+static bool next_of_deleter(const struct tn__replica *replica, const struct tn__placement *decided,
+                            struct tn__placement *next)
+{
+    const struct tn__recovery *recovery = replica->recovery;
+    uint32_t id = decided->key & TN_GROUP_ID_MAX;
+    uint32_t self = replica->frames.options.self;
+    if (recovery == NULL || id >= recovery->groups_count || recovery->groups[id] == NULL ||
+        recovery->groups[id]->key <= decided->key) {
+        return false;
+    }
+    const struct tn__placement placement = tn__placement_resolve(decided, &replica->members.roster);
+    tn__placement_abandon(&placement, &replica->members.roster, self, next);
+    return !tn__placement_excludes(&placement, self) && next->leaving != placement.leaving;
+}
+
+/* G4: the lost members may have decided the last placement that the survivor's roster names. The
+ * first roster after the recovery shows that the log has no more. */
+static bool close_recovery(struct tn__replica *replica)
+{
+    struct tn__roster next = replica->members.roster;
+    if (next.version != next.founded) {
+        return false;
+    }
+    next.version++;
+    (void)tn__replica_propose_members(replica, &next); /* it is repeated until it is decided */
+    return true;
+}
+
+bool tn__replica_step_placements(struct tn__replica *replica)
+{
+    struct tn__placement_value value = {0};
+    bool is_due = false;
+    if (!tn__replica_knows_placements(replica)) {
+        return close_recovery(replica);
+    }
+    const struct tn__placement_value *at = replica->members.placements;
+    for (; at != NULL && !is_due; at = at->next) {
+        const struct tn__replica_group *group = tn__replica_here(replica, at->placement.key);
+        is_due = group == NULL ? next_of_deleter(replica, &at->placement, &value.placement)
+                               : group->peers != 0 && group->placement.version != 0 &&
+                                     next_of_leader(group, &value.placement);
+    }
+    if (is_due) {
+        (void)tn__replica_propose_placement(replica, &value); /* it is repeated, too */
+    }
+    return is_due;
+}

@@ -1,0 +1,250 @@
+/* The inside of the plan of faults, shared by these files only.
+ *
+ *   faults.c           life, requests of the program, episodes, healing
+ *   faults_network.c   the faults of each frame
+ *   faults_process.c   crashes, starts, pauses, clocks, what takes how long; what operators do
+ *   faults_disk.c      writes, and disks that lie
+ *   faults_members.c   members come and go
+ *   faults_operator.c  the same by etcd's API
+ */
+#ifndef TN_SIM_FAULTS_INTERNAL_H
+#define TN_SIM_FAULTS_INTERNAL_H
+
+#include "base/random.h"
+#include "sim/faults/faults.h"
+
+#define MILLION 1000000U
+
+#define TN__VERSIONS_MAX 512U
+
+/* The model of the log that decides who votes. */
+struct tn__voters_log {
+    struct tn_request records[TN__VERSIONS_MAX]; /* as nodes execute them; by version, from 1 */
+    uint32_t count;
+    uint32_t executed[TN_MEMBERS_MAX]; /* by node: the newest record that it has executed */
+    struct tn_request proposal;        /* not decided yet; configuration 0: none */
+};
+
+/* An operator's call that waits for its answer (G6). */
+struct tn__cluster_call {
+    struct tn__members_order order; /* member 0: there is none */
+    uint32_t process;               /* that has the call, while it has this restart word */
+    uint64_t restart_word;          /* 0: no process has it */
+    /* By etcd's API. */
+    struct tn__world_stream *stream; /* NULL: no request is sent */
+    int outcome;                     /* TN_ERROR_BUSY: none has come */
+};
+
+/* What is asked of a cluster that changes. */
+struct tn__cluster_changes {
+    bool is_witness; /* the newcomer */
+    bool asks;       /* a newcomer for admission */
+    bool moves;      /* the leaver was the only member, and each refusal of its removal must pass */
+    char name[2];    /* of the newcomer */
+    char address[4];
+    enum tn__calling calling; /* what the operator wants it to become */
+    bool reserves;            /* MemberAdd comes before its admission */
+    struct tn__cluster_call reservation;
+    char leaver[2];                  /* a member that is to be removed; "": none is */
+    struct tn__cluster_call removal; /* of the same member, if the operator waits for the answer */
+    struct tn__cluster_call promotion;
+    uint8_t disk_id[16];
+    uint32_t newcomers;  /* that ever were */
+    uint32_t mute_looks; /* after all faults: how often a member was found that does not vote */
+};
+
+/* An operator waits for a change of a group's members. */
+struct tn__group_call {
+    struct tn__member_change change;
+    struct tn__world *world;
+    uint64_t restart_word; /* of the process that has the call; 0: it is over */
+    uint32_t process;
+    char added[2 * TN_WORLD_NODES_MAX];
+    char removed[2 * TN_WORLD_NODES_MAX];
+};
+
+/* Of one machine, whose process has ended. */
+struct tn__reporter {
+    uint64_t restart_word;          /* 0: there is no reporter */
+    struct tn__crash_report report; /* by place */
+    uint32_t tries;
+};
+
+/* From one member to another. */
+struct tn__faults_link {
+    tn_time free_at; /* SLOW_LINK */
+    tn_time last_at; /* the last arrival, which others keep to */
+    uint32_t frames; /* in flight */
+};
+
+struct tn__faults {
+    struct tn__world *world;
+    const struct tn__world_options *shape; /* of the world */
+    const struct tn_lease_table_options *table;
+    struct tn__faults_options options;
+    uint64_t random;
+    uint64_t *hits; /* in the counts of the world */
+    uint32_t nodes_count;
+    bool is_calm;
+
+    /* Episodes of the network: one at a time. */
+    tn_member_set cut[TN_MEMBERS_MAX]; /* by sender: the members that it does not reach */
+    enum tn__fault network;            /* which it is; TN_FAULTS_COUNT: none */
+    uint32_t targeted;                 /* kind of message */
+    bool is_lease_targeted;            /* it is one of the lease machine */
+    tn_time flap_ns; /* for so long the cut is there, and for so long it is not; 0: always */
+    tn_time network_end;
+    struct tn__faults_link links[TN_MEMBERS_MAX][TN_MEMBERS_MAX];
+
+    /* Of processes. */
+    tn_member_set ailing[TN_FAULTS_COUNT]; /* those that have this fault for a while */
+    tn_member_set hurt;                    /* disks that lied, until all is back */
+    tn_member_set deleters;                /* members that have deleted a group, or tried to */
+    tn_member_set copied;                  /* members of which a copy ever ran */
+    uint32_t starts_failed[TN_MEMBERS_MAX];
+    struct tn__reporter reporters[TN_MEMBERS_MAX];
+    uint64_t tokens[TN_WORLD_NODES_MAX][TN_WORLD_GROUPS_MAX]; /* OVERLAP: last tenures */
+    tn_time change_at; /* when the next change of members may begin */
+    struct tn__voters_log voters;
+    struct tn__cluster_changes cluster;
+    struct tn__group_call group_calls[2];
+    uint32_t stuck_polls; /* after all faults: how often a group's change was found unfinished */
+
+    /* A mistake at a start, of one node at a time. */
+    uint32_t mistaken;                                  /* the node; TN_WORLD_NONE: none */
+    struct tn__world_directory true_directory;          /* of that node, while it has another */
+    struct tn__world_directory backups[TN_MEMBERS_MAX]; /* also for LOST_SYNC */
+};
+
+static inline bool tn__faults_has(const struct tn__faults *faults, enum tn__fault fault)
+{
+    return !faults->is_calm && (faults->options.faults & tn__fault_bit(fault)) != 0;
+}
+
+static inline uint64_t tn__faults_below(struct tn__faults *faults, uint64_t bound)
+{
+    return tn__random_below(&faults->random, bound);
+}
+
+static inline bool tn__faults_draw(struct tn__faults *faults, enum tn__fault fault, uint32_t ppm)
+{
+    return tn__faults_has(faults, fault) && tn__faults_below(faults, MILLION) < ppm;
+}
+
+/* Draw, and if the fault strikes count it. */
+static inline bool tn__faults_strikes(struct tn__faults *faults, enum tn__fault fault, uint32_t ppm)
+{
+    bool strikes = tn__faults_draw(faults, fault, ppm);
+    faults->hits[fault] += strikes;
+    return strikes;
+}
+
+static inline bool tn__faults_ails(const struct tn__faults *faults, enum tn__fault fault,
+                                   uint32_t process)
+{
+    return (faults->ailing[fault] >> process & 1U) != 0;
+}
+
+/* Is what the first member sends to the second one lost? */
+static inline bool tn__faults_is_cut(const struct tn__faults *faults, uint32_t from, uint32_t to)
+{
+    return (faults->cut[from] >> to & 1U) != 0 &&
+           (faults->flap_ns == 0 || faults->world->now / faults->flap_ns % 2 == 0);
+}
+
+/* A time around `mean`: now and then many times as long. */
+tn_time tn__faults_span(struct tn__faults *faults, tn_time mean);
+/* Functions of this kind get the plan, and a process where they need one. */
+void tn__faults_wake(struct tn__faults *faults, tn_time after, tn__happening *happen,
+                     uint64_t whom);
+/* process * 256 + peer: a connection is made anew, as one side sees it. */
+tn__happening tn__faults_connect;
+
+/* An episode begins, at a process that runs. False: it does not, or it counts itself. */
+typedef bool tn__faults_episode(struct tn__faults *faults, enum tn__fault fault, uint32_t process);
+
+/* ---- faults_network.c ------------------------------------------------------------------------ */
+
+void tn__faults_frame_sent(void *context, struct tn__world_frame *frame);
+void tn__faults_frame_gone(struct tn__faults *faults, const struct tn__sight *sight);
+tn__faults_episode tn__faults_begin_network;
+tn__happening tn__faults_network_end;
+
+/* ---- faults_process.c ------------------------------------------------------------------------ */
+
+tn__faults_episode tn__faults_begin_reconnect, tn__faults_begin_crash_soon, tn__faults_begin_crash,
+    tn__faults_begin_no_data, tn__faults_begin_copy, tn__faults_begin_pause,
+    tn__faults_begin_ailing, tn__faults_begin_rate, tn__faults_begin_rates,
+    tn__faults_begin_operate;
+tn__happening tn__faults_start, tn__faults_resume, tn__faults_end_copy;
+tn_time tn__faults_when(void *context, uint32_t process, enum tn__world_job job, tn_time due,
+                        struct tn__sim_disk_plan *plan);
+void tn__faults_crash(struct tn__faults *faults, uint32_t process, uint64_t operations);
+void tn__faults_set_clocks(struct tn__faults *faults);
+enum tn__sim_disk_crash tn__faults_crash_kind(struct tn__faults *faults);
+
+/* The program closes the group, if it can now, and opens it again. */
+void tn__faults_reopen(struct tn__faults *faults, uint32_t process, uint32_t group);
+
+/* A process has ended. `restart_word` 0: its machine, too. */
+void tn__faults_reporter_begin(struct tn__faults *faults, uint32_t of, uint64_t restart_word);
+
+/* Mistakes at a start. */
+void tn__faults_mistakes_begin(struct tn__faults *faults);
+/* Undo it: its node is down then, and may be started. */
+tn__happening tn__faults_correct;
+
+/* ---- faults_disk.c --------------------------------------------------------------------------- */
+
+/* What the disk does to a job. Returns when the job is done. */
+tn_time tn__faults_use_disk(struct tn__faults *faults, uint32_t process, enum tn__world_job job,
+                            struct tn__sim_disk_plan *plan);
+/* The disk of a process that is down may lose or damage data. */
+void tn__faults_harm(struct tn__faults *faults, uint32_t process);
+/* May the disk of this process be damaged now, besides those that are? */
+bool tn__faults_may_hurt(struct tn__faults *faults, uint32_t process);
+/* Is the process in this state in any group? */
+bool tn__faults_has_state(const struct tn__faults *faults, uint32_t process,
+                          enum tn_log_state state);
+/* Has each disk that lied got back what it may have lost? */
+bool tn__faults_all_sound(struct tn__faults *faults);
+
+/* ---- faults_members.c ------------------------------------------------------------------------ */
+
+void tn__faults_voters_begin(struct tn__faults *faults);
+tn__happening tn__faults_voters_wake;
+
+/* May this member lose data now? `down`: the members that need not run. */
+bool tn__faults_cluster_may_lose(const struct tn__faults *faults, uint32_t process,
+                                 tn_member_set down);
+
+/* ---- faults_placements.c --------------------------------------------------------------------- */
+
+void tn__faults_move_groups(struct tn__faults *faults);
+/* Is no change of a group's members under way, and has each member deleted what it has left? */
+bool tn__faults_placements_rest(const struct tn__faults *faults);
+/* The newest placement that a process knows. Precondition: one is up. */
+struct tn__placement tn__faults_placement(const struct tn__faults *faults, uint32_t group);
+
+/* ---- faults_levels.c ------------------------------------------------------------------------- */
+
+tn__happening tn__faults_upgrade;
+void tn__faults_upgrade_all(struct tn__faults *faults);
+/* Does each process that is up use the highest level? */
+bool tn__faults_are_upgraded(const struct tn__faults *faults);
+
+/* faults_times.c. */
+tn__happening tn__faults_retime;
+void tn__faults_retime_all(struct tn__faults *faults);
+
+/* ---- faults_operator.c ----------------------------------------------------------------------- */
+
+/* Send the request to `process`, or look for its answer. The result is as of tn__world_obey(). */
+int tn__faults_send_order(struct tn__faults *faults, struct tn__cluster_call *call,
+                          uint32_t process);
+/* Wait no longer for the answer, if one is pending. The request may still take effect. */
+void tn__faults_give_up(struct tn__cluster_call *call);
+/* As tn__faults_send_order(), with MemberAdd for the newcomer. */
+int tn__faults_reserve(struct tn__faults *faults, uint32_t process);
+
+#endif

@@ -1,0 +1,683 @@
+/* The judge of leases; the header lists the invariants.
+ *
+ * Of each process and name it keeps three things: the attempt in flight (from the first Prepare
+ * sent), the lease held (from notices), and the lease that its acceptor had granted after the last
+ * turn (from the acceptor's record). A node's messages to itself are not on any network; that an
+ * own grant is part of a certificate is believed only if the machine's count of grants rose since
+ * the Prepare. */
+#include "sim/judges/lease_judge.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/numbers.h"
+#include "lease/lease_machine.h"
+
+#define NAMES_MAX 32U
+#define VERSIONS_ROOM 1024U /* of the voters; more are never decided */
+
+struct attempt {
+    struct tn_ballot ballot;          /* none: none is in flight */
+    tn_time prepared;                 /* local, when its first Prepare was sent */
+    uint64_t grants;                  /* the machine's count of grants then */
+    uint32_t version;                 /* of the voters that it asks */
+    tn_member_set accepted;           /* nodes, as are all sets here */
+    uint32_t sources[TN_MEMBERS_MAX]; /* which process said so, by node */
+};
+
+struct held {
+    struct tn_ballot ballot; /* none: nothing is held */
+    tn_time deadline;
+    tn_time leaves; /* P6: when it is to be released, as the node says; 0: it is not */
+    uint64_t token;
+};
+
+/* To another node. */
+struct grant {
+    struct tn_ballot ballot;  /* none: nothing is granted, or it may be gone */
+    struct tn_ballot renewal; /* of its owner, in this turn: the acceptor may have that by now */
+    tn_time until;            /* local */
+    bool is_misreleased;      /* a Release of something else came since */
+};
+
+struct named {
+    struct attempt attempt;
+    struct held held;
+    struct grant grant;
+    struct tn_ballot told; /* of a Learn that no notice has justified yet; none: all are */
+    tn_time told_until;
+    tn_time won_until;  /* of the lease won last, also after it was lost; 0 after its release */
+    tn_time kept_until; /* P6: the program's last request to let go allows no Release before */
+};
+
+struct person {                         /* of a process */
+    tn_time waits_until[TN_TABLES_MAX]; /* A4 */
+    uint64_t floor;    /* inv.L6: the highest counter of the node's earlier incarnations */
+    bool written;      /* the turn's event was a completed write: what leaves now was said before */
+    uint32_t version;  /* that it votes in (J4) */
+    uint32_t executed; /* the newest version whose record it has executed (J3) */
+    uint32_t alone;    /* the newest such version in which it is the only voter; 0: none */
+    struct named names[NAMES_MAX];
+};
+
+struct judged_name {
+    uint32_t table;
+    uint32_t bytes_count;
+    char bytes[TN_NAME_BYTES_MAX];
+    uint64_t token; /* the last one given out */
+    uint64_t tenures;
+    tn_member_set certificate; /* of the last lease, and more about that lease */
+    uint32_t version;
+    tn_time ends; /* real: at the latest; earlier if it was seen to end */
+    struct tn_ballot ballot;
+};
+
+struct tn__lease_judge {
+    struct tn__world *world;
+    const struct tn_lease_options *options;
+    uint32_t last_source;                  /* the process whose frame is being delivered */
+    tn_member_set copied;                  /* members of which a copy ever ran */
+    tn_member_set versions[VERSIONS_ROOM]; /* the voters of each; 0: it was never decided */
+    uint64_t starts[TN_MEMBERS_MAX];       /* V4: the count in the last restart word of each node */
+    uint64_t counters[TN_MEMBERS_MAX];     /* inv.L6: the highest that each node has used */
+    /* J4: the newest version that each directory has ever been in; the copy's is its own. */
+    uint32_t newest[TN_PROCESSES_MAX];
+    uint32_t names_count;
+    struct judged_name names[NAMES_MAX];
+    struct person persons[TN_PROCESSES_MAX];
+};
+
+/* The process that is seen breaks a rule. */
+static void object(struct tn__lease_judge *judge, const struct tn__sight *sight, const char *rule,
+                   const char *text, struct tn_ballot ballot)
+{
+    tn__world_object(judge->world, sight->process, rule, "%s (ballot %llu.%u of %llx)", text,
+                     (unsigned long long)(ballot.counter >> 16), (unsigned)tn_ballot_node(ballot),
+                     (unsigned long long)ballot.restart_word);
+}
+#define BROKEN(rule, text, ballot) object(judge, sight, rule, text, ballot)
+
+static const struct tn_ballot no_ballot;
+
+/* The index of a name; NAMES_MAX: there is no room for it, and it is not judged. */
+static uint32_t name_of(struct tn__lease_judge *judge, uint32_t table, const char *bytes,
+                        uint32_t bytes_count)
+{
+    uint32_t index = 0;
+    for (; index < judge->names_count; index++) {
+        const struct judged_name *name = &judge->names[index];
+        if (name->table == table && name->bytes_count == bytes_count &&
+            memcmp(name->bytes, bytes, bytes_count) == 0) {
+            return index;
+        }
+    }
+    if (index < NAMES_MAX) {
+        judge->names[index] = (struct judged_name){.table = table, .bytes_count = bytes_count};
+        memcpy(judge->names[index].bytes, bytes, bytes_count);
+        judge->names_count++;
+    }
+    return index;
+}
+
+static const struct tn_lease_table_options *table_of(const struct tn__lease_judge *judge,
+                                                     uint32_t name)
+{
+    return &judge->options->tables[judge->names[name].table];
+}
+
+/* ---- Voters (J1 to J4) -----------------------------------------------------------------------
+ *
+ * Records are learned from the requests that give them to nodes, and the version that a node votes
+ * in from its notices and, at a start, from its status. */
+
+/* Do all majorities of two versions meet: is it one, or do they follow each other (J1)? */
+static bool majorities_meet(const struct tn__lease_judge *judge, uint32_t version, uint32_t later)
+{
+    tn_member_set changed =
+        judge->versions[version % VERSIONS_ROOM] ^ judge->versions[later % VERSIONS_ROOM];
+    return version == later || (later == version + 1 && __builtin_popcount(changed) <= 1);
+}
+
+static void note_executed(struct tn__lease_judge *judge, const struct tn__sight *sight,
+                          uint32_t version)
+{
+    struct person *person = &judge->persons[sight->process];
+    person->executed = version > person->executed ? version : person->executed;
+    if (judge->versions[version] == 1U << judge->world->processes[sight->process].member) {
+        person->alone = version;
+    }
+}
+
+static void judge_record(struct tn__lease_judge *judge, const struct tn__sight *sight)
+{
+    const struct tn_request *request = sight->lease_event->request;
+    uint32_t version = request->configuration;
+    if (version < 2 || version >= VERSIONS_ROOM) {
+        return;
+    }
+    tn_member_set *known = &judge->versions[version];
+    if (*known != 0 && *known != request->voters) {
+        BROKEN("J6", "two records for one version", no_ballot);
+    }
+    *known = request->voters;
+    if (judge->versions[version - 1] != 0 && !majorities_meet(judge, version - 1, version)) {
+        BROKEN("J1", "more than one voter changes at once", no_ballot);
+    }
+    note_executed(judge, sight, version);
+}
+
+/* The node votes in this version from now on. */
+static void judge_version(struct tn__lease_judge *judge, const struct tn__sight *sight,
+                          uint32_t version)
+{
+    uint32_t *newest = &judge->newest[sight->process];
+    if (version < *newest) {
+        BROKEN("J4", "an older version than it has been in", no_ballot);
+    }
+    *newest = version > *newest ? version : *newest;
+    judge->persons[sight->process].version = version;
+}
+
+static void judge_started(struct tn__lease_judge *judge, const struct tn__sight *sight)
+{
+    struct person *person = &judge->persons[sight->process];
+    const struct tn__world_process *process = &judge->world->processes[sight->process];
+    for (uint32_t i = 0; i < judge->options->tables_count; i++) {
+        person->waits_until[i] =
+            sight->local + tn__larger(tn__world_asked(process, i).restart_wait_ns,
+                                      process->node_file.record.restart_wait_ns[i]);
+    }
+    uint32_t member = judge->world->processes[sight->process].member;
+    person->floor = judge->counters[member];
+    if (sight->process == judge->world->nodes_count) {
+        judge->copied |= 1U << member;
+        /* Another directory each time, which shares nothing with the node's own from here on: a
+         * change whose write failed there may be what a start finds here, and the other way. */
+        judge->newest[sight->process] = 0;
+    } else if (tn__world_is_mistaken(judge->world, sight->process)) {
+        judge->copied |= 1U << member; /* its counters may come again, and no member accepts them */
+    } else if (judge->options->diskless == 0) {
+        if (sight->word >> 32 <= judge->starts[member]) {
+            BROKEN("V4", "begins anew in a directory that is not the one it had",
+                   (struct tn_ballot){.restart_word = sight->word});
+        }
+        judge->starts[member] = sight->word >> 32;
+    }
+    struct tn_lease_status status = {.configuration = 1};
+    const struct tn_lease *lease = judge->world->processes[sight->process].lease;
+    if (lease != NULL) {
+        tn_lease_status(lease, 0, &status);
+    }
+    judge_version(judge, sight, status.configuration);
+    note_executed(judge, sight, 1);
+}
+
+/* ---- Activations ----------------------------------------------------------------------------- */
+
+/* inv.L4: until when, in real time, does this member exclude others from the name? */
+static tn_time exclusion_end(const struct tn__lease_judge *judge, uint32_t process, uint32_t name,
+                             struct tn_ballot ballot)
+{
+    const struct person *person = &judge->persons[process];
+    const struct grant *grant = &person->names[name].grant;
+    const struct tn__world_process *member = &judge->world->processes[process];
+    if (member->restart_word == 0) {
+        return TN_TIME_NEVER; /* down, and in restart wait when it is back */
+    }
+    uint32_t table = judge->names[name].table;
+    tn_time until = person->waits_until[table];
+    if (tn_ballot_same_owner(grant->ballot, ballot) && grant->until > until) {
+        until = grant->until;
+    }
+    /* inv.Q2. A process with a wrong directory never votes. */
+    if (member->data.disk != NULL && member->level_known >= TN_FEATURE_LEASE_TIMES &&
+        (member->mistakes & TN_MISTAKE_DIRECTORY) == 0) {
+        until = tn__smaller(until, tn__world_local(judge->world, process) +
+                                       member->node_file.record.restart_wait_ns[table]);
+    }
+    return tn__world_real(judge->world, process, until);
+}
+
+/* inv.L12: the leases of one name, each and the next, share a member; where the voters have
+ * changed so far that they need not, the earlier one is over (J6). */
+static void judge_succession(struct tn__lease_judge *judge, const struct tn__sight *sight,
+                             uint32_t name, tn_member_set set, uint32_t version)
+{
+    const struct tn_notice *notice = sight->lease;
+    struct judged_name *judged = &judge->names[name];
+    bool first = judged->certificate == 0;
+    if (!first && majorities_meet(judge, judged->version, version)) {
+        if ((judged->certificate & set) == 0) {
+            BROKEN("inv.L12", "two certificates share no member", notice->ballot);
+        }
+    } else if (!first && judged->ends > sight->real &&
+               !tn_ballot_same_owner(judged->ballot, notice->ballot)) {
+        BROKEN("inv.L12", "a lease of earlier voters is not over", notice->ballot);
+    }
+    judged->certificate = set;
+    judged->version = version;
+    judged->ballot = notice->ballot;
+    judged->ends = tn__world_real(judge->world, sight->process, notice->deadline);
+}
+
+/* Of a lease that was won by the votes of `set`; `self` is the node's own bit. */
+static void judge_certificate(struct tn__lease_judge *judge, const struct tn__sight *sight,
+                              uint32_t name, tn_member_set set, tn_member_set self)
+{
+    const struct tn_notice *notice = sight->lease;
+    const struct attempt *attempt = &judge->persons[sight->process].names[name].attempt;
+    tn_member_set voters = judge->versions[attempt->version % VERSIONS_ROOM];
+    if (!tn_ballot_equal(notice->ballot, attempt->ballot) ||
+        2 * __builtin_popcount(set & voters) <= __builtin_popcount(voters)) {
+        BROKEN("inv.L3", "an owner without a majority of members", notice->ballot);
+        return;
+    }
+    tn_time end = tn__world_real(judge->world, sight->process, notice->deadline);
+    for (uint32_t i = 0; i < judge->world->nodes_count; i++) {
+        if (((set & ~self) >> i & 1U) != 0 &&
+            exclusion_end(judge, attempt->sources[i], name, notice->ballot) < end) {
+            BROKEN("inv.L4", "an acceptor ends its exclusion too early", notice->ballot);
+        }
+    }
+}
+
+/* The process that owns the name by its own view, beside this one; TN_WORLD_NONE: none. */
+static uint32_t owner_beside(const struct tn__lease_judge *judge, uint32_t process, uint32_t table,
+                             const char *name, uint32_t name_bytes, struct tn_lease_view *view)
+{
+    for (uint32_t i = 0; i <= judge->world->nodes_count; i++) {
+        if (i != process && tn__world_view(judge->world, i, table, name, name_bytes, view) &&
+            view->owned != 0) {
+            return i;
+        }
+    }
+    return TN_WORLD_NONE;
+}
+
+static void judge_activation(struct tn__lease_judge *judge, const struct tn__sight *sight,
+                             uint32_t name)
+{
+    const struct tn_notice *notice = sight->lease;
+    const struct person *person = &judge->persons[sight->process];
+    struct named *mine = &judge->persons[sight->process].names[name];
+    tn_member_set self = 1U << judge->world->processes[sight->process].member;
+    tn_member_set set = mine->attempt.accepted & ~self;
+    struct tn_lease_counters counters;
+    tn_lease_counters(judge->world->processes[sight->process].lease, &counters);
+    /* The only voter of a version asks itself alone, which is on no network. */
+    bool alone = person->alone != 0 && !tn_ballot_equal(notice->ballot, mine->attempt.ballot);
+    tn_time begun = alone ? sight->local : mine->attempt.prepared;
+    if (notice->deadline > begun + table_of(judge, name)->proposer_ns ||
+        sight->local >= notice->deadline) {
+        BROKEN("inv.L2", "t_d is too late, or past", notice->ballot);
+    }
+    if (alone) {
+        judge_succession(judge, sight, name, self, person->alone);
+    } else {
+        set |= counters.accepted > mine->attempt.grants ? self : 0;
+        judge_succession(judge, sight, name, set, mine->attempt.version);
+        judge_certificate(judge, sight, name, set, self);
+    }
+    struct judged_name *judged = &judge->names[name];
+    struct tn_lease_view other;
+    if (owner_beside(judge, sight->process, judged->table, judged->bytes, judged->bytes_count,
+                     &other) != TN_WORLD_NONE) {
+        BROKEN("inv.L1", "two owners at one instant; the other's is", other.ballot);
+    }
+    bool rises = notice->kind == TN_NOTICE_RENEWED
+                     ? notice->token == mine->held.token
+                     : notice->token > judged->token && notice->token == notice->ballot.counter;
+    if (judge->options->diskless != 0 ? notice->token != 0 : !rises) {
+        BROKEN("inv.L11", "a token that does not rise, or that no disk vouches for",
+               notice->ballot);
+    }
+    judged->token = notice->token > judged->token ? notice->token : judged->token;
+    judged->tenures += notice->kind == TN_NOTICE_OPENED;
+    mine->held = (struct held){notice->ballot, notice->deadline, 0, notice->token};
+    mine->won_until = notice->deadline;
+    if (tn_ballot_equal(mine->told, notice->ballot) && mine->told_until <= notice->deadline) {
+        mine->told = no_ballot;
+    }
+}
+
+/* The lease held is over. */
+static void note_ended(struct tn__lease_judge *judge, const struct tn__sight *sight, uint32_t name)
+{
+    struct held *held = &judge->persons[sight->process].names[name].held;
+    struct judged_name *judged = &judge->names[name];
+    if (tn_ballot_equal(judged->ballot, held->ballot) && sight->real < judged->ends) {
+        judged->ends = sight->real;
+    }
+    *held = (struct held){0};
+}
+
+/* ---- After each turn ------------------------------------------------------------------------- */
+
+/* inv.L2, inv.L9, inv.L10: what the node says of the name. */
+static void judge_view(struct tn__lease_judge *judge, const struct tn__sight *sight, uint32_t name)
+{
+    const struct judged_name *judged = &judge->names[name];
+    struct held *held = &judge->persons[sight->process].names[name].held;
+    struct tn_lease_view view;
+    if (!tn__world_view(judge->world, sight->process, judged->table, judged->bytes,
+                        judged->bytes_count, &view)) {
+        view = (struct tn_lease_view){0};
+    }
+    if (view.leaving != 0 && view.deadline <= held->deadline) {
+        held->leaves = view.deadline;
+    }
+    tn_time until = held->leaves != 0 ? held->leaves : held->deadline;
+    if (!tn_ballot_is_none(held->ballot) && sight->local < until) {
+        if (view.owned == 0 || view.deadline != until || view.token != held->token ||
+            !tn_ballot_equal(view.ballot, held->ballot)) {
+            BROKEN("inv.L9", "a lease changed that nothing ended", held->ballot);
+        }
+        return;
+    }
+    if (view.owned != 0) {
+        BROKEN("inv.L2", "owner without, or after, an activation", view.ballot);
+    }
+    if (view.certain != 0 || view.deadline != 0 ||
+        view.remaining > table_of(judge, name)->acceptor_ns) {
+        BROKEN("inv.L10", "a hint that claims too much", view.ballot);
+    }
+}
+
+/* H4: may the heir of `heir_of` take over what is granted? */
+static void note_heir(struct grant *grant, struct tn_ballot heir_of)
+{
+    if (tn_ballot_same_owner(grant->ballot, heir_of) && grant->ballot.counter <= heir_of.counter) {
+        grant->ballot = no_ballot;
+    }
+}
+
+/* inv.L7, inv.L8: what its acceptor has granted. */
+static void judge_acceptor(struct tn__lease_judge *judge, const struct tn__sight *sight,
+                           uint32_t name)
+{
+    const struct judged_name *judged = &judge->names[name];
+    const struct tn__world_process *process = &judge->world->processes[sight->process];
+    const struct tn__lease_table *table = tn__lease_table_at(process->lease, judged->table);
+    struct grant *grant = &judge->persons[sight->process].names[name].grant;
+    uint32_t slot =
+        tn__lease_table_find(table, tn__lease_table_key(table, judged->bytes, judged->bytes_count));
+    struct grant now = {.is_misreleased = grant->is_misreleased};
+    if (slot != TN__SLOT_NONE) {
+        const struct tn__lease_name *record = tn__lease_table_name(table, slot);
+        const struct tn__lease_contender *own = tn__lease_table_contender(table, record);
+        now.ballot = record->acceptor.accepted;
+        now.until = record->acceptor.deadline;
+        note_heir(grant, own != NULL ? own->heir_of : no_ballot);
+    }
+    if (!tn_ballot_same_owner(now.ballot, grant->ballot)) {
+        if (!tn_ballot_is_none(grant->ballot) && sight->local < grant->until) {
+            BROKEN(grant->is_misreleased ? "inv.L8" : "inv.L7",
+                   "an acceptor drops or replaces another's live lease", grant->ballot);
+        }
+        now.is_misreleased = false;
+    }
+    *grant = tn_ballot_node(now.ballot) == process->id ? (struct grant){0} : now;
+}
+
+static void on_turn_ended(struct tn__lease_judge *judge, const struct tn__sight *sight)
+{
+    if (sight->word == 0) {
+        return; /* nothing has happened to the leases */
+    }
+    for (uint32_t name = 0; name < judge->names_count; name++) {
+        struct tn_ballot *told = &judge->persons[sight->process].names[name].told;
+        if (!tn_ballot_is_none(*told)) {
+            BROKEN("inv.L2", "tells of a lease that it does not hold", *told);
+            *told = no_ballot;
+        }
+        judge_view(judge, sight, name);
+        judge_acceptor(judge, sight, name);
+    }
+}
+
+/* ---- Messages sent --------------------------------------------------------------------------- */
+
+/* inv.L6: the counters of a node rise, from one attempt for a name to the next and from one
+ * incarnation to the next, and no two names have one ballot. */
+static void judge_prepare(struct tn__lease_judge *judge, const struct tn__sight *sight,
+                          struct attempt *attempt)
+{
+    const struct tn_message *message = sight->item;
+    const struct tn__world_process *process = &judge->world->processes[sight->process];
+    const struct person *person = &judge->persons[sight->process];
+    struct tn_ballot ballot = message->ballot;
+    uint64_t *highest = &judge->counters[process->member];
+    if (tn_ballot_equal(attempt->ballot, ballot)) {
+        return; /* repeated to the silent */
+    }
+    if (tn_ballot_node(ballot) != process->id || ballot.restart_word != process->restart_word) {
+        BROKEN("inv.L6", "a ballot is not its proposer's own", ballot);
+    }
+    bool is_used = ballot.counter <= attempt->ballot.counter;
+    for (uint32_t i = 0; i < judge->names_count; i++) {
+        is_used = is_used || tn_ballot_equal(person->names[i].attempt.ballot, ballot);
+    }
+    if (is_used) {
+        BROKEN("inv.L6", "a ballot is used for a second time", ballot);
+    } else if (ballot.counter <= person->floor && (judge->copied >> process->member & 1U) == 0 &&
+               judge->options->diskless == 0) {
+        BROKEN("inv.L6", "a counter is used by a second incarnation", ballot);
+    }
+    *highest = ballot.counter > *highest ? ballot.counter : *highest;
+    struct tn_lease_counters counters;
+    tn_lease_counters(process->lease, &counters);
+    *attempt = (struct attempt){
+        .ballot = ballot,
+        .prepared = sight->local,
+        .grants = counters.accepted,
+        .version = message->configuration,
+    };
+}
+
+static void on_sent(struct tn__lease_judge *judge, const struct tn__sight *sight)
+{
+    const struct tn_message *message = sight->item;
+    const struct person *person = &judge->persons[sight->process];
+    enum tn_message_kind kind = message->kind;
+    uint32_t name = kind == TN_MESSAGE_REPORT /* of no name */
+                        ? NAMES_MAX
+                        : name_of(judge, message->table, message->name, message->name_bytes);
+    if (name == NAMES_MAX) {
+        return;
+    }
+    struct named *mine = &judge->persons[sight->process].names[name];
+    const struct tn_lease_table_options *table = table_of(judge, name);
+    if (message->ballot.counter >> 16 == 0 &&
+        (kind == TN_MESSAGE_PREPARE || kind == TN_MESSAGE_RELEASE)) {
+        return; /* H5: a hint, which belongs to no attempt */
+    }
+    if (message->ballot.counter >> 16 == 0) {
+        BROKEN("H5", "the ballot of a hint is answered or proposed", message->ballot);
+    }
+    bool grants = kind == TN_MESSAGE_PROMISE || kind == TN_MESSAGE_ACCEPTED;
+    bool asks = kind == TN_MESSAGE_PREPARE || kind == TN_MESSAGE_ACCEPT;
+    bool is_answer = grants || kind == TN_MESSAGE_CLOSED || kind == TN_MESSAGE_REJECTED ||
+                     kind == TN_MESSAGE_REFUSED;
+    /* What waited for a write was said before it was held. */
+    if (!person->written && is_answer && message->configuration != person->version) {
+        BROKEN("J2", "answers for another version than it votes in", message->ballot);
+    }
+    if (!person->written && asks &&
+        (message->configuration == 0 || message->configuration > person->executed)) {
+        BROKEN("J3", "asks a version whose record it has not executed", message->ballot);
+    }
+    if (is_answer && sight->local < person->waits_until[judge->names[name].table]) {
+        BROKEN("inv.L5", "an acceptor in restart wait answers", message->ballot);
+    }
+    if (judge->options->diskless == 0 && (grants || asks) &&
+        message->ballot.counter >=
+            judge->world->processes[sight->process].node_file.record.ceiling) {
+        BROKEN("F1", "said before the ceiling was durable", message->ballot);
+    }
+    if (kind == TN_MESSAGE_PREPARE) {
+        judge_prepare(judge, sight, &mine->attempt);
+    } else if (kind == TN_MESSAGE_ACCEPT) {
+        if (!person->written && tn_ballot_equal(message->ballot, mine->attempt.ballot) &&
+            sight->local >= mine->attempt.prepared + table->proposer_ns) {
+            BROKEN("inv.L2", "Accept after t_d", message->ballot);
+        }
+    } else if (kind == TN_MESSAGE_LEARN &&
+               (!tn_ballot_equal(message->ballot, mine->held.ballot) ||
+                sight->local + message->remaining > mine->held.deadline)) {
+        /* inv.L2: it must be of a lease whose notice follows in this turn: in one turn a lease can
+         * be won, told of and handed over (H3). */
+        mine->told = message->ballot;
+        mine->told_until = sight->local + message->remaining;
+    } else if (kind == TN_MESSAGE_RELEASE && sight->local < mine->kept_until) {
+        BROKEN("P6", "released before the time that clients were told", message->ballot);
+    }
+}
+
+/* ---- Events ---------------------------------------------------------------------------------- */
+
+/* A message received; or, after a crash, what the process that has ended held (A5). */
+static void on_item(struct tn__lease_judge *judge, const struct tn__sight *sight,
+                    const struct tn_message *item)
+{
+    uint32_t name = item->kind == TN_MESSAGE_REPORT
+                        ? NAMES_MAX
+                        : name_of(judge, item->table, item->name, item->name_bytes);
+    if (name == NAMES_MAX) {
+        return;
+    }
+    struct attempt *attempt = &judge->persons[sight->process].names[name].attempt;
+    struct grant *grant = &judge->persons[sight->process].names[name].grant;
+    if (sight->lease_event->kind == TN_EVENT_CRASHED) {
+        grant->ballot = grant->ballot.restart_word == sight->lease_event->restart_word
+                            ? no_ballot
+                            : grant->ballot;
+    } else if (item->kind == TN_MESSAGE_ACCEPTED && item->from < TN_MEMBERS_MAX &&
+               item->configuration == attempt->version &&
+               tn_ballot_equal(item->ballot, attempt->ballot)) {
+        attempt->accepted |= 1U << item->from;
+        attempt->sources[item->from] = judge->last_source;
+    } else if (item->kind == TN_MESSAGE_ACCEPT) {
+        note_heir(grant, item->lease);
+        if (tn_ballot_same_owner(item->ballot, grant->ballot) &&
+            item->ballot.counter > grant->ballot.counter) {
+            grant->renewal = item->ballot;
+        }
+    } else if (item->kind == TN_MESSAGE_RELEASE) {
+        grant->is_misreleased = !tn_ballot_equal(item->ballot, grant->ballot) &&
+                                !tn_ballot_equal(item->ballot, grant->renewal);
+        grant->ballot = grant->is_misreleased ? grant->ballot : no_ballot;
+    }
+}
+
+/* P6: clients may act until `not_before`, as far as the lease won last goes. Nothing later is told
+ * once the node leaves. */
+static void on_request(struct tn__lease_judge *judge, const struct tn__sight *sight)
+{
+    const struct tn_request *request = sight->lease_event->request;
+    if (request->kind == TN_REQUEST_FORSAKE) {
+        for (uint32_t i = 0; i < judge->names_count; i++) {
+            note_ended(judge, sight, i);
+        }
+    } else if (request->kind == TN_REQUEST_VOTERS) {
+        judge_record(judge, sight);
+    } else if (request->kind == TN_REQUEST_RELEASE || request->kind == TN_REQUEST_DROP ||
+               request->kind == TN_REQUEST_HAND_OVER) {
+        uint32_t name = name_of(judge, request->table, request->name, request->name_bytes);
+        if (name < NAMES_MAX) {
+            struct named *mine = &judge->persons[sight->process].names[name];
+            tn_time end = mine->held.leaves != 0 ? mine->held.leaves : mine->won_until;
+            mine->kept_until = request->not_before < end ? request->not_before : end;
+        }
+    }
+}
+
+static void on_event(struct tn__lease_judge *judge, const struct tn__sight *sight)
+{
+    const struct tn_event *event = sight->lease_event;
+    judge->persons[sight->process].written = event->kind == TN_EVENT_WRITTEN;
+    for (uint32_t i = 0; i < TN_PROCESSES_MAX && event->kind == TN_EVENT_CRASHED; i++) {
+        if (judge->world->processes[i].restart_word == event->restart_word) {
+            BROKEN("A5", "a process that runs is said to have ended", no_ballot);
+        }
+    }
+    for (uint32_t i = 0; i < event->items_count; i++) {
+        on_item(judge, sight, &event->items[i]);
+    }
+    if (event->kind == TN_EVENT_REQUEST) {
+        on_request(judge, sight);
+    }
+}
+
+static void on_notice(struct tn__lease_judge *judge, const struct tn__sight *sight)
+{
+    const struct tn_notice *notice = sight->lease;
+    if (notice->kind == TN_NOTICE_VOTES) {
+        judge_version(judge, sight, (uint32_t)notice->token);
+    }
+    uint32_t name = notice->name_bytes == 0
+                        ? NAMES_MAX
+                        : name_of(judge, notice->table, notice->name, notice->name_bytes);
+    if (name == NAMES_MAX) {
+        return;
+    }
+    if (notice->kind == TN_NOTICE_OPENED || notice->kind == TN_NOTICE_RENEWED ||
+        notice->kind == TN_NOTICE_REOPENED) {
+        judge_activation(judge, sight, name);
+    } else if (notice->kind == TN_NOTICE_LOST || notice->kind == TN_NOTICE_RELEASED) {
+        note_ended(judge, sight, name);
+        if (notice->kind == TN_NOTICE_RELEASED) {
+            judge->persons[sight->process].names[name].won_until = 0;
+        }
+    }
+}
+
+void tn__lease_judge_see(void *context, const struct tn__sight *sight)
+{
+    struct tn__lease_judge *judge = context;
+    if (sight->kind == TN_SIGHT_ADMITTED) {
+        judge->starts[sight->process] = judge->counters[sight->process] = 0;
+        judge->newest[sight->process] = 0;
+    } else if (sight->kind == TN_SIGHT_CRASHED) {
+        judge->persons[sight->process] = (struct person){0};
+    } else if (sight->kind == TN_SIGHT_STARTED) {
+        judge_started(judge, sight);
+    } else if (sight->kind == TN_SIGHT_LEASE_EVENT) {
+        on_event(judge, sight);
+    } else if (sight->kind == TN_SIGHT_ITEM) {
+        on_sent(judge, sight);
+    } else if (sight->kind == TN_SIGHT_DELIVERED) {
+        judge->last_source = sight->frame->from;
+    } else if (sight->kind == TN_SIGHT_LEASE) {
+        on_notice(judge, sight);
+    } else if (sight->kind == TN_SIGHT_TURN_ENDED) {
+        on_turn_ended(judge, sight);
+    }
+}
+
+/* ---- Life ------------------------------------------------------------------------------------ */
+
+struct tn__lease_judge *tn__lease_judge_new(struct tn__world *world)
+{
+    struct tn__lease_judge *judge = calloc(1, sizeof(*judge));
+    tn_assert(judge != NULL);
+    judge->world = world;
+    judge->options = &world->options.lease;
+    judge->versions[1] = judge->options->voters;
+    tn__world_observe(world, tn__lease_judge_see, judge);
+    return judge;
+}
+
+uint32_t tn__lease_judge_owner(const struct tn__lease_judge *judge, uint32_t table,
+                               const char *name, uint32_t name_bytes)
+{
+    struct tn_lease_view view;
+    return owner_beside(judge, TN_WORLD_NONE, table, name, name_bytes, &view);
+}
+
+uint64_t tn__lease_judge_tenures(struct tn__lease_judge *judge, uint32_t table, const char *name,
+                                 uint32_t name_bytes)
+{
+    uint32_t index = name_of(judge, table, name, name_bytes);
+    return index == NAMES_MAX ? 0 : judge->names[index].tenures;
+}

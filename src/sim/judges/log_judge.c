@@ -1,0 +1,586 @@
+/* The judge of logs: acceptors, their disks and messages; the header has the invariants. */
+#include "sim/judges/log_judge.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+#include "base/assert.h"
+#include "check/growing_array.h"
+#include "replica/apply/replica_values.h"
+#include "sim/judges/log_judge_internal.h"
+
+#define SLOTS_SANE 1000000U
+
+uint64_t tn__log_value_digest(const struct tn_log_value *value)
+{
+    uint64_t words[4] = {value->kind, 0, 0, 0};
+    if (value->kind == TN_LOG_VALUE_PAYLOAD) {
+        words[1] = value->bytes;
+        words[2] = XXH3_64bits(tn__payload_bytes(value->handle), value->bytes);
+    } else if (value->kind == TN_LOG_VALUE_CONFIGURATION) {
+        words[1] = (uint64_t)value->voters << 32 | value->learners;
+        words[2] = (uint64_t)value->version << 32 | value->window_slots;
+        words[3] = value->mode;
+    }
+    return XXH3_64bits(words, sizeof(words));
+}
+
+/* ---- Slots ----------------------------------------------------------------------------------- */
+
+struct tn__judged_slot *tn__judged_slot_at(struct tn__log_judge *judge, uint32_t group,
+                                           uint64_t slot)
+{
+    struct tn__judged_group *judged = &judge->groups[group];
+    tn_assert(slot >= 1 && slot < SLOTS_SANE);
+    while (judged->slots_count <= slot) {
+        judged->slots = tn__grown(judged->slots, judged->slots_count, sizeof(judged->slots[0]));
+        judged->slots[judged->slots_count++] = (struct tn__judged_slot){0};
+    }
+    return &judged->slots[slot];
+}
+
+/* A majority has it on disk under this ballot. */
+static void choose(struct tn__log_judge *judge, const struct tn__sight *sight, uint64_t number,
+                   struct tn__judged_slot *slot, const struct tn__judged_try *try)
+{
+    if (slot->is_chosen && slot->chosen != try->digest) {
+        BROKEN("inv.P1", SLOT " is chosen twice, differently", number);
+    }
+    if (!slot->is_chosen || tn_log_ballot_compare(try->ballot, slot->chosen_under) < 0) {
+        slot->chosen_under = try->ballot;
+    }
+    if (!slot->is_chosen) {
+        slot->is_chosen = true;
+        slot->chosen = try->digest;
+    }
+    for (uint32_t i = 0; i < slot->tries_count; i++) {
+        if (tn_log_ballot_compare(slot->tries[i].ballot, slot->chosen_under) > 0 &&
+            slot->tries[i].digest != slot->chosen) {
+            BROKEN("inv.P1", SLOT " is chosen, and another value stands under a higher ballot",
+                   number);
+        }
+    }
+}
+
+/* G2: the voters of a slot, found from what was committed alone: a bit for each member id, from 1
+ * on. */
+static uint32_t voters_of(const struct tn__log_judge *judge, uint32_t group, uint64_t slot)
+{
+    const struct tn__judged_group *judged = &judge->groups[group];
+    uint32_t i = judged->configurations_count - 1;
+    while (i > 0 && judged->configurations[i].from > slot) {
+        i--;
+    }
+    return judged->configurations[i].voters;
+}
+
+/* A value came onto a node's disk under a ballot. */
+static void accept(struct tn__log_judge *judge, const struct tn__sight *sight, uint32_t place,
+                   struct tn_log_ballot ballot)
+{
+    uint32_t process = sight->process;
+    uint64_t number = sight->entries[place].slot;
+    uint64_t digest = tn__log_value_digest(&sight->entries[place].value);
+    struct tn__judged_slot *slot = tn__judged_slot_at(judge, sight->group, number);
+    struct tn__judged_try *try = NULL;
+    struct tn__judged_copy *copy = &slot->copies[process];
+    for (uint32_t i = slot->tries_count; i > 0 && try == NULL; i--) {
+        try = tn_log_ballot_equal(slot->tries[i - 1].ballot, ballot) ? &slot->tries[i - 1] : NULL;
+    }
+    if (try == NULL) {
+        slot->tries = tn__grown(slot->tries, slot->tries_count, sizeof(slot->tries[0]));
+        try = &slot->tries[slot->tries_count++];
+        *try = (struct tn__judged_try){.ballot = ballot, .digest = digest};
+        if (slot->is_chosen && digest != slot->chosen &&
+            tn_log_ballot_compare(ballot, slot->chosen_under) > 0) {
+            BROKEN("inv.P1", SLOT " is chosen, and another value is accepted under a higher ballot",
+                   number);
+        }
+    } else if (try->digest != digest) {
+        BROKEN("inv.P1", SLOT " has two values under one ballot", number);
+    }
+    try->durable |= 1U << (judge->world->processes[process].id - 1);
+    copy->ballot = ballot;
+    copy->is_there = true;
+    uint32_t voters = voters_of(judge, sight->group, number);
+    if (2 * __builtin_popcount(try->durable & voters) > __builtin_popcount(voters)) {
+        choose(judge, sight, number, slot, try);
+    }
+}
+
+/* Was this value chosen for its slot, as far as the judge knows? */
+static bool is_chosen(struct tn__log_judge *judge, uint32_t group, const struct tn_log_entry *entry)
+{
+    const struct tn__judged_slot *slot = tn__judged_slot_at(judge, group, entry->slot);
+    return slot->is_chosen && slot->chosen == tn__log_value_digest(&entry->value);
+}
+
+/* ---- Disks ----------------------------------------------------------------------------------- */
+
+static void raise_promise(struct tn_log_ballot *promise, struct tn_log_ballot ballot)
+{
+    if (tn_log_ballot_compare(ballot, *promise) > 0) {
+        *promise = ballot;
+    }
+}
+
+static void see_durable(struct tn__log_judge *judge, const struct tn__sight *sight)
+{
+    const struct tn_log_record *record = sight->record;
+    struct tn__judged_node *node = &judge->groups[sight->group].nodes[sight->process];
+    for (uint32_t i = 0; record->kind == TN_LOG_RECORD_LEARN && i < sight->entries_count; i++) {
+        const struct tn_log_entry *entry = &sight->entries[i];
+        if (!is_chosen(judge, sight->group, entry)) {
+            BROKEN("C2", SLOT " was learned and was not chosen so", entry->slot);
+        }
+        tn__judged_slot_at(judge, sight->group, entry->slot)->copies[sight->process] =
+            (struct tn__judged_copy){.ballot = entry->ballot,
+                                     .promised = node->durable,
+                                     .is_there = true,
+                                     .is_learned = true};
+    }
+    if (record->kind == TN_LOG_RECORD_LEARN) {
+        return;
+    }
+    if (tn_log_ballot_compare(record->ballot, node->said) < 0) {
+        BROKEN("inv.P2", "a record goes below a promise that was said");
+    }
+    raise_promise(&node->durable, record->ballot);
+    for (uint32_t i = 0; i < sight->entries_count; i++) {
+        accept(judge, sight, i, record->ballot);
+    }
+}
+
+/* A new member with an empty disk: what the former one in its place had is gone. */
+static void see_admitted(struct tn__log_judge *judge, const struct tn__sight *sight)
+{
+    uint32_t process = sight->process;
+    judge->harmed &= ~(1U << process);
+    for (uint32_t g = 0; g < TN_WORLD_GROUPS_MAX; g++) {
+        struct tn__judged_group *group = &judge->groups[g];
+        group->nodes[process] = (struct tn__judged_node){0};
+        for (uint64_t s = 0; s < group->slots_count; s++) {
+            group->slots[s].copies[process] = (struct tn__judged_copy){0};
+        }
+    }
+}
+
+static void see_harmed(struct tn__log_judge *judge, const struct tn__sight *sight)
+{
+    judge->harmed |= 1U << sight->process;
+}
+
+/* What a restart found against what was durable before. */
+static void see_recovered(struct tn__log_judge *judge, const struct tn__sight *sight)
+{
+    struct tn__judged_group *group = &judge->groups[sight->group];
+    struct tn__judged_node *node = &group->nodes[sight->process];
+    const struct tn_log_recovered *found = sight->recovered;
+    bool whole = found->damaged == 0;
+    if (whole && tn_log_ballot_compare(found->promise, node->durable) < 0) {
+        BROKEN("inv.P2", "a restart found a lower promise");
+    }
+    if (!whole && (judge->harmed >> sight->process & 1U) == 0 && !node->has_left) {
+        BROKEN("inv.P4", "a disk that never lied is called damaged");
+    }
+    uint32_t at = 0;
+    for (uint64_t s = 1; s < group->slots_count || at < sight->entries_count; s++) {
+        struct tn__judged_copy *copy =
+            &tn__judged_slot_at(judge, sight->group, s)->copies[sight->process];
+        const struct tn__judged_copy before = *copy;
+        *copy = (struct tn__judged_copy){0};
+        if (at < sight->entries_count && sight->entries[at].slot == s) {
+            accept(judge, sight, at, sight->entries[at].ballot);
+            copy->is_learned = s <= found->committed;
+            at++;
+        }
+        bool is_newer = copy->is_there && (before.is_learned || copy->is_learned ||
+                                           tn_log_ballot_compare(copy->ballot, before.ballot) >= 0);
+        /* K1: what a checkpoint holds may be gone from the log. */
+        if (whole && s > found->applied && before.is_there && !is_newer) {
+            BROKEN("inv.P4", "a restart did not find slot %" PRIu64 ", which was durable", s);
+            whole = false;
+        }
+    }
+    *node = (struct tn__judged_node){.durable = found->promise,
+                                     .said = node->said,
+                                     .seen = found->promise,
+                                     .committed = found->committed,
+                                     .executed = found->applied,
+                                     .has_left = node->has_left};
+}
+
+/* A machine with covered() was not given each value again, so some results may be unknown. */
+static bool has_lost_results(const struct tn__log_judge *judge, const struct tn__once *once)
+{
+    const struct tn__once_client *client = NULL;
+    while (judge->world->options.covers != 0 && (client = tn__once_next(once, client)) != NULL) {
+        if (client->result.unknown) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* What this process has executed (inv.P6), or loaded from a checkpoint (K1), is the state after
+ * that slot: of the registers, and of the system, however far the log machine is. */
+static void judge_state(struct tn__log_judge *judge, const struct tn__sight *sight, uint32_t group,
+                        const char *rule)
+{
+    const struct tn__world_group *own = &judge->world->processes[sight->process].groups[group];
+    const struct tn__system_state *system = tn__executor_state(own->executor);
+    uint64_t number = judge->groups[group].nodes[sight->process].executed;
+    if (own->executor->options.is_witness) {
+        uint64_t checksum = tn__judged_slot_at(judge, group, number)->checksum;
+        if (number > judge->groups[group].replayed || system->slot != number ||
+            (checksum != 0 && checksum != system->checksum)) {
+            BROKEN(rule, "the position at slot %" PRIu64 " is not of the others' log", number);
+        }
+        return;
+    }
+    uint64_t ahead = number > own->covered ? number : own->covered;
+    const struct tn__registers expected = tn__judged_slot_at(judge, group, ahead)->state;
+    struct tn__judged_slot *slot = tn__judged_slot_at(judge, group, number);
+    uint64_t digest =
+        has_lost_results(judge, &system->once) ? slot->digest : tn__system_state_digest(system);
+    if (number > judge->groups[group].replayed || system->slot != number ||
+        (slot->checksum != 0 && slot->checksum != system->checksum) ||
+        (slot->digest != 0 && slot->digest != digest) ||
+        memcmp(&expected, &own->registers, sizeof(expected)) != 0) {
+        BROKEN(rule, "the state after slot %" PRIu64 " is not that of the others", number);
+    }
+    slot->digest = digest;
+}
+
+static void see_started(struct tn__log_judge *judge, const struct tn__sight *sight)
+{
+    for (uint32_t g = 0; g < judge->world->options.groups_count; g++) {
+        if (judge->groups[g].nodes[sight->process].executed != 0 &&
+            judge->world->processes[sight->process].groups[g].log != NULL) {
+            judge_state(judge, sight, g, "K1");
+        }
+    }
+}
+
+/* ---- Messages -------------------------------------------------------------------------------- */
+
+/* inv.P3: what it promises is on disk, and it tells of all that was accepted in its range. */
+static void see_promise(struct tn__log_judge *judge, const struct tn__sight *sight)
+{
+    const struct tn_log_message *message = sight->message;
+    struct tn__judged_group *group = &judge->groups[sight->group];
+    struct tn__judged_node *node = &group->nodes[sight->process];
+    if (tn_log_ballot_compare(message->ballot, node->durable) > 0) {
+        BROKEN("inv.P3", "a promise is said before it is on disk");
+    }
+    raise_promise(&node->said, message->ballot);
+    uint64_t end = message->slot_end < group->slots_count ? message->slot_end : group->slots_count;
+    uint64_t from = message->slot > message->committed ? message->slot : message->committed + 1;
+    uint32_t at = 0;
+    for (uint64_t s = from; s < end; s++) {
+        const struct tn__judged_copy *copy = &group->slots[s].copies[sight->process];
+        while (at < sight->entries_count && sight->entries[at].slot < s) {
+            at++;
+        }
+        bool told = at < sight->entries_count && sight->entries[at].slot == s &&
+                    tn_log_ballot_compare(sight->entries[at].ballot, copy->ballot) >= 0;
+        struct tn_log_ballot under = copy->is_learned ? copy->promised : copy->ballot;
+        if (!copy->is_there || tn_log_ballot_compare(copy->ballot, message->ballot) >= 0 ||
+            tn_log_ballot_compare(under, message->ballot) >= 0) {
+            continue; /* it came after the promise was made, which waited for the disk since */
+        }
+        if (!told) {
+            BROKEN("inv.P3", "a promise does not tell of " SLOT " as it was accepted", s);
+            return;
+        }
+    }
+}
+
+static void see_accepted(struct tn__log_judge *judge, const struct tn__sight *sight)
+{
+    const struct tn_log_message *message = sight->message;
+    struct tn__judged_group *group = &judge->groups[sight->group];
+    for (uint64_t s = message->slot; s < message->slot_end; s++) {
+        const struct tn__judged_copy *copy =
+            &tn__judged_slot_at(judge, sight->group, s)->copies[sight->process];
+        bool is_there =
+            copy->is_there &&
+            (copy->is_learned || tn_log_ballot_compare(copy->ballot, message->ballot) >= 0);
+        if (s > group->nodes[sight->process].committed && !is_there) {
+            BROKEN("inv.P3", SLOT " is called accepted before it is on disk", s);
+            return;
+        }
+    }
+    raise_promise(&group->nodes[sight->process].said, message->ballot);
+}
+
+static void see_sent(struct tn__log_judge *judge, const struct tn__sight *sight)
+{
+    const struct tn_log_message *message = sight->message;
+    const struct tn__judged_node *node = &judge->groups[sight->group].nodes[sight->process];
+    if (message->kind == TN_LOG_PROMISE) {
+        see_promise(judge, sight);
+    } else if (message->kind == TN_LOG_ACCEPTED) {
+        see_accepted(judge, sight);
+    } else if (message->kind == TN_LOG_PREPARE &&
+               judge->world->options.modes[sight->group] == TN_LOG_MODE_LEASED &&
+               (message->ballot.token != node->token || node->deadline <= sight->local)) {
+        BROKEN("N1", "Phase 1 outside the tenure");
+    }
+    for (uint32_t i = 0; message->kind == TN_LOG_FETCHED && i < sight->entries_count; i++) {
+        if (!is_chosen(judge, sight->group, &sight->entries[i])) {
+            BROKEN("C2", SLOT " is handed on and was not chosen so", sight->entries[i].slot);
+        }
+    }
+}
+
+/* ---- Commits and states ---------------------------------------------------------------------- */
+
+static void see_commit(struct tn__log_judge *judge, const struct tn__sight *sight)
+{
+    struct tn__judged_node *node = &judge->groups[sight->group].nodes[sight->process];
+    for (uint32_t i = 0; i < sight->entries_count; i++) {
+        const struct tn_log_entry *entry = &sight->entries[i];
+        const struct tn__judged_slot *slot = tn__judged_slot_at(judge, sight->group, entry->slot);
+        if (entry->slot > node->committed + 1) {
+            BROKEN("inv.P8", SLOT " is committed after slot %" PRIu64, entry->slot,
+                   node->committed);
+        }
+        node->committed = entry->slot > node->committed ? entry->slot : node->committed;
+        if (!slot->is_chosen) {
+            BROKEN("inv.P9", SLOT " is committed and no majority has it on disk", entry->slot);
+        } else if (!is_chosen(judge, sight->group, entry)) {
+            BROKEN("inv.P1", SLOT " is committed with another value than was chosen", entry->slot);
+        } else {
+            tn__judge_replay(judge, sight, entry);
+        }
+    }
+}
+
+static void see_executed(struct tn__log_judge *judge, const struct tn__sight *sight)
+{
+    const struct tn_log_entry *entry = &sight->entries[0];
+    struct tn__judged_group *group = &judge->groups[sight->group];
+    struct tn__judged_node *node = &group->nodes[sight->process];
+    if (entry->slot != node->executed + 1) {
+        BROKEN("inv.P8", SLOT " is executed after slot %" PRIu64, entry->slot, node->executed);
+    }
+    node->executed = entry->slot;
+    if (group->replayed < entry->slot) {
+        BROKEN("inv.P9", SLOT " is executed and nobody has committed it", entry->slot);
+        return;
+    }
+    if (!is_chosen(judge, sight->group, entry)) {
+        BROKEN("inv.P6", SLOT " is executed with another value", entry->slot);
+    }
+    judge_state(judge, sight, sight->group, "inv.P6");
+}
+
+/* inv.P7: all that was chosen under lower ballots is committed and applied here. */
+static void see_ready(struct tn__log_judge *judge, const struct tn__sight *sight, uint32_t group,
+                      const struct tn_log_status *status)
+{
+    const struct tn__judged_group *judged = &judge->groups[group];
+    for (uint64_t s = judged->slots_count; s > 1; s--) {
+        const struct tn__judged_slot *slot = &judged->slots[s - 1];
+        if (slot->is_chosen && tn_log_ballot_compare(slot->chosen_under, status->ballot) < 0) {
+            if (s - 1 > status->committed || s - 1 > status->applied) {
+                BROKEN("inv.P7", "ready, with slot %" PRIu64 " chosen before and not applied",
+                       s - 1);
+            }
+            return;
+        }
+    }
+}
+
+static void see_status(struct tn__log_judge *judge, const struct tn__sight *sight, uint32_t group)
+{
+    struct tn__judged_node *node = &judge->groups[group].nodes[sight->process];
+    const struct tn_log_status status = tn__world_log_status(judge->world, sight->process, group);
+    if (tn_log_ballot_compare(status.promise, node->seen) < 0) {
+        BROKEN("inv.P2", "a promise went down");
+    }
+    node->seen = status.promise;
+    if (status.committed > 0) {
+        struct tn__judged_slot *slot = tn__judged_slot_at(judge, group, status.committed);
+        if (slot->checksum != 0 && slot->checksum != status.checksum) {
+            BROKEN("inv.P6", "the chain at slot %" PRIu64 " differs between nodes",
+                   status.committed);
+        }
+        slot->checksum = status.checksum;
+    }
+    const struct tn__judged_group *judged = &judge->groups[group];
+    if (judged->recorded_in != 0 && status.committed >= judged->recorded_in &&
+        (status.recorded == 0 || status.window_slots != judged->window_slots ||
+         status.mode != judged->mode)) {
+        BROKEN("G7", "group %u has not the window and the mode of its record", group);
+    }
+    uint64_t version = tn__world_leads(judge->world, sight->process, group);
+    if (version != 0 && version != judge->groups[group].leader_version) {
+        BROKEN("S1", "it leads as version %" PRIu64 ", and version %" PRIu64 " leads", version,
+               judge->groups[group].leader_version);
+    }
+    if (status.ready != 0 && !tn_log_ballot_equal(status.ballot, node->ready)) {
+        node->ready = status.ballot;
+        see_ready(judge, sight, group, &status);
+    }
+}
+
+static void see_event(struct tn__log_judge *judge, const struct tn__sight *sight)
+{
+    struct tn__judged_node *node = &judge->groups[sight->group].nodes[sight->process];
+    if (sight->word == TN_LOG_EVENT_FOUND) { /* G5: slot 1 is decided by the cluster log */
+        const struct tn_log_entry *first = &sight->event->entries[0];
+        struct tn__judged_slot *slot = tn__judged_slot_at(judge, sight->group, 1);
+        uint32_t version = judge->groups[sight->group].founded_by;
+        if (version == 0 || first->value.version != version) {
+            BROKEN("G5", "the members of version %u found a group of version %u",
+                   first->value.version, version);
+        }
+        slot->is_chosen = true;
+        slot->chosen = tn__log_value_digest(&first->value);
+        slot->chosen_under = first->ballot;
+    }
+    if (sight->word == TN_LOG_EVENT_TENURE &&
+        (sight->event->deadline == 0 || sight->event->token >= node->token)) {
+        node->token = sight->event->deadline == 0 ? node->token : sight->event->token;
+        node->deadline = sight->event->deadline;
+    }
+    if (sight->word == TN_LOG_EVENT_DISCARD) {
+        const struct tn__replica *replica = judge->world->processes[sight->process].replica;
+        node->has_left |= tn__replica_here(replica, sight->group)->part == TN_GROUP_DELETED;
+    }
+    if (sight->word == TN_LOG_EVENT_CHECKPOINT) { /* K2 */
+        uint64_t slot = sight->event->recovered->committed;
+        bool is_again = tn__world_is_witness(judge->world, sight->process); /* after a start */
+        if (slot < node->executed + (is_again ? 0 : 1)) {
+            BROKEN("K2", SLOT " is loaded after slot %" PRIu64, slot, node->executed);
+        }
+        node->executed = slot;
+        node->committed = slot > node->committed ? slot : node->committed;
+        judge_state(judge, sight, sight->group, "K1");
+    }
+}
+
+/* R6: the lease of a group is released while another member may still read by a read lease. */
+static void see_item(struct tn__log_judge *judge, const struct tn__sight *sight)
+{
+    const struct tn_message *item = sight->item;
+    for (uint32_t g = 0; g < judge->world->options.groups_count; g++) {
+        char name[TN_NAME_BYTES_MAX];
+        struct tn_log_reads reads;
+        const struct tn_log *log = judge->world->processes[sight->process].groups[g].log;
+        if (item->kind != TN_MESSAGE_RELEASE || log == NULL ||
+            tn__group_lease_name(g, name) != item->name_bytes ||
+            memcmp(name, item->name, item->name_bytes) != 0) {
+            continue;
+        }
+        tn_log_reads(log, sight->local, &reads);
+        if (reads.holders_until != 0) {
+            BROKEN("R6", "group %u is released with read leases out", g);
+        }
+    }
+}
+
+static void see_turn_ended(struct tn__log_judge *judge, const struct tn__sight *sight)
+{
+    for (uint32_t g = 0; g < judge->world->options.groups_count; g++) {
+        if (judge->world->processes[sight->process].groups[g].log != NULL) {
+            see_status(judge, sight, g);
+        }
+    }
+}
+
+static void (*const judged[TN_SIGHT_KINDS_END])(struct tn__log_judge *judge,
+                                                const struct tn__sight *sight) = {
+    [TN_SIGHT_RECOVERED] = see_recovered, [TN_SIGHT_ADMITTED] = see_admitted,
+    [TN_SIGHT_STARTED] = see_started,     [TN_SIGHT_HARMED] = see_harmed,
+    [TN_SIGHT_DURABLE] = see_durable,     [TN_SIGHT_SENT] = see_sent,
+    [TN_SIGHT_COMMIT] = see_commit,       [TN_SIGHT_EXECUTED] = see_executed,
+    [TN_SIGHT_ENDED] = tn__judge_ended,   [TN_SIGHT_EVENT] = see_event,
+    [TN_SIGHT_ITEM] = see_item,           [TN_SIGHT_TURN_ENDED] = see_turn_ended,
+};
+
+void tn__log_judge_see(void *context, const struct tn__sight *sight)
+{
+    struct tn__log_judge *judge = context;
+    /* What a process does that was started wrongly counts for no member. */
+    if (judged[sight->kind] != NULL && !tn__world_is_mistaken(judge->world, sight->process)) {
+        judged[sight->kind](judge, sight);
+    }
+}
+
+void tn__log_judge_readers(struct tn__log_judge *judge)
+{
+    struct tn__world *world = judge->world;
+    if (world->options.level < TN_FEATURE_CHECKPOINT_SLOTS || world->options.store != 0) {
+        return;
+    }
+    for (uint32_t i = 0; i < world->nodes_count * world->options.groups_count; i++) {
+        uint32_t process = i % world->nodes_count;
+        uint32_t g = i / world->nodes_count;
+        const struct tn__replica *replica = world->processes[process].replica;
+        bool is_open = replica != NULL && tn__replica_here(replica, g) != NULL &&
+                       tn__world_serves(world, process, g);
+        for (uint64_t slot = 1; is_open && slot <= judge->groups[g].replayed; slot++) {
+            enum tn__slot_effect effect = tn__replica_slot_effect(replica, g, slot);
+            bool was_skipped = judge->groups[g].slots[slot].told != TN__LOG_ANSWER_EXECUTED;
+            if (effect == (was_skipped ? TN_SLOT_EXECUTED : TN_SLOT_SKIPPED)) {
+                tn__world_object(world, process, "K4",
+                                 "a reader of group %u sees " SLOT " otherwise than its machine", g,
+                                 slot);
+                return;
+            }
+        }
+    }
+}
+
+/* ---- Life ------------------------------------------------------------------------------------ */
+
+struct tn__log_judge *tn__log_judge_new(struct tn__world *world)
+{
+    const struct tn__world_options *options = &world->options;
+    struct tn__log_judge *judge = calloc(1, sizeof(*judge));
+    tn_assert(judge != NULL);
+    judge->world = world;
+    judge->rosters_count = 1;
+    for (uint32_t i = 0; i < options->nodes_count && i < TN_WORLD_NODES_MAX; i++) {
+        judge->rosters[1][i] = (tn_node_id)(i + 1);
+    }
+    for (uint32_t g = 0; g < TN_WORLD_GROUPS_MAX; g++) {
+        bool by_options = options->changes == 0 || tn__world_decides_members(options, g);
+        judge->groups[g].window_slots = options->log.window_slots;
+        judge->groups[g].configurations_count = 1;
+        judge->groups[g].configurations[0] = (struct tn__judged_configuration){
+            .from = 1, .version = by_options ? 1 : 0, .voters = options->log.voters};
+    }
+    if (options->groups_count > 0) {
+        tn__world_observe(world, tn__log_judge_see, judge);
+    }
+    return judge;
+}
+
+void tn__log_judge_free(struct tn__log_judge *judge)
+{
+    if (judge == NULL) {
+        return;
+    }
+    for (uint32_t g = 0; g < TN_WORLD_GROUPS_MAX; g++) {
+        struct tn__judged_group *group = &judge->groups[g];
+        for (uint64_t s = 0; s < group->slots_count; s++) {
+            free(group->slots[s].tries);
+        }
+        free(group->slots);
+        free(group->clients);
+    }
+    free(judge->operations);
+    free(judge);
+}
+
+uint64_t tn__log_judge_committed(const struct tn__log_judge *judge, uint32_t group)
+{
+    return judge->groups[group].replayed;
+}

@@ -1,0 +1,137 @@
+/* The inside of the judge of logs, for its own files only.
+ *
+ *   log_judge.c          life, what is seen, acceptors and their disks
+ *   log_judge_replay.c   the committed log executed once more, and what clients were told
+ */
+#ifndef TN_SIM_LOG_JUDGE_INTERNAL_H
+#define TN_SIM_LOG_JUDGE_INTERNAL_H
+
+#include <inttypes.h>
+
+#include "sim/judges/log_judge.h"
+
+/* What was accepted in a slot under one ballot, and on whose disks it is. */
+struct tn__judged_try {
+    struct tn_log_ballot ballot;
+    uint64_t digest;
+    uint32_t
+        durable; /* a bit for each member id, from 1 on: a place may get another member (E12) */
+};
+
+/* What one node's disk holds of a slot. */
+struct tn__judged_copy {
+    struct tn_log_ballot ballot;
+    struct tn_log_ballot promised; /* learned: what the disk had promised before */
+    bool is_there;
+    bool is_learned;
+};
+
+struct tn__judged_slot {
+    struct tn__judged_try *tries;
+    uint32_t tries_count;
+    struct tn_log_ballot chosen_under; /* the first ballot of which that is known */
+    uint64_t chosen;                   /* digest */
+    uint64_t checksum;                 /* of the chain; 0: not known yet */
+    uint64_t digest;                   /* of the system state after it; 0: not known yet */
+    bool is_chosen;
+    bool registers; /* N4: a client */
+    bool is_issued; /* the client has got its id */
+    /* Replayed: */
+    uint64_t name;   /* of the command; 0: none */
+    uint64_t effect; /* the slot in which that name had its effect */
+    uint64_t answer;
+    uint32_t told;              /* enum tn__log_answer */
+    struct tn__registers state; /* after it */
+    struct tn__judged_copy copies[TN_WORLD_NODES_MAX];
+};
+
+/* N4's table, the plain way. */
+struct tn__judged_client {
+    uint64_t client;
+    uint64_t sequence; /* of its last request */
+    uint64_t slot;     /* of its last request, or of its registration */
+    uint64_t effect;
+    uint64_t answer;
+    bool is_chosen;
+    bool has_result;
+};
+
+struct tn__judged_node {
+    struct tn_log_ballot durable; /* the promise on its disk */
+    struct tn_log_ballot said;    /* the highest promise that left it */
+    struct tn_log_ballot seen;    /* its promise in memory */
+    struct tn_log_ballot ready;   /* the ballot under which it was ready last */
+    uint64_t committed;
+    uint64_t executed;
+    uint64_t token; /* of its tenure */
+    tn_time deadline;
+    bool has_left; /* it has begun to delete its part once (G10) */
+};
+
+/* G2: the voters of the slots from `from` on: a bit for each member id. */
+struct tn__judged_configuration {
+    uint64_t from;
+    uint32_t version;
+    uint32_t voters;
+};
+
+#define TN__JUDGED_CONFIGURATIONS_MAX 1024U
+#define TN__JUDGED_ROSTERS_MAX 1024U
+
+struct tn__judged_group {
+    struct tn__judged_slot *slots; /* by slot */
+    uint64_t slots_count;          /* the highest known, + 1 */
+    uint64_t replayed;
+    struct tn__registers state;
+    uint64_t leader_version; /* the highest leader record that any process has committed */
+    uint64_t leader_token;
+    struct tn__judged_client *clients;
+    uint32_t clients_count;
+    bool has_registered; /* a client has */
+    uint32_t level;      /* the highest feature level of an envelope */
+    struct tn__judged_configuration configurations[TN__JUDGED_CONFIGURATIONS_MAX];
+    uint32_t configurations_count;
+    uint32_t founded_by;   /* G5: by the members of this version; 0: not yet, or by the options */
+    uint32_t placed_in;    /* G8: the version of its first placement; 0: it has none */
+    uint64_t names;        /* of all members that it has had since, by tn__judged_name_bit() */
+    uint64_t recorded_in;  /* G7: the slot of the record; 0: there is none */
+    uint32_t window_slots; /* of the record, or else of the world's options */
+    uint32_t mode;         /* of the record */
+    struct tn__judged_node nodes[TN_WORLD_NODES_MAX];
+};
+
+struct tn__log_judge {
+    struct tn__world *world;
+    struct tn__judged_group groups[TN_WORLD_GROUPS_MAX];
+    struct tn__log_operation *operations; /* by name - 1 */
+    uint64_t operations_count;
+    tn_member_set harmed; /* disks that ever lied */
+    /* By version, if the cluster changes: whose the places are. */
+    tn_node_id rosters[TN__JUDGED_ROSTERS_MAX][TN_WORLD_NODES_MAX];
+    uint32_t rosters_count;
+};
+
+/* The process that is seen has broken a rule. */
+#define BROKEN(rule, ...) tn__world_object(judge->world, sight->process, rule, __VA_ARGS__)
+#define SLOT "slot %" PRIu64
+#define COMMAND "command %" PRIu64
+
+/* Names are single letters. A member's successor has its name, and takes over its groups. */
+static inline uint64_t tn__judged_name_bit(const char *name)
+{
+    return 1ULL << ((uint32_t)name[0] % 64);
+}
+
+struct tn__judged_slot *tn__judged_slot_at(struct tn__log_judge *judge, uint32_t group,
+                                           uint64_t slot);
+
+/* ---- log_judge_replay.c ---------------------------------------------------------------------- */
+
+/* The client of a process gets the outcome of a command. */
+void tn__judge_ended(struct tn__log_judge *judge, const struct tn__sight *sight);
+
+/* One of the entries that the process has committed. */
+void tn__judge_replay(struct tn__log_judge *judge, const struct tn__sight *sight,
+                      const struct tn_log_entry *entry);
+
+#endif

@@ -1,0 +1,449 @@
+/* The committed log, executed once more in the plainest way, and what clients were told. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/bytes.h"
+#include "check/growing_array.h"
+#include "check/linear.h"
+#include "sim/judges/log_judge_internal.h"
+
+/* ---- Replay ---------------------------------------------------------------------------------- */
+
+enum client_kind { CLIENT_REGISTERED, CLIENT_CHOSEN, CLIENT_WITH_RESULT };
+
+/* How many clients are of this kind. *idlest: the one of them that was idle the longest. */
+static uint32_t count_clients(const struct tn__judged_group *group, enum client_kind kind,
+                              struct tn__judged_client **idlest)
+{
+    uint32_t count = 0;
+    *idlest = NULL;
+    for (uint32_t i = 0; i < group->clients_count; i++) {
+        struct tn__judged_client *client = &group->clients[i];
+        if (kind == CLIENT_WITH_RESULT ? client->has_result
+                                       : client->is_chosen == (kind == CLIENT_CHOSEN)) {
+            *idlest = *idlest == NULL || client->slot < (*idlest)->slot ? client : *idlest;
+            count++;
+        }
+    }
+    return count;
+}
+
+static struct tn__judged_client *add_client(struct tn__judged_group *group,
+                                            struct tn__judged_client client)
+{
+    group->clients = tn__grown(group->clients, group->clients_count, sizeof(group->clients[0]));
+    group->clients[group->clients_count] = client;
+    return &group->clients[group->clients_count++];
+}
+
+/* N4: the registered client that was idle the longest makes room. */
+static void register_client(struct tn__judged_group *group, uint64_t number, uint32_t once_max)
+{
+    struct tn__judged_client *idlest;
+    if (count_clients(group, CLIENT_REGISTERED, &idlest) == once_max) {
+        *idlest = group->clients[--group->clients_count];
+    }
+    (void)add_client(group, (struct tn__judged_client){.client = number, .slot = number});
+    group->has_registered = true;
+}
+
+/* N4: the oldest results go, and at level 1 their clients and all that were idle longer. */
+static void bound_results(struct tn__judged_group *group, uint32_t bytes_max)
+{
+    struct tn__judged_client *idlest;
+    while (count_clients(group, CLIENT_WITH_RESULT, &idlest) * sizeof(idlest->answer) > bytes_max) {
+        if (group->level >= TN_FEATURE_DROPPED_RESULTS) {
+            idlest->has_result = false;
+        } else {
+            (void)count_clients(group, CLIENT_REGISTERED, &idlest);
+            *idlest = group->clients[--group->clients_count];
+        }
+    }
+}
+
+static void apply(struct tn__log_judge *judge, const struct tn__sight *sight,
+                  struct tn__judged_slot *slot, uint64_t number)
+{
+    struct tn__judged_group *group = &judge->groups[sight->group];
+    struct tn__log_operation *operation = &judge->operations[slot->name - 1];
+    slot->answer = tn__registers_execute(&group->state, &operation->command);
+    slot->effect = number;
+    if (operation->slot != 0) {
+        BROKEN("inv.P5", COMMAND " has its effect in slot %" PRIu64 " and in %" PRIu64, slot->name,
+               operation->slot, number);
+    }
+    operation->slot = number;
+}
+
+/* S2: false: it is for another leader. */
+static bool is_led(const struct tn__judged_group *group, struct tn__judged_slot *slot,
+                   const struct tn__log_envelope *envelope)
+{
+    bool is_led =
+        envelope->leader_version == 0 || envelope->leader_version == group->leader_version;
+    slot->told = is_led ? slot->told : TN__LOG_ANSWER_NOT_LEADER;
+    return is_led;
+}
+
+/* N4: an id has its effect once. */
+static void apply_once(struct tn__log_judge *judge, const struct tn__sight *sight,
+                       struct tn__judged_slot *slot, uint64_t number,
+                       const struct tn__log_envelope *envelope)
+{
+    struct tn__judged_group *group = &judge->groups[sight->group];
+    const struct tn__world_options *options = &judge->world->options;
+    struct tn__judged_client *idlest;
+    struct tn__judged_client *known = NULL;
+    for (uint32_t i = 0; i < group->clients_count && known == NULL; i++) {
+        known = group->clients[i].client == envelope->client ? &group->clients[i] : NULL;
+    }
+    bool is_first = known == NULL && envelope->sequence == 1 && !group->has_registered &&
+                    group->level >= TN_FEATURE_CHOSEN_IDS;
+    if (is_first && count_clients(group, CLIENT_CHOSEN, &idlest) == options->once_max) {
+        slot->told = TN__LOG_ANSWER_FULL;
+    } else if (known == NULL ? !is_first : envelope->sequence < known->sequence) {
+        slot->told = TN__LOG_ANSWER_EVICTED;
+    } else if (known != NULL && envelope->sequence == known->sequence) {
+        slot->told = known->has_result ? TN__LOG_ANSWER_REPEATED : TN__LOG_ANSWER_NO_RESULT;
+        slot->answer = known->answer;
+        slot->effect = known->effect;
+    } else if (is_led(group, slot, envelope)) {
+        apply(judge, sight, slot, number);
+        if (known == NULL) {
+            known = add_client(
+                group, (struct tn__judged_client){.client = envelope->client, .is_chosen = true});
+        }
+        known->sequence = envelope->sequence;
+        known->slot = number;
+        known->effect = number;
+        known->answer = slot->answer;
+        known->has_result = true;
+        bound_results(group, options->once_bytes_max);
+    }
+}
+
+/* inv.P5: a client has proposed these bytes, and was not told that they are not chosen. */
+static bool was_proposed(struct tn__log_judge *judge, const struct tn__sight *sight,
+                         uint64_t number, const struct tn__log_command *command)
+{
+    if (command->name == 0 || command->name > judge->operations_count) {
+        BROKEN("inv.P5", SLOT " holds what nobody proposed", number);
+        return false;
+    }
+    const struct tn__log_operation *operation = &judge->operations[command->name - 1];
+    if (operation->group != sight->group || operation->kind != TN_LOG_OPERATION_COMMAND ||
+        memcmp(&operation->command, command, sizeof(*command)) != 0) {
+        BROKEN("inv.P5", SLOT " is not what client command %" PRIu64 " said", number,
+               command->name);
+        return false;
+    }
+    if (operation->outcome == TN_LOG_OUTCOME_NOT_CHOSEN) {
+        BROKEN("N4", SLOT " holds command %" PRIu64 ", which was called not chosen", number,
+               command->name);
+    }
+    return true;
+}
+
+/* G8 (placement_list.h has the layout). */
+static void note_placement(struct tn__log_judge *judge, const uint8_t *bytes,
+                           const struct tn__roster *roster)
+{
+    struct tn__judged_group *group = &judge->groups[tn__get_u32(bytes + 4)];
+    tn_member_set members = tn__get_u32(bytes + 8);
+    bool founds = (bytes[20] & 1U) != 0;
+    if (founds && group->founded_by != 0) {
+        return;
+    }
+    if (!founds && group->placed_in == 0) { /* also those that have left the cluster just now */
+        for (uint32_t i = 0; i < judge->world->nodes_count; i++) {
+            const struct tn__world_process *process = &judge->world->processes[i];
+            group->names |= tn__judged_name_bit(process->roster.names[i]);
+        }
+    }
+    group->founded_by = founds ? roster->version : group->founded_by;
+    group->placed_in = group->placed_in == 0 ? roster->version : group->placed_in;
+    for (; members != 0; members &= members - 1) {
+        group->names |= tn__judged_name_bit(roster->names[__builtin_ctz(members)]);
+    }
+}
+
+/* The cluster log: a roster counts if it has the next version, and the first founding of a group by
+ * the newest roster (G5; membership.h has the layout). */
+static void note_members(struct tn__log_judge *judge, const uint8_t *bytes, uint32_t count)
+{
+    struct tn__roster roster;
+    uint32_t head = tn__get_u32(bytes) == 0xfffe0000U ? TN_PLACEMENT_VALUE_BYTES : 0;
+    bool founds =
+        head == 0 && tn__get_u16(bytes) == 0 && tn__get_u32(bytes + 4) == judge->rosters_count;
+    uint32_t keys_end = 16 + 4U * tn__get_u16(bytes + 2);
+    for (uint32_t at = 16; founds && at < count && at < keys_end; at += 4) {
+        struct tn__judged_group *group = &judge->groups[tn__get_u32(bytes + at)];
+        group->founded_by = group->founded_by == 0 ? judge->rosters_count : group->founded_by;
+    }
+    if (tn__roster_read(bytes + head, count - head, &roster) != 0 &&
+        roster.version == judge->rosters_count + 1) {
+        tn_assert(++judge->rosters_count < TN__JUDGED_ROSTERS_MAX);
+        memcpy(judge->rosters[roster.version], roster.ids, sizeof(judge->rosters[0]));
+        if (head != 0) {
+            note_placement(judge, bytes, &roster);
+        }
+    }
+}
+
+/* G2: the next version governs from one window later on. One that was proposed beside it counts for
+ * nothing. */
+static void reconfigure(struct tn__log_judge *judge, struct tn__judged_group *group,
+                        uint64_t number, const struct tn_log_value *value)
+{
+    struct tn__judged_configuration *last = &group->configurations[group->configurations_count - 1];
+    if (group->recorded_in == 0 && value->window_slots != 0 && value->mode != 0 &&
+        (value->version == 0 || last->version == 0)) { /* G7 */
+        group->recorded_in = number;
+        group->window_slots = value->window_slots;
+        group->mode = value->mode;
+        group->level =
+            TN_FEATURE_GROUP_SETTINGS > group->level ? TN_FEATURE_GROUP_SETTINGS : group->level;
+    }
+    if (value->version > last->version && number >= last->from) {
+        uint32_t voters = 0; /* a bit for each member id */
+        for (uint32_t i = 0; i < TN_WORLD_NODES_MAX; i++) {
+            bool changes = judge->world->options.changes != 0;
+            uint32_t id = changes ? judge->rosters[value->version][i] : i + 1;
+            voters |= (value->voters >> i & 1U) != 0 ? 1U << (id - 1) : 0;
+        }
+        tn_assert(group->configurations_count < TN__JUDGED_CONFIGURATIONS_MAX);
+        group->configurations[group->configurations_count++] = (struct tn__judged_configuration){
+            .from = number + (last->version == 0 ? 1 : group->window_slots),
+            .version = value->version,
+            .voters = voters};
+    }
+}
+
+void tn__judge_replay(struct tn__log_judge *judge, const struct tn__sight *sight,
+                      const struct tn_log_entry *entry)
+{
+    struct tn__judged_group *group = &judge->groups[sight->group];
+    const struct tn_log_value *value = &entry->value;
+    uint64_t number = entry->slot;
+    if (number != group->replayed + 1) {
+        return; /* replayed already; a gap is inv.P8's */
+    }
+    group->replayed = number;
+    struct tn__judged_slot *slot = tn__judged_slot_at(judge, sight->group, number);
+    struct tn__log_envelope envelope;
+    struct tn__log_command command;
+    if (value->kind == TN_LOG_VALUE_PAYLOAD) {
+        const uint8_t *bytes = tn__payload_bytes(value->handle);
+        uint32_t lead = tn__log_envelope_read(&envelope, bytes, value->bytes);
+        group->level = lead > 0 && envelope.level > group->level ? envelope.level : group->level;
+        if (tn__world_decides_members(&judge->world->options, sight->group)) {
+            note_members(judge, bytes + lead, value->bytes - lead);
+        } else if (lead > 0 && envelope.machine == TN_MACHINE_SYSTEM) {
+            slot->registers = true;
+            register_client(group, number, judge->world->options.once_max);
+        } else if (lead > 0 && envelope.machine == TN_MACHINE_MASTER) {
+            uint64_t token = tn__get_u64(bytes + lead);
+            group->leader_version = token > group->leader_token ? number : group->leader_version;
+            group->leader_token = token > group->leader_token ? token : group->leader_token;
+        } else if (lead > 0 && judge->world->options.store != 0) {
+            /* A command of the store: service_judge.h. */
+        } else if (lead == 0 ||
+                   !tn__log_command_read(&command, bytes + lead, value->bytes - lead)) {
+            BROKEN("inv.P5", SLOT " holds no command", number);
+        } else if (was_proposed(judge, sight, number, &command)) {
+            slot->name = command.name;
+            if (envelope.client != 0) {
+                apply_once(judge, sight, slot, number, &envelope);
+            } else if (is_led(group, slot, &envelope)) {
+                apply(judge, sight, slot, number);
+            }
+            judge->operations[slot->name - 1].is_refused |= slot->told == TN__LOG_ANSWER_EVICTED ||
+                                                            slot->told == TN__LOG_ANSWER_FULL ||
+                                                            slot->told == TN__LOG_ANSWER_NOT_LEADER;
+        }
+    } else if (value->kind == TN_LOG_VALUE_CONFIGURATION) {
+        reconfigure(judge, group, number, value);
+    }
+    slot->state = group->state;
+}
+
+/* ---- What clients say ------------------------------------------------------------------------ */
+
+uint64_t tn__log_judge_called(struct tn__log_judge *judge,
+                              const struct tn__log_operation *operation)
+{
+    judge->operations =
+        tn__grown(judge->operations, judge->operations_count, sizeof(judge->operations[0]));
+    uint64_t name = ++judge->operations_count;
+    struct tn__log_operation *kept = &judge->operations[name - 1];
+    *kept = *operation;
+    kept->command.name = name;
+    kept->called = judge->world->now;
+    kept->returned = TN_TIME_NEVER;
+    kept->slot = 0;
+    kept->outcome = TN_LOG_OUTCOME_OPEN;
+    judge->world->counts.calls = name;
+    return name;
+}
+
+struct tn__log_operation *tn__log_judge_operation(const struct tn__log_judge *judge, uint64_t name)
+{
+    tn_assert(name >= 1 && name <= judge->operations_count);
+    return &judge->operations[name - 1];
+}
+
+static void see_done(struct tn__log_judge *judge, const struct tn__sight *sight,
+                     struct tn__log_operation *operation)
+{
+    const struct tn_proposal_result *outcome = sight->outcome;
+    const struct tn__judged_group *group = &judge->groups[operation->group];
+    uint64_t name = sight->word;
+    if (outcome->slot > group->replayed || group->slots[outcome->slot].name != name) {
+        BROKEN("N4", COMMAND " was told slot %" PRIu64 ", where it is not", name, outcome->slot);
+        return;
+    }
+    const struct tn__judged_slot *slot = &group->slots[outcome->slot];
+    uint64_t result = outcome->bytes_count == 8 ? tn__get_u64(outcome->bytes) : 0;
+    uint32_t told = outcome->repeated == 1   ? TN__LOG_ANSWER_REPEATED
+                    : outcome->repeated == 2 ? TN__LOG_ANSWER_NO_RESULT
+                                             : TN__LOG_ANSWER_EXECUTED;
+    bool may_be_lost = judge->world->options.covers != 0 && slot->told == TN__LOG_ANSWER_REPEATED;
+    bool is_lost = may_be_lost && told == TN__LOG_ANSWER_NO_RESULT; /* covered() allows that */
+    if ((slot->told != told && !is_lost) ||
+        result != (told == TN__LOG_ANSWER_NO_RESULT ? 0 : slot->answer)) {
+        BROKEN("N4", COMMAND " was told another result than slot %" PRIu64 " has", name,
+               outcome->slot);
+        return;
+    }
+    if (!slot->is_chosen) {
+        BROKEN("inv.P4", SLOT " was acknowledged and is on no majority's disks", outcome->slot);
+    }
+    if (operation->outcome == TN_LOG_OUTCOME_OPEN) { /* else an earlier try has ended */
+        operation->result = slot->answer;
+        operation->slot = slot->effect;
+        operation->returned = judge->world->now;
+        operation->outcome = TN_LOG_OUTCOME_DONE;
+    }
+}
+
+/* N4: the id is the slot of a registration, and no other client has it. */
+static void see_registered(struct tn__log_judge *judge, const struct tn__sight *sight,
+                           struct tn__log_operation *operation)
+{
+    const struct tn__judged_group *group = &judge->groups[operation->group];
+    uint64_t client = sight->outcome->slot;
+    bool has_id = sight->outcome->error == TN_OK;
+    operation->outcome = has_id ? TN_LOG_OUTCOME_DONE : TN_LOG_OUTCOME_NOT_CHOSEN;
+    if (has_id && (client > group->replayed || !group->slots[client].registers ||
+                   group->slots[client].is_issued)) {
+        BROKEN("N4", "a client got the id %" PRIu64 ", which is not its own", client);
+    } else if (has_id) {
+        group->slots[client].is_issued = true;
+    }
+}
+
+void tn__judge_ended(struct tn__log_judge *judge, const struct tn__sight *sight)
+{
+    int error = sight->outcome->error;
+    bool is_refused =
+        error == TN_ERROR_EVICTED || error == TN_ERROR_FULL || error == TN_ERROR_NOT_LEADER;
+    struct tn__log_operation *operation = tn__log_judge_operation(judge, sight->word);
+    if (error == TN_ERROR_UNKNOWN) {
+        return; /* the outcome stays open */
+    }
+    if (operation->kind == TN_LOG_OPERATION_REGISTER) {
+        see_registered(judge, sight, operation);
+    } else if (error == TN_OK) {
+        see_done(judge, sight, operation);
+    } else if (is_refused || operation->once_client == 0) { /* else another try may be under way */
+        if (is_refused && !operation->is_refused) {
+            BROKEN("N4", COMMAND " was refused by no slot", sight->word);
+        }
+        if (error != TN_ERROR_EVICTED && operation->slot != 0) {
+            BROKEN(is_refused ? "S2" : "N4", COMMAND " is refused and stands in slot %" PRIu64,
+                   sight->word, operation->slot);
+        }
+        if (operation->outcome == TN_LOG_OUTCOME_OPEN) {
+            operation->outcome = is_refused ? TN_LOG_OUTCOME_REFUSED : TN_LOG_OUTCOME_NOT_CHOSEN;
+        }
+    }
+}
+
+void tn__log_judge_read(struct tn__log_judge *judge, uint32_t process, uint64_t name,
+                        uint64_t value, uint64_t number)
+{
+    struct tn__log_operation *operation = tn__log_judge_operation(judge, name);
+    struct tn__judged_group *group = &judge->groups[operation->group];
+    operation->result = value;
+    operation->slot = number;
+    const struct tn__registers nothing = {0};
+    const struct tn__registers *state =
+        number == 0 || number > group->replayed ? &nothing : &group->slots[number].state;
+    if (number > group->replayed || state->values[operation->command.key] != value) {
+        tn__world_object(judge->world, process, "Reads 3",
+                         "a read at slot %" PRIu64 " shows another value than the log", number);
+    }
+    operation->returned = judge->world->now;
+    operation->outcome = TN_LOG_OUTCOME_DONE;
+}
+
+/* After the run no process is to blame alone. */
+#define OBJECT(rule, ...) tn__world_object(judge->world, TN_WORLD_NONE, rule, __VA_ARGS__)
+
+/* ---- After the run --------------------------------------------------------------------------- */
+
+#define SEARCH_BUDGET 200000U
+
+/* The operations of a group, as check/linear.h wants them; returns how many. Each sum of a counter
+ * counts as a value that was put there. */
+static size_t history_of(const struct tn__log_judge *judge, uint32_t group,
+                         struct tn__linear_operation *history)
+{
+    size_t count = 0;
+    for (uint64_t i = 0; i < judge->operations_count; i++) {
+        const struct tn__log_operation *operation = &judge->operations[i];
+        const struct tn__log_command *command = &operation->command;
+        bool is_read = operation->kind == TN_LOG_OPERATION_READ;
+        bool done = operation->outcome == TN_LOG_OUTCOME_DONE;
+        if (operation->group != group || operation->kind == TN_LOG_OPERATION_STALE ||
+            operation->kind == TN_LOG_OPERATION_REGISTER ||
+            (!done && (is_read || operation->slot == 0))) {
+            continue; /* what never took effect says nothing */
+        }
+        history[count++] = (struct tn__linear_operation){
+            .called = operation->called,
+            .returned = done ? operation->returned : TN_LINEAR_NEVER,
+            .index = operation->slot,
+            .argument = command->argument,
+            .expected = command->expected,
+            .result = operation->result,
+            .key = command->key + (command->kind == TN_LOG_COMMAND_ADD ? TN_REGISTERS : 0),
+            .kind = is_read                                ? TN_LINEAR_READ
+                    : command->kind == TN_LOG_COMMAND_SWAP ? TN_LINEAR_SWAP
+                                                           : TN_LINEAR_PUT,
+        };
+    }
+    return count;
+}
+
+void tn__log_judge_histories(struct tn__log_judge *judge)
+{
+    if (judge->operations_count == 0) {
+        return;
+    }
+    struct tn__linear_operation *history =
+        calloc((size_t)judge->operations_count, sizeof(history[0]));
+    tn_assert(history != NULL);
+    for (uint32_t g = 0; g < judge->world->options.groups_count; g++) {
+        struct tn__linear_report report;
+        size_t count = history_of(judge, g, history);
+        if (tn__linear_witness(history, count, &report) == TN_LINEAR_NO) {
+            OBJECT("Reads 3", "group %u: %s", g, report.why);
+        }
+        if (tn__linear_search(history, count, SEARCH_BUDGET, &report) == TN_LINEAR_NO) {
+            OBJECT("linear", "group %u: %s", g, report.why);
+        }
+    }
+    free(history);
+}

@@ -1,0 +1,116 @@
+/* Checks the simulated etcd server. This checker (the *judge*) observes all client requests and
+ * responses, and each command that a store executes.
+ *
+ * The committed log is the reference. When a slot is first executed, the judge replays it on a
+ * model (check/kv_model.h), which gives the next *state*. Each call has a window of states. The
+ * window opens when the client sends the request, with the state of the most advanced member. It
+ * closes when the response is sent, with the state of the serving member. The response must match a
+ * state in this window, so checking linearizability needs no search. All times are read from the
+ * simulator's global clock, not from a member's clock.
+ *
+ * A cluster is *steady* when it has no faults and has had a stable leader for one election timeout.
+ *
+ *   store     each member gets the model's result from each command; its hashes are those of
+ *             the others, and its backups have the model's keys
+ *   linear    a response matches a state in the call's window; a serializable read may be as stale
+ *             as the member's store
+ *   once      a command is executed at most as often as it was sent, and never if it was refused
+ *   lease.P1  no lease expires before its TTL has passed since its grant or an acknowledged renewal
+ *   lease.P2  no renewal is acknowledged that was sent after the lease's end was committed
+ *   lease.P3  in a steady cluster a lease expires soon after its TTL
+ *   lease.P4  time in which no member leads does not count towards a TTL
+ *   watch     the rules of check/watch_judge.h; a compaction cancels a watcher only if it may have
+ *             removed events that the watcher has not received
+ *   holder    Lock and Campaign succeed only for the oldest key under the lock's name. A member
+ *             deletes the key of a call that its client has abandoned, but never the key of a call
+ *             that has succeeded
+ *   rights    a state in the call's window justifies each success and each denial
+ *   silent    a member without a leader or without progress fails its calls in time; in a steady
+ *             cluster each client gets its response
+ *   cluster   a member keeps its id; a Status response matches the member's actual state;
+ *             MoveLeader succeeds only once the target leads
+ *   opened    a member serves no state older than it had before its restart, or than the cluster
+ *             had when the member was added */
+#ifndef TN_SIM_SERVICE_JUDGE_H
+#define TN_SIM_SERVICE_JUDGE_H
+
+#include "sim/world/world_service.h"
+
+/* What the invariant checker assumes about the clients. Keys and lock names start with a letter
+ * from 'a' to TN_GUARDED_LETTER. In addition to "root", one user logs in, and it has one role. That
+ * role's permission for the *guarded* keys, which start with TN_GUARDED_LETTER, is granted and
+ * revoked at random. The role may always use all other keys. A password is one character. */
+#define TN_SIM_ROOT_PASSWORD "r"
+#define TN_GUARDED_LETTER 's'
+#define TN_SIM_USER "user"
+
+/* Coverage counters. Each of these events must occur in a long series of seeds, or the series has
+ * not tested it. */
+#define TN_SERVED_TABLE(X)                                                                         \
+    X(WRITE, "a write is answered")                                                                \
+    X(READ, "a read is answered")                                                                  \
+    X(LONG_WRITE, "the answer of a write comes in parts")                                          \
+    X(LONG_READ, "a range comes in parts")                                                         \
+    X(NO_LEADER, "a call ends with \"no leader\"")                                                 \
+    X(TIMEOUT, "a call ends with \"timed out\"")                                                   \
+    X(NO_SPACE, "a call ends with \"space exceeded\"")                                             \
+    X(ABANDONED, "a client leaves a call")                                                         \
+    X(RENEWAL, "a renewal is acknowledged")                                                        \
+    X(EXPIRY, "a lease expires")                                                                   \
+    X(TIMELY, "a lease expires in a steady cluster")                                               \
+    X(OUTLIVED, "the same, after a restart or a change of leader")                                 \
+    X(EVENT, "a watcher gets an event")                                                            \
+    X(FRAGMENT, "a watcher gets a fragment")                                                       \
+    X(PROGRESS, "a watcher is told its progress")                                                  \
+    X(RESUMED, "a watcher begins at a revision")                                                   \
+    X(COMPACTED, "a compaction cancels a watcher")                                                 \
+    X(SENT_AWAY, "a member that can't serve ends a watch")                                         \
+    X(HELD, "a Lock or Campaign is answered")                                                      \
+    X(WITHDRAWN, "a member deletes the key of an abandoned one")                                   \
+    X(OBSERVED, "an observer is told of a leader")                                                 \
+    X(LOGIN, "a client logs in")                                                                   \
+    X(DENIED, "a client is denied")                                                                \
+    X(MEMBERS, "a client gets the list of members")                                                \
+    X(STATUS, "a client gets a member's status")                                                   \
+    X(MOVED, "a client moves the leader")                                                          \
+    X(BACKUP, "a client gets a whole backup")                                                      \
+    X(RISEN, "the store's feature level rises")
+
+enum tn__served {
+#define TN_SERVED_ENUM(name, sentence) TN_SERVED_##name,
+    TN_SERVED_TABLE(TN_SERVED_ENUM)
+#undef TN_SERVED_ENUM
+        TN_SERVED_COUNT,
+};
+
+extern const char *const tn__served_words[TN_SERVED_COUNT];
+
+struct tn__service_judge; /* Opaque. */
+
+/* Create the invariant checker before the simulation starts. The checker does nothing in a
+ * simulation without a key-value store. `command_ns` is a generous upper bound on the latency of a
+ * command without faults. */
+struct tn__service_judge *tn__service_judge_new(struct tn__world *world, tn_time command_ns);
+void tn__service_judge_free(struct tn__service_judge *judge);
+
+/* Tell the invariant checker which faults to expect. If `is_calm` is true, the only further faults
+ * are restarts and leader transfers, one at a time. Soon after each of them, the checker requires
+ * timely responses again. If `is_calm` is false, any fault may occur. */
+void tn__service_judge_calm(struct tn__service_judge *judge, bool is_calm);
+
+/* Call this before a leadership transfer. For one election timeout plus the latency of one command,
+ * the judge then does not require timely responses. */
+void tn__service_judge_unsettle(struct tn__service_judge *judge);
+
+/* Whether the cluster is steady (no faults, a stable leader) and no client waits for a response
+ * that is due. */
+bool tn__service_judge_is_settled(struct tn__service_judge *judge);
+
+/* Whether a live lease has a TTL of at most `ttl_max` seconds. */
+bool tn__service_judge_has_lease(const struct tn__service_judge *judge, int64_t ttl_max);
+
+/* Check that each store has the model's keys and leases. Call this when all members have executed
+ * the whole log. */
+void tn__service_judge_stores(struct tn__service_judge *judge);
+
+#endif

@@ -1,0 +1,340 @@
+/* Internals of the invariant checker (the *judge*) of the simulated etcd server. It compares the
+ * server with a reference model of the key-value store. Only these files use this header:
+ *
+ *   service_judge.c          lifecycle, calls, and how long they wait
+ *   service_judge_log.c      the reference model's states; writes and reads
+ *   service_judge_leases.c   leases
+ *   service_judge_watch.c    watchers
+ *   service_judge_locks.c    locks and elections
+ *   service_judge_rights.c   logins and permissions
+ *   service_judge_cluster.c  members, status, hashes and backups */
+#ifndef TN_SIM_SERVICE_JUDGE_INTERNAL_H
+#define TN_SIM_SERVICE_JUDGE_INTERNAL_H
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/numbers.h"
+#include "check/growing_array.h"
+#include "check/kv_model.h"
+#include "sim/judges/service_judge.h"
+
+/* The state of the judge's reference model of the store after one command. A state is identified by
+ * its index in judge->states; state 0 is the empty store. */
+struct tn__judged_state {
+    uint64_t slot;
+    int64_t revision;
+    int64_t compacted;
+    uint32_t level;
+    uint32_t passwords; /* how often the test user's password has been set */
+    /* The number of events so far that invalidate tokens: setting the test user's password, and
+     * enabling authentication. */
+    uint32_t logins;
+    uint8_t password;
+    bool has_auth;
+    bool is_granted; /* the test user may access the guarded keys, which need an extra permission */
+    /* True once the checker has matched a client's response with `result`, the result of the
+     * command that produced this state. Each command may justify only one response. */
+    bool is_claimed;
+    /* Hash of the command, without the prefix that identifies its client; 0: no client sent it. */
+    uint64_t digest;
+    struct tn__span result;
+};
+
+/* The credentials of a call. */
+struct tn__judged_login {
+    struct tn__span token; /* the auth token; empty: the call is anonymous */
+    bool is_root;
+    /* The version of the user's password that the login used (tn__judged_state.passwords). A later
+     * password change invalidates the token. */
+    uint32_t passwords;
+    /* The value of tn__judged_state.logins when the login began. That counter rises with each event
+     * that invalidates tokens, so the error "invalid token" is correct only if it has risen
+     * since. */
+    uint32_t logins;
+};
+
+/* The permission that a request needs while authentication is enabled. */
+enum tn__judged_need {
+    TN_NEED_NOTHING = 0,
+    TN_NEED_USER,
+    /* Stands for TN_NEED_GUARDED if the request's key starts with TN_GUARDED_LETTER, and for
+     * TN_NEED_USER otherwise. Only the table of RPC methods uses this value. */
+    TN_NEED_KEY,
+    /* A logged-in user who also has the permission for keys that start with TN_GUARDED_LETTER. The
+     * simulation grants and revokes that permission at random. */
+    TN_NEED_GUARDED,
+    TN_NEED_ROOT,
+};
+
+/* A request that a client has sent on a Watch or LeaseKeepAlive stream. */
+struct tn__judged_request {
+    const struct tn__world_parcel *parcel;
+    uint32_t from;           /* index of the newest model state when the request was sent */
+    uint32_t cancels_before; /* for a watch: the number of earlier cancel requests on the stream */
+};
+
+struct tn__judged_call {
+    const struct tn__world_stream *stream;
+    const struct tn__judged_method *method;
+    struct tn__judged_login login;
+    enum tn__judged_need need;
+    const void *request; /* the first request message; NULL: none */
+    tn_time sent_at;
+    uint32_t from; /* index of the oldest model state that the response may reflect */
+    /* Index of the model state that the serving member had reached when it wrote the response. */
+    uint32_t to;
+    /* Hash of the log command that the request becomes; 0: the request is not itself a command. */
+    uint64_t digest;
+    bool is_refused; /* the call was refused, so its command must never be executed */
+
+    struct tn__judged_request *requests; /* on a stream: the requests that get one response each */
+    uint32_t requests_count;
+    /* Responses received so far. On a stream, only responses to `requests` count. */
+    uint32_t answers_count;
+    struct tn__judged_watcher *watchers; /* the watchers created on this Watch stream */
+    uint32_t watchers_count;
+    int64_t *cancelled; /* watch ids in the client's cancel requests */
+    uint32_t cancelled_count;
+    bool wants_progress; /* the client's watch progress request has no response yet */
+    bool has_wanted_progress;
+    struct tn__buffer parts; /* the bytes of a RangeStream or Snapshot response received so far */
+    int64_t observed;        /* for an election's Observe call: the last response's revision */
+
+    /* How long the call has waited since its last response, while the member was running. */
+    tn_time waited;
+    /* How long a response has been due. Only time in which the cluster is fault-free and has a
+     * stable leader counts. */
+    tn_time owed;
+};
+
+struct tn__judged_method {
+    const char *name;
+    enum tn__judged_need need;
+    /* Checks a response message, or the error that ends the call. NULL: there is nothing to
+     * check. */
+    void (*answered)(struct tn__service_judge *judge, struct tn__judged_call *call,
+                     const struct tn__world_parcel *parcel);
+    /* Returns whether a member that has applied the whole log must send a response on this call. If
+     * this function pointer is NULL, a response is always due. */
+    bool (*owes)(struct tn__service_judge *judge, struct tn__judged_call *call);
+};
+
+/* One grant of a lease. */
+struct tn__judged_lease {
+    int64_t id;
+    int64_t ttl;
+    uint32_t granted; /* index of the model state in which the lease was granted */
+    uint32_t ended;   /* index of the model state in which the lease ended; 0: it is live */
+    bool has_expired; /* the lease ended by expiry, not by revocation */
+    /* The later of two times: when the grant was committed, and when the latest acknowledged
+     * renewal was sent. The lease must last for its TTL from this time. */
+    tn_time promised_at;
+    tn_time touched_at; /* when the latest grant or renewal reached a member */
+    /* An upper bound on when the members learned that this lease's grant is committed. It starts as
+     * the commit time plus one heartbeat interval, and rises if a member learns of the commit
+     * later. Each member counts the TTL from when it learns, and a new leader may adopt that
+     * count. */
+    tn_time learned_by;
+    /* The number of renewals without a response. They may still take effect until the cluster is
+     * steady (no faults, a stable leader). */
+    int32_t unanswered;
+    /* Time without a leader does not count towards a TTL. This is an upper bound on the time that
+     * the lease has gained in that way since `touched_at`. */
+    tn_time credit_max;
+};
+
+/* A period without a leader. The checker polls for a leader periodically. `from` and `to` are the
+ * times of the first and the last poll that found no leader. */
+struct tn__judged_outage {
+    tn_time from;
+    tn_time to;
+};
+
+/* The key that a Lock or Campaign call has created. `revision` is the key's create_revision. */
+struct tn__judged_bid {
+    int64_t revision;
+    /* Which event this record describes. True: the call succeeded, so its client holds the lock.
+     * False: a member deleted the key because the client had abandoned the call. One key must not
+     * have both events. */
+    bool is_held;
+};
+
+struct tn__judged_member {
+    uint64_t opens_at; /* the member must execute this log slot before it serves clients */
+    uint64_t executed; /* the member's last executed log slot at the judge's last check */
+    tn_time stuck;     /* how long the member has had committed slots without executing any */
+    tn_time led_at;    /* when the member last knew a leader, started, or resumed from a pause */
+    /* When the member's store was last reset by a restart or loaded from a checkpoint. */
+    tn_time replaced_at;
+    /* After a restart or a checkpoint load, the member catches up on the commands that were already
+     * committed at `replaced_at`. This is when it last executed such a command. Replaying a lease's
+     * grant can restart its TTL. */
+    tn_time replayed_at;
+};
+
+/* A growing array that maps small numbers to values. The value 0 means not known yet. */
+struct tn__judged_values {
+    uint64_t *at;
+    uint64_t count;
+};
+
+struct tn__service_judge {
+    struct tn__world *world;
+    struct tn__kv_model model; /* the reference store; never compacted, so it has all revisions */
+    struct tn__judged_state *states;
+    uint32_t last; /* index of the newest entry in `states` */
+    /* Indexed by log slot: when a member first knew that the slot is committed. */
+    tn_time *committed_at;
+    uint64_t slots_count;
+    struct tn__judged_call *calls; /* indexed by stream number */
+    uint64_t calls_count;
+    uint64_t first_open; /* all entries of `calls` before this index have ended */
+    struct tn__judged_lease *leases;
+    uint32_t leases_count;
+    struct tn__judged_outage *outages;
+    uint32_t outages_count;
+    struct tn__judged_login *logins;
+    uint32_t logins_count;
+    struct tn__judged_bid *bids;
+    uint32_t bids_count;
+    struct tn__judged_member members[TN_WORLD_NODES_MAX];
+    /* Indexed by member id: the last committed log slot when the member was added. */
+    uint64_t *joined_at;
+    uint32_t ids_count;
+    struct tn__judged_values numbers; /* maps tenure's member id to the member's id in etcd's API */
+    struct tn__judged_values leaders; /* maps a term to the member id of its leader */
+    struct tn__judged_values hashes;  /* maps a revision to its HashKV hash, plus 1 */
+    int64_t imported_at; /* the last revision at which an import of data has written keys */
+
+    tn_time command_ns;
+    tn_time calm_at; /* when fault injection stopped; TN_TIME_NEVER: it is on */
+    /* The time from which the judge requires timely responses; TN_TIME_NEVER: faults are on. */
+    tn_time steady_at;
+    uint32_t leader; /* index of the leader's simulated process at the judge's last check */
+    uint64_t leader_version;
+};
+
+/* Report that the member which serves `call` has violated a rule. */
+#define CALL_BREAKS(rule, format, ...)                                                             \
+    tn__world_object(judge->world, call->stream->options.process, rule,                            \
+                     "call %" PRIu64 ", %s: " format, call->stream->number, call->method->name,    \
+                     __VA_ARGS__)
+#define COUNT_SERVED(name) (judge->world->counts.served[TN_SERVED_##name]++)
+
+/* Add an element to a growing array. */
+#define APPEND(array, count, ...)                                                                  \
+    ((array) = tn__grown(array, count, sizeof((array)[0])), (array)[(count)++] = (__VA_ARGS__))
+
+/* Return the etcd ResponseHeader of the response in `parcel`. It is each response's first field. */
+static inline const struct tn__etcd_header *tn__judged_header(const struct tn__world_parcel *parcel)
+{
+    return *(struct tn__etcd_header *const *)parcel->message;
+}
+
+/* ---- service_judge.c ------------------------------------------------------------------------- */
+
+/* How much time passes on the simulator's global clock while the slowest allowed member clock
+ * advances by `span`. */
+tn_time tn__judged_real_span(const struct tn__service_judge *judge, tn_time span);
+tn_time tn__judged_election(const struct tn__service_judge *judge);
+
+/* ---- service_judge_log.c --------------------------------------------------------------------- */
+
+void tn__judge_stored(struct tn__service_judge *judge, const struct tn__sight *sight);
+/* The index of the model state after this log slot was executed. */
+uint32_t tn__judged_state_at(const struct tn__service_judge *judge, uint64_t slot);
+/* Store the hash of the request's log command in call->digest, so that the judge can find the
+ * command in the log. */
+void tn__judge_command(struct tn__service_judge *judge, struct tn__judged_call *call,
+                       enum tn__kv_command command);
+/* Whether the store had `revision` at some time during the call (model states call->from to
+ * call->to). Reports a linearizability violation if not. */
+bool tn__judge_revision(struct tn__service_judge *judge, const struct tn__judged_call *call,
+                        int64_t revision);
+/* The key-value pair of `key` at a revision. NULL: the key does not exist. */
+const struct tn__etcd_pair *tn__judged_pair(const struct tn__service_judge *judge, int64_t revision,
+                                            struct tn__span key);
+/* Whether the store has exactly the model's keys of this revision. */
+bool tn__judged_has_keys_of(struct tn__service_judge *judge, struct tn__kv *kv, int64_t revision);
+bool tn__judged_are_equal(struct tn__service_judge *judge, const struct tn__etcd_type *type,
+                          const void *one, const void *other);
+
+/* ---- Checks of the responses, by method ------------------------------------------------------ */
+
+typedef void tn__judge_answer(struct tn__service_judge *judge, struct tn__judged_call *call,
+                              const struct tn__world_parcel *parcel);
+typedef bool tn__judge_response_due(struct tn__service_judge *judge, struct tn__judged_call *call);
+
+tn__judge_answer tn__judge_change, tn__judge_range, tn__judge_range_part, tn__judge_txn;
+tn__judge_answer tn__judge_grant, tn__judge_renewal, tn__judge_time_to_live, tn__judge_lease_list;
+tn__judge_answer tn__judge_watch, tn__judge_login, tn__judge_auth_status;
+tn__judge_answer tn__judge_bid, tn__judge_unlock, tn__judge_proclaim, tn__judge_resign;
+tn__judge_answer tn__judge_leader, tn__judge_observation;
+tn__judge_answer tn__judge_members, tn__judge_move, tn__judge_status, tn__judge_health;
+tn__judge_answer tn__judge_hash, tn__judge_backup_piece;
+tn__judge_response_due tn__judge_owes_renewal, tn__judge_owes_watch, tn__judge_owes_bid;
+tn__judge_response_due tn__judge_owes_observation, tn__judge_owes_change, tn__judge_owes_health;
+
+/* ---- service_judge_cluster.c ----------------------------------------------------------------- */
+
+/* Check that `header` has the same member id as the serving member's earlier responses. Does
+ * nothing if `header` is NULL. */
+void tn__judge_member_id(struct tn__service_judge *judge, const struct tn__judged_call *call,
+                         const struct tn__etcd_header *header);
+/* Record the latest term in this process's applied log, and the leader of that term. */
+void tn__judge_leader_record(struct tn__service_judge *judge, uint32_t process);
+
+/* ---- service_judge_leases.c ------------------------------------------------------------------ */
+
+/* Record a lease that the most recently executed command has granted. */
+void tn__judge_lease_granted(struct tn__service_judge *judge, int64_t id, int64_t ttl);
+/* A member has just learned that the log slots `first` to `last` are committed. Update `learned_by`
+ * of each lease that was granted in these slots. The caller leaves out slots that the member
+ * recovered from its disk as committed, or that were committed before it joined. */
+void tn__judge_grants_learned(struct tn__service_judge *judge, uint64_t first, uint64_t last);
+void tn__judge_lease_ended(struct tn__service_judge *judge, int64_t id, bool has_expired);
+/* Record a lease renewal that a client sends. */
+void tn__judge_renewal_sent(struct tn__service_judge *judge, struct tn__judged_call *call,
+                            const struct tn__world_parcel *parcel);
+/* Set `touched_at` to the current time for each lease with an unanswered renewal on this open
+ * LeaseKeepAlive stream, because that renewal may still take effect. */
+void tn__judge_touches(struct tn__service_judge *judge, const struct tn__judged_call *call);
+/* Check that each lease has expired soon after the end of its TTL (lease.P3). Call this only while
+ * the cluster is fault-free and has a stable leader. */
+void tn__judge_late_leases(struct tn__service_judge *judge);
+/* A periodic check, `interval` after the last one, has found no leader or a new one. `version` is
+ * that leader's term, or 0. */
+void tn__judge_outage(struct tn__service_judge *judge, uint64_t version, tn_time interval);
+
+/* ---- service_judge_watch.c ------------------------------------------------------------------- */
+
+void tn__judge_watch_request(struct tn__service_judge *judge, struct tn__judged_call *call,
+                             const struct tn__world_parcel *parcel);
+void tn__judge_watchers_free(struct tn__judged_call *call);
+
+/* ---- service_judge_locks.c ------------------------------------------------------------------- */
+
+/* Record that a member has deleted the key of a Lock or Campaign call that its client abandoned. */
+void tn__judge_withdrawn(struct tn__service_judge *judge, const struct tn__etcd_pair *pair);
+
+/* ---- service_judge_rights.c ------------------------------------------------------------------ */
+
+/* Apply a successful command's changes of users and permissions to the newest state of the
+ * reference model, judge->states[judge->last]. */
+void tn__judge_rights_changed(struct tn__service_judge *judge, uint32_t command,
+                              const void *request);
+struct tn__judged_login tn__judged_login_of(const struct tn__service_judge *judge,
+                                            const char *token);
+enum tn__judged_need tn__judged_need_of(struct tn__span key);
+/* Check that the call's user had the permission `need` in at least one of the model's states `from`
+ * to `to`. */
+void tn__judge_allowed(struct tn__service_judge *judge, const struct tn__judged_call *call,
+                       enum tn__judged_need need, uint32_t from, uint32_t to);
+bool tn__judged_is_denial(enum tn__etcd_error error);
+/* Check that this authentication or permission error was justified at some time during the call
+ * (model states call->from to call->to). */
+void tn__judge_denied(struct tn__service_judge *judge, const struct tn__judged_call *call,
+                      enum tn__etcd_error error);
+
+#endif

@@ -1,0 +1,174 @@
+/* The invariant checker of the simulated etcd server: logins and permissions. The clients use only
+ * the few users and permissions that service_judge.h describes, so a few fields of struct
+ * tn__judged_state model them. */
+#include "base/assert.h"
+#include "sim/judges/service_judge_internal.h"
+
+static bool is_user(struct tn__span name)
+{
+    return tn__span_compare(name, tn__span_of(TN_SIM_USER)) == 0;
+}
+
+static void set_password(struct tn__judged_state *state, struct tn__span name, struct tn__span hash)
+{
+    if (is_user(name)) {
+        state->password = hash.count == 2 && hash.at[0] == TN_WORLD_HASH_MARK ? hash.at[1] : 0;
+        state->passwords++;
+        state->logins++;
+    }
+}
+
+void tn__judge_rights_changed(struct tn__service_judge *judge, uint32_t command,
+                              const void *request)
+{
+    struct tn__judged_state *state = &judge->states[judge->last];
+    const struct tn__etcd_user_add_request *added = request;
+    const struct tn__etcd_user_change_password_request *changed = request;
+    const struct tn__etcd_role_grant_permission_request *granted = request;
+    bool shows_password = (command == TN_KV_USER_ADD && added->password.count > 0) ||
+                          (command == TN_KV_USER_CHANGE_PASSWORD && changed->password.count > 0);
+    if (shows_password) {
+        tn__world_object(judge->world, TN_WORLD_NONE, "rights", "the log has a password");
+    } else if (command == TN_KV_AUTH_ENABLE || command == TN_KV_AUTH_DISABLE) {
+        state->has_auth = command == TN_KV_AUTH_ENABLE;
+        state->logins += state->has_auth;
+    } else if (command == TN_KV_USER_ADD) {
+        set_password(state, added->name, added->hashed_password);
+    } else if (command == TN_KV_USER_CHANGE_PASSWORD) {
+        set_password(state, changed->name, changed->hashed_password);
+    } else if (command == TN_KV_ROLE_GRANT_PERMISSION) {
+        state->is_granted |= tn__judged_need_of(granted->perm->key) == TN_NEED_GUARDED;
+    } else if (command == TN_KV_ROLE_REVOKE_PERMISSION) {
+        state->is_granted = false;
+    }
+}
+
+/* ---- Logins ---------------------------------------------------------------------------------- */
+
+struct tn__judged_login tn__judged_login_of(const struct tn__service_judge *judge,
+                                            const char *token)
+{
+    for (uint32_t i = 0; token != NULL && i < judge->logins_count; i++) {
+        if (tn__span_compare(judge->logins[i].token, tn__span_of(token)) == 0) {
+            return judge->logins[i];
+        }
+    }
+    tn_assert(token == NULL); /* clients have tokens only from logins */
+    return (struct tn__judged_login){0};
+}
+
+void tn__judge_login(struct tn__service_judge *judge, struct tn__judged_call *call,
+                     const struct tn__world_parcel *parcel)
+{
+    const struct tn__etcd_authenticate_request *request = call->request;
+    const struct tn__etcd_authenticate_response *response = parcel->message;
+    enum tn__etcd_error error = tn__world_parcel_error(parcel);
+    bool is_root = !is_user(request->name);
+    bool was_off = false;
+    bool was_wrong = judge->states[call->from].passwords != judge->states[call->to].passwords;
+    /* The loop visits the model states that existed during the call. A state accepts the login if
+     * authentication is enabled and the password is right. This is the password version
+     * (state->passwords) of the last accepting state; 0: no state accepts the login. */
+    uint32_t passwords = 0;
+    for (uint32_t i = call->from; i <= call->to; i++) {
+        const struct tn__judged_state *state = &judge->states[i];
+        bool is_right = request->password.at[0] ==
+                        (is_root ? (uint8_t)TN_SIM_ROOT_PASSWORD[0] : state->password);
+        passwords = state->has_auth && is_right ? state->passwords : passwords;
+        was_off = was_off || !state->has_auth;
+        was_wrong = was_wrong || !is_right;
+    }
+    if ((response != NULL && passwords == 0) ||
+        (error == TN_ETCD_ERROR_AUTH_NOT_ENABLED && !was_off) ||
+        (error == TN_ETCD_ERROR_AUTH_FAILED && !was_off && !was_wrong)) {
+        CALL_BREAKS("rights", "no state gives the answer \"%s\"", parcel->text);
+    }
+    if (response != NULL) {
+        COUNT_SERVED(LOGIN);
+        APPEND(judge->logins, judge->logins_count,
+               (struct tn__judged_login){.token = response->token,
+                                         .is_root = is_root,
+                                         .passwords = passwords,
+                                         .logins = judge->states[call->from].logins});
+    }
+}
+
+void tn__judge_auth_status(struct tn__service_judge *judge, struct tn__judged_call *call,
+                           const struct tn__world_parcel *parcel)
+{
+    const struct tn__etcd_auth_status_response *response = parcel->message;
+    bool is_true = response == NULL;
+    for (uint32_t i = call->from; i <= call->to && !is_true; i++) {
+        is_true = judge->states[i].has_auth == response->enabled;
+    }
+    if (!is_true) {
+        CALL_BREAKS("rights", "authentication is not %s", response->enabled ? "on" : "off");
+    }
+}
+
+/* ---- Permissions ----------------------------------------------------------------------------- */
+
+enum tn__judged_need tn__judged_need_of(struct tn__span key)
+{
+    return key.count > 0 && key.at[0] == TN_GUARDED_LETTER ? TN_NEED_GUARDED : TN_NEED_USER;
+}
+
+static bool allows(const struct tn__judged_state *state, const struct tn__judged_login *login,
+                   enum tn__judged_need need)
+{
+    if (!state->has_auth || login->is_root) {
+        return true;
+    }
+    return login->token.count > 0 && state->passwords <= login->passwords &&
+           (need == TN_NEED_USER || (need == TN_NEED_GUARDED && state->is_granted));
+}
+
+void tn__judge_allowed(struct tn__service_judge *judge, const struct tn__judged_call *call,
+                       enum tn__judged_need need, uint32_t from, uint32_t to)
+{
+    uint32_t i = from;
+    while (i <= to && !allows(&judge->states[i], &call->login, need)) {
+        i++;
+    }
+    /* `from` is the oldest model state that a linearizable response may reflect. `to` is the state
+     * from which the member answered. If `from` > `to`, the response is stale. The linearizability
+     * check reports that case. */
+    if (i > to && from <= to) {
+        CALL_BREAKS("rights", "no slot from %" PRIu64 " to %" PRIu64 " allows it",
+                    judge->states[from].slot, judge->states[to].slot);
+    }
+}
+
+bool tn__judged_is_denial(enum tn__etcd_error error)
+{
+    return error == TN_ETCD_ERROR_USER_EMPTY || error == TN_ETCD_ERROR_INVALID_TOKEN ||
+           error == TN_ETCD_ERROR_PERMISSION_DENIED;
+}
+
+/* Check that this authentication or permission error is justified. Two cases are not obvious:
+ *   - A call with a token may get USER_EMPTY if it started while authentication was disabled,
+ *     because such a call is anonymous.
+ *   - While the user's permission for some keys is revoked, any request may get PERMISSION_DENIED.
+ *     The request may use a lease to which one of those keys is attached. */
+void tn__judge_denied(struct tn__service_judge *judge, const struct tn__judged_call *call,
+                      enum tn__etcd_error error)
+{
+    const struct tn__judged_login *login = &call->login;
+    bool was_on = false;
+    bool was_off = false;
+    bool was_revoked = call->need == TN_NEED_ROOT;
+    for (uint32_t i = call->from; i <= call->to; i++) {
+        was_on = was_on || judge->states[i].has_auth;
+        was_off = was_off || !judge->states[i].has_auth;
+        was_revoked = was_revoked || !judge->states[i].is_granted;
+    }
+    bool has_token = login->token.count > 0;
+    bool is_due = error == TN_ETCD_ERROR_USER_EMPTY ? !has_token || was_off
+                  : error == TN_ETCD_ERROR_INVALID_TOKEN
+                      ? has_token && judge->states[call->to].logins > login->logins
+                      : has_token && !login->is_root && was_revoked;
+    if (!was_on || !is_due) {
+        CALL_BREAKS("rights", "no state gives the answer \"%s\"", tn__etcd_error_text(error));
+    }
+    COUNT_SERVED(DENIED);
+}

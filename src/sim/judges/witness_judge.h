@@ -1,0 +1,23 @@
+/* The judge of witnesses. It shares no code with their rules, and knows what each disk has.
+ *
+ *   X1  a witness sends nothing that a leader sends, and executes only the cluster log
+ *   X2  each majority of each roster and each configuration has a full member
+ *   X3  a safe position was on the disks of two full members, as committed, and of each full voter
+ *   X5  any position was on the disk of one full member, as committed
+ *   X8  a full learner gets its vote in a group only when it has stored what came before */
+#ifndef TN_SIM_WITNESS_JUDGE_H
+#define TN_SIM_WITNESS_JUDGE_H
+
+#include "sim/judges/log_judge.h"
+
+struct tn__witness_judge;
+
+/* It observes the world after `logs`. Free it with free(). */
+struct tn__witness_judge *tn__witness_judge_new(struct tn__world *world,
+                                                const struct tn__log_judge *logs);
+
+/* The full members whose disks have called this slot committed: bit 0 stands for member id 1. */
+uint32_t tn__witness_judge_holders(const struct tn__witness_judge *judge, uint32_t group,
+                                   uint64_t slot);
+
+#endif

@@ -1,0 +1,336 @@
+/* Executors of a process, and their checkpoints: what a thread does in the runtime is planned here.
+ *
+ *   executor has work --> planned: it executes a run of entries
+ *   executor begins a checkpoint --> planned: tn__checkpoints_save() --> tn__replica_saved()
+ *
+ * A crash may fall into the midst of a checkpoint. The machine of registers saves itself in two
+ * ways: in groups with an even number between two executions, in the others from a copy. In a
+ * world that `covers`, it also stores its state by itself after some executions. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/bytes.h"
+#include "sim/world/world_internal.h"
+
+#define PADDING_MAX 1900U
+
+/* So short a queue that an executor is often behind, and reads the log. */
+#define ITEMS_MAX 24U
+
+/* ---- The machine of registers ---------------------------------------------------------------- */
+
+static int execute(void *data, const struct tn_execution *execution)
+{
+    struct tn__world_group *group = data;
+    struct tn__world *world = group->process->world;
+    struct tn__log_command command;
+    uint8_t answer[8] = {0};
+    if (group->process->faults[TN_JOB_APPLY + group->index].fail_at != 0 || group->is_stuck) {
+        return TN_EXECUTE_RETRY;
+    }
+    if (tn__log_command_read(&command, execution->bytes, execution->bytes_count)) {
+        command.argument += tn__world_unsafe(world, TN_UNSAFE_WRONG_STATE) &&
+                            group->process->index == 0 && tn__random_below(&world->random, 10) == 0;
+        tn__put_u64(answer, tn__registers_execute(world->options.has_files != 0 ? &group->staged
+                                                                                : &group->registers,
+                                                  &command));
+        tn_assert(tn_execution_reply(execution, answer, sizeof(answer)) == TN_OK);
+    }
+    if (world->options.covers != 0 && world->options.has_files == 0 &&
+        tn__random_below(&world->random, 4) == 0) {
+        group->process->data.databases[group->index] =
+            (struct tn__world_database){.registers = group->registers, .slot = execution->slot};
+    }
+    return TN_EXECUTED;
+}
+
+static uint64_t covered(void *data, uint32_t index)
+{
+    const struct tn__world_group *group = data;
+    tn_maybe(index == group->index);
+    return group->covered;
+}
+
+static int execute_members(void *data, const struct tn_execution *execution)
+{
+    const struct tn__world_group *group = data;
+    const struct tn_state_machine machine = tn__replica_cluster_machine(group->process->replica);
+    return machine.execute(machine.data, execution);
+}
+
+/* A checkpoint has so many zeros behind the registers that it has one block or several. */
+struct saved {
+    struct tn__registers registers;
+    uint8_t zeros[PADDING_MAX];
+};
+
+static size_t bytes_of(const struct saved *saved)
+{
+    return sizeof(saved->registers) + saved->registers.executions * 97 % PADDING_MAX;
+}
+
+static void *pin(void *data, uint32_t index)
+{
+    const struct tn__world_group *group = data;
+    struct tn__registers *pinned = tn__world_zeroed(sizeof(*pinned));
+    tn_maybe(index == group->index);
+    *pinned = group->registers;
+    return pinned;
+}
+
+static void unpin(void *data, void *pinned)
+{
+    tn_maybe(data != NULL);
+    free(pinned);
+}
+
+static int save(void *data, void *pinned, struct tn_checkpoint *to)
+{
+    const struct tn__world_group *group = data;
+    const struct tn__registers *registers = pinned;
+    const struct saved saved = {.registers = pinned != NULL ? *registers : group->registers};
+    return tn_checkpoint_write(to, &saved, bytes_of(&saved));
+}
+
+/* K5: a machine with covered() is not loaded with a state that it has already. */
+static void judge_load(const struct tn__world_group *group, const struct tn__registers *saved)
+{
+    struct tn__world *world = group->process->world;
+    if (world->options.covers != 0 && world->options.level >= TN_FEATURE_CHECKPOINT_SLOTS &&
+        saved->executions > 0 && saved->executions <= group->registers.executions) {
+        tn__world_object(world, group->process->index, "K5",
+                         "a machine that has every value of a checkpoint is loaded from it");
+    }
+}
+
+static int load(void *data, uint32_t index, struct tn_checkpoint *from)
+{
+    struct tn__world_group *group = data;
+    struct saved saved;
+    size_t count = 0;
+    tn_maybe(index == group->index);
+    int error = tn_checkpoint_read(from, &saved, sizeof(saved), &count);
+    if (error == TN_OK) {
+        tn_assert(count == bytes_of(&saved));
+        judge_load(group, &saved.registers);
+        group->registers = saved.registers;
+    }
+    return error;
+}
+
+/* ---- Executing ------------------------------------------------------------------------------- */
+
+void tn__sim_apply_wake(void *context, uint32_t group, bool is_awaited)
+{
+    struct tn__world_process *process = context;
+    (void)is_awaited;
+    if (process->jobs[TN_JOB_APPLY + group].at == 0 || process->groups[group].only_polls) {
+        process->groups[group].only_polls = false;
+        tn__sim_begin(process, TN_JOB_APPLY, group);
+    }
+}
+
+static bool has_program(const struct tn__world_group *group)
+{
+    return group->index == 0 && group->process->world->program.open != NULL;
+}
+
+/* One entry, and reads. False: there is none, or the machine has asked for a retry, at `due`. */
+static bool execute_next(struct tn__world_group *group, tn_time *due)
+{
+    const struct tn__executor_item *item = tn__executor_look(group->executor, 0);
+    uint64_t executed = tn__executor_executed(group->executor);
+    *due = tn__executor_run(group->executor, group->process->world->now, 1);
+    if (tn__executor_executed(group->executor) == executed) {
+        return false;
+    }
+    TN__TELL(group->process, .kind = TN_SIGHT_EXECUTED, .group = group->index,
+             .entries = &item->entry, .entries_count = 1);
+    return true;
+}
+
+/* Begin a checkpoint if one is wanted, and read, write and load what the replica asks for (K2).
+ * Both have the disk's faults. False: the process has crashed. */
+static bool work_on_disk(struct tn__world_group *group)
+{
+    struct tn__world_process *process = group->process;
+    struct tn__sim_disk_plan faults;
+    if (tn__executor_has_work(group->executor)) {
+        (void)tn__sim_when(process, TN_JOB_SAVE, process->world->now, &faults);
+        tn__sim_disk_arm(process->data.disk, &faults);
+        (void)tn__executor_work(group->executor, process->world->now);
+        if (!tn__sim_survives(process)) {
+            return false;
+        }
+    }
+    if (tn__checkpoints_are_wanted(&group->executor->checkpoints)) {
+        (void)tn__sim_when(process, TN_JOB_SAVE, process->world->now, &faults);
+        tn__sim_disk_arm(process->data.disk, &faults);
+        tn__executor_begin_checkpoint(group->executor);
+        return tn__sim_survives(process);
+    }
+    return true;
+}
+
+void tn__sim_apply_run(struct tn__world_group *group)
+{
+    struct tn__world_process *process = group->process;
+    tn_time due = 0;
+    group->only_polls = false;
+    if (!work_on_disk(group)) {
+        return;
+    }
+    if (has_program(group)) { /* it judges its machine itself, so a run may have several values */
+        due = tn__executor_run(group->executor, process->world->now,
+                               process->world->options.apply_run);
+    } else {
+        for (uint32_t i = 0; i < process->world->options.apply_run && execute_next(group, &due);
+             i++) {
+        }
+    }
+    bool waits = tn__executor_look(group->executor, 0) != NULL &&
+                 tn__executor_halted(group->executor) == TN_HALT_NONE;
+    if (waits || tn__executor_has_work(group->executor) ||
+        tn__executor_awaits_covered(group->executor)) {
+        uint32_t job = TN_JOB_APPLY + group->index;
+        tn__sim_apply_wake(process, group->index, false);
+        if (due != TN_TIME_NEVER && due > process->jobs[job].at) { /* not before its retry */
+            tn__sim_plan(process, job, due);
+            group->only_polls = !waits && !tn__executor_has_work(group->executor);
+        }
+    }
+    if (tn__executor_tells(group->executor)) {
+        TN__GIVE(process, tn__replica_executed, group->index);
+        tn__sim_turn_end(process);
+    }
+}
+
+/* ---- Checkpoints ----------------------------------------------------------------------------- */
+
+struct tn__checkpoint_place tn__sim_checkpoint_place(struct tn__world_process *process)
+{
+    const struct tn__files files = tn__sim_disk_files(process->data.disk);
+    return (struct tn__checkpoint_place){.files = files,
+                                         .directory = process->directory,
+                                         .memory = tn__sim_memory,
+                                         .machines = {files, process->directory, "data"}};
+}
+
+void tn__sim_save(void *context, uint32_t group, struct tn__checkpoints *checkpoints)
+{
+    const struct tn__world_process *process = context;
+    tn_assert(checkpoints == &process->groups[group].executor->checkpoints);
+    tn__sim_begin(context, TN_JOB_SAVE, group);
+}
+
+void tn__sim_save_finish(struct tn__world_group *group)
+{
+    struct tn__world_process *process = group->process;
+    tn__sim_disk_arm(process->data.disk, &process->faults[TN_JOB_SAVE + group->index]);
+    tn__checkpoints_save(&group->executor->checkpoints);
+    if (tn__sim_survives(process)) {
+        tn_maybe(TN__GIVE(process, tn__replica_saved, group->index) == TN_OK);
+        tn__sim_turn_end(process);
+    }
+}
+
+void tn__sim_save_crash(struct tn__world_group *group)
+{
+    if (group->process->jobs[TN_JOB_SAVE + group->index].at != 0) {
+        tn__checkpoints_save(&group->executor->checkpoints);
+    }
+}
+
+/* ---- Life ------------------------------------------------------------------------------------ */
+
+static void make_machine(struct tn__world_group *group, struct tn__checkpoint_place *place)
+{
+    struct tn__world_process *process = group->process;
+    const struct tn__world_options *options = &process->world->options;
+    const struct tn__world_program *program = &process->world->program;
+    struct tn_state_machine *machine = &group->machine;
+    *machine =
+        (struct tn_state_machine){.id = TN_REGISTERS_MACHINE, .data = group, .execute = execute};
+    if (tn__world_decides_members(options, group->index)) { /* its log is kept whole */
+        machine->id = TN_CLUSTER_MACHINE;
+        machine->execute = execute_members;
+    } else if (has_program(group)) {
+        program->open(program->context, process->index, machine, &place->machines);
+    } else if (options->store != 0) {
+        tn__sim_service_new(group);
+    } else {
+        bool pins = group->index % 2 == 1;
+        machine->save = save;
+        machine->load = load;
+        machine->pin = pins ? pin : NULL;
+        machine->unpin = pins ? unpin : NULL;
+        machine->covered = options->covers != 0 ? covered : NULL;
+        group->registers = process->data.databases[group->index].registers;
+        group->covered = process->data.databases[group->index].slot;
+        if (options->has_files != 0) {
+            tn__sim_give_files(group);
+        }
+    }
+}
+
+int tn__sim_apply_open(struct tn__world_group *group, const struct tn__system_state *state,
+                       struct tn_checkpoint *from, uint64_t committed)
+{
+    struct tn__world_process *process = group->process;
+    uint64_t bytes = process->world->options.checkpoint_bytes;
+    struct tn__checkpoint_place place = tn__sim_checkpoint_place(process);
+    bool is_witness = tn__world_is_witness(process->world, process->index) &&
+                      !tn__world_decides_members(&process->world->options, group->index);
+    if (!is_witness) {
+        make_machine(group, &place);
+    }
+    struct tn__executor_options executor = {
+        .group = group->index,
+        .node = process->id,
+        .restart_word = process->restart_word,
+        .committed = committed,
+        .state = state,
+        .checkpoints = {.place = place,
+                        .group = group->index,
+                        .key = group->index,
+                        .block_bytes = TN_CHECKPOINT_BLOCK_BYTES_MIN,
+                        .log_bytes_min = bytes != 0 ? bytes : UINT64_MAX,
+                        .keep_slots = group->keep_slots,
+                        .slot = state->slot,
+                        .bytes = from != NULL ? tn__checkpoint_bytes(from) : 0},
+        .items_max = ITEMS_MAX,
+        .is_witness = is_witness,
+        .machines_count = is_witness ? 0 : 1,
+        .machines = &group->machine,
+        .leader_changes = group->service != NULL ? tn__sim_service_on_leader : NULL,
+        .leader_context = group->service,
+        .held = &group->held,
+        .memory = tn__sim_memory,
+    };
+    memcpy(executor.checkpoints.cluster_id, process->world->hello.cluster_id,
+           sizeof(executor.checkpoints.cluster_id));
+    tn_assert(tn__replica_executor(&group->executor, &executor) == TN_OK);
+    uint32_t failed = 0;
+    return from != NULL ? tn__executor_load(group->executor, from, &failed) : TN_OK;
+}
+
+void tn__sim_apply_close(struct tn__world_group *group)
+{
+    struct tn__world_process *process = group->process;
+    if (group->executor != NULL) {
+        tn__executor_close(group->executor); /* calls that were cancelled may let slots commit */
+    }
+    tn__executor_free(group->executor);
+    tn_assert(!group->is_pinned);
+    if (group->executor != NULL && has_program(group)) {
+        process->world->program.close(process->world->program.context, process->index);
+    }
+    if (group->service != NULL) {
+        tn__sim_service_free(group->service);
+    }
+    tn__block_list_drop(&group->held);
+    free(group->log);
+    *group = (struct tn__world_group){.process = process, .index = group->index};
+    tn__block_list_init(&group->held);
+}

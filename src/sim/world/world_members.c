@@ -1,0 +1,157 @@
+/* Membership changes in the simulated world.
+ *
+ * Simulated process i runs the member at index i of the member list (the roster). A new member can
+ * get the index of a removed one. So one process can run as several members, one after another,
+ * each with its own data directory:
+ *
+ *   tn__world_admit() --> a member admits the newcomer and assigns it an index
+ *                     --> that index's process crashes, and gets an empty disk and the new id
+ *
+ * A process learns a new member list from the replicated log, or from a handshake with a member
+ * that has a newer list. */
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/crc32c.h"
+#include "replica/members/replica_placements.h"
+#include "sim/world/world_internal.h"
+
+bool tn__world_is_outside(const struct tn__world *world, uint32_t process, uint32_t group)
+{
+    const struct tn__replica *replica = world->processes[process].replica;
+    const struct tn__replica_group *here =
+        replica != NULL ? tn__replica_here(replica, group) : NULL;
+    return here != NULL && tn__replica_is_outside(here);
+}
+
+struct tn__listed tn__world_list_of(const struct tn__world *world, const char *name)
+{
+    struct tn__listed list = {0};
+    bool has_list = tn__world_is_listed(world, name) && !(world->is_list_dropped && name[0] == 'a');
+    for (; has_list && list.count < world->options.listed_count; list.count++) {
+        list.names[list.count] = tn__crc32c(0, world->hello.members.names[list.count], 1);
+    }
+    return list;
+}
+
+void tn__world_drop_list(struct tn__world *world)
+{
+    world->is_list_dropped = true;
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        if (world->processes[i].greeting.hello.name[0] == 'a') {
+            tn__world_crash(world, i, TN_SIM_DISK_PROCESS_ONLY, 0);
+        }
+    }
+}
+
+/* Report to the invariant checkers that the cluster is allowed to remove the member with this name.
+ * Returns the member's id, or 0 if there is no such member. */
+static tn_node_id dismiss(const struct tn__world_process *process, const char *name)
+{
+    const struct tn__roster *roster = tn__world_roster(process->world, process->index);
+    int32_t place = tn__roster_find_name(roster, name);
+    tn_node_id id = place >= 0 ? roster->ids[place] : 0;
+    TN__TELL(process, .kind = TN_SIGHT_DISMISSED, .word = id);
+    return id;
+}
+
+int tn__world_admit(struct tn__world *world, uint32_t process, const struct tn__newcomer *newcomer,
+                    uint32_t *place)
+{
+    struct tn__world_process *node = &world->processes[process];
+    int error = TN__GIVE(node, tn__replica_admit, newcomer);
+    if (error == TN_ERROR_BUSY) {
+        (void)dismiss(node, newcomer->name);
+    }
+    const struct tn__roster roster = *tn__world_roster(world, process);
+    uint32_t level = node->replica->levels.decided;
+    tn__sim_turn_end(node);
+    if (error != TN_OK) {
+        return error;
+    }
+    *place = 0;
+    while (memcmp(roster.disk_ids[*place], newcomer->disk_id, sizeof(roster.disk_ids[0])) != 0) {
+        ++*place;
+        tn_assert(*place < roster.count);
+    }
+    /* The new member has index `*place`. Reuse the simulated process at that index for it, with an
+     * empty disk. Other members may not have learned of the admission yet. */
+    node = &world->processes[*place];
+    tn__world_crash(world, *place, TN_SIM_DISK_LOSE_ALL, 0);
+    tn__sim_disk_free(node->data.disk);
+    node->data = (struct tn__world_directory){
+        .disk = tn__sim_disk_new(tn__random_next(&world->random)), .is_new = true};
+    node->roster = roster;
+    node->level = level;
+    node->id = roster.ids[*place];
+    node->has_left = false;
+    TN__TELL(node, .kind = TN_SIGHT_ADMITTED);
+    return TN_OK;
+}
+
+void tn__world_lose(struct tn__world *world, uint32_t process)
+{
+    world->processes[process].has_left = true;
+    tn__world_crash(world, process, TN_SIM_DISK_LOSE_ALL, 0);
+}
+
+int tn__world_recover(struct tn__world *world, uint32_t process)
+{
+    const struct tn__world_process *node = &world->processes[process];
+    const struct tn__files files = tn__sim_disk_files(node->data.disk);
+    struct tn__node_file file;
+    struct tn__roster roster;
+    char why[TN_WHY_BYTES_MAX + 1];
+    tn_assert(node->replica == NULL && node->id != 0);
+    int error = tn__node_file_look(&file, &files, "data", why, sizeof(why));
+    if (error == TN_OK) {
+        uint8_t cluster_id[16];
+        memset(cluster_id, (int)(1 + tn__random_below(&world->random, 255)), sizeof(cluster_id));
+        tn__members_recover(&file.record.members, node->member,
+                            file.record.ceiling + TN_RECOVERY_CEILING, cluster_id, &roster);
+        error = tn__node_file_recover(&file, &roster);
+        tn__node_file_close(&file);
+    }
+    return error;
+}
+
+int tn__world_remove(struct tn__world *world, uint32_t process, const char *name)
+{
+    struct tn__world_process *node = &world->processes[process];
+    tn_node_id id = dismiss(node, name);
+    int error = TN__GIVE(node, tn__replica_remove_member, id, 0);
+    tn__sim_turn_end(node);
+    return error;
+}
+
+void tn__world_begin_change(struct tn__world *world, uint32_t process,
+                            struct tn__member_change *change)
+{
+    struct tn__world_process *node = &world->processes[process];
+    TN__GIVE(node, tn__replica_begin_change, change);
+    tn__sim_turn_end(node);
+}
+
+void tn__world_group_changed(struct tn__world *world, uint32_t process,
+                             const struct tn__members_order *order)
+{
+    TN__TELL(&world->processes[process], .kind = TN_SIGHT_GROUP_CHANGED, .group = order->group,
+             .order = order);
+}
+
+int tn__world_obey(struct tn__world *world, uint32_t process, struct tn__members_order *order)
+{
+    struct tn__world_process *node = &world->processes[process];
+    if (tn__replica_level(node->replica) < TN_FEATURE_MEMBER_ORDERS) {
+        return TN_ERROR_VERSION;
+    }
+    int error = TN__GIVE(node, tn__replica_obey, order);
+    /* If the process crashed inside tn__replica_obey(), it may already have proposed the membership
+     * change. So report TN_ERROR_BUSY ("in progress") to the invariant checkers. */
+    struct tn__sight sight = {.kind = TN_SIGHT_ORDERED,
+                              .order = order,
+                              .word = (uint64_t) - (node->is_dying ? TN_ERROR_BUSY : error)};
+    tn__world_tell(world, &sight, process);
+    tn__sim_turn_end(node);
+    return error;
+}

@@ -1,0 +1,563 @@
+/* The data directory of a process of the world: its node file, and its write-ahead log.
+ *
+ * Of the records of the lease machine that wait, only the newest is written, as a record replaces
+ * those before it (event.h). recovery.h decides what a start makes of the log. The judge
+ * sees that a sound disk never looks damaged. All writes are the real ones, and so are their
+ * failures. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "check/growing_array.h"
+#include "replica/durable/repair.h"
+#include "sim/world/world_internal.h"
+
+/* Tables never change in a world. */
+static const char table_names[TN_TABLES_MAX][TN_NAME_BYTES_MAX + 1] = {"a", "b", "c", "d",
+                                                                       "e", "f", "g", "h"};
+
+/* ---- The node file --------------------------------------------------------------------------- */
+
+int tn__sim_node_file_open(struct tn__world_process *process, char *why, size_t why_size)
+{
+    const struct tn__world *world = process->world;
+    const struct tn_lease_options *lease = &world->options.lease;
+    if (process->data.disk == NULL) {
+        process->restart_word = tn__node_file_diskless_restart_word(tn__sim_random(process));
+        return TN_OK;
+    }
+    bool changes = world->options.changes != 0;
+    const struct tn__roster members = changes ? process->roster : tn__sim_named_members(process);
+    tn_member_set voters = changes ? members.voters : lease->voters;
+    struct tn__node_file_options options = {
+        .files = tn__sim_disk_files(process->data.disk),
+        .path = "data",
+        .node = process->id,
+        .members = &members,
+        .names_itself = changes,
+        .table_names = table_names,
+        .tables_count = lease->tables_count != 0 ? lease->tables_count : 1,
+        .configuration = voters >> process->member & 1U,
+        .lease_ns = {tn__world_asked(process, 0).proposer_ns},
+        .level = process->level,
+        .bootstrap = process->data.is_new,
+        .random = (uint32_t)tn__sim_random(process),
+    };
+    memcpy(options.cluster_id, world->hello.cluster_id, sizeof(options.cluster_id));
+    uint64_t chain = (uint64_t)options.random << 32 | options.node;
+    for (uint32_t i = 0; i < sizeof(options.disk_id); i++) {
+        options.disk_id[i] = (uint8_t)(tn__random_next(&chain) | 1);
+    }
+    if (changes && members.since[process->member] != 1) { /* the one that was admitted */
+        memcpy(options.disk_id, members.disk_ids[process->member], sizeof(options.disk_id));
+    }
+    int error = tn__node_file_open(&process->node_file, &options, why, why_size);
+    if (error == TN_OK) {
+        process->restart_word = process->node_file.restart_word;
+        process->data.starts = process->restart_word >> 32;
+        process->data.is_new = false;
+    }
+    return error;
+}
+
+void tn__sim_record_begin(struct tn__world_process *process)
+{
+    if (process->jobs[TN_JOB_RECORD].at == 0 && process->next_record.write != 0) {
+        process->record = process->next_record;
+        process->next_record.write = 0;
+        tn__sim_begin(process, TN_JOB_RECORD, 0);
+    }
+}
+
+void tn__sim_record_finish(struct tn__world_process *process)
+{
+    tn__sim_disk_arm(process->data.disk, &process->faults[TN_JOB_RECORD]);
+    int error = tn__node_file_write(&process->node_file, &process->record);
+    if (tn__sim_survives(process)) {
+        const struct tn_event event = {.kind = error == TN_OK ? TN_EVENT_WRITTEN
+                                                              : TN_EVENT_WRITE_FAILED,
+                                       .write = process->record.write,
+                                       .now = tn__sim_now(process), /* T1: once, and now */
+                                       .random = tn__sim_random(process)};
+        tn__replica_lease(process->replica, &event);
+        tn__sim_turn_end(process);
+    }
+}
+
+/* ---- Entries --------------------------------------------------------------------------------- */
+
+/* The newest entry of a slot. */
+static int read_entry(void *context, uint32_t group, uint64_t slot,
+                      const struct tn_log_entry **entry, const void **bytes)
+{
+    struct tn__world_process *process = ((const struct tn__world_group *)context)->process;
+    struct tn__wal_position position;
+    int error = tn__wal_locate(process->wal, group, slot, &position);
+    return error != TN_OK ? error
+                          : tn__wal_slots_read(process->wal, &process->slots, &position, group,
+                                               slot, entry, bytes);
+}
+
+/* The same with a payload of its own, which release() gives back. */
+static int read_copy(struct tn__world_group *group, uint64_t slot, struct tn_log_entry *out)
+{
+    const struct tn_log_entry *entry;
+    const void *bytes;
+    int error = read_entry(group, group->index, slot, &entry, &bytes);
+    if (error == TN_OK) {
+        *out = *entry;
+        out->value.handle =
+            entry->value.kind == TN_LOG_VALUE_PAYLOAD
+                ? tn__payload_make(&group->process->memory, bytes, entry->value.bytes)
+                : 0;
+    }
+    return error;
+}
+
+static void release(const struct tn_log_entry *entries, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        if (entries[i].value.handle != 0) {
+            tn__block_release(tn__block_of(entries[i].value.handle));
+        }
+    }
+}
+
+/* ---- Recovery -------------------------------------------------------------------------------- */
+
+static uint64_t give_payload(void *context, const void *bytes, uint32_t count)
+{
+    struct tn__world_group *group = context;
+    return tn__payload_give(&group->process->memory, &group->held, bytes, count);
+}
+
+static void take_payload(void *context, uint64_t handle)
+{
+    (void)context;
+    tn__payload_let_go(handle);
+}
+
+/* Show the observers what was found. Errors: those of the disk. */
+static int show_found(struct tn__world_group *group, uint64_t highest,
+                      const struct tn_log_recovered *recovered)
+{
+    struct tn__world_process *process = group->process;
+    struct tn_log_entry *entries = NULL;
+    uint32_t count = 0;
+    int error = TN_OK;
+    for (uint64_t slot = 1; slot <= highest && error == TN_OK; slot++) {
+        entries = tn__grown(entries, count, sizeof(entries[0]));
+        error = read_copy(group, slot, &entries[count]);
+        count += error == TN_OK;
+        error = error == TN_ERROR_NOT_FOUND ? TN_OK : error;
+    }
+    if (error == TN_OK) {
+        TN__TELL(process, .kind = TN_SIGHT_RECOVERED, .group = group->index,
+                 .word = process->restart_word, .recovered = recovered, .entries = entries,
+                 .entries_count = count);
+    }
+    release(entries, count);
+    free(entries);
+    return error;
+}
+
+static int recover_group(struct tn__world_group *group, const struct tn__system_state *state,
+                         struct tn_checkpoint *from, const struct tn_log_options *options)
+{
+    struct tn__world_process *process = group->process;
+    const struct tn__recovery_group *found = tn__recovery_group(&process->recovery, group->index);
+    const struct tn__checkpoint_place place = tn__sim_checkpoint_place(process);
+    const struct tn__recovery_source source = {.context = group,
+                                               .read = read_entry,
+                                               .give = give_payload,
+                                               .take_back = take_payload,
+                                               .state = state,
+                                               .place = &place};
+    struct tn_log_recovered recovered;
+    tn_assert(found->key == group->index); /* V4: a deleted group stays closed */
+    int error = tn__recovery_begin(&process->recovery, found, &source, &recovered);
+    if (error != TN_OK) {
+        return error;
+    }
+    group->log = tn_log_init(tn__world_zeroed(tn_log_size(options)), options, &recovered,
+                             tn__sim_now(process));
+    error = show_found(group, found->highest, &recovered);
+    if (error == TN_OK) {
+        error = tn__recovery_fill(found, &source, &recovered, group->log);
+    }
+    return error == TN_OK ? tn__sim_apply_open(group, state, from, recovered.committed) : error;
+}
+
+int tn__sim_store_open_group(struct tn__world_group *group)
+{
+    struct tn__world_process *process = group->process;
+    const struct tn__world *world = process->world;
+    const struct tn__checkpoint_place place = tn__sim_checkpoint_place(process);
+    struct tn_log_options options = world->options.log;
+    options.self = (uint16_t)process->index;
+    options.group = group->index;
+    options.mode = world->options.modes[group->index];
+    options.restart_word = process->restart_word;
+    if (world->options.changes != 0) {
+        const struct tn__roster *roster = &process->node_file.record.members;
+        struct tn__recovery_group *found = tn__recovery_group(&process->recovery, group->index);
+        tn__members_begin_log(roster,
+                              tn__world_decides_members(&world->options, group->index)
+                                  ? TN_FIRST_FOUNDERS
+                                  : tn__recovery_first(found, roster->founded),
+                              &options);
+    }
+    struct tn__system_state state;
+    struct tn_checkpoint *from = NULL;
+    char why[TN_WHY_BYTES_MAX + 1];
+    tn__system_state_init(&state, &tn__sim_memory, &options, world->options.once_max);
+    state.once.bytes_max = world->options.once_bytes_max;
+    int error = tn__checkpoints_open(&from, &place, world->hello.cluster_id, group->index, &state,
+                                     why, sizeof(why));
+    if (error == TN_OK || error == TN_ERROR_NOT_FOUND || error == TN_ERROR_DAMAGED) {
+        tn__sim_choose_options(group, from != NULL, &state, &options);
+        error =
+            recover_group(group, &state, from, &options); /* K1: without a whole one from 1 on */
+    }
+    if (group->executor == NULL) {
+        tn__system_state_free(&state);
+    }
+    tn__checkpoint_close(from);
+    return error;
+}
+
+#define ALIGNMENT 4096U
+
+/* An aligned block that grows is moved twice, as realloc() knows no alignment. */
+static void *allocate(void *context, void *block, size_t bytes, bool aligned)
+{
+    bool is_first = aligned && block == NULL;
+    void *grown = is_first ? NULL : tn__sim_memory.allocate(context, block, bytes);
+    if (!aligned || bytes == 0) {
+        return grown;
+    }
+    void *made = aligned_alloc(ALIGNMENT, (bytes + ALIGNMENT - 1) / ALIGNMENT * ALIGNMENT);
+    tn_assert(made != NULL);
+    if (grown != NULL) {
+        memcpy(made, grown, bytes);
+        free(grown);
+    }
+    return made;
+}
+
+/* Errors: those of the disk, which may stop while the log is read. */
+static int open_log(struct tn__world_process *process, char *why, size_t why_size)
+{
+    struct tn__world *world = process->world;
+    const struct tn__node_record *record = &process->node_file.record;
+    struct tn__wal_options options = {
+        .files = tn__sim_disk_files(process->data.disk),
+        .segment_bytes = world->options.segment_bytes,
+        .block_bytes = world->options.block_bytes,
+        .value_bytes_max = TN_VALUE_BYTES_DEFAULT,
+        .segment_known = record->log_segment,
+        .starts = process->data.starts,
+        .allocate = allocate,
+    };
+    memcpy(options.cluster_id, world->hello.cluster_id, sizeof(options.cluster_id));
+    memcpy(options.disk_id, record->disk_id, sizeof(options.disk_id));
+    int error = options.files.operations->open_directory(options.files.context, ".", true,
+                                                         &process->directory);
+    if (error != TN_OK) {
+        return error;
+    }
+    options.directory = process->directory;
+    const struct tn__wal_visitor visitor = tn__recovery_visitor(&process->recovery);
+    error = tn__wal_open(&process->wal, &options, &visitor, &process->report, why, why_size);
+    if (error == TN_OK) {
+        error = tn__node_file_write_log(&process->node_file, process->report.segment);
+    } else {
+        process->wal = NULL;
+    }
+    for (uint32_t i = 0; i < 2 && error == TN_OK; i++) {
+        error = tn__wal_batch_new(process->wal, &process->batches[i].wal);
+    }
+    if (error == TN_OK) {
+        tn__recovery_finish(&process->recovery, process->wal);
+    }
+    for (uint32_t g = 0; g < world->options.groups_count && error == TN_OK; g++) {
+        const struct tn__recovery_group *found = process->recovery.groups[g];
+        if (found == NULL || found->key == g) { /* else it was deleted */
+            error = tn__sim_store_open_group(&process->groups[g]);
+        }
+    }
+    return error;
+}
+
+int tn__sim_store_open(struct tn__world_process *process, char *why, size_t why_size)
+{
+    struct tn__world *world = process->world;
+    process->report = (struct tn__wal_report){0};
+    tn_assert(tn__recovery_init(&process->recovery, &tn__sim_memory, world->options.groups_count,
+                                &process->report) == TN_OK);
+    int error = open_log(process, why, why_size);
+    /* Far less quiet than a real log needs before it is sealed. */
+    tn__log_writer_init(&process->writer, process->report.lost != 0,
+                        TN_MILLISECOND << process->restart_word % 10, world->now);
+    if (error != TN_OK) {
+        for (uint32_t g = 0; g < world->options.groups_count; g++) {
+            tn__sim_apply_close(&process->groups[g]);
+        }
+        tn__sim_store_close(process);
+    }
+    return error;
+}
+
+/* ---- Writing --------------------------------------------------------------------------------- */
+
+static struct tn__world_batch *gathering(struct tn__world_process *process)
+{
+    return &process->batches[tn__log_writer_gathering(&process->writer)];
+}
+
+/* The batch that is written, or is to be. */
+static struct tn__world_batch *written(struct tn__world_process *process)
+{
+    return &process->batches[tn__log_writer_written(&process->writer)];
+}
+
+void tn__sim_store_close(struct tn__world_process *process)
+{
+    for (uint32_t i = 0; i < 2; i++) {
+        struct tn__world_batch *batch = &process->batches[i];
+        release(batch->entries, batch->entries_count);
+        tn__wal_batch_free(batch->wal);
+        free(batch->records);
+        free(batch->entries);
+        *batch = (struct tn__world_batch){0};
+    }
+    tn__wal_slots_end(&process->slots);
+    tn__wal_close(process->wal);
+    process->wal = NULL;
+    tn__recovery_free(&process->recovery);
+    process->writer = (struct tn__log_writer){0};
+}
+
+static const void *payload(void *context, uint64_t handle)
+{
+    (void)context;
+    return tn__payload_bytes(handle);
+}
+
+void tn__sim_store_append(struct tn__world_process *process, const struct tn_log_record *record,
+                          const struct tn_log_entry *entries)
+{
+    struct tn__world_batch *batch = gathering(process);
+    batch->records = tn__grown(batch->records, batch->records_count, sizeof(batch->records[0]));
+    struct tn_log_record *kept = &batch->records[batch->records_count++];
+    *kept = *record;
+    kept->entries_first = batch->entries_count;
+    for (uint32_t i = 0; i < record->entries_count; i++) {
+        batch->entries = tn__grown(batch->entries, batch->entries_count, sizeof(entries[0]));
+        batch->entries[batch->entries_count++] = entries[i];
+        if (entries[i].value.handle != 0) {
+            tn__block_retain(tn__block_of(entries[i].value.handle), 1);
+        }
+    }
+    if (record->kind != TN_LOG_RECORD_PROMISE ||
+        !tn__world_unsafe(process->world, TN_UNSAFE_NO_PROMISES)) {
+        tn_assert(tn__wal_batch_add(batch->wal, record, entries, payload, NULL) == TN_OK);
+    }
+    if (process->writer.disk != TN_LOG_DISK_FAILED) {
+        tn__log_writer_gathered(&process->writer);
+    }
+    TN__TELL(process, .kind = TN_SIGHT_APPEND, .group = record->group, .record = record,
+             .entries = entries, .entries_count = record->entries_count);
+}
+
+/* In every such turn that has something to write, records of the oldest segment are read, to be
+ * written again with the next batch. A real log does this far less often. */
+#define MOVE_EVERY 16U
+
+static void move_records(struct tn__world_process *process)
+{
+    struct tn__log_writer *writer = &process->writer;
+    bool wastes = writer->gathered && process->turns % MOVE_EVERY == 0;
+    enum tn__log_move move = tn__log_writer_move(writer, wastes);
+    bool more;
+    if (move == TN_LOG_MOVE_READING) {
+        tn__log_writer_moves_read(writer, tn__wal_move_find(process->wal, &more) == TN_OK &&
+                                              tn__wal_move_read(process->wal) == TN_OK);
+    } else if (move == TN_LOG_MOVE_READ) {
+        tn_assert(tn__wal_move_add(process->wal, gathering(process)->wal) == TN_OK);
+        tn__log_writer_gathered(writer);
+    }
+}
+
+void tn__sim_store_go_on(struct tn__world_process *process)
+{
+    struct tn__log_writer *writer = &process->writer;
+    tn_time now = process->world->now;
+    if (writer->owner == TN_LOG_OWNER_NONE) { /* W3: later starts count the log as whole */
+        tn_assert(tn__repair_look(process->replica, &process->recovery, process->wal, writer) ==
+                  TN_OK);
+    }
+    move_records(process);
+    enum tn__log_job job = tn__log_writer_next(writer, now);
+    tn_time due = tn__log_writer_due(writer);
+    if (job != TN_LOG_JOB_NONE) {
+        tn__log_writer_begin(writer, job,
+                             job == TN_LOG_JOB_WRITE ? TN_LOG_OWNER_LOOP : TN_LOG_OWNER_THREAD);
+        tn__sim_begin(process, TN_JOB_WRITE, 0);
+        if (job != TN_LOG_JOB_WRITE && process->jobs[TN_JOB_WRITE].at == TN_TIME_NEVER) {
+            tn__sim_plan(process, TN_JOB_WRITE, now); /* only batches end by hand */
+        }
+    } else if (due != TN_TIME_NEVER && due != process->jobs[TN_JOB_WRITE].at) {
+        tn__sim_plan(process, TN_JOB_WRITE, due);
+    }
+}
+
+/* Report a written batch to the replica and the observers. */
+static void report_written(struct tn__world_process *process, const struct tn__world_batch *batch)
+{
+    uint64_t highest[TN_WORLD_GROUPS_MAX] = {0};
+    struct tn__wal_position latest = process->data.latest;
+    for (uint32_t i = 0; i < batch->records_count; i++) {
+        const struct tn_log_record *record = &batch->records[i];
+        const struct tn_log_entry *entries = batch->entries + record->entries_first;
+        tn__recovery_written(&process->recovery, record->group, record->write);
+        if (record->group >= TN_WORLD_GROUPS_MAX) {
+            continue; /* a deletion */
+        }
+        TN__TELL(process, .kind = TN_SIGHT_DURABLE, .group = record->group, .record = record,
+                 .entries = entries, .entries_count = record->entries_count);
+        if (record->entries_count > 0) {
+            tn_maybe(tn__wal_locate(process->wal, record->group, entries->slot, &latest) == TN_OK);
+        }
+        highest[record->group] = record->write;
+    }
+    if (batch->entries_count > 0) {
+        process->data.vouched = process->data.latest;
+        process->data.latest = latest;
+    }
+    struct tn__replica_write writes[TN_WORLD_GROUPS_MAX];
+    uint32_t count = 0;
+    for (uint32_t g = 0; g < TN_WORLD_GROUPS_MAX; g++) {
+        if (highest[g] != 0) {
+            writes[count++] = (struct tn__replica_write){.group = g, .write = highest[g]};
+        }
+    }
+    if (count > 0) {
+        TN__GIVE(process, tn__replica_written, writes, count);
+    }
+}
+
+static int carry_out(struct tn__world_process *process, enum tn__log_job *owed)
+{
+    struct tn__wal_batch *batch = written(process)->wal;
+    bool writes = process->writer.job == TN_LOG_JOB_WRITE;
+    if (writes && tn__wal_batch_bytes(batch) == 0) {
+        return TN_OK;
+    }
+    int error = tn__log_writer_carry_out(process->wal, process->writer.job, batch, owed);
+    if (writes && error == TN_OK) {
+        tn_assert(tn__wal_index(process->wal, batch) == TN_OK);
+    }
+    return error;
+}
+
+void tn__sim_store_finish(struct tn__world_process *process)
+{
+    struct tn__log_writer *writer = &process->writer;
+    struct tn__world_batch *batch = written(process);
+    enum tn__log_disk before = writer->disk;
+    enum tn__log_job owed = TN_LOG_JOB_NONE;
+    bool writes = writer->job == TN_LOG_JOB_WRITE;
+    if (writer->job == TN_LOG_JOB_NONE) {
+        tn__sim_turn_end(process);
+        return;
+    }
+    tn__sim_disk_arm(process->data.disk, &process->faults[TN_JOB_WRITE]);
+    int error = carry_out(process, &owed);
+    if (!tn__sim_survives(process)) {
+        return;
+    }
+    tn__log_writer_done(writer, error, owed, process->world->now);
+    if (writer->disk == TN_LOG_DISK_FAILED) {
+        TN__TELL(process, .kind = TN_SIGHT_WRITE_FAILED, .word = (uint64_t)-error);
+    }
+    if (writer->disk != before) {
+        TN__GIVE(process, tn__replica_disk, writer->disk);
+    }
+    if (writes && error == TN_OK) {
+        report_written(process, batch);
+        release(batch->entries, batch->entries_count);
+        batch->records_count = batch->entries_count = 0;
+        tn__wal_batch_clear(batch->wal);
+    }
+    tn__sim_turn_end(process);
+}
+
+void tn__sim_store_crash(struct tn__world_process *process)
+{
+    enum tn__log_job owed;
+    memset(process->dropped_while_full, 0, sizeof(process->dropped_while_full));
+    if (process->writer.job != TN_LOG_JOB_NONE) {
+        tn_maybe(tn__log_writer_carry_out(process->wal, process->writer.job, written(process)->wal,
+                                          &owed) == TN_OK);
+    }
+}
+
+void tn__sim_store_give_up(void *context, uint32_t group, uint64_t slot, uint64_t bytes)
+{
+    struct tn__world_process *process = context;
+    struct tn_log_recovered durable;
+    if (!process->is_dying) {
+        (void)tn__wal_found(process->wal, group, &durable);
+        uint64_t *excused = &process->dropped_while_full[group & TN_GROUP_ID_MAX];
+        *excused = process->writer.disk != TN_LOG_DISK_SOUND ? slot : *excused;
+        if (durable.committed + 1 < slot && slot > *excused) {
+            tn__world_object(process->world, process->index, "K1",
+                             "the log is dropped and does not say that it was committed");
+        }
+        if (tn__replica_here(process->replica, group)->part == TN_GROUP_DELETED) {
+            TN__TELL(process, .kind = TN_SIGHT_DELETED, .group = group, .word = slot - 1);
+        }
+        tn__wal_expect(process->wal, bytes);
+        tn__wal_retain(process->wal, group, slot);
+        tn__log_writer_gave_up(&process->writer, process->world->now);
+    }
+}
+
+/* ---- Loads ----------------------------------------------------------------------------------- */
+
+bool tn__sim_store_load(void *context, uint32_t group, const struct tn_log_load *load)
+{
+    struct tn__world_process *process = context;
+    uint32_t i = 0;
+    while (i < TN_WORLD_LOADS_MAX && process->jobs[TN_JOB_LOAD + i].at != 0) {
+        i++;
+    }
+    if (i == TN_WORLD_LOADS_MAX) {
+        return false; /* too many at once: it is asked for again */
+    }
+    process->loads[i] = (struct tn__world_load){.load = *load, .group = group};
+    tn__sim_begin(process, TN_JOB_LOAD, i);
+    return true;
+}
+
+/* A process whose executor cannot get what it lacks ends, and its next start finds the damage: the
+ * member then gets it from the others (W3). */
+void tn__sim_store_serve(struct tn__world_process *process, uint32_t which)
+{
+    const struct tn__world_load request = process->loads[which];
+    struct tn_log_entry entries[64];
+    uint32_t count = 0;
+    while (count < 64 && request.load.slot + count < request.load.slot_end &&
+           read_copy(&process->groups[request.group], request.load.slot + count, &entries[count]) ==
+               TN_OK) {
+        count++;
+    }
+    if (count == 0 && request.load.to == 0) {
+        tn__world_crash(process->world, process->index, TN_SIM_DISK_PROCESS_ONLY, 0);
+        return;
+    }
+    TN__GIVE(process, tn__replica_loaded, request.group, &request.load, entries, count);
+    release(entries, count);
+    tn__sim_turn_end(process);
+}
