@@ -101,6 +101,7 @@ struct tn__faults {
     tn_member_set hurt;                    /* disks that lied, until all is back */
     tn_member_set deleters;                /* members that have deleted a group, or tried to */
     tn_member_set copied;                  /* members of which a copy ever ran */
+    tn_member_set lasting;                 /* processes whose fault never ends */
     uint32_t starts_failed[TN_MEMBERS_MAX];
     struct tn__reporter reporters[TN_MEMBERS_MAX];
     uint64_t tokens[TN_WORLD_NODES_MAX][TN_WORLD_GROUPS_MAX]; /* OVERLAP: last tenures */
@@ -143,6 +144,13 @@ static inline bool tn__faults_ails(const struct tn__faults *faults, enum tn__fau
                                    uint32_t process)
 {
     return (faults->ailing[fault] >> process & 1U) != 0;
+}
+
+/* The processes that stay dead or cut off, or keep a hanging or full disk, to the end of the run.
+ * A place leaves the set when a new machine gets it. */
+static inline tn_member_set tn__faults_lasting(const struct tn__faults *faults)
+{
+    return faults->lasting;
 }
 
 /* Is what the first member sends to the second one lost? */
