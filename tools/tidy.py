@@ -37,6 +37,9 @@ BARRED = {"replica": {"http", "etcd", "kv"}, "sim": {"net", "os", "http"},
           "service": {"wire", "store", "http", "lease", "log", "convert"}}
 # Headers that these folders do without: node_front.h has what they may use of a node.
 HIDDEN = {"node/node_internal.h": {"api", "backup"}, "node/group/node_groups.h": {"api", "backup"}}
+# What a folder may call although a higher one defines it: the end of an assertion, and the reply of
+# a state machine.
+CALLS_UP = {"tn__assert_failed", "tn_execution_reply"}
 PURE = ("base", "wire", "store", "http", "etcd", "lease", "log", "kv", "convert", "replica",
         "service", "locks", "start")
 
@@ -210,6 +213,20 @@ def check_include_direction(tree):
                 yield path, number, f"{folder} may not include {target}: it does without"
             elif folder in HIDDEN.get(header, ()):
                 yield path, number, f"{folder} may not include {header}: use node/node_front.h"
+
+
+def check_call_direction(tree):
+    """A public header declares functions of all levels, so only the objects show such a call."""
+    objects = {path: tree.build / f"CMakeFiles/tn_{path.parts[1]}.dir/{path}.o"
+               for path in tree.below("src", suffixes=(".c",)) if path.parts[1] in LEVELS}
+    paths = {str(built): path for path, built in objects.items() if built.exists()}
+    _, said = output_of("nm", "--extern-only", "--print-file-name", "--format=posix", *paths)
+    symbols = re.findall(r"^(.+\.o): (\S+) (\w)", said, re.MULTILINE)
+    homes = {name: paths[built].parts[1] for built, name, kind in symbols if kind not in "Uw"}
+    for built, name, _ in symbols:
+        folder = paths[built].parts[1]
+        if name not in CALLS_UP and LEVELS[homes.get(name, folder)] > LEVELS[folder]:
+            yield paths[built], 1, f"{folder} calls {name} of {homes[name]}: calls only point down"
 
 
 def check_outside_headers(tree):
@@ -480,6 +497,7 @@ def check_core_names(tree):
 
 RULES = {
     "include_direction": (check_include_direction, "includes only point down"),
+    "call_direction": (check_call_direction, "no folder calls a higher one"),
     "outside_headers": (check_outside_headers, "each folder uses only the outside it may"),
     "function_length": (check_function_length, "functions are under 70 lines"),
     "file_length": (check_file_length, "files of 700 lines and more are named"),
@@ -494,7 +512,7 @@ RULES = {
     "core_names": (check_core_names, "no two files of the pure folders define the same name"),
     "private_names": (check_private_names, "what is exported is declared in include/tenure"),
 }
-NEEDS_BUILD = {"purity"}
+NEEDS_BUILD = {"purity", "call_direction"}
 WARNINGS = {"file_length"}  # these fail nothing
 
 

@@ -1,6 +1,27 @@
-/* This member's status in a replicated log, for a server on top of it: see base/group_view.h. */
+/* This member's status, for a server on top of it: see replica_view.h and base/group_view.h. */
+#include "replica/replica_view.h"
+
 #include "lease/quorum.h"
-#include "replica/replica.h"
+
+const struct tn__levels *tn__replica_levels(const struct tn__replica *replica)
+{
+    return &replica->levels;
+}
+
+const struct tn__latencies *tn__replica_latencies(const struct tn__replica *replica)
+{
+    return &replica->latencies;
+}
+
+tn_time tn__replica_lease_time(const struct tn__replica *replica, uint32_t table)
+{
+    return replica->lease_ns[table];
+}
+
+tn_time tn__replica_asked_time(const struct tn__replica *replica, uint32_t member, uint32_t table)
+{
+    return replica->asked_ns[member][table];
+}
 
 /* Map the member indexes in `executed`, the last applied voter set, to node ids. Leave an index out
  * if its voter has since been removed and a new member has taken over the index (E12). */

@@ -65,7 +65,8 @@ static void gather_node(const struct tn__api *api, tn_time now, struct tn__facts
          "this node is not connected to a majority of the members");
     note(facts, TN_FACT_NODE_FILE, lease.ceiling_failed != 0,
          "the data directory can't be written: check its disk");
-    note(facts, TN_FACT_DISK_FULL, tn__node_replica_of(node)->disk == TN_LOG_DISK_FULL,
+    uint32_t own = tn__replica_troubles(tn__node_replica_of(node), tn__node_config_of(node)->self);
+    note(facts, TN_FACT_DISK_FULL, (own & TN_TROUBLE_DISK_FULL) != 0,
          "the disk of the data directory is full: free space");
     gather_waits(api, &lease, now, facts);
 }
@@ -152,7 +153,7 @@ static void gather_warnings(const struct tn_node *node, tn_time now, struct tn__
                          config->members[i].name, tn__trouble_text(troubles));
         }
     }
-    uint32_t own = tn__node_replica_of(node)->health.of_world;
+    uint32_t own = tn__replica_troubles(tn__node_replica_of(node), config->self);
     facts->reasons[TN_FACT_OTHER_CLUSTER] = tn__node_other_cluster(node, now);
     note(facts, TN_FACT_LEADERLESS_LOG,
          tn__replica_count_leaderless(tn__node_replica_of(node),

@@ -7,6 +7,7 @@
 #include "api/v3/etcd_host.h"
 #include "base/numbers.h"
 #include "os/process.h"
+#include "replica/replica_view.h"
 
 /* A member can serve sooner than one period after its start, and has figures by then. */
 #define FIRST_PERIOD_NS TN_SECOND
@@ -21,7 +22,7 @@ static uint64_t p99_us_since(const struct tn__histogram *histogram,
 
 static struct tn__history_sample read_totals(struct tn__api *api, tn_time now)
 {
-    const struct tn__latencies *latencies = &tn__node_replica_of(api->node)->latencies;
+    const struct tn__latencies *latencies = tn__replica_latencies(tn__node_replica_of(api->node));
     struct tn__metrics_groups groups;
     struct tn__process_usage process;
     struct tn__kv_status status = {0};

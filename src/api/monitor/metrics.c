@@ -204,7 +204,7 @@ void tn__metrics_groups_gather(struct tn__metrics_groups *groups, const struct t
     groups->disk_fault = tn__node_disk_fault(node) != NULL;
     const struct tn__replica *replica = tn__node_replica_of(node);
     const struct tn__copies copies = tn__replica_fewest_copies(replica);
-    groups->witnesses = (uint32_t)__builtin_popcount(replica->members.roster.witnesses);
+    groups->witnesses = (uint32_t)__builtin_popcount(tn__node_config_of(node)->roster.witnesses);
     groups->is_witness = tn__replica_is_witness(replica);
     groups->has_copies = copies.group != TN_NO_GROUP;
     groups->copies = (uint32_t)__builtin_popcount(copies.holders);

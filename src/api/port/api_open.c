@@ -20,6 +20,7 @@
 #include "os/file_posix.h"
 #include "os/memory.h"
 #include "os/process.h"
+#include "replica/replica_view.h"
 
 /* ---- The guest --------------------------------------------------------------------------- */
 
@@ -271,7 +272,7 @@ static int open_clients(struct tn__api *api)
         .members_count = lease->members_count,
     };
     for (uint32_t i = 0; i < lease->tables_count; i++) {
-        options.proposer_ns[i] = tn__node_replica_of(api->node)->lease_ns[i];
+        options.proposer_ns[i] = tn__replica_lease_time(tn__node_replica_of(api->node), i);
         options.names_max[i] = lease->tables[i].names_max;
     }
     int error = tn__entropy_draw(&options.random, sizeof(options.random));

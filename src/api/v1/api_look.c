@@ -15,6 +15,7 @@
 #include "base/text.h"
 #include "lease/lease_view.h"
 #include "locks/lease_waiters.h"
+#include "replica/replica_view.h"
 
 #define WAITERS_SHOWN_MAX 16U
 
@@ -242,10 +243,11 @@ static json_t *members_of(const struct tn_node_status *status)
 /* Q5: the connected members that ask for another lease time in this table than this node does. */
 static json_t *others_of(const struct tn_node *node, uint32_t table)
 {
+    const struct tn__replica *replica = tn__node_replica_of(node);
     json_t *others = json_array();
     for (uint32_t i = 0; i < tn__node_config_of(node)->members_count; i++) {
-        tn_time asked = tn__node_replica_of(node)->asked_ns[i][table];
-        if (tn__node_replica_of(node)->levels.peers[i].known != 0 &&
+        tn_time asked = tn__replica_asked_time(replica, i, table);
+        if (tn__replica_levels(replica)->peers[i].known != 0 &&
             asked != tn__node_config_of(node)->lease.tables[table].proposer_ns) {
             json_array_append_new(others, json_pack("{s:s, s:o}", "name",
                                                     tn__node_config_of(node)->members[i].name,
@@ -339,7 +341,7 @@ static json_t *size_of(struct tn__etcd_store *store)
 static const char *level_obstacle(const struct tn_node *node, const struct tn_node_status *status,
                                   uint32_t place)
 {
-    const struct tn__levels *levels = &tn__node_replica_of(node)->levels;
+    const struct tn__levels *levels = tn__replica_levels(tn__node_replica_of(node));
     const struct tn__levels_peer *peer = &levels->peers[place];
     if (tn__node_config_of(node)->ids[place] == 0 || levels->decided >= levels->known) {
         return NULL;
@@ -365,7 +367,7 @@ static json_t *level_of(const struct tn_node *node, const struct tn_node_status 
         }
     }
     return json_pack("{s:i, s:i, s:o}", "used", (int)tn_node_feature_level(node), "known",
-                     (int)tn__node_replica_of(node)->levels.known, "held_by", held_by);
+                     (int)tn__replica_levels(tn__node_replica_of(node))->known, "held_by", held_by);
 }
 
 static void fill_status(struct tn__api *api, const struct tn_node_status *status, json_t *body)
@@ -521,7 +523,7 @@ void tn__api_metrics(struct tn__api_call *call)
     tn__process_look(&process);
     struct tn__etcd_metrics etcd = {
         .api = &call->api->counters,
-        .latencies = &tn__node_replica_of(call->api->node)->latencies,
+        .latencies = tn__replica_latencies(tn__node_replica_of(call->api->node)),
     };
     if (call->api->store != NULL) {
         tn__etcd_metrics_gather(&etcd, call->api->store);
@@ -531,7 +533,7 @@ void tn__api_metrics(struct tn__api_call *call)
     struct tn__metrics metrics = {
         .facts = &facts,
         .status = status,
-        .latencies = &tn__node_replica_of(call->api->node)->latencies,
+        .latencies = tn__replica_latencies(tn__node_replica_of(call->api->node)),
         .groups = &groups,
         .clients = &clients,
         .api = &call->api->counters,

@@ -444,7 +444,7 @@ int tn__own_group_propose_wait(struct tn_group *group, const void *bytes, size_t
     struct waiter waiter = WAITER;
     waiter.reply = reply;
     waiter.capacity = capacity;
-    int error = tn_group_propose(group, bytes, count, options, on_proposed, &waiter, NULL);
+    int error = tn__own_group_propose(group, bytes, count, options, on_proposed, &waiter, NULL);
     if (error == 0) {
         wait_for(&waiter);
         error = waiter.result.error;

@@ -1,0 +1,18 @@
+/* What the client API shows of a replica. It reads no field of the replica itself. */
+#ifndef TN_REPLICA_REPLICA_VIEW_H
+#define TN_REPLICA_REPLICA_VIEW_H
+
+#include "replica/replica.h"
+
+/* The feature levels of this member, and those that its peers have announced. */
+const struct tn__levels *tn__replica_levels(const struct tn__replica *replica);
+
+const struct tn__latencies *tn__replica_latencies(const struct tn__replica *replica);
+
+/* Q5: the lease time D_P that this member uses in the table. */
+tn_time tn__replica_lease_time(const struct tn__replica *replica, uint32_t table);
+
+/* Q5: the lease time that another member asks for. Valid while that member is connected. */
+tn_time tn__replica_asked_time(const struct tn__replica *replica, uint32_t member, uint32_t table);
+
+#endif
