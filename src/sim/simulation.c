@@ -587,8 +587,7 @@ static void fill_result(struct tn__simulation *simulation, struct tn__simulation
     }
     result->counts = simulation->world->counts;
     result->faults_on = simulation->swarm.faults.faults;
-    result->changes_members = simulation->swarm.world.changes != 0;
-    result->has_store = simulation->swarm.world.store != 0;
+    result->scopes = tn__swarm_scopes(&simulation->swarm);
     result->violations = simulation->world->violations;
 }
 
@@ -623,6 +622,8 @@ void tn__simulation_run(const struct tn__simulation_request *request,
     tn_time until = request->span_ns != 0 ? world->now + request->span_ns : TN_TIME_NEVER - 1;
     while (world->events < events && !has_failed(&simulation) && tn__world_step(world, until)) {
     }
+    result->events_under_faults = world->events;
+    result->counts_under_faults = world->counts;
     if (!has_failed(&simulation)) {
         run_calm(&simulation);
     }
@@ -646,13 +647,13 @@ void tn__simulation_run(const struct tn__simulation_request *request,
     free(simulation.callers);
 }
 
-uint64_t tn__simulation_shrink(const struct tn__simulation_request *request)
+tn__fault_set tn__simulation_shrink(const struct tn__simulation_request *request)
 {
     struct tn__simulation_request trial = *request;
     trial.see = NULL;
     struct tn__simulation_result result;
     for (uint32_t i = 0; i < TN_FAULTS_COUNT; i++) {
-        uint64_t kept = trial.swarm.without;
+        tn__fault_set kept = trial.swarm.without;
         trial.swarm.without |= tn__fault_bit((enum tn__fault)i);
         tn__simulation_run(&trial, &result);
         if (result.violations.count == 0) {

@@ -16,6 +16,7 @@
 #define TN_SIM_SIMULATION_H
 
 #include "sim/judges/lease_judge.h"
+#include "sim/judges/service_judge.h"
 #include "sim/swarm.h"
 
 enum tn__simulation_phase {
@@ -42,13 +43,14 @@ struct tn__simulation_request {
 struct tn__simulation_result {
     uint64_t hash[2];
     uint64_t events;
+    uint64_t events_under_faults;
     tn_time simulated_ns;
     uint64_t tenures;
     uint64_t committed; /* slots, of all groups */
-    uint64_t faults_on;
-    bool changes_members; /* by the cluster log */
-    bool has_store;       /* and etcd's server */
+    tn__fault_set faults_on;
+    uint32_t scopes; /* of tn__swarm_scopes() */
     struct tn__world_counts counts;
+    struct tn__world_counts counts_under_faults; /* as they were at the healing */
     struct tn__violations violations;
 };
 
@@ -57,6 +59,6 @@ void tn__simulation_run(const struct tn__simulation_request *request,
 
 /* Of a request whose run shows a violation: leave off one fault after the other, as long as some
  * violation stays. Returns the set left off; what remains is needed. */
-uint64_t tn__simulation_shrink(const struct tn__simulation_request *request);
+tn__fault_set tn__simulation_shrink(const struct tn__simulation_request *request);
 
 #endif

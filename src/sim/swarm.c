@@ -8,7 +8,7 @@
 
 #define DELAY_NS_MIN (10 * TN_MICROSECOND)
 
-#define BIT(fault) (1ULL << (uint32_t)TN_FAULT_##fault)
+#define BIT(fault) tn__fault_bit(TN_FAULT_##fault)
 
 /* Faults that only happen where there are logs; and those that logs do not have, or not yet. */
 #define LOG_FAULTS                                                                                 \
@@ -26,13 +26,13 @@ static uint64_t pick(uint64_t *random, const uint64_t *from, size_t count)
     pick(random, (const uint64_t[]){__VA_ARGS__},                                                  \
          sizeof((const uint64_t[]){__VA_ARGS__}) / sizeof(uint64_t))
 
-static uint64_t draw_faults(uint64_t *random)
+static tn__fault_set draw_faults(uint64_t *random)
 {
-    uint64_t faults = 0;
+    tn__fault_set faults = 0;
     uint64_t share = 1 + tn__random_below(random, 4); /* a quarter of them, up to all */
     for (uint32_t i = 0; i < TN_FAULTS_COUNT; i++) {
         if (tn__random_below(random, 4) < share) {
-            faults |= 1ULL << i;
+            faults |= tn__fault_bit((enum tn__fault)i);
         }
     }
     return faults & ~(TN_MEMBER_FAULTS | TN_OPERATOR_FAULTS);
@@ -104,7 +104,7 @@ static void draw_members(uint64_t *random, const struct tn__swarm_request *reque
                          struct tn__swarm *swarm)
 {
     bool changes = tn__random_below(random, 2) == 0;
-    uint64_t faults = PICK(random, BIT(MEMBERS), TN_MEMBER_FAULTS, TN_MEMBER_FAULTS);
+    tn__fault_set faults = tn__random_below(random, 3) == 0 ? BIT(MEMBERS) : TN_MEMBER_FAULTS;
     uint32_t standby = 1 + (uint32_t)tn__random_below(random, 3);
     uint32_t room = TN_MEMBERS_MAX - swarm->world.nodes_count;
     tn_time change = swarm->world.lease.tables[0].proposer_ns * PICK(random, 1, 4, 16, 16);
@@ -120,8 +120,9 @@ static void draw_members(uint64_t *random, const struct tn__swarm_request *reque
 static void draw_mistakes(uint64_t *random, struct tn__swarm *swarm)
 {
     bool errs = tn__random_below(random, 4) == 0;
-    uint64_t faults = PICK(random, TN_OPERATOR_FAULTS, BIT(OTHER_OPTIONS),
-                           BIT(OLD_DIRECTORY) | BIT(NEW_DIRECTORY));
+    const tn__fault_set kinds[] = {TN_OPERATOR_FAULTS, BIT(OTHER_OPTIONS),
+                                   BIT(OLD_DIRECTORY) | BIT(NEW_DIRECTORY)};
+    tn__fault_set faults = kinds[tn__random_below(random, 3)];
     if (errs && swarm->world.standby_count == 0) {
         swarm->faults.faults |= faults;
     }
@@ -184,7 +185,7 @@ static void draw_logs(uint64_t *random, struct tn__world_options *world)
  * with logs keep to that. In the others reads ask a majority if one of these faults is drawn. */
 static void draw_reads(uint64_t *random, struct tn__swarm *swarm)
 {
-    uint64_t faults = BIT(OVERLAP) | BIT(COARSE);
+    tn__fault_set faults = BIT(OVERLAP) | BIT(COARSE);
     if (tn__random_below(random, 2) == 0 && swarm->world.groups_count > 0) {
         swarm->faults.faults &= ~faults;
     }
@@ -428,6 +429,14 @@ void tn__swarm_draw(const struct tn__swarm_request *request, struct tn__swarm *s
         draw_callers(&random, swarm);
     }
     draw_programs(&random, swarm);
+}
+
+uint32_t tn__swarm_scopes(const struct tn__swarm *swarm)
+{
+    const struct tn__world_options *world = &swarm->world;
+    return world->changes << TN_SCOPE_MEMBERS | world->has_witnesses << TN_SCOPE_WITNESSES |
+           world->moves_groups << TN_SCOPE_GROUPS | swarm->faults.upgrades << TN_SCOPE_UPGRADES |
+           swarm->faults.retimes << TN_SCOPE_TIMES | world->store << TN_SCOPE_STORE;
 }
 
 static void print_callers(const struct tn__swarm *swarm, struct tn__text *text)

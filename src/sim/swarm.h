@@ -41,13 +41,16 @@ struct tn__swarm {
 };
 
 struct tn__swarm_request {
+    tn__fault_set without; /* faults to leave off, which changes nothing else that is drawn */
     uint64_t seed;
-    uint64_t without; /* faults to leave off, which changes nothing else that is drawn */
     enum tn__workload workload;
     uint32_t nodes; /* 0, or a fixed count */
 };
 
 void tn__swarm_draw(const struct tn__swarm_request *request, struct tn__swarm *swarm);
+
+/* The scopes of rare states that the seed is in: a bit for each enum tn__scope. */
+uint32_t tn__swarm_scopes(const struct tn__swarm *swarm);
 
 /* The options as text, several lines. */
 void tn__swarm_print(const struct tn__swarm *swarm, struct tn__text *text);

@@ -88,14 +88,18 @@ static void No_seed_of_key_value_stores_breaks_an_invariant(void **state)
 static void No_seed_of_witnesses_and_moving_groups_breaks_an_invariant(void **state)
 {
     (void)state;
-    uint32_t seen = 0;
-    const uint32_t all = (1U << TN_CHANGES_COUNT) - (1U << TN_CHANGE_POSITION);
+    uint64_t seen = 0;
+    uint64_t all = 0;
+    for (uint32_t i = 0; i < TN_CHANGES_COUNT; i++) {
+        enum tn__scope scope = tn__change_states[i].scope;
+        all |= scope == TN_SCOPE_WITNESSES || scope == TN_SCOPE_GROUPS ? 1ULL << i : 0;
+    }
     for (uint64_t seed = SEED_FIRST; (seen & all) != all || seed < SEED_FIRST + 20; seed++) {
         struct tn__simulation_result result;
         assert_in_range(seed, SEED_FIRST, SEED_FIRST + 400);
         run(TN_WORKLOAD_MEMBERS, seed, 8000, &result);
         for (uint32_t i = 0; i < TN_CHANGES_COUNT; i++) {
-            seen |= result.counts.changes[i] != 0 ? 1U << i : 0;
+            seen |= result.counts.changes[i] != 0 ? 1ULL << i : 0;
         }
     }
 }
@@ -111,7 +115,7 @@ static void Lease_times_change_under_faults(void **state)
                        &swarm);
         if (swarm.faults.retimes != 0 && swarm.world.nodes_count > 1) {
             run(TN_WORKLOAD_LEASE, seed, 8000, &result);
-            retimed += result.counts.retimed;
+            retimed += result.counts.changes[TN_CHANGE_RETIMED];
             runs++;
         }
     }
@@ -140,8 +144,8 @@ static void Members_are_upgraded_and_go_back_under_faults(void **state)
     for (uint32_t i = 0; i < 8; i++) {
         seed = next_upgrade(seed);
         run(TN_WORKLOAD_NODE, seed, 12000, &result);
-        returns += result.counts.returns;
-        risen += result.counts.risen > 0;
+        returns += result.counts.changes[TN_CHANGE_DOWNGRADED];
+        risen += result.counts_under_faults.changes[TN_CHANGE_LEVEL_STORED] > 0;
     }
     print_message("# %llu members went back; %llu seeds rose under faults\n",
                   (unsigned long long)returns, (unsigned long long)risen);
@@ -194,10 +198,10 @@ static void Faults_left_off_do_not_happen(void **state)
 {
     (void)state;
     struct tn__simulation_result result;
-    struct tn__simulation_request request = {.swarm = {.seed = 3, .without = UINT64_MAX}};
+    struct tn__simulation_request request = {.swarm = {.seed = 3, .without = ~(tn__fault_set)0}};
     tn__simulation_run(&request, &result);
     assert_int_equal(result.violations.count, 0);
-    assert_int_equal(result.faults_on, 0);
+    assert_true(result.faults_on == 0);
     assert_int_equal(result.counts.hits[TN_FAULT_LOSS] + result.counts.hits[TN_FAULT_PAUSE], 0);
 }
 

@@ -20,7 +20,7 @@ static void A_seed_means_the_same_whatever_is_left_off(void **state)
         tn__swarm_draw(&request, &all);
         request.without = tn__fault_bit(TN_FAULT_COARSE) | 7;
         tn__swarm_draw(&request, &some);
-        assert_int_equal(some.faults.faults, all.faults.faults & ~request.without);
+        assert_true(some.faults.faults == (all.faults.faults & ~request.without));
         some.faults.faults = all.faults.faults;
         assert_memory_equal(&all, &some, sizeof(all));
     }
@@ -29,8 +29,8 @@ static void A_seed_means_the_same_whatever_is_left_off(void **state)
 static void Every_drawn_world_keeps_T2_and_T3_and_every_fault_is_on_and_off(void **state)
 {
     (void)state;
-    uint64_t on = 0;
-    uint64_t off = 0;
+    tn__fault_set on = 0;
+    tn__fault_set off = 0;
     char why[256];
     for (uint64_t seed = 1; seed <= 300; seed++) {
         struct tn__swarm swarm;
@@ -47,9 +47,9 @@ static void Every_drawn_world_keeps_T2_and_T3_and_every_fault_is_on_and_off(void
         assert_true(options->tables[0].restart_wait_ns >= least);
         tn__world_free(world);
     }
-    uint64_t all = ~0ULL >> (64 - TN_FAULTS_COUNT);
-    assert_int_equal(on & all, all);
-    assert_int_equal(off & all, all);
+    tn__fault_set all = tn__fault_bit(TN_FAULTS_COUNT) - 1;
+    assert_true((on & all) == all);
+    assert_true((off & all) == all);
 }
 
 static void A_fixed_count_of_nodes_is_kept(void **state)

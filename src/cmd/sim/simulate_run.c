@@ -42,7 +42,7 @@ static const struct tn__flags_program program = {
 };
 
 /* Names of faults, separated by commas. */
-static bool parse_faults(const char *list, uint64_t *set)
+static bool parse_faults(const char *list, tn__fault_set *set)
 {
     while (*list != '\0') {
         size_t length = strcspn(list, ",");

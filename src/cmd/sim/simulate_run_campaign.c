@@ -3,8 +3,8 @@
  * A run of one seed prints what the seed means, what happened and the hash over all of it. A
  * campaign of many prints one line for each fault: in how many seeds it happened; a fault that was
  * on and never happened in a long campaign fails it, because then nothing was shown about it. So
- * does a kind of change of the members that never happened. The
- * first violation is shrunk: faults are left off for as long as some violation stays. */
+ * does a rare state that was reached too seldom (sim/coverage.h). The first violation is shrunk:
+ * faults are left off for as long as some violation stays. */
 #define _POSIX_C_SOURCE 200809L
 
 #include <inttypes.h>
@@ -16,16 +16,14 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/numbers.h"
 #include "cmd/sim/simulate_run.h"
-#include "sim/judges/members_judge.h"
+#include "sim/coverage.h"
 
 #define FAILED_SEEDS_MAX 32U
 
 /* From so many seeds on, a fault that never happened is a failure of the campaign. */
 #define CAMPAIGN_SEEDS_MIN 500U
-
-/* The same of a change, from so many seeds on in which the cluster log changes the members. */
-#define CHANGING_SEEDS_MIN 500U
 
 /* The other totals, as text and as JSON. */
 #define COUNTS 5U
@@ -41,18 +39,14 @@ struct totals {
     pthread_mutex_t lock;      /* of what follows */
     uint64_t seeds;
     uint64_t events;
+    uint64_t events_under_faults;
     uint64_t counts[COUNTS];
     uint64_t violations;
     uint64_t hash[2]; /* of all runs together, whatever their order */
     uint64_t on[TN_FAULTS_COUNT];
     uint64_t hit_seeds[TN_FAULTS_COUNT];
     uint64_t hits[TN_FAULTS_COUNT];
-    uint64_t changing_seeds;
-    uint64_t change_seeds[TN_CHANGES_COUNT];
-    uint64_t changes[TN_CHANGES_COUNT];
-    uint64_t store_seeds;
-    uint64_t served_seeds[TN_SERVED_COUNT];
-    uint64_t served[TN_SERVED_COUNT];
+    struct tn__coverage coverage;
     double simulated_seconds;
     uint64_t failed[FAILED_SEEDS_MAX];
     uint32_t failed_count;
@@ -114,6 +108,7 @@ static void add_result(struct totals *totals, uint64_t seed,
     pthread_mutex_lock(&totals->lock);
     totals->seeds++;
     totals->events += result->events;
+    totals->events_under_faults += result->events_under_faults;
     totals->simulated_seconds += (double)result->simulated_ns / 1e9;
     totals->hash[0] ^= result->hash[0] * (2 * seed + 1);
     totals->hash[1] ^= result->hash[1] * (2 * seed + 1);
@@ -121,20 +116,11 @@ static void add_result(struct totals *totals, uint64_t seed,
         totals->counts[i] += counts[i];
     }
     for (uint32_t i = 0; i < TN_FAULTS_COUNT; i++) {
-        totals->on[i] += result->faults_on >> i & 1U;
+        totals->on[i] += (result->faults_on >> i & 1U) != 0;
         totals->hit_seeds[i] += result->counts.hits[i] != 0;
         totals->hits[i] += result->counts.hits[i];
     }
-    totals->changing_seeds += result->changes_members;
-    for (uint32_t i = 0; i < TN_CHANGES_COUNT; i++) {
-        totals->change_seeds[i] += result->counts.changes[i] != 0;
-        totals->changes[i] += result->counts.changes[i];
-    }
-    totals->store_seeds += result->has_store;
-    for (uint32_t i = 0; i < TN_SERVED_COUNT; i++) {
-        totals->served_seeds[i] += result->counts.served[i] != 0;
-        totals->served[i] += result->counts.served[i];
-    }
+    tn__coverage_add(&totals->coverage, result);
     if (result->violations.count != 0) {
         totals->violations += result->violations.count;
         if (totals->failed_count < FAILED_SEEDS_MAX) {
@@ -204,14 +190,20 @@ static void print_faults(const struct totals *totals)
                tn__fault_words[i].id, totals->on[i], totals->hit_seeds[i], totals->hits[i],
                tn__fault_words[i].text);
     }
-    for (uint32_t i = 0; totals->changing_seeds > 0 && i < TN_CHANGES_COUNT; i++) {
-        printf("%-23s %8" PRIu64 " %8" PRIu64 " %12" PRIu64 "  %s\n", "(members)",
-               totals->changing_seeds, totals->change_seeds[i], totals->changes[i],
-               tn__change_words[i]);
-    }
-    for (uint32_t i = 0; totals->store_seeds > 0 && i < TN_SERVED_COUNT; i++) {
-        printf("%-23s %8" PRIu64 " %8" PRIu64 " %12" PRIu64 "  %s\n", "(etcd)", totals->store_seeds,
-               totals->served_seeds[i], totals->served[i], tn__served_words[i]);
+}
+
+static void print_states(const struct tn__coverage *coverage)
+{
+    printf("%8s %8s %12s %12s %8s  %s\n", "seeds", "reached", "under faults", "times", "floor",
+           "rare state");
+    for (uint32_t i = 0; i < TN_COVERAGE_ROWS; i++) {
+        const struct tn__coverage_row *row = &coverage->rows[i];
+        const struct tn__rare_state *state = tn__coverage_state(i);
+        if (row->seeds > 0) {
+            printf("%8" PRIu64 " %8" PRIu64 " %12" PRIu64 " %12" PRIu64 " %6.1f %%  %s\n",
+                   row->seeds, row->seeds_reached, row->seeds_under_faults, row->times_under_faults,
+                   state->floor / 10.0, state->text);
+        }
     }
 }
 
@@ -225,29 +217,24 @@ static uint32_t faults_missed(const struct totals *totals)
             missed++;
         }
     }
-    /* With a given number of nodes some changes can't happen. */
-    bool is_long =
-        totals->changing_seeds >= CHANGING_SEEDS_MIN && totals->campaign->request.swarm.nodes == 0;
-    bool has_roles = totals->campaign->request.swarm.workload == TN_WORKLOAD_MEMBERS;
-    for (uint32_t i = 0; is_long && i < (has_roles ? TN_CHANGES_COUNT : TN_CHANGE_POSITION); i++) {
-        if (totals->changes[i] == 0) {
-            printf("this never happened: %s\n", tn__change_words[i]);
-            missed++;
-        }
-    }
-    is_long = totals->store_seeds >= CAMPAIGN_SEEDS_MIN &&
-              totals->campaign->request.swarm.nodes == 0 &&
-              totals->campaign->request.swarm.without == 0;
-    for (uint32_t i = 0; is_long && i < TN_SERVED_COUNT; i++) {
-        if (totals->served[i] == 0) {
-            printf("this never happened: %s\n", tn__served_words[i]);
+    return missed;
+}
+
+static uint32_t states_missed(const struct totals *totals)
+{
+    uint32_t missed = 0;
+    for (uint32_t i = 0; i < TN_COVERAGE_ROWS; i++) {
+        const struct tn__coverage_row *row = &totals->coverage.rows[i];
+        if (tn__coverage_is_missed(&totals->coverage, i, &totals->campaign->request)) {
+            printf("too seldom, under faults in %" PRIu64 " of %" PRIu64 " seeds: %s\n",
+                   row->seeds_under_faults, row->seeds, tn__coverage_state(i)->text);
             missed++;
         }
     }
     return missed;
 }
 
-static void print_set(uint64_t set, const char *first, const char *next)
+static void print_set(tn__fault_set set, const char *first, const char *next)
 {
     const char *separator = first;
     for (uint32_t i = 0; i < TN_FAULTS_COUNT; i++) {
@@ -260,7 +247,8 @@ static void print_set(uint64_t set, const char *first, const char *next)
 }
 
 /* The command that runs one seed again. */
-static void print_command(const struct tn__run_campaign *campaign, uint64_t seed, uint64_t without)
+static void print_command(const struct tn__run_campaign *campaign, uint64_t seed,
+                          tn__fault_set without)
 {
     static const char *const workloads[] = {
         [TN_WORKLOAD_NODE] = "",
@@ -288,7 +276,7 @@ static void explain_failure(const struct totals *totals)
     const struct tn__run_campaign *campaign = totals->campaign;
     struct tn__simulation_request request = campaign->request;
     request.swarm.seed = running_seed = totals->failed[0];
-    uint64_t without = tn__simulation_shrink(&request);
+    tn__fault_set without = tn__simulation_shrink(&request);
     struct tn__swarm swarm;
     request.swarm.without = without;
     tn__swarm_draw(&request.swarm, &swarm);
@@ -322,7 +310,9 @@ static void print_json(const struct totals *totals)
 static void print_totals(const struct totals *totals, double took)
 {
     printf("hash %016" PRIx64 "%016" PRIx64 "\n", totals->hash[0], totals->hash[1]);
-    printf("%" PRIu64 " seeds, %" PRIu64 " events", totals->seeds, totals->events);
+    printf("%" PRIu64 " seeds, %" PRIu64 " events (%.0f %% under faults)", totals->seeds,
+           totals->events,
+           100.0 * (double)totals->events_under_faults / (double)tn__larger(totals->events, 1));
     for (uint32_t i = 0; i < COUNTS; i++) {
         printf(", %" PRIu64 " %s", totals->counts[i], count_names[i][0]);
     }
@@ -353,8 +343,9 @@ int tn__run_campaign(const struct tn__run_campaign *campaign)
     double took = seconds_now() - began;
     if (!campaign->quiet) {
         print_faults(&totals);
+        print_states(&totals.coverage);
     }
-    uint32_t missed = faults_missed(&totals);
+    uint32_t missed = faults_missed(&totals) + states_missed(&totals);
     print_totals(&totals, took);
     if (totals.violations != 0) {
         explain_failure(&totals);

@@ -19,6 +19,7 @@
 #ifndef TN_SIM_FAULTS_H
 #define TN_SIM_FAULTS_H
 
+#include "base/random.h"
 #include "base/text.h"
 #include "sim/world/world.h"
 
@@ -96,7 +97,8 @@ enum tn__fault {
         TN_FAULTS_COUNT,
 };
 
-_Static_assert(TN_FAULTS_COUNT <= 64, "sets of faults are 64-bit words");
+typedef tn__u128 tn__fault_set;
+_Static_assert(TN_FAULTS_COUNT <= 128, "a set has one bit for each fault");
 
 struct tn__fault_words {
     const char *name; /* "LOSS" */
@@ -105,9 +107,9 @@ struct tn__fault_words {
 };
 extern const struct tn__fault_words tn__fault_words[TN_FAULTS_COUNT];
 
-static inline uint64_t tn__fault_bit(enum tn__fault fault)
+static inline tn__fault_set tn__fault_bit(enum tn__fault fault)
 {
-    return 1ULL << (uint32_t)fault;
+    return (tn__fault_set)1 << (uint32_t)fault;
 }
 
 /* The changes of voters (J1 to J10): without groups decided by the log of faults_members.c, else by
@@ -123,7 +125,7 @@ static inline uint64_t tn__fault_bit(enum tn__fault fault)
 #define TN_FAULTS_NAMES_MAX 4U
 
 struct tn__faults_options {
-    uint64_t faults; /* the set of those that are on */
+    tn__fault_set faults; /* those that are on */
     uint64_t seed;
     tn_time delay_ns;      /* a usual delay of a frame, at least TN_MICROSECOND */
     tn_time sync_ns;       /* a usual write with its sync */

@@ -23,7 +23,7 @@ void tn__faults_upgrade(void *context, uint64_t whom)
     uint32_t wanted = goes_back ? world->options.level : TN_FEATURE_LEVEL;
     const struct tn__world_process *chosen = &world->processes[process];
     if (chosen->level_known != wanted && chosen->node_file.record.level <= wanted) {
-        world->counts.returns += goes_back;
+        world->counts.changes[TN_CHANGE_DOWNGRADED] += goes_back;
         restart_with(faults, process, wanted);
     }
     tn__faults_wake(faults, tn__faults_span(faults, faults->options.episode_ns / 8),
@@ -33,8 +33,6 @@ void tn__faults_upgrade(void *context, uint64_t whom)
 void tn__faults_upgrade_all(struct tn__faults *faults)
 {
     for (uint32_t i = 0; i < faults->nodes_count; i++) {
-        faults->world->counts.risen +=
-            faults->world->processes[i].node_file.record.level == TN_FEATURE_LEVEL;
         if (faults->world->processes[i].level_known != TN_FEATURE_LEVEL) {
             restart_with(faults, i, TN_FEATURE_LEVEL);
         }

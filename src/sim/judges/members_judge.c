@@ -6,24 +6,6 @@
 #include "base/assert.h"
 #include "sim/judges/log_judge_internal.h"
 
-const char *const tn__change_words[TN_CHANGES_COUNT] = {
-    [TN_CHANGE_HELD] = "a learner is ready, and stays a learner",
-    [TN_CHANGE_PROMOTED] = "a promotion is answered",
-    [TN_CHANGE_NOT_PROMOTED] = "a promotion is refused",
-    [TN_CHANGE_REMOVED] = "a removal is answered, and the machine is lost at once",
-    [TN_CHANGE_NOT_REMOVED] = "a removal is refused",
-    [TN_CHANGE_SECOND_VOTER] = "an operator gets a second voter",
-    [TN_CHANGE_MOVED] = "the only member moves to another machine",
-    [TN_CHANGE_BESIDE_LIST] = "a member votes that an old list does not name",
-    [TN_CHANGE_AGAINST_LIST] = "a newcomer is refused, as an old list would be outvoted",
-    [TN_CHANGE_POSITION] = "a witness stores a safe position",
-    [TN_CHANGE_ONE_COPY] = "a witness drops slots that have one copy",
-    [TN_CHANGE_WITNESS_SERVES] = "a full member fetches slots from a witness",
-    [TN_CHANGE_GROUP_MOVED] = "a group gets a new member, and that is answered",
-    [TN_CHANGE_PART_DELETED] = "a member deletes its part of a group",
-    [TN_CHANGE_RETURNED] = "such a member votes in that group again",
-};
-
 /* The operator's requests of one kind: removals or promotions. */
 struct judged_requests {
     tn_node_id open;       /* target of the pending removal or promotion; 0: none is pending */

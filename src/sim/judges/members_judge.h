@@ -16,9 +16,6 @@
 
 #include "sim/judges/log_judge.h"
 
-/* A description of each enum tn__change, for reports. */
-extern const char *const tn__change_words[TN_CHANGES_COUNT];
-
 struct tn__members_judge; /* Opaque; free() it. */
 
 /* Create the checker of membership changes, before the simulation runs. It observes nothing unless

@@ -24,10 +24,10 @@
 _Static_assert(TN_SERVED_COUNT * sizeof(uint64_t) <= sizeof((struct tn__world_counts){0}.served),
                "each is counted");
 
-const char *const tn__served_words[TN_SERVED_COUNT] = {
-#define TN_SERVED_WORDS(name, sentence) sentence,
-    TN_SERVED_TABLE(TN_SERVED_WORDS)
-#undef TN_SERVED_WORDS
+const struct tn__rare_state tn__served_states[TN_SERVED_COUNT] = {
+#define TN_SERVED_STATE(name, floor, sentence) {sentence, TN_SCOPE_STORE, floor},
+    TN_SERVED_TABLE(TN_SERVED_STATE)
+#undef TN_SERVED_STATE
 };
 
 static const struct tn__judged_method methods[] = {

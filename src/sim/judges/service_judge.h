@@ -44,46 +44,45 @@
 #define TN_GUARDED_LETTER 's'
 #define TN_SIM_USER "user"
 
-/* Coverage counters. Each of these events must occur in a long series of seeds, or the series has
- * not tested it. */
+/* The rare states of the server: name, floor, sentence (sim/rare_states.h). */
 #define TN_SERVED_TABLE(X)                                                                         \
-    X(WRITE, "a write is answered")                                                                \
-    X(READ, "a read is answered")                                                                  \
-    X(LONG_WRITE, "the answer of a write comes in parts")                                          \
-    X(LONG_READ, "a range comes in parts")                                                         \
-    X(NO_LEADER, "a call ends with \"no leader\"")                                                 \
-    X(TIMEOUT, "a call ends with \"timed out\"")                                                   \
-    X(NO_SPACE, "a call ends with \"space exceeded\"")                                             \
-    X(ABANDONED, "a client leaves a call")                                                         \
-    X(RENEWAL, "a renewal is acknowledged")                                                        \
-    X(EXPIRY, "a lease expires")                                                                   \
-    X(TIMELY, "a lease expires in a steady cluster")                                               \
-    X(OUTLIVED, "the same, after a restart or a change of leader")                                 \
-    X(EVENT, "a watcher gets an event")                                                            \
-    X(FRAGMENT, "a watcher gets a fragment")                                                       \
-    X(PROGRESS, "a watcher is told its progress")                                                  \
-    X(RESUMED, "a watcher begins at a revision")                                                   \
-    X(COMPACTED, "a compaction cancels a watcher")                                                 \
-    X(SENT_AWAY, "a member that can't serve ends a watch")                                         \
-    X(HELD, "a Lock or Campaign is answered")                                                      \
-    X(WITHDRAWN, "a member deletes the key of an abandoned one")                                   \
-    X(OBSERVED, "an observer is told of a leader")                                                 \
-    X(LOGIN, "a client logs in")                                                                   \
-    X(DENIED, "a client is denied")                                                                \
-    X(MEMBERS, "a client gets the list of members")                                                \
-    X(STATUS, "a client gets a member's status")                                                   \
-    X(MOVED, "a client moves the leader")                                                          \
-    X(BACKUP, "a client gets a whole backup")                                                      \
-    X(RISEN, "the store's feature level rises")
+    X(WRITE, 1, "a write is answered")                                                             \
+    X(READ, 1, "a read is answered")                                                               \
+    X(LONG_WRITE, 1, "the answer of a write comes in parts")                                       \
+    X(LONG_READ, 1, "a range comes in parts")                                                      \
+    X(NO_LEADER, 1, "a call ends with \"no leader\"")                                              \
+    X(TIMEOUT, 1, "a call ends with \"timed out\"")                                                \
+    X(NO_SPACE, 1, "a call ends with \"space exceeded\"")                                          \
+    X(ABANDONED, 1, "a client leaves a call")                                                      \
+    X(RENEWAL, 1, "a renewal is acknowledged")                                                     \
+    X(EXPIRY, 1, "a lease expires")                                                                \
+    X(TIMELY, 0, "a lease expires in a steady cluster")                                            \
+    X(OUTLIVED, 0, "the same, after a restart or a change of leader")                              \
+    X(EVENT, 1, "a watcher gets an event")                                                         \
+    X(FRAGMENT, 1, "a watcher gets a fragment")                                                    \
+    X(PROGRESS, 1, "a watcher is told its progress")                                               \
+    X(RESUMED, 1, "a watcher begins at a revision")                                                \
+    X(COMPACTED, 1, "a compaction cancels a watcher")                                              \
+    X(SENT_AWAY, 1, "a member that can't serve ends a watch")                                      \
+    X(HELD, 1, "a Lock or Campaign is answered")                                                   \
+    X(WITHDRAWN, 1, "a member deletes the key of an abandoned one")                                \
+    X(OBSERVED, 1, "an observer is told of a leader")                                              \
+    X(LOGIN, 1, "a client logs in")                                                                \
+    X(DENIED, 1, "a client is denied")                                                             \
+    X(MEMBERS, 1, "a client gets the list of members")                                             \
+    X(STATUS, 1, "a client gets a member's status")                                                \
+    X(MOVED, 1, "a client moves the leader")                                                       \
+    X(BACKUP, 1, "a client gets a whole backup")                                                   \
+    X(RISEN, 0, "the store's feature level rises")
 
 enum tn__served {
-#define TN_SERVED_ENUM(name, sentence) TN_SERVED_##name,
+#define TN_SERVED_ENUM(name, floor, sentence) TN_SERVED_##name,
     TN_SERVED_TABLE(TN_SERVED_ENUM)
 #undef TN_SERVED_ENUM
         TN_SERVED_COUNT,
 };
 
-extern const char *const tn__served_words[TN_SERVED_COUNT];
+extern const struct tn__rare_state tn__served_states[TN_SERVED_COUNT];
 
 struct tn__service_judge; /* Opaque. */
 

@@ -39,6 +39,7 @@
 #include "replica/peers/greeting.h"
 #include "replica/replica.h"
 #include "service/etcd_witness.h"
+#include "sim/rare_states.h"
 #include "sim/world/machines.h"
 #include "sim/world/sim_disk.h"
 #include "store/node_file.h"
@@ -52,7 +53,7 @@
 #define TN_WORLD_GROUPS_MAX 3U
 #define TN_WORLD_FRAMES_MAX 4096U /* in flight: what is sent beyond is lost */
 #define TN_WORLD_LOADS_MAX 16U
-#define TN_WORLD_OBSERVERS_MAX 12U
+#define TN_WORLD_OBSERVERS_MAX 16U
 #define TN_WORLD_NONE UINT32_MAX
 #define TN_WORLD_SOON_NS TN_MICROSECOND
 
@@ -275,37 +276,14 @@ struct tn__violations {
     struct tn__violation list[TN_VIOLATIONS_MAX];
 };
 
-/* What must happen in a long campaign, or it shows nothing about the rules for members. */
-enum tn__change {
-    TN_CHANGE_HELD,
-    TN_CHANGE_PROMOTED,
-    TN_CHANGE_NOT_PROMOTED,
-    TN_CHANGE_REMOVED,
-    TN_CHANGE_NOT_REMOVED,
-    TN_CHANGE_SECOND_VOTER,
-    TN_CHANGE_MOVED,
-    TN_CHANGE_BESIDE_LIST,
-    TN_CHANGE_AGAINST_LIST,
-    TN_CHANGE_POSITION, /* from here on only with TN_WORKLOAD_MEMBERS */
-    TN_CHANGE_ONE_COPY,
-    TN_CHANGE_WITNESS_SERVES,
-    TN_CHANGE_GROUP_MOVED,
-    TN_CHANGE_PART_DELETED,
-    TN_CHANGE_RETURNED,
-    TN_CHANGES_COUNT,
-};
-
 /* What clients and faults count. */
 struct tn__world_counts {
     uint64_t locks;       /* granted */
     uint64_t locks_moved; /* with which a client went on at another node */
     uint64_t calls;       /* of logs */
     uint64_t answers;     /* to them */
-    uint64_t returns;     /* of members to their former program */
-    uint64_t risen;       /* members that have stored a new feature level before the healing */
-    uint64_t retimed;     /* members that have begun to use another lease time */
     uint64_t file_loads;  /* machines that were loaded from the files of another member */
-    uint64_t hits[64];    /* how often each fault has happened (enum tn__fault) */
+    uint64_t hits[128];   /* how often each fault has happened (enum tn__fault) */
     uint64_t changes[TN_CHANGES_COUNT];
     uint64_t served[32]; /* by enum tn__served (service_judge.h) */
 };

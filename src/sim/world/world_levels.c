@@ -87,6 +87,7 @@ void tn__sim_level_finish(struct tn__world_process *process)
                     : tn__node_file_write_level(&process->node_file, levels->decided);
     if (tn__sim_survives(process)) {
         if (error == TN_OK) {
+            process->world->counts.changes[TN_CHANGE_LEVEL_STORED]++;
             TN__GIVE(process, tn__replica_level_written, levels->decided);
         }
         tn__sim_turn_end(process);

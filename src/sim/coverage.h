@@ -1,0 +1,36 @@
+/* How often the seeds of a campaign have reached each rare state (rare_states.h), and whether that
+ * is often enough. */
+#ifndef TN_SIM_COVERAGE_H
+#define TN_SIM_COVERAGE_H
+
+#include "sim/simulation.h"
+
+/* The states of members, and then those of etcd's server. */
+#define TN_COVERAGE_ROWS ((uint32_t)TN_CHANGES_COUNT + (uint32_t)TN_SERVED_COUNT)
+
+/* A state is judged from so many seeds in its scope on. */
+#define TN_COVERAGE_SEEDS_MIN 500U
+
+struct tn__coverage_row {
+    uint64_t seeds;              /* in the state's scope */
+    uint64_t seeds_reached;      /* at any time */
+    uint64_t seeds_under_faults; /* that reached it before the healing */
+    uint64_t times_under_faults;
+};
+
+/* Starts zeroed. */
+struct tn__coverage {
+    struct tn__coverage_row rows[TN_COVERAGE_ROWS];
+};
+
+const struct tn__rare_state *tn__coverage_state(uint32_t row);
+
+void tn__coverage_add(struct tn__coverage *coverage, const struct tn__simulation_result *result);
+
+/* Was this state reached too seldom by seeds of this request? The floors hold for runs of the
+ * default length. In other runs one seed must reach the state. With a fixed number of nodes, or
+ * with faults left off, some states can't be reached, so none is judged. */
+bool tn__coverage_is_missed(const struct tn__coverage *coverage, uint32_t row,
+                            const struct tn__simulation_request *request);
+
+#endif

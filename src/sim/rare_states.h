@@ -1,0 +1,59 @@
+/* Rare states that a long campaign must reach while faults happen. A campaign that seldom reaches
+ * one shows little about it, so it fails.
+ *
+ * To add a state, add a row, and count it in tn__world_counts.changes where it is seen. */
+#ifndef TN_SIM_RARE_STATES_H
+#define TN_SIM_RARE_STATES_H
+
+#include <stdint.h>
+
+/* The seeds that can reach a state (tn__swarm_scopes()). */
+enum tn__scope {
+    TN_SCOPE_MEMBERS = 0, /* the cluster log changes the members */
+    TN_SCOPE_WITNESSES,
+    TN_SCOPE_GROUPS, /* groups move between members */
+    TN_SCOPE_UPGRADES,
+    TN_SCOPE_TIMES, /* the lease time changes */
+    TN_SCOPE_STORE,
+    TN_SCOPES_COUNT,
+};
+
+/* Name, scope, floor, sentence. A floor is about half of the measured rate. */
+#define TN_CHANGE_TABLE(X)                                                                         \
+    X(HELD, MEMBERS, 1, "a learner is ready, and stays a learner")                                 \
+    X(PROMOTED, MEMBERS, 1, "a promotion is answered")                                             \
+    X(NOT_PROMOTED, MEMBERS, 1, "a promotion is refused")                                          \
+    X(REMOVED, MEMBERS, 1, "a removal is answered, and the machine is lost at once")               \
+    X(NOT_REMOVED, MEMBERS, 1, "a removal is refused")                                             \
+    X(SECOND_VOTER, MEMBERS, 1, "an operator gets a second voter")                                 \
+    X(MOVED, MEMBERS, 1, "the only member moves to another machine")                               \
+    X(BESIDE_LIST, MEMBERS, 1, "a member votes that an old list does not name")                    \
+    X(AGAINST_LIST, MEMBERS, 1, "a newcomer is refused, as an old list would be outvoted")         \
+    X(POSITION, WITNESSES, 1, "a witness stores a safe position")                                  \
+    X(ONE_COPY, WITNESSES, 1, "a witness drops slots that have one copy")                          \
+    X(WITNESS_SERVES, WITNESSES, 1, "a full member fetches slots from a witness")                  \
+    X(GROUP_MOVED, GROUPS, 1, "a group gets a new member, and that is answered")                   \
+    X(PART_DELETED, GROUPS, 1, "a member deletes its part of a group")                             \
+    X(RETURNED, GROUPS, 1, "such a member votes in that group again")                              \
+    X(DOWNGRADED, UPGRADES, 1, "a member goes back to its former program")                         \
+    X(LEVEL_STORED, UPGRADES, 1, "a member stores a higher feature level")                         \
+    X(RETIMED, TIMES, 1, "a member begins to use another lease time")
+
+enum tn__change {
+#define TN_CHANGE_ENUM(name, scope, floor, sentence) TN_CHANGE_##name,
+    TN_CHANGE_TABLE(TN_CHANGE_ENUM)
+#undef TN_CHANGE_ENUM
+        TN_CHANGES_COUNT,
+};
+
+struct tn__rare_state {
+    const char *text;
+    enum tn__scope scope;
+    /* Of 1,000 seeds in the scope, so many must reach the state under faults. 0: one seed must
+     * reach it, at any time. */
+    uint32_t floor;
+};
+
+extern const struct tn__rare_state tn__change_states[TN_CHANGES_COUNT];
+
+#endif
