@@ -156,6 +156,13 @@ static void K2_a_received_one_that_is_ahead_of_the_log_is_durable(void **state)
     must_outlast_a_loss_of_power(OLD_SLOT + 1, false);
 }
 
+/* So it is at a new witness, and at a new member that has received its first checkpoint. */
+static void X3_before_a_log_without_entries_it_is_durable(void **state)
+{
+    (void)state;
+    must_outlast_a_loss_of_power(0, false);
+}
+
 static void beside_a_sound_log_nothing_is_written(void **state)
 {
     (void)state;
@@ -204,6 +211,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(K1_in_place_of_a_damaged_log_it_is_durable),
         cmocka_unit_test(K2_a_received_one_that_is_ahead_of_the_log_is_durable),
+        cmocka_unit_test(X3_before_a_log_without_entries_it_is_durable),
         cmocka_unit_test(beside_a_sound_log_nothing_is_written),
         cmocka_unit_test(each_error_of_the_disk_ends_the_start_and_leaves_a_checkpoint),
         cmocka_unit_test(W4_a_start_needs_no_space_for_the_copy),

@@ -329,13 +329,14 @@ static int accept_loss(const struct tn__recovery_group *group,
 }
 
 /* K1: the group's next record will give up the slots that `recovered` has passed. Then only the
- * checkpoint has them. Without space for a copy the found file has to do, as a member that can't
- * start frees no space either (W4). */
+ * checkpoint has them. That holds for a log without entries, too, such as that of a new witness.
+ * Without space for a copy the found file has to do, as a member that can't start frees no space
+ * either (W4). */
 static int secure_checkpoint(const struct tn__recovery_group *group,
                              const struct tn__recovery_source *source,
                              const struct tn_log_recovered *recovered)
 {
-    bool replaces_log = group->highest > 0 && recovered->passed > group->recovered.passed &&
+    bool replaces_log = recovered->passed > group->recovered.passed &&
                         recovered->retained > group->recovered.retained;
     if (!replaces_log || source->place == NULL) {
         return 0;
