@@ -434,6 +434,8 @@ void tn__replica_close(struct tn__replica *replica, struct tn__recovery *recover
     const struct tn__replica_group *closed = tn__replica_here(replica, group);
     tn_assert(closed != NULL && closed->log != NULL);
     const struct tn_log *log = closed->log;
+    uint32_t last_key = tn__foundings_last_key(replica->members.foundings, group);
+    bool is_superseded = closed->part == TN_GROUP_DELETED && last_key != group;
     tn__replica_enter(replica, now, random);
     if (closed->table >= 0) { /* a lease that is not released runs out by itself */
         struct tn_request request;
@@ -443,6 +445,9 @@ void tn__replica_close(struct tn__replica *replica, struct tn__recovery *recover
     }
     uint64_t unwritten = tn__replica_remove(replica, group, now, tn__random_next(&replica->random));
     tn__recovery_close(recovery, group & TN_GROUP_ID_MAX, log, unwritten, now);
+    if (is_superseded) { /* G10: it was founded anew, and only a promise is left of the former one */
+        recovery->groups[group & TN_GROUP_ID_MAX]->next_key = last_key;
+    }
 }
 
 /* ---- Tenures --------------------------------------------------------------------------------- */

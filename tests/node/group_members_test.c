@@ -286,6 +286,39 @@ static void a_dissolved_group_frees_its_member_and_is_founded_anew(void **state)
     group_cluster_end(&cluster);
 }
 
+static void reopen_when_left(uint32_t index)
+{
+    await_left(index);
+    close_group(index);
+    group_cluster_open(&cluster, index);
+}
+
+/* The former member has the promise of the former group, and nothing that its program could
+ * delete. */
+static void G10_a_former_member_serves_a_group_that_is_founded_anew(void **state)
+{
+    (void)state;
+    begin(3, "a,c");
+    start_all();
+    assert_int_equal(group_cluster_add(&cluster, A, 'n', 7), 7);
+    assert_int_equal(change(A, NULL, "c"), TN_OK);
+    reopen_when_left(C);
+    close_group(A);
+    int error = TN_ERROR_HELD;
+    for (tn_time since = 0; error == TN_ERROR_HELD && cluster_patience(&since);) {
+        error = tn_node_group_dissolve(node(A), 3, CLUSTER_PATIENCE_NS, why, sizeof(why));
+    }
+    assert_int_equal(error, TN_OK);
+    assert_int_equal(tn_node_group_found(node(B), 3, "b,c", CLUSTER_PATIENCE_NS, NULL, 0), TN_OK);
+    reopen_when_left(C);
+    assert_int_equal(group_cluster_add(&cluster, C, 'n', 1), 1);
+    group_cluster_stop(&cluster, C);
+    group_cluster_start(&cluster, C);
+    assert_int_equal(group_cluster_add(&cluster, B, 'n', 1), 2); /* it needs the vote of c */
+    assert_false(await_members(C, "bc").has_left);
+    group_cluster_end(&cluster);
+}
+
 /* Start a, b and c without their groups. Node d will join them. */
 static void start_three(void)
 {
@@ -366,6 +399,7 @@ int main(void)
         cmocka_unit_test(G11_refusals_have_their_reasons_and_change_nothing),
         cmocka_unit_test(G11_a_successor_takes_over_the_groups),
         cmocka_unit_test(a_dissolved_group_frees_its_member_and_is_founded_anew),
+        cmocka_unit_test(G10_a_former_member_serves_a_group_that_is_founded_anew),
         cmocka_unit_test(a_program_adds_a_member_before_it_starts),
         cmocka_unit_test(X9_a_witness_votes_in_the_groups_that_have_it),
     };

@@ -24,7 +24,11 @@
  * A new member does not know how often a group was deleted (recovery.h), so it opens the group
  * under a key that the others may have dropped. While its machine is blank, the group takes the
  * highest key that the cluster log names for its id. The member has never voted under a higher key
- * than its own (V4), and it has nothing under its own that it could lose. */
+ * than its own (V4), and it has nothing under its own that it could lose.
+ *
+ * A member that has left a group keeps its promise there (G10), so its machine is not blank. If it
+ * is in the group of a higher key, its group halts as if it left once more. The next opening has
+ * that key (tn__replica_close()). A member with committed slots waits for tn_group_delete(). */
 #include <tenure/error.h>
 
 #include "base/assert.h"
@@ -67,17 +71,36 @@ static bool is_blank(const struct tn__replica_group *group)
            status.state != TN_LOG_STATE_DAMAGED && status.state != TN_LOG_STATE_STOPPED;
 }
 
+static void leave_former_group(struct tn__replica_group *group, uint32_t key)
+{
+    struct tn__replica *replica = group->replica;
+    const struct tn__replica_members *members = &replica->members;
+    const struct tn__placement newest =
+        tn__placements_find(members->placements, &members->roster, key);
+    uint32_t self = tn__replica_self(replica);
+    struct tn_log_status status;
+    tn_log_status(group->log, replica->now, &status);
+    if (status.committed == 0 && group->part == TN_GROUP_KEPT && !group->is_witnessed &&
+        tn__placement_excludes(&group->placement, self) && !tn__placement_excludes(&newest, self)) {
+        group->part = TN_GROUP_DELETING;
+        tn__executor_halt(group->executor, TN_HALT_LEFT);
+        tn__replica_look_at_members(replica, replica->now);
+    }
+}
+
 /* A group that gets a higher key moves back in the order, so the order is walked from its end. */
 static void take_last_keys(struct tn__replica *replica)
 {
     for (uint32_t i = replica->groups_count; i-- > 0 && replica->world.rekey != NULL;) {
         struct tn__replica_group *group = &replica->groups[replica->order[i]];
-        if (group->presence != TN__GROUP_HERE || !is_blank(group)) {
+        if (group->presence != TN__GROUP_HERE || (group->peers != 0 && !is_blank(group))) {
             continue;
         }
         uint32_t key = tn__foundings_last_key(replica->members.foundings, group->id);
-        if (key != group->id) {
+        if (key != group->id && is_blank(group)) {
             tn__replica_rekey(replica, group, key);
+        } else if (key != group->id) {
+            leave_former_group(group, key);
         }
     }
 }
