@@ -223,7 +223,7 @@ void tn__node_members_fill(const struct tn_node *node, struct tn_members *member
         struct tn_member *member = &members->list[members->count++];
         member->id = config->ids[i];
         enum tn__member_part part = tn__roster_part(roster, i);
-        member->role = part >= TN_PART_PROMOTED   ? TN_ROLE_VOTER
+        member->role = part == TN_PART_VOTER      ? TN_ROLE_VOTER
                        : part == TN_PART_FOLLOWER ? TN_ROLE_FOLLOWER
                                                   : TN_ROLE_LEARNER;
         member->connected = (view.connected & bit) != 0;

@@ -3,10 +3,12 @@
 is given. tests/recipes/etcd_moves.recipe.py does the same with three hosts, and with etcd."""
 # quiet
 # timeout: 300
+import concurrent.futures
 import json
 import pathlib
 import sys
 import tempfile
+import time
 import urllib.error
 import urllib.request
 
@@ -65,6 +67,30 @@ def leader(name):
     return call(name, "/v3/maintenance/status").get("leader")
 
 
+def early_claims(name):
+    """What calls the member a voter while etcd's list, which is read later, has it as a learner."""
+    early = set()
+    end = time.monotonic() + SECONDS
+    is_learner = True
+    while is_learner and time.monotonic() < end:
+        status = call(name, "/v3/maintenance/status")
+        claims = {"members": roles(name).get(name) == "voter",
+                  "status": "header" in status and not status.get("isLearner"),
+                  "readyz": passes(name, "/readyz/non_learner")}
+        entry = listed(name).get(name)
+        is_learner = entry is None or entry.get("isLearner", False)
+        early |= {what for what, holds in claims.items() if holds and entry and is_learner}
+    return sorted(early)
+
+
+def passes(name, path):
+    try:
+        with urllib.request.urlopen(f"http://127.0.0.1:{world.clients[name]}{path}", timeout=30):
+            return True
+    except urllib.error.HTTPError:
+        return False
+
+
 def a_learner_is_promoted():
     urls = [f"http://127.0.0.1:{world.peers['b']}"]
     settled(lambda: change("a", "add", peerURLs=urls, isLearner=True), "already exists")
@@ -79,8 +105,11 @@ def a_learner_is_promoted():
                 wait_for(lambda: roles("a") == {"a": "voter", "b": "learner"}), world.logs())
     said = call("a", "/v3/maintenance/transfer-leadership", targetID=new)
     suite.check("a_learner_does_not_lead", "transferee" in str(said) or "leader" in str(said), said)
-    suite.check("promote_succeeds", settled(lambda: change("a", "promote", ID=new),
-                                            "only promote a learner member"), world.logs())
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        early = pool.submit(early_claims, "b")
+        suite.check("promote_succeeds", settled(lambda: change("a", "promote", ID=new),
+                                                "only promote a learner member"), world.logs())
+    suite.check("Z5_probes_and_lists_agree_on_its_vote", not early.result(), early.result())
     suite.check("then_it_is_the_second_voter", roles("a") == {"a": "voter", "b": "voter"})
     return new
 

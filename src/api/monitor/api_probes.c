@@ -120,7 +120,7 @@ static void gather_vote(const struct tn__api *api, struct tn__facts *facts)
 {
     const struct tn_node *node = api->node;
     const struct tn__roster *roster = &tn__node_config_of(node)->roster;
-    bool is_voter = tn__roster_part(roster, tn__node_config_of(node)->self) >= TN_PART_PROMOTED;
+    bool is_voter = tn__roster_part(roster, tn__node_config_of(node)->self) == TN_PART_VOTER;
     struct tn_group_status group = {0};
     (void)tn__node_groups_look(node, TN_STORE_GROUP, &group, 1);
     bool takes_part =

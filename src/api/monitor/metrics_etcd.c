@@ -63,7 +63,7 @@ void tn__etcd_metrics_gather(struct tn__etcd_metrics *metrics, struct tn__etcd_s
     metrics->is_used = atomic_load(&store->is_wanted);
     metrics->has_leader = leader != 0;
     metrics->is_leader = leader == self;
-    metrics->is_learner = tn__roster_part(&config->roster, config->self) < TN_PART_PROMOTED;
+    metrics->is_learner = tn__roster_part(&config->roster, config->self) != TN_PART_VOTER;
     metrics->leader_changes = atomic_load(&store->leaders_count);
     metrics->quota_bytes = tn__kv_quota_bytes(&store->quota.rule);
     (void)tn__node_groups_look(store->node, TN_STORE_GROUP, &metrics->group, 1);

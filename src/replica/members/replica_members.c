@@ -63,7 +63,8 @@ bool tn__replica_takes_part(const struct tn__replica *replica, uint32_t group)
     if (here != NULL) {
         tn_log_status(here->log, replica->now, &status);
     }
-    bool votes = (status.voters & self) != 0 && status.state != TN_LOG_STATE_DAMAGED &&
+    bool is_listed = tn__roster_part(roster, replica->frames.options.self) == TN_PART_VOTER;
+    bool votes = is_listed && (status.voters & self) != 0 && status.state != TN_LOG_STATE_DAMAGED &&
                  status.state != TN_LOG_STATE_STOPPED && status.state != TN_LOG_STATE_BEHIND;
     return votes || (is_one_voter && (roster->ready & ~roster->wanted & self) != 0) ||
            ((roster->followers | roster->held) & self) != 0;

@@ -75,7 +75,7 @@ void tn__sim_service_health(void *context, struct tn__facts *facts)
     const struct tn__world_service *host = context;
     const struct tn__world_process *process = host->process;
     bool is_voter =
-        tn__roster_part(tn__sim_service_roster(context), process->member) >= TN_PART_PROMOTED;
+        tn__roster_part(tn__sim_service_roster(context), process->member) == TN_PART_VOTER;
     *facts = (struct tn__facts){0};
     facts->reasons[TN_FACT_CATCHING_UP] = host->service.is_open ? NULL : "not open";
     facts->reasons[TN_FACT_NO_LEADER] = tn__etcd_is_led(&host->service) ? NULL : "no leader";
