@@ -9,6 +9,7 @@
 #include "base/random.h"
 #include "node/node_internal.h"
 #include "os/clock.h"
+#include "replica/peers/level_wait.h"
 
 /* The warning of another cluster outlasts the pause between two of its connections. */
 #define OTHER_CLUSTER_NS (30 * TN_SECOND)
@@ -95,8 +96,6 @@ static const char *admission_refused(int error)
         return "the members that are not in the founders' list (--peers, --initial-cluster) would "
                "be a majority. Restart one member of that list with --initial-cluster-state "
                "existing, or without the list";
-    case TN_ERROR_VERSION:
-        return "a witness needs feature level 3: upgrade all members first";
     case TN_ERROR_LAST_VOTER:
         return "with this witness, the witnesses would be a majority. Add a full member first";
     case TN_ERROR_ONLY_COPY:
@@ -195,6 +194,10 @@ static void admit(struct tn_node *node, const struct tn__hello_arrival *arrival,
     answer->is_admitted = answer->error == TN_OK;
     snprintf(answer->why, sizeof(answer->why), "%s",
              answer->is_admitted ? "" : admission_refused(answer->error));
+    if (answer->error == TN_ERROR_VERSION) {
+        tn__level_wait_explain(&node->replica->levels, &node->config.roster, node->config.self,
+                               answer->why, sizeof(answer->why));
+    }
 }
 
 /* A HELLO can show later members than this node knows. They count at once, as the sender may be one
