@@ -445,7 +445,7 @@ void tn__replica_close(struct tn__replica *replica, struct tn__recovery *recover
     }
     uint64_t unwritten = tn__replica_remove(replica, group, now, tn__random_next(&replica->random));
     tn__recovery_close(recovery, group & TN_GROUP_ID_MAX, log, unwritten, now);
-    if (is_superseded) { /* G10: it was founded anew, and only a promise is left of the former one */
+    if (is_superseded) { /* G10: it was founded anew, and only a promise is left here */
         recovery->groups[group & TN_GROUP_ID_MAX]->next_key = last_key;
     }
 }

@@ -274,45 +274,28 @@ static void make_machine(struct tn__world_group *group, struct tn__checkpoint_pl
     }
 }
 
-int tn__sim_apply_open(struct tn__world_group *group, const struct tn__system_state *state,
-                       struct tn_checkpoint *from, uint64_t committed)
+int tn__sim_apply_open(struct tn__world_group *group, struct tn__opening *opening)
 {
-    struct tn__world_process *process = group->process;
-    uint64_t bytes = process->world->options.checkpoint_bytes;
-    struct tn__checkpoint_place place = tn__sim_checkpoint_place(process);
-    bool is_witness = tn__world_is_witness(process->world, process->index) &&
-                      !tn__world_decides_members(&process->world->options, group->index);
-    if (!is_witness) {
-        make_machine(group, &place);
+    const struct tn__world *world = group->process->world;
+    uint64_t bytes = world->options.checkpoint_bytes;
+    struct tn__executor_options *executor = &opening->executor;
+    executor->is_witness =
+        tn__world_is_witness(world, group->process->index) && !opening->decides_members;
+    if (!executor->is_witness) {
+        make_machine(group, &executor->checkpoints.place);
+        executor->machines_count = 1;
     }
-    struct tn__executor_options executor = {
-        .group = group->index,
-        .node = process->id,
-        .restart_word = process->restart_word,
-        .committed = committed,
-        .state = state,
-        .checkpoints = {.place = place,
-                        .group = group->index,
-                        .key = group->index,
-                        .block_bytes = TN_CHECKPOINT_BLOCK_BYTES_MIN,
-                        .log_bytes_min = bytes != 0 ? bytes : UINT64_MAX,
-                        .keep_slots = group->keep_slots,
-                        .slot = state->slot,
-                        .bytes = from != NULL ? tn__checkpoint_bytes(from) : 0},
-        .items_max = ITEMS_MAX,
-        .is_witness = is_witness,
-        .machines_count = is_witness ? 0 : 1,
-        .machines = &group->machine,
-        .leader_changes = group->service != NULL ? tn__sim_service_on_leader : NULL,
-        .leader_context = group->service,
-        .held = &group->held,
-        .memory = tn__sim_memory,
-    };
-    memcpy(executor.checkpoints.cluster_id, process->world->hello.cluster_id,
-           sizeof(executor.checkpoints.cluster_id));
-    tn_assert(tn__replica_executor(&group->executor, &executor) == TN_OK);
+    executor->checkpoints.block_bytes = TN_CHECKPOINT_BLOCK_BYTES_MIN;
+    executor->checkpoints.log_bytes_min = bytes != 0 ? bytes : UINT64_MAX;
+    executor->checkpoints.keep_slots = group->keep_slots;
+    executor->items_max = ITEMS_MAX;
+    executor->machines = &group->machine;
+    executor->leader_changes = group->service != NULL ? tn__sim_service_on_leader : NULL;
+    executor->leader_context = group->service;
     uint32_t failed = 0;
-    return from != NULL ? tn__executor_load(group->executor, from, &failed) : TN_OK;
+    int error = tn__opening_start(opening, &group->executor, &failed);
+    tn_assert(group->executor != NULL);
+    return error;
 }
 
 void tn__sim_apply_close(struct tn__world_group *group)

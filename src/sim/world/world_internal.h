@@ -16,6 +16,7 @@
 #define TN_SIM_WORLD_INTERNAL_H
 
 #include "base/random.h"
+#include "replica/durable/opening.h"
 #include "sim/world/world.h"
 
 /* ---- machines.c ------------------------------------------------------------------------------ */
@@ -57,10 +58,8 @@ static inline uint64_t tn__sim_random(struct tn__world_process *process)
 
 /* ---- world_options.c ------------------------------------------------------------------------- */
 
-/* Choose the options of this opening of a group, and replace those that the group keeps (G7).
- * `options` are the world's. `state` is that of the checkpoint, or of an empty log. */
-void tn__sim_choose_options(struct tn__world_group *group, bool has_checkpoint,
-                            struct tn__system_state *state, struct tn_log_options *options);
+/* Choose the options of this opening of a group, which has read its checkpoint. */
+void tn__sim_choose_options(struct tn__world_group *group, struct tn__opening *opening);
 /* `enlarge` of the replica's world. */
 struct tn_log *tn__sim_enlarge(void *context, uint32_t group, size_t bytes);
 
@@ -167,10 +166,8 @@ void tn__sim_service_on_leader(void *context, const struct tn__leader_record *fo
 /* ---- world_apply.c --------------------------------------------------------------------------- */
 
 struct tn__checkpoint_place tn__sim_checkpoint_place(struct tn__world_process *process);
-/* The executor of a group that starts, behind the checkpoint `from` (NULL: there is none); it takes
- * the contents of `state`. What is committed is in the log. Errors: those of the disk. */
-int tn__sim_apply_open(struct tn__world_group *group, const struct tn__system_state *state,
-                       struct tn_checkpoint *from, uint64_t committed);
+/* The machine and the executor of a group whose log is recovered. Errors: those of the disk. */
+int tn__sim_apply_open(struct tn__world_group *group, struct tn__opening *opening);
 void tn__sim_apply_close(struct tn__world_group *group);
 /* The replica's world: the executor has work. */
 void tn__sim_apply_wake(void *context, uint32_t group, bool is_awaited);

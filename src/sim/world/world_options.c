@@ -35,12 +35,11 @@ static void draw_options(struct tn__world_group *group, bool may_differ,
     group->priority = (uint8_t)tn__random_below(random, 3);
 }
 
-void tn__sim_choose_options(struct tn__world_group *group, bool has_checkpoint,
-                            struct tn__system_state *state, struct tn_log_options *options)
+void tn__sim_choose_options(struct tn__world_group *group, struct tn__opening *opening)
 {
     struct tn__world_process *process = group->process;
     const struct tn__world_options *world = &process->world->options;
-    const struct tn__recovery_group *found = tn__recovery_group(&process->recovery, group->index);
+    struct tn_log_options *options = &opening->log;
     bool is_program = !tn__world_decides_members(world, group->index);
     group->keep_slots = world->keep_slots;
     if (is_program && process->window_slots != 0) {
@@ -48,14 +47,13 @@ void tn__sim_choose_options(struct tn__world_group *group, bool has_checkpoint,
         options->retain_slots = 4 * process->window_slots;
     }
     if (is_program && world->varies != 0) {
-        bool is_recorded = world->level >= TN_FEATURE_GROUP_SETTINGS || has_record(found, state);
+        bool is_recorded = world->level >= TN_FEATURE_GROUP_SETTINGS ||
+                           has_record(opening->found, &opening->state);
         draw_options(group, world->changes != 0 && is_recorded, options);
     }
     if (is_program && tn__world_is_witness(process->world, process->index)) {
         draw_options(group, true, options); /* it knows nothing of the programs */
     }
-    tn__settings_recover(found, has_checkpoint, state, options);
-    group->mode = options->mode;
 }
 
 struct tn_log *tn__sim_enlarge(void *context, uint32_t group, size_t bytes)

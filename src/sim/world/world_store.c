@@ -87,10 +87,9 @@ void tn__sim_record_finish(struct tn__world_process *process)
 /* ---- Entries --------------------------------------------------------------------------------- */
 
 /* The newest entry of a slot. */
-static int read_entry(void *context, uint32_t group, uint64_t slot,
+static int read_entry(struct tn__world_process *process, uint32_t group, uint64_t slot,
                       const struct tn_log_entry **entry, const void **bytes)
 {
-    struct tn__world_process *process = ((const struct tn__world_group *)context)->process;
     struct tn__wal_position position;
     int error = tn__wal_locate(process->wal, group, slot, &position);
     return error != TN_OK ? error
@@ -103,7 +102,7 @@ static int read_copy(struct tn__world_group *group, uint64_t slot, struct tn_log
 {
     const struct tn_log_entry *entry;
     const void *bytes;
-    int error = read_entry(group, group->index, slot, &entry, &bytes);
+    int error = read_entry(group->process, group->index, slot, &entry, &bytes);
     if (error == TN_OK) {
         *out = *entry;
         out->value.handle =
@@ -125,27 +124,22 @@ static void release(const struct tn_log_entry *entries, uint32_t count)
 
 /* ---- Recovery -------------------------------------------------------------------------------- */
 
-static uint64_t give_payload(void *context, const void *bytes, uint32_t count)
+static int read_found(void *opening, uint32_t key, uint64_t slot, const struct tn_log_entry **entry,
+                      const void **bytes)
 {
-    struct tn__world_group *group = context;
-    return tn__payload_give(&group->process->memory, &group->held, bytes, count);
-}
-
-static void take_payload(void *context, uint64_t handle)
-{
-    (void)context;
-    tn__payload_let_go(handle);
+    const struct tn__world_group *group = ((const struct tn__opening *)opening)->context;
+    return read_entry(group->process, key, slot, entry, bytes);
 }
 
 /* Show the observers what was found. Errors: those of the disk. */
-static int show_found(struct tn__world_group *group, uint64_t highest,
-                      const struct tn_log_recovered *recovered)
+static int show_found(const struct tn__opening *opening)
 {
+    struct tn__world_group *group = opening->context;
     struct tn__world_process *process = group->process;
     struct tn_log_entry *entries = NULL;
     uint32_t count = 0;
     int error = TN_OK;
-    for (uint64_t slot = 1; slot <= highest && error == TN_OK; slot++) {
+    for (uint64_t slot = 1; slot <= opening->found->highest && error == TN_OK; slot++) {
         entries = tn__grown(entries, count, sizeof(entries[0]));
         error = read_copy(group, slot, &entries[count]);
         count += error == TN_OK;
@@ -153,76 +147,50 @@ static int show_found(struct tn__world_group *group, uint64_t highest,
     }
     if (error == TN_OK) {
         TN__TELL(process, .kind = TN_SIGHT_RECOVERED, .group = group->index,
-                 .word = process->restart_word, .recovered = recovered, .entries = entries,
-                 .entries_count = count);
+                 .word = process->restart_word, .recovered = &opening->recovered,
+                 .entries = entries, .entries_count = count);
     }
     release(entries, count);
     free(entries);
     return error;
 }
 
-static int recover_group(struct tn__world_group *group, const struct tn__system_state *state,
-                         struct tn_checkpoint *from, const struct tn_log_options *options)
-{
-    struct tn__world_process *process = group->process;
-    const struct tn__recovery_group *found = tn__recovery_group(&process->recovery, group->index);
-    const struct tn__checkpoint_place place = tn__sim_checkpoint_place(process);
-    const struct tn__recovery_source source = {.context = group,
-                                               .read = read_entry,
-                                               .give = give_payload,
-                                               .take_back = take_payload,
-                                               .state = state,
-                                               .place = &place};
-    struct tn_log_recovered recovered;
-    tn_assert(found->key == group->index); /* V4: a deleted group stays closed */
-    int error = tn__recovery_begin(&process->recovery, found, &source, &recovered);
-    if (error != TN_OK) {
-        return error;
-    }
-    group->log = tn_log_init(tn__world_zeroed(tn_log_size(options)), options, &recovered,
-                             tn__sim_now(process));
-    error = show_found(group, found->highest, &recovered);
-    if (error == TN_OK) {
-        error = tn__recovery_fill(found, &source, &recovered, group->log);
-    }
-    return error == TN_OK ? tn__sim_apply_open(group, state, from, recovered.committed) : error;
-}
-
 int tn__sim_store_open_group(struct tn__world_group *group)
 {
     struct tn__world_process *process = group->process;
     const struct tn__world *world = process->world;
-    const struct tn__checkpoint_place place = tn__sim_checkpoint_place(process);
-    struct tn_log_options options = world->options.log;
-    options.self = (uint16_t)process->index;
-    options.group = group->index;
-    options.mode = world->options.modes[group->index];
-    options.restart_word = process->restart_word;
-    if (world->options.changes != 0) {
-        const struct tn__roster *roster = &process->node_file.record.members;
-        struct tn__recovery_group *found = tn__recovery_group(&process->recovery, group->index);
-        tn__members_begin_log(roster,
-                              tn__world_decides_members(&world->options, group->index)
-                                  ? TN_FIRST_FOUNDERS
-                                  : tn__recovery_first(found, roster->founded),
-                              &options);
-    }
-    struct tn__system_state state;
-    struct tn_checkpoint *from = NULL;
+    struct tn__opening opening = {
+        .context = group,
+        .recovery = &process->recovery,
+        .roster = world->options.changes != 0 ? &process->node_file.record.members : NULL,
+        .decides_members = tn__world_decides_members(&world->options, group->index),
+        .once_clients_max = world->options.once_max,
+        .once_bytes_max = world->options.once_bytes_max,
+        .log = world->options.log,
+        .executor = {.node = process->id,
+                     .checkpoints.place = tn__sim_checkpoint_place(process),
+                     .held = &group->held,
+                     .memory = tn__sim_memory},
+        .payloads = &process->memory,
+        .source.read = read_found,
+        .watch = show_found};
+    opening.log.self = (uint16_t)process->index;
+    opening.log.group = group->index;
+    opening.log.mode = world->options.modes[group->index];
+    opening.log.restart_word = process->restart_word;
+    memcpy(opening.executor.checkpoints.cluster_id, world->hello.cluster_id,
+           sizeof(world->hello.cluster_id));
     char why[TN_WHY_BYTES_MAX + 1];
-    tn__system_state_init(&state, &tn__sim_memory, &options, world->options.once_max);
-    state.once.bytes_max = world->options.once_bytes_max;
-    int error = tn__checkpoints_open(&from, &place, world->hello.cluster_id, group->index, &state,
-                                     why, sizeof(why));
-    if (error == TN_OK || error == TN_ERROR_NOT_FOUND || error == TN_ERROR_DAMAGED) {
-        tn__sim_choose_options(group, from != NULL, &state, &options);
-        error =
-            recover_group(group, &state, from, &options); /* K1: without a whole one from 1 on */
+    int error = tn__opening_begin(&opening, why, sizeof(why));
+    if (error == TN_OK) {
+        tn_assert(opening.found->key == group->index); /* V4: a deleted group stays closed */
+        tn__sim_choose_options(group, &opening);
+        group->log = tn__world_zeroed(tn__opening_log_bytes(&opening));
+        group->mode = opening.log.mode;
+        error = tn__opening_recover(&opening, group->log, tn__sim_now(process));
     }
-    if (group->executor == NULL) {
-        tn__system_state_free(&state);
-    }
-    tn__checkpoint_close(from);
+    error = error == TN_OK ? tn__sim_apply_open(group, &opening) : error;
+    tn__opening_end(&opening);
     return error;
 }
 
