@@ -37,6 +37,7 @@ enum tn__scope {
     X(RETURNED, GROUPS, 1, "such a member votes in that group again")                              \
     X(DOWNGRADED, UPGRADES, 1, "a member goes back to its former program")                         \
     X(LEVEL_STORED, UPGRADES, 1, "a member stores a higher feature level")                         \
+    X(DISCONNECTED, MEMBERS, 1, "a silent connection ends")                                        \
     X(RETIMED, TIMES, 1, "a member begins to use another lease time")
 
 enum tn__change {

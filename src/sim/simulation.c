@@ -14,6 +14,7 @@
 #include "sim/judges/lock_trials.h"
 #include "sim/judges/members_judge.h"
 #include "sim/judges/placement_judge.h"
+#include "sim/judges/progress_judge.h"
 
 #define EVENTS_MAX_DEFAULT 20000U
 #define STORE_EVENTS_MAX_DEFAULT 4000U
@@ -30,6 +31,7 @@ struct tn__simulation {
     struct tn__members_judge *members;
     struct tn__witness_judge *witnesses;
     struct tn__placement_judge *placements;
+    struct tn__progress_judge *progress;
     struct tn__faults *faults;
     struct tn__lock_clients *locks;
     struct tn__lock_trials *lock_trials;
@@ -270,8 +272,8 @@ static uint64_t reached_by(const struct tn__world *world, uint32_t process, uint
     bool has_copies = __builtin_popcount(full) >= 2;
     for (; executor->options.is_witness && full != 0; full &= full - 1) { /* V4: some stay so */
         uint32_t voter = (uint32_t)__builtin_ctz(full);
-        has_copies =
-            has_copies && tn__world_log_status(world, voter, group).state != TN_LOG_STATE_DAMAGED;
+        has_copies = has_copies && !tn__world_stays_faulty(world, voter) &&
+                     tn__world_log_status(world, voter, group).state != TN_LOG_STATE_DAMAGED;
     }
     if (executor->options.is_witness && !has_copies) {
         return (voters >> process & 1U) != 0 ? tn__world_log_status(world, process, group).committed
@@ -289,7 +291,8 @@ static bool are_equal(const struct tn__simulation *simulation)
         const struct tn__world_group *other = NULL;
         for (uint32_t i = 0; i < world->nodes_count; i++) {
             const struct tn__world_group *group = &world->processes[i].groups[g];
-            if (!tn__world_is_member(world, i) || tn__world_is_outside(world, i, g) ||
+            if (!tn__world_is_member(world, i) || tn__world_stays_faulty(world, i) ||
+                tn__world_is_outside(world, i, g) ||
                 (tn__world_is_up(world, i) && group->log == NULL)) {
                 continue;
             }
@@ -370,6 +373,9 @@ static bool is_whole(const struct tn__simulation *simulation)
     bool is = are_equal(simulation);
     for (uint32_t i = 0; i < world->nodes_count && is; i++) {
         const struct tn__world_process *process = &world->processes[i];
+        if (tn__world_stays_faulty(world, i)) {
+            continue;
+        }
         for (uint32_t job = TN_JOB_WRITE; job < TN_JOBS_END; job++) {
             is = is && (job == TN_JOB_SERVE || process->jobs[job].at <= soon);
         }
@@ -504,7 +510,7 @@ static void run_trial(struct tn__simulation *simulation)
     if (has_failed(simulation)) {
         return;
     }
-    while (tn__world_service(world, process) == NULL) {
+    while (tn__world_service(world, process) == NULL || tn__world_stays_faulty(world, process)) {
         process = (process + 1) % world->nodes_count;
     }
     if (simulation->swarm.trial == TN_TRIAL_LONG) {
@@ -520,6 +526,17 @@ static void run_trial(struct tn__simulation *simulation)
 }
 
 /* ---- A run ----------------------------------------------------------------------------------- */
+
+/* The bound is that of an owner for each name, and two elections of a free group. */
+static void await_progress(struct tn__simulation *simulation)
+{
+    const struct tn__swarm *swarm = &simulation->swarm;
+    if (swarm->world.groups_count > 0) {
+        tn_time election = stretched(simulation, swarm->world.log.election_ns);
+        tn__progress_judge_try(simulation->progress, patience_of(simulation) + 2 * election,
+                               TN_SECOND + command_ns(swarm));
+    }
+}
 
 static void try_leaders(struct tn__simulation *simulation)
 {
@@ -549,6 +566,7 @@ static void run_calm(struct tn__simulation *simulation)
         await(simulation, patience_of(simulation), are_timed, "Q5",
               "all ask for one lease time, and a member does not use it");
     }
+    await_progress(simulation);
     tn__log_clients_rest(simulation->clients, false);
     come_to_rest(simulation, "liveness", "converged");
     await_owners(simulation, "liveness");
@@ -565,9 +583,10 @@ static void restart_all(struct tn__simulation *simulation)
     for (uint32_t i = 0; i < simulation->world->nodes_count; i++) {
         tn__world_crash(simulation->world, i, TN_SIM_DISK_LOSE_ALL, UINT64_MAX);
     }
-    tn__log_clients_rest(simulation->clients, false);
     tn__faults_heal(simulation->faults);
     begin_phase(simulation, TN_SIMULATION_RESTARTED);
+    await_progress(simulation);
+    tn__log_clients_rest(simulation->clients, false);
     come_to_rest(simulation, "restart", "restart");
     await_owners(simulation, "restart");
     if (simulation->swarm.world.store != 0) {
@@ -612,6 +631,7 @@ void tn__simulation_run(const struct tn__simulation_request *request,
     simulation.members = tn__members_judge_new(world, simulation.logs);
     simulation.witnesses = tn__witness_judge_new(world, simulation.logs);
     simulation.placements = tn__placement_judge_new(world, simulation.logs, simulation.witnesses);
+    simulation.progress = tn__progress_judge_new(world, simulation.logs);
     simulation.service = tn__service_judge_new(world, command_ns(&simulation.swarm));
     simulation.callers = tn__service_clients_new(world, &simulation.swarm.callers);
     simulation.locks = tn__lock_clients_new(world, &simulation.swarm.locks);
@@ -638,6 +658,7 @@ void tn__simulation_run(const struct tn__simulation_request *request,
     free(simulation.members);
     free(simulation.witnesses);
     free(simulation.placements);
+    free(simulation.progress);
     tn__log_judge_free(simulation.logs);
     tn__faults_free(simulation.faults);
     tn__lock_clients_free(simulation.locks);

@@ -2,6 +2,7 @@
  *
  *   draw the swarm --> faults, until the events or the seconds are used up --> heal
  *     --> the change of members under way, if any, comes to its end               (members)
+ *     --> each sound member commits a write and answers a read, in each group     (progress)
  *     --> every log goes on: each client is answered again                        (liveness)
  *     --> no calls any more: nothing waits, all members have executed the same    (converged)
  *     --> within 2 (D_P + D_Q) and the back-offs every name has an owner          (liveness)
@@ -9,8 +10,9 @@
  *     --> etcd's server: its clients are answered, then one trial (swarm.h), and all leases end
  *     --> machines get stuck, and their group has a leader that can work            (S4)
  *     --> crash all nodes, start again, and once more                             (restart)
- * with the judges of leases and logs watching every step, and the histories of the clients judged
- * at the end. A run is a function of its request: two runs with the same hash over all events
+ * A minority may stay faulty throughout (faults/faults_lasting.c). The judges of leases and logs
+ * watch every step, and the histories of the clients are judged at the end. A run is a function of
+ * its request: two runs with the same hash over all events
  * were the same run. */
 #ifndef TN_SIM_SIMULATION_H
 #define TN_SIM_SIMULATION_H

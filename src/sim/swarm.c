@@ -30,7 +30,7 @@ static tn__fault_set draw_faults(uint64_t *random)
 {
     tn__fault_set faults = 0;
     uint64_t share = 1 + tn__random_below(random, 4); /* a quarter of them, up to all */
-    for (uint32_t i = 0; i < TN_FAULTS_COUNT; i++) {
+    for (uint32_t i = 0; i <= TN_FAULT_NEW_DIRECTORY; i++) { /* draw_lasting() has the rest */
         if (tn__random_below(random, 4) < share) {
             faults |= tn__fault_bit((enum tn__fault)i);
         }
@@ -354,6 +354,22 @@ static void pick_placements(uint64_t *random, struct tn__swarm *swarm)
     }
 }
 
+/* In two of five seeds a minority stays faulty, if there is one. Half of these have one kind. */
+static void draw_lasting(uint64_t *random, struct tn__swarm *swarm)
+{
+    const tn__fault_set kinds[] = {BIT(DEAD), BIT(CUT_OFF), BIT(DISK_HANGS), BIT(STAYS_FULL)};
+    const struct tn__world_options *world = &swarm->world;
+    bool lasts = tn__random_below(random, 5) < 2;
+    uint64_t kind = tn__random_below(random, 8);
+    tn__fault_set faults = kind < 4 ? kinds[kind] : TN_LASTING_FAULTS;
+    faults &= world->groups_count == 0 ? ~BIT(STAYS_FULL) : faults;
+    faults &= world->lease.diskless != 0 ? ~BIT(DISK_HANGS) : faults;
+    bool voters_change = world->standby_count != 0;
+    if (lasts && !voters_change) {
+        swarm->faults.faults |= faults;
+    }
+}
+
 /* What the run is about, and how many nodes and groups it has. */
 static enum tn__workload draw_shape(uint64_t *random, const struct tn__swarm_request *request,
                                     struct tn__world_options *world)
@@ -420,7 +436,6 @@ void tn__swarm_draw(const struct tn__swarm_request *request, struct tn__swarm *s
     swarm->faults.retimes = world->level >= TN_FEATURE_LEASE_TIMES && world->lease.diskless == 0 &&
                             (swarm->faults.faults & TN_OPERATOR_FAULTS) == 0 &&
                             tn__random_below(&random, 2) == 0;
-    swarm->faults.faults &= ~request->without;
     if ((request->without & BIT(CLIENT_CUT)) != 0) {
         swarm->clients.deaf_percent = 0;
     }
@@ -429,6 +444,8 @@ void tn__swarm_draw(const struct tn__swarm_request *request, struct tn__swarm *s
         draw_callers(&random, swarm);
     }
     draw_programs(&random, swarm);
+    draw_lasting(&random, swarm);
+    swarm->faults.faults &= ~request->without;
 }
 
 uint32_t tn__swarm_scopes(const struct tn__swarm *swarm)

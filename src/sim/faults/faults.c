@@ -183,6 +183,7 @@ static void see(void *context, const struct tn__sight *sight)
         faults->tokens[sight->process][notice->name[notice->name_bytes - 1] - '0'] = notice->token;
     } else if (sight->kind == TN_SIGHT_ADMITTED) {
         faults->reporters[sight->process].restart_word = 0; /* the member is another one */
+        tn__faults_lasting_end(faults, sight->process);
     } else if (sight->kind == TN_SIGHT_CRASHED) {
         see_crashed(faults, sight);
     } else if (sight->kind == TN_SIGHT_WRITE_FAILED) {
@@ -211,10 +212,12 @@ struct tn__faults *tn__faults_new(struct tn__world *world, const struct tn__faul
     world->hooks.context = faults;
     world->hooks.sent = tn__faults_frame_sent;
     world->hooks.when = tn__faults_when;
+    world->hooks.are_parted = tn__faults_are_parted;
     tn__world_observe(world, see, faults);
     tn__faults_set_clocks(faults);
     tn__faults_voters_begin(faults);
     tn__faults_mistakes_begin(faults);
+    tn__faults_lasting_begin(faults);
     if (options->retimes != 0) {
         tn__faults_wake(faults, options->episode_ns, tn__faults_retime, 0);
     }
@@ -246,6 +249,19 @@ static void free_frames(struct tn__faults *faults)
     }
 }
 
+/* What a slow disk or a slow node has begun ends now. */
+static void end_slow_jobs(struct tn__faults *faults, uint32_t index)
+{
+    struct tn__world *world = faults->world;
+    tn_time soon = world->now + 2 * (faults->options.sync_ns + faults->options.apply_ns);
+    for (uint32_t job = TN_JOB_WRITE; job < TN_JOBS_END && tn__world_runs(world, index); job++) {
+        tn_time at = world->processes[index].jobs[job].at;
+        if (job != TN_JOB_SERVE && at > soon && at != TN_TIME_NEVER) {
+            tn__world_do(world, index, job, &(struct tn__sim_disk_plan){0});
+        }
+    }
+}
+
 static void heal_node(struct tn__faults *faults, uint32_t index)
 {
     struct tn__world *world = faults->world;
@@ -261,19 +277,14 @@ static void heal_node(struct tn__faults *faults, uint32_t index)
         tn__faults_start(faults, index);
     }
     tn__faults_start(faults, index);
-    if (process->jobs[TN_JOB_RECORD].at > world->now + faults->options.delay_ns) {
-        tn__world_do(world, index, TN_JOB_RECORD, &(struct tn__sim_disk_plan){0});
-    }
-    if (process->jobs[TN_JOB_LEVEL].at > world->now + faults->options.delay_ns) {
-        tn__world_do(world, index, TN_JOB_LEVEL, &(struct tn__sim_disk_plan){0});
-    }
+    end_slow_jobs(faults, index);
 }
 
 void tn__faults_heal(struct tn__faults *faults)
 {
+    tn__faults_lasting_heal(faults);
     faults->is_calm = true;
     tn__faults_network_end(faults, 0);
-    memset(faults->ailing, 0, sizeof(faults->ailing));
     free_frames(faults);
     tn__faults_end_copy(faults, 0);
     tn__faults_correct(faults, 0);

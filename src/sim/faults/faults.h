@@ -6,7 +6,8 @@
  * random numbers.
  *
  * A run is faulty first and calm later: tn__faults_heal() ends every episode and brings all nodes
- * back. From then on frames arrive soon, timers fire when due and writes succeed.
+ * back. From then on frames arrive soon, timers fire when due and writes succeed. Only
+ * the lasting faults of a minority go on.
  *
  * What a disk may lose. A fault may take data that a disk had reported as durable. At one time this
  * happens to no more voters than may fail. The next voter is hit only when the earlier ones have
@@ -88,7 +89,11 @@
     X(MEMBERS_IN_A_ROW, "C3", none, "the next change of voters is made as soon as it may be")      \
     X(OTHER_OPTIONS, "C13", none, "a node is started with other members, durations or cluster id") \
     X(OLD_DIRECTORY, "C14", none, "a node is started from a backup of its directory")              \
-    X(NEW_DIRECTORY, "C14", none, "a node is begun anew in an empty directory under its old name")
+    X(NEW_DIRECTORY, "C14", none, "a node is begun anew in an empty directory under its old name") \
+    X(DEAD, "C15", none, "a member stays down to the end")                                         \
+    X(CUT_OFF, "N15", none, "a member stays cut off from the others to the end")                   \
+    X(DISK_HANGS, "D19", none, "no write of a member ends any more")                               \
+    X(STAYS_FULL, "D20", none, "the disk of a member stays full to the end")
 
 enum tn__fault {
 #define TN_FAULT_ENUM(name, id, episode, sentence) TN_FAULT_##name,
@@ -122,6 +127,11 @@ static inline tn__fault_set tn__fault_bit(enum tn__fault fault)
     (tn__fault_bit(TN_FAULT_OTHER_OPTIONS) | tn__fault_bit(TN_FAULT_OLD_DIRECTORY) |               \
      tn__fault_bit(TN_FAULT_NEW_DIRECTORY))
 
+/* Faults that the healing does not end (faults_lasting.c). */
+#define TN_LASTING_FAULTS                                                                          \
+    (tn__fault_bit(TN_FAULT_DEAD) | tn__fault_bit(TN_FAULT_CUT_OFF) |                              \
+     tn__fault_bit(TN_FAULT_DISK_HANGS) | tn__fault_bit(TN_FAULT_STAYS_FULL))
+
 #define TN_FAULTS_NAMES_MAX 4U
 
 struct tn__faults_options {
@@ -153,7 +163,7 @@ struct tn__faults *tn__faults_new(struct tn__world *world,
                                   const struct tn__faults_options *options);
 void tn__faults_free(struct tn__faults *faults);
 
-/* End all faults, start or resume every node, and let every node want every name. */
+/* End all faults but the lasting ones, start or resume every node, and let every node want every name. */
 void tn__faults_heal(struct tn__faults *faults);
 
 /* After healing: has every change of members come to its end, and does every node know of it? */

@@ -47,12 +47,13 @@ bool tn__faults_may_hurt(struct tn__faults *faults, uint32_t process)
     }
     tn_member_set voters = faults->shape->log.voters;
     tn_maybe(tn__faults_all_sound(faults));
+    tn_member_set unsound = faults->hurt | tn__faults_lasting(faults);
     if (faults->shape->changes != 0) {
         tn_member_set down = faults->shape->has_witnesses != 0 ? 1U << process : 0;
-        return (faults->hurt & ~(1U << process)) == 0 &&
+        return (unsound & ~(1U << process)) == 0 &&
                tn__faults_cluster_may_lose(faults, process, down);
     }
-    tn_member_set hurt = (faults->hurt | faults->deleters | 1U << process) & voters;
+    tn_member_set hurt = (unsound | faults->deleters | 1U << process) & voters;
     uint32_t may = ((uint32_t)__builtin_popcount(voters) - 1) / 2;
     return (uint32_t)__builtin_popcount(hurt) <= may;
 }
@@ -200,8 +201,12 @@ tn_time tn__faults_use_disk(struct tn__faults *faults, uint32_t process, enum tn
         plan->crash_at = 1 + tn__faults_below(faults, operations);
     }
     plan->short_transfers = tn__faults_strikes(faults, TN_FAULT_SHORT, MILLION / 50);
-    if (job == TN_JOB_WRITE && tn__faults_ails(faults, TN_FAULT_DISK_FULL, process)) {
+    if ((job == TN_JOB_WRITE && tn__faults_ails(faults, TN_FAULT_DISK_FULL, process)) ||
+        tn__faults_ails(faults, TN_FAULT_STAYS_FULL, process)) {
         plan->space_bytes = 1; /* no file grows */
+    }
+    if (tn__faults_ails(faults, TN_FAULT_DISK_HANGS, process)) {
+        return TN_TIME_NEVER;
     }
     tn_time sync = faults->options.sync_ns;
     tn_time took = sync / 2 + tn__faults_below(faults, sync) + 1;

@@ -4,6 +4,8 @@
  *   faults_network.c   the faults of each frame
  *   faults_process.c   crashes, starts, pauses, clocks, what takes how long; what operators do
  *   faults_disk.c      writes, and disks that lie
+ *   faults_lasting.c   faults that the healing does not end
+ *   faults_connections.c  connections that a cut ends
  *   faults_members.c   members come and go
  *   faults_operator.c  the same by etcd's API
  */
@@ -75,6 +77,7 @@ struct tn__faults_link {
     tn_time free_at; /* SLOW_LINK */
     tn_time last_at; /* the last arrival, which others keep to */
     uint32_t frames; /* in flight */
+    uint32_t silent_ticks; /* of the receiver, in a row, up to the number that ends a connection */
 };
 
 struct tn__faults {
@@ -94,6 +97,7 @@ struct tn__faults {
     bool is_lease_targeted;            /* it is one of the lease machine */
     tn_time flap_ns; /* for so long the cut is there, and for so long it is not; 0: always */
     tn_time network_end;
+    bool is_ticking; /* a tick of faults_connections.c is planned */
     struct tn__faults_link links[TN_MEMBERS_MAX][TN_MEMBERS_MAX];
 
     /* Of processes. */
@@ -101,7 +105,6 @@ struct tn__faults {
     tn_member_set hurt;                    /* disks that lied, until all is back */
     tn_member_set deleters;                /* members that have deleted a group, or tried to */
     tn_member_set copied;                  /* members of which a copy ever ran */
-    tn_member_set lasting;                 /* processes whose fault never ends */
     uint32_t starts_failed[TN_MEMBERS_MAX];
     struct tn__reporter reporters[TN_MEMBERS_MAX];
     uint64_t tokens[TN_WORLD_NODES_MAX][TN_WORLD_GROUPS_MAX]; /* OVERLAP: last tenures */
@@ -150,14 +153,16 @@ static inline bool tn__faults_ails(const struct tn__faults *faults, enum tn__fau
  * A place leaves the set when a new machine gets it. */
 static inline tn_member_set tn__faults_lasting(const struct tn__faults *faults)
 {
-    return faults->lasting;
+    return faults->world->lasting;
 }
 
 /* Is what the first member sends to the second one lost? */
 static inline bool tn__faults_is_cut(const struct tn__faults *faults, uint32_t from, uint32_t to)
 {
-    return (faults->cut[from] >> to & 1U) != 0 &&
-           (faults->flap_ns == 0 || faults->world->now / faults->flap_ns % 2 == 0);
+    return tn__faults_ails(faults, TN_FAULT_CUT_OFF, from) !=
+               tn__faults_ails(faults, TN_FAULT_CUT_OFF, to) ||
+           ((faults->cut[from] >> to & 1U) != 0 &&
+            (faults->flap_ns == 0 || faults->world->now / faults->flap_ns % 2 == 0));
 }
 
 /* A time around `mean`: now and then many times as long. */
@@ -177,6 +182,21 @@ void tn__faults_frame_sent(void *context, struct tn__world_frame *frame);
 void tn__faults_frame_gone(struct tn__faults *faults, const struct tn__sight *sight);
 tn__faults_episode tn__faults_begin_network;
 tn__happening tn__faults_network_end;
+
+/* ---- faults_connections.c -------------------------------------------------------------------- */
+
+/* The world's hook. */
+bool tn__faults_are_parted(void *context, uint32_t member, uint32_t other);
+/* Call this when a link is cut, or a member is dead. */
+void tn__faults_watch_connections(struct tn__faults *faults);
+
+/* ---- faults_lasting.c ------------------------------------------------------------------------ */
+
+void tn__faults_lasting_begin(struct tn__faults *faults);
+/* Just before the healing: a lasting fault begins if none has yet, and all other `ailing` ends. */
+void tn__faults_lasting_heal(struct tn__faults *faults);
+/* A new machine has got this place. */
+void tn__faults_lasting_end(struct tn__faults *faults, uint32_t process);
 
 /* ---- faults_process.c ------------------------------------------------------------------------ */
 

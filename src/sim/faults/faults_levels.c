@@ -39,10 +39,22 @@ void tn__faults_upgrade_all(struct tn__faults *faults)
     }
 }
 
+/* members.md, U2: "If all answer before a connection or the roster changes, it proposes the level."
+ * A member with a failing disk can't store the level. */
+static bool may_keep_old_level(const struct tn__faults *faults)
+{
+    bool may = false;
+    for (uint32_t i = 0; i < faults->nodes_count; i++) {
+        may = may ||
+              (tn__world_stays_faulty(faults->world, i) && tn__world_is_member(faults->world, i));
+    }
+    return may;
+}
+
 bool tn__faults_are_upgraded(const struct tn__faults *faults)
 {
     bool all = true;
-    for (uint32_t i = 0; i < faults->nodes_count; i++) {
+    for (uint32_t i = 0; i < faults->nodes_count && !may_keep_old_level(faults); i++) {
         const struct tn__replica *replica = faults->world->processes[i].replica;
         all = all && (replica == NULL || tn__replica_level(replica) == TN_FEATURE_LEVEL);
     }

@@ -69,7 +69,10 @@ static enum tn__fault loss_of(struct tn__faults *faults, const struct tn__world_
 {
     const struct tn__world_process *processes = faults->world->processes;
     if (tn__faults_is_cut(faults, processes[frame->from].member, processes[frame->to].member)) {
-        return faults->network;
+        return faults->cut[processes[frame->from].member] != 0 ? faults->network : TN_FAULT_CUT_OFF;
+    }
+    if (faults->is_calm) {
+        return TN_FAULTS_COUNT;
     }
     if (faults->network == TN_FAULT_TARGETED && frame->kind == faults->targeted &&
         frame->of_lease == faults->is_lease_targeted) {
@@ -158,7 +161,7 @@ void tn__faults_frame_sent(void *context, struct tn__world_frame *frame)
     struct tn__faults *faults = context;
     uint32_t ppm = faults->options.trouble_ppm;
     link_of(faults, frame)->frames++;
-    enum tn__fault loss = faults->is_calm ? TN_FAULTS_COUNT : loss_of(faults, frame);
+    enum tn__fault loss = loss_of(faults, frame);
     if (loss != TN_FAULTS_COUNT) {
         faults->hits[loss]++;
         tn__world_drop_frame(faults->world, frame);
@@ -255,6 +258,7 @@ bool tn__faults_begin_network(struct tn__faults *faults, enum tn__fault fault, u
     if (fault == TN_FAULT_PARTITION || fault == TN_FAULT_ONE_WAY || fault == TN_FAULT_GRAPH ||
         fault == TN_FAULT_FLAP) {
         cut(faults, fault, process);
+        tn__faults_watch_connections(faults);
     }
     faults->network_end = faults->world->now + lasts;
     tn__faults_wake(faults, lasts, tn__faults_network_end, 0);

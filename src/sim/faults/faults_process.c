@@ -91,7 +91,8 @@ void tn__faults_start(void *context, uint64_t whom)
     uint32_t process = (uint32_t)whom;
     struct tn__world *world = faults->world;
     struct tn__sim_disk *disk = world->processes[process].data.disk;
-    if (tn__world_is_up(world, process) || !tn__world_is_member(world, process)) {
+    if (tn__world_is_up(world, process) || !tn__world_is_member(world, process) ||
+        tn__faults_ails(faults, TN_FAULT_DEAD, process)) {
         return;
     }
     if (tn__faults_strikes(faults, TN_FAULT_CLOCK_AT_START, MILLION / 3)) {

@@ -48,10 +48,17 @@ void tn__faults_retime_all(struct tn__faults *faults)
     }
 }
 
+/* lease.md, Q5: "A node keeps the time in its node file until all members are connected and ask for
+ * its new one." A member with a failing disk can't store the new time. */
+static bool may_keep_old_time(const struct tn__faults *faults)
+{
+    return tn__faults_lasting(faults) != 0;
+}
+
 bool tn__faults_are_timed(const struct tn__faults *faults)
 {
     bool all = true;
-    for (uint32_t i = 0; i < faults->nodes_count; i++) {
+    for (uint32_t i = 0; i < faults->nodes_count && !may_keep_old_time(faults); i++) {
         const struct tn__replica *replica = faults->world->processes[i].replica;
         all = all && (replica == NULL || replica->lease_ns[0] == faults->table->proposer_ns);
     }

@@ -91,6 +91,13 @@ static bool do_attempts_end_early(const struct tn__lock_trials *trials)
     return trials->world->options.lease.tables[0].resend_ns < 3 * trials->options.delay_ns;
 }
 
+/* lease.md, of lock.prompt: "This needs all members to vote and to run 0.4.0 or later, and
+ * `resend_ns` to be at least three message delays." */
+static bool may_stay_free(const struct tn__lock_trials *trials)
+{
+    return trials->world->lasting != 0 || do_attempts_end_early(trials);
+}
+
 /* Check lock.prompt. Call this after each change of a client's state. */
 static void judge_promptness(struct tn__lock_trials *trials)
 {
@@ -104,7 +111,7 @@ static void judge_promptness(struct tn__lock_trials *trials)
     tn_time since = tn__smaller(trials->free_since, now);
     trials->free_since = is_wanted && !is_held ? since : TN_TIME_NEVER;
     tn_time delay = trials->options.delay_ns + trials->options.step_ns;
-    if (now - since > TN_LOCK_FREE_DELAYS_MAX * delay && !do_attempts_end_early(trials)) {
+    if (now - since > TN_LOCK_FREE_DELAYS_MAX * delay && !may_stay_free(trials)) {
         tn__world_object(trials->world, TN_WORLD_NONE, "lock.prompt",
                          "a name is free for %u message delays while a client waits for it",
                          (uint32_t)((now - since) / delay));
@@ -214,7 +221,7 @@ static void note_tenure(void *context)
 static bool is_voter(const struct tn__world *world, uint32_t process)
 {
     struct tn_lease_status status;
-    if (!tn__world_runs(world, process)) {
+    if (!tn__world_runs(world, process) || tn__world_stays_faulty(world, process)) {
         return false;
     }
     tn_lease_status(world->processes[process].lease, tn__world_local(world, process), &status);
@@ -262,10 +269,18 @@ static bool are_answered(const struct tn__lock_trials *trials)
     return !waits;
 }
 
+/* lease.md, C3: "A lease that opens with less than two thirds of its time left is renewed before the
+ * grant". Two round trips can take that long on a fast clock, if a shortened lease time has stayed. */
+static bool may_renew_first(const struct tn__lock_trials *trials, uint32_t process)
+{
+    return 16 * trials->options.delay_ns > trials->world->processes[process].replica->lease_ns[0];
+}
+
 static void take_free_name(struct tn__lock_trials *trials)
 {
+    uint64_t delays = may_renew_first(trials, trials->entrants[0].process) ? 8 : 4;
     acquire(trials, 0, 0);
-    run_until(trials, are_answered, 4 * trials->options.delay_ns + TN_MICROSECOND);
+    run_until(trials, are_answered, delays * trials->options.delay_ns + TN_MICROSECOND);
     if (!trials->entrants[0].is_holding && trials->world->violations.count == 0) {
         tn__world_object(trials->world, trials->entrants[0].process, "lock.fast",
                          "a name that no other client wants is not granted after two round trips");
@@ -325,9 +340,16 @@ static void judge_race(struct tn__lock_trials *trials)
     }
 }
 
+/* promises.md: "With `TN_OBSERVE_OWNER`, tries that collide beside a silent member can all fail." An attempt waits for that member (is_stuck() in lease_attempts.c). */
+static bool may_tries_collide(const struct tn__world *world)
+{
+    return world->lasting != 0 && world->options.lease.tables[0].observe == TN_OBSERVE_OWNER;
+}
+
 void tn__lock_trials_race(struct tn__lock_trials *trials)
 {
-    if (!begin_trial(trials, 2 + (uint32_t)draw(trials, ENTRANTS_MAX - 1))) {
+    if (may_tries_collide(trials->world) ||
+        !begin_trial(trials, 2 + (uint32_t)draw(trials, ENTRANTS_MAX - 1))) {
         return;
     }
     for (uint32_t i = 0; i < trials->entrants_count; i++) {

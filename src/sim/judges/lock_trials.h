@@ -1,4 +1,4 @@
-/* Tests of the lock guarantees while nothing fails: one winner, fairness, and no needless wait.
+/* Tests of the lock guarantees after the healing: one winner, fairness, and no needless wait.
  *
  * A test runs the clients of lock_clients.h on a lock that no other client uses, until they have
  * their answers. Each client asks one cluster member. That member must win the lock by a majority
@@ -16,8 +16,8 @@
  *                for more than TN_LOCK_FREE_DELAYS_MAX message delays after the last client has
  *                released it or given up. All tests check this
  *
- * The tests require that all voters run, that no message is lost, and that the simulator's random
- * lock workload has been stopped. */
+ * The clients ask the sound voters. The tests require that no message between those is lost, and
+ * that the simulator's random lock workload has been stopped. */
 #ifndef TN_SIM_LOCK_TRIALS_H
 #define TN_SIM_LOCK_TRIALS_H
 

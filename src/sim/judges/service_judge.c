@@ -163,13 +163,15 @@ static void judge_error(struct tn__service_judge *judge, const struct tn__judged
         tn__judge_denied(judge, call, error);
     }
     bool is_away = error == TN_ETCD_ERROR_NO_LEADER || error == TN_ETCD_ERROR_STOPPED;
-    if (is_away && call->sent_at >= tn__time_after(judge->steady_at, 2 * TICK_NS)) {
+    if (is_away && !tn__judged_is_at_faulty_member(call) &&
+        call->sent_at >= tn__time_after(judge->steady_at, 2 * TICK_NS)) {
         CALL_BREAKS("silent", "\"%s\" in a steady cluster", parcel->text);
     }
     /* If the table that deduplicates retried commands is small, it may have evicted the result of
      * an earlier attempt. A timeout is then a correct response. */
     bool keeps_results = judge->world->options.once_bytes_max == TN_ONCE_BYTES_MAX;
-    if ((is_away || (error == TN_ETCD_ERROR_TIMEOUT && keeps_results)) && has_long_command(judge)) {
+    if ((is_away || (error == TN_ETCD_ERROR_TIMEOUT && keeps_results)) && has_long_command(judge) &&
+        !tn__judged_is_at_faulty_member(call)) {
         CALL_BREAKS("silent", "\"%s\" while a command takes its steps", parcel->text);
     }
     tn_time timeout = call->stream->options.timeout_ns;
@@ -348,8 +350,8 @@ static void check_waiting_call(struct tn__service_judge *judge, struct tn__judge
     bool follows = (call->stream->route->traits & TN_ETCD_FOLLOWS) != 0;
     bool asks = !follows && is_owed(judge, call);
     call->waited = follows || asks ? call->waited + CHECK_INTERVAL_NS : 0;
-    call->owed =
-        now >= judge->steady_at && is_owed(judge, call) ? call->owed + CHECK_INTERVAL_NS : 0;
+    bool is_steady = now >= judge->steady_at && !tn__judged_is_at_faulty_member(call);
+    call->owed = is_steady && is_owed(judge, call) ? call->owed + CHECK_INTERVAL_NS : 0;
     tn_time leaderless = tn__smaller(call->waited, now - member->led_at);
     tn_time stuck = tn__smaller(call->waited, member->stuck);
     if (asks && call->waited >
@@ -385,7 +387,7 @@ static void check_members(struct tn__service_judge *judge)
             is_stuck && !has_long_command(judge) ? member->stuck + CHECK_INTERVAL_NS : 0;
         member->executed = executed;
         if (world->now >= tn__time_after(judge->steady_at, 2 * TICK_NS) &&
-            tn__world_is_member(world, i) &&
+            tn__world_is_member(world, i) && !tn__world_stays_faulty(world, i) &&
             tn__service_sends_away(&tn__world_service(world, i)->service, 0,
                                    tn__world_local(world, i))) {
             tn__world_object(judge->world, i, "silent",
@@ -446,7 +448,9 @@ bool tn__service_judge_is_settled(struct tn__service_judge *judge)
 {
     bool is_settled = judge->world->now >= judge->steady_at;
     for (uint64_t i = judge->first_open; i < judge->calls_count && is_settled; i++) {
-        is_settled = judge->calls[i].stream->is_over || !is_owed(judge, &judge->calls[i]);
+        struct tn__judged_call *call = &judge->calls[i];
+        is_settled =
+            call->stream->is_over || tn__judged_is_at_faulty_member(call) || !is_owed(judge, call);
     }
     return is_settled;
 }

@@ -84,7 +84,7 @@ void tn__judge_move(struct tn__service_judge *judge, struct tn__judged_call *cal
 
 static bool was_steady(const struct tn__service_judge *judge, const struct tn__judged_call *call)
 {
-    return call->sent_at >= judge->steady_at;
+    return call->sent_at >= judge->steady_at && !tn__judged_is_at_faulty_member(call);
 }
 
 void tn__judge_status(struct tn__service_judge *judge, struct tn__judged_call *call,

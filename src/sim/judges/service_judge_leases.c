@@ -190,8 +190,9 @@ static tn_time ttls_restarted_at(const struct tn__service_judge *judge)
     const struct tn__world *world = judge->world;
     tn_member_set voters = tn__world_log_status(world, judge->leader, 0).voters;
     /* Voters that have neither restarted nor loaded a checkpoint since faults stopped, and so still
-     * know when each lease was renewed. */
-    tn_member_set sure = voters;
+     * know when each lease was renewed. renewals.md: "If a new leader reaches no majority of sure
+     * voters, all leases begin their time anew." It need not reach a faulty one. */
+    tn_member_set sure = voters & ~world->lasting;
     if (judge->states[judge->last].level < TN_FEATURE_HELD_RENEWALS) {
         const struct tn__judged_member *leader = &judge->members[judge->leader];
         return tn__larger(leader->replaced_at + judge->command_ns, leader->replayed_at);

@@ -425,7 +425,8 @@ void tn__service_judge_stores(struct tn__service_judge *judge)
 {
     for (uint32_t i = 0; i < judge->world->nodes_count; i++) {
         const struct tn__world_service *host = tn__world_service(judge->world, i);
-        if (host != NULL && tn__world_is_member(judge->world, i) && !is_as_model(judge, host->kv)) {
+        if (host != NULL && tn__world_is_member(judge->world, i) &&
+            !tn__world_stays_faulty(judge->world, i) && !is_as_model(judge, host->kv)) {
             tn__world_object(judge->world, i, "store", "at rest it differs from the model");
         }
     }

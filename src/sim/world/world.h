@@ -175,6 +175,8 @@ struct tn__world_hooks {
      * TN_TIME_NEVER: by tn__world_do(). */
     tn_time (*when)(void *context, uint32_t process, enum tn__world_job job, tn_time due,
                     struct tn__sim_disk_plan *faults);
+    /* Is the link between two members cut, in one direction or both? No greeting crosses it. */
+    bool (*are_parted)(void *context, uint32_t member, uint32_t other);
 };
 
 /* A program's own machine, in place of the registers of group 0 (harness/). All zero: none. */
@@ -449,6 +451,7 @@ struct tn__world {
     uint64_t cluster_tag;
     /* X5: a witness may drop the slots up to here, though only one full member has them. */
     uint64_t exposed[TN_WORLD_GROUPS_MAX];
+    tn_member_set lasting;  /* processes whose fault never ends; the plan of faults writes it */
     uint32_t unfoundable;   /* the groups whose founders can't found them, a bit each */
     bool were_upgraded;     /* all members of a roster have run the newest program at one instant */
     bool is_list_dropped;   /* the first name starts without its list from now on */
@@ -492,6 +495,13 @@ static inline bool tn__world_is_up(const struct tn__world *world, uint32_t proce
 static inline bool tn__world_runs(const struct tn__world *world, uint32_t process)
 {
     return tn__world_is_up(world, process) && !world->processes[process].is_paused;
+}
+
+/* Does the process stay dead or cut off, or keep a hanging or full disk, to the end of the run? The
+ * judges ask no progress of it. */
+static inline bool tn__world_stays_faulty(const struct tn__world *world, uint32_t process)
+{
+    return (world->lasting >> process & 1U) != 0;
 }
 
 /* A process that runs, drawn; TN_WORLD_NONE: there is none. */
@@ -613,8 +623,10 @@ bool tn__world_greet(struct tn__world *world, uint32_t process, uint32_t peer);
 /* A running process that refuses a directory of `process` which has counted so many starts, as it
  * remembers a later one (V4). TN_WORLD_NONE: there is none. */
 uint32_t tn__world_knowing(const struct tn__world *world, uint32_t process, uint64_t starts);
-/* Nothing if one of them is down, or refuses the other. */
+/* Nothing if one of them is down, refuses the other, or is cut off from it. */
 void tn__world_connect(struct tn__world *world, uint32_t process, uint32_t peer);
+/* A running process closes its connection to a peer. False: it had none. */
+bool tn__world_end_connection(struct tn__world *world, uint32_t process, uint32_t peer);
 /* Each process sees which others have ended, and connects to those that it can. */
 void tn__world_keep_connections(struct tn__world *world);
 /* A machine with an empty directory asks a running process for admission. TN_OK: it is a member,

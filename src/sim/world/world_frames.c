@@ -4,7 +4,7 @@
  * A frame needs a connection, and a connection needs a greeting. So the first frame between two
  * runs, and each connection that the world makes, has the two exchange HELLO and REFUSAL frames:
  * real bytes, through the codec of wire/handshake.h, decided by greeting.h at both sides.
- * That takes no time.
+ * That takes no time. No greeting crosses a cut link.
  *
  *     start --> stranger --connect / first frame--> accepted by both --> connected
  *                  |    ^                                                    |
@@ -247,6 +247,13 @@ static void agree(struct tn__world_process *process, const struct tn__world_proc
     process->greeted |= 1U << peer->index;
 }
 
+static bool are_parted(const struct tn__world *world, uint32_t index, uint32_t other)
+{
+    return world->hooks.are_parted != NULL &&
+           world->hooks.are_parted(world->hooks.context, world->processes[index].member,
+                                   world->processes[other].member);
+}
+
 bool tn__world_greet(struct tn__world *world, uint32_t index, uint32_t other)
 {
     struct tn__world_process *dials = &world->processes[index];
@@ -254,6 +261,9 @@ bool tn__world_greet(struct tn__world *world, uint32_t index, uint32_t other)
     tn_assert(dials->restart_word != 0 && dialled->restart_word != 0);
     if ((dials->greeted >> other & 1U) != 0) {
         return true;
+    }
+    if (are_parted(world, index, other)) {
+        return false;
     }
     /* The higher id dials. If it does not know the other one, that one dials, as it has waited
      * in vain (net/peers.h). */
@@ -280,6 +290,7 @@ uint32_t tn__world_knowing(const struct tn__world *world, uint32_t process, uint
     for (uint32_t i = 0; i < world->hello.members.count; i++) {
         const struct tn__world_process *other = &world->processes[i];
         if (i != process && other->restart_word != 0 && !other->greeting.out_of_date &&
+            !are_parted(world, process, i) &&
             other->greeting.starts[process].restart_word >> 32 > starts) {
             return i;
         }
@@ -304,7 +315,8 @@ void tn__world_connect(struct tn__world *world, uint32_t index, uint32_t peer)
     struct tn__world_process *process = &world->processes[index];
     const struct tn__world_process *other = &world->processes[peer];
     if (other->replica == NULL || !tn__world_runs(world, index) ||
-        other->member == process->member || !tn__world_greet(world, index, peer)) {
+        other->member == process->member || are_parted(world, index, peer) ||
+        !tn__world_greet(world, index, peer)) {
         return;
     }
     tn_time local = tn__sim_now(process);
@@ -317,6 +329,18 @@ void tn__world_connect(struct tn__world *world, uint32_t index, uint32_t peer)
     }
     tn__replica_connected_bulk(process->replica, other->member, local, tn__sim_random(process));
     tn__sim_turn_end(process);
+}
+
+bool tn__world_end_connection(struct tn__world *world, uint32_t index, uint32_t peer)
+{
+    struct tn__world_process *process = &world->processes[index];
+    if (!is_connected(process, peer)) {
+        return false;
+    }
+    tn__sim_disconnect(process, peer);
+    tn__replica_disconnected(process->replica, peer);
+    tn__sim_turn_end(process);
+    return true;
 }
 
 void tn__world_keep_connections(struct tn__world *world)

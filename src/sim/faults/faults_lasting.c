@@ -1,0 +1,161 @@
+/* Faults that last to the end of a run. A member stays dead or cut off, or keeps a disk that hangs
+ * or is full. Neither the healing nor a restart ends such a fault. Only a new machine in the
+ * member's place does.
+ *
+ * A fault may begin at any moment, also during a change of members, if the voters keep a sound
+ * majority at that moment. A group on some members may lose its majority.
+ *
+ * The faults act through `ailing`: faults_process.c starts no dead process, faults_disk.c delays or
+ * refuses writes, and tn__faults_is_cut() drops frames. */
+#include "lease/quorum.h"
+#include "sim/faults/faults_internal.h"
+
+static const enum tn__fault lasting_faults[] = {TN_FAULT_DEAD, TN_FAULT_CUT_OFF,
+                                                TN_FAULT_DISK_HANGS, TN_FAULT_STAYS_FULL};
+#define LASTING_COUNT (sizeof(lasting_faults) / sizeof(lasting_faults[0]))
+
+/* ---- Which member may fail ------------------------------------------------------------------- */
+
+/* The places whose members may never vote again, or only after a majority has repaired them. */
+static tn_member_set find_unsound(struct tn__faults *faults)
+{
+    tn_maybe(tn__faults_all_sound(faults));
+    tn_member_set unsound = tn__faults_lasting(faults) | faults->hurt | faults->deleters;
+    for (uint32_t i = 0; i < faults->nodes_count; i++) {
+        unsound |= tn__world_is_member(faults->world, i) ? 0 : tn__member_bit(i);
+    }
+    return unsound;
+}
+
+static bool has_sound_majority(tn_member_set voters, tn_member_set unsound)
+{
+    return 2 * tn__members_in(voters & ~unsound) > tn__members_in(voters);
+}
+
+/* X5: a witness may drop slots that only one full member has. A sound voter must have them. */
+static bool has_sound_copy(const struct tn__world *world, uint32_t group, tn_member_set voters)
+{
+    bool has = world->exposed[group] == 0;
+    for (uint32_t i = 0; i < world->nodes_count && !has; i++) {
+        if ((voters & tn__member_bit(i)) != 0 && tn__world_is_up(world, i) &&
+            !tn__world_is_witness(world, i)) {
+            struct tn_log_recovered found;
+            (void)tn__wal_found(world->processes[i].wal, group, &found);
+            has = found.committed >= world->exposed[group];
+        }
+    }
+    return has;
+}
+
+/* Can the leases and each group on all members go on, with the voters that this process knows? */
+static bool can_go_on(const struct tn__faults *faults, uint32_t process, tn_member_set unsound)
+{
+    const struct tn__world *world = faults->world;
+    struct tn_lease_status lease;
+    tn_lease_status(world->processes[process].lease, tn__world_local(world, process), &lease);
+    tn_member_set voters =
+        faults->shape->changes != 0 ? tn__world_roster(world, process)->voters : lease.voters;
+    bool can = has_sound_majority(voters, unsound);
+    for (uint32_t g = 0; g < faults->shape->groups_count && can; g++) {
+        const struct tn_log *log = world->processes[process].groups[g].log;
+        if (log == NULL ||
+            (faults->shape->changes != 0 && tn__faults_placement(faults, g).version != 0)) {
+            continue;
+        }
+        struct tn_log_configurations known;
+        tn_log_configurations(log, &known);
+        tn_member_set newest = known.list[known.count - 1].voters;
+        tn_member_set governing = tn__world_log_status(world, process, g).voters;
+        can = governing == 0 /* not founded yet */ ||
+              (has_sound_majority(governing, unsound) && has_sound_majority(newest, unsound) &&
+               has_sound_copy(world, g, governing & ~unsound));
+    }
+    return can;
+}
+
+/* A process that is down may be the only one that knows the newest voters. So where the voters
+ * change, all sound members must be up. */
+static bool may_fail(struct tn__faults *faults, uint32_t process)
+{
+    const struct tn__world *world = faults->world;
+    tn_member_set before = find_unsound(faults);
+    tn_member_set unsound = before | tn__member_bit(process);
+    if (unsound == before || faults->mistaken != TN_WORLD_NONE) {
+        return false;
+    }
+    if ((faults->options.faults & TN_MEMBER_FAULTS) == 0) {
+        return has_sound_majority(faults->shape->lease.voters, unsound) &&
+               (faults->shape->groups_count == 0 ||
+                has_sound_majority(faults->shape->log.voters, unsound));
+    }
+    bool may = true;
+    for (uint32_t i = 0; i < faults->nodes_count && may; i++) {
+        may = (before & tn__member_bit(i)) != 0 ||
+              (tn__world_is_up(world, i) && can_go_on(faults, i, unsound));
+    }
+    return may;
+}
+
+/* ---- Beginning and end ----------------------------------------------------------------------- */
+
+static void begin_fault(struct tn__faults *faults, enum tn__fault fault, uint32_t process)
+{
+    faults->world->lasting |= tn__member_bit(process);
+    faults->ailing[fault] |= tn__member_bit(process);
+    faults->hits[fault]++;
+    if (fault == TN_FAULT_DEAD) {
+        tn__world_crash(faults->world, process, tn__faults_crash_kind(faults), 0);
+    }
+    tn__faults_watch_connections(faults);
+}
+
+static void try_fault(struct tn__faults *faults)
+{
+    uint32_t process = (uint32_t)tn__faults_below(faults, faults->nodes_count);
+    uint64_t first = tn__faults_below(faults, LASTING_COUNT);
+    for (uint64_t i = first; i < first + LASTING_COUNT; i++) {
+        enum tn__fault fault = lasting_faults[i % LASTING_COUNT];
+        if (tn__faults_has(faults, fault) && may_fail(faults, process)) {
+            begin_fault(faults, fault, process);
+            return;
+        }
+    }
+}
+
+static void wake_lasting(void *context, uint64_t unused)
+{
+    struct tn__faults *faults = context;
+    if (!faults->is_calm) {
+        try_fault(faults);
+        tn__faults_wake(faults, tn__faults_span(faults, 4 * faults->options.episode_ns),
+                        wake_lasting, unused);
+    }
+}
+
+void tn__faults_lasting_begin(struct tn__faults *faults)
+{
+    if ((faults->options.faults & TN_LASTING_FAULTS) != 0) {
+        tn__faults_wake(faults, tn__faults_span(faults, 4 * faults->options.episode_ns),
+                        wake_lasting, 0);
+    }
+}
+
+void tn__faults_lasting_heal(struct tn__faults *faults)
+{
+    if ((faults->options.faults & TN_LASTING_FAULTS) != 0 && tn__faults_lasting(faults) == 0) {
+        try_fault(faults);
+    }
+    for (uint32_t fault = 0; fault < TN_FAULTS_COUNT; fault++) {
+        if ((tn__fault_bit((enum tn__fault)fault) & TN_LASTING_FAULTS) == 0) {
+            faults->ailing[fault] = 0;
+        }
+    }
+}
+
+void tn__faults_lasting_end(struct tn__faults *faults, uint32_t process)
+{
+    faults->world->lasting &= ~tn__member_bit(process);
+    for (uint32_t i = 0; i < LASTING_COUNT; i++) {
+        faults->ailing[lasting_faults[i]] &= ~tn__member_bit(process);
+    }
+}
