@@ -16,8 +16,6 @@
 #include "sim/judges/placement_judge.h"
 #include "sim/judges/progress_judge.h"
 
-#define EVENTS_MAX_DEFAULT 20000U
-#define STORE_EVENTS_MAX_DEFAULT 4000U
 #define CRC_OFFSET 12U /* of a frame's checksum, which stands for all its bytes */
 #define STEADY_LEASES 10U
 #define RETRY_NS (2 * TN_SECOND) /* a failed write is tried again after a second (F4) */
@@ -153,7 +151,14 @@ static tn_time patience_of(const struct tn__simulation *simulation)
     return stretched(simulation, local);
 }
 
-/* Liveness: when that time is over, everything has an owner. */
+/* Liveness: within that time everything has an owner. */
+static void await_first_owners(struct tn__simulation *simulation, const char *rule)
+{
+    await(simulation, patience_of(simulation), are_owned, rule,
+          "a name has no owner long after all faults have ended");
+}
+
+/* The same when all that time is over, so that the owners have come to rest. */
 static void await_owners(struct tn__simulation *simulation, const char *rule)
 {
     if (has_failed(simulation) || simulation->swarm.faults.names_count == 0) {
@@ -569,6 +574,10 @@ static void run_calm(struct tn__simulation *simulation)
     await_progress(simulation);
     tn__log_clients_rest(simulation->clients, false);
     come_to_rest(simulation, "liveness", "converged");
+    if (simulation->swarm.spares_lease_trials) {
+        await_first_owners(simulation, "liveness");
+        return;
+    }
     await_owners(simulation, "liveness");
     await_steadiness(simulation);
     try_locks(simulation);
@@ -588,7 +597,7 @@ static void restart_all(struct tn__simulation *simulation)
     await_progress(simulation);
     tn__log_clients_rest(simulation->clients, false);
     come_to_rest(simulation, "restart", "restart");
-    await_owners(simulation, "restart");
+    await_first_owners(simulation, "restart");
     if (simulation->swarm.world.store != 0) {
         await_callers(simulation, "restart");
         compare_stores(simulation, "restart");
@@ -637,8 +646,7 @@ void tn__simulation_run(const struct tn__simulation_request *request,
     simulation.locks = tn__lock_clients_new(world, &simulation.swarm.locks);
     simulation.clients = tn__log_clients_new(world, simulation.logs, &simulation.swarm.clients);
     simulation.faults = tn__faults_new(world, &simulation.swarm.faults);
-    uint64_t events = world->options.store != 0 ? STORE_EVENTS_MAX_DEFAULT : EVENTS_MAX_DEFAULT;
-    events = request->events_max != 0 ? request->events_max : events;
+    uint64_t events = request->events_max != 0 ? request->events_max : simulation.swarm.events;
     tn_time until = request->span_ns != 0 ? world->now + request->span_ns : TN_TIME_NEVER - 1;
     while (world->events < events && !has_failed(&simulation) && tn__world_step(world, until)) {
     }

@@ -35,7 +35,7 @@ struct tn__simulation_sabotage {
 
 struct tn__simulation_request {
     struct tn__swarm_request swarm;
-    uint64_t events_max; /* of the faulty part, about; 0: 20000, or 4000 with a store */
+    uint64_t events_max; /* of the faulty part, about; 0: as the swarm has it */
     tn_time span_ns;     /* of the faulty part; 0: as long as there are events */
     uint32_t unsafe;     /* enum tn__world_unsafe, for canaries */
     tn__see *see;        /* a trace; may be NULL */

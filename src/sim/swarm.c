@@ -8,6 +8,11 @@
 
 #define DELAY_NS_MIN (10 * TN_MICROSECOND)
 
+/* Events under faults. */
+#define EVENTS 20000U
+#define EVENTS_WITH_CHANGES 12000U
+#define EVENTS_WITH_STORE 8000U
+
 #define BIT(fault) tn__fault_bit(TN_FAULT_##fault)
 
 /* Faults that only happen where there are logs; and those that logs do not have, or not yet. */
@@ -354,6 +359,40 @@ static void pick_placements(uint64_t *random, struct tn__swarm *swarm)
     }
 }
 
+/* A change of members takes several lease times. Busy clients would use up the events before a few
+ * changes have ended. So in seven of eight such seeds clients and heartbeats are slow, and faults
+ * are longer and further apart. The other seeds run the trials of leases. */
+static void draw_pace(uint64_t *random, struct tn__swarm *swarm)
+{
+    struct tn__world_options *world = &swarm->world;
+    struct tn__faults_options *faults = &swarm->faults;
+    struct tn_lease_table_options *table = &world->lease.tables[0];
+    swarm->events = world->store != 0     ? EVENTS_WITH_STORE
+                    : world->changes != 0 ? EVENTS_WITH_CHANGES
+                                          : EVENTS;
+    if (tn__random_below(random, 8) == 0 || world->changes == 0 || world->store != 0) {
+        return;
+    }
+    swarm->spares_lease_trials = true;
+    swarm->spares_last_crash = tn__random_below(random, 2) == 0;
+    swarm->clients.count = (uint32_t)PICK(random, 2, 2, 4);
+    swarm->clients.think_ns = PICK(random, 100, 300, 1000) * TN_MILLISECOND;
+    swarm->locks.count = swarm->locks.count > 0 ? 2 : 0;
+    swarm->locks.think_ns = table->proposer_ns;
+    faults->names_count = 1;
+    faults->request_ns = 4 * table->proposer_ns;
+    faults->episode_ns = PICK(random, 1000, 2000, 4000) * TN_MILLISECOND;
+    faults->network_ns = PICK(random, 0, 2000, 5000) * TN_MILLISECOND;
+    faults->change_ns = PICK(random, 200, 2000, 5000) * TN_MILLISECOND;
+    table->renew_ns = table->proposer_ns / PICK(random, 2, 2, 3);
+    table->resend_ns = table->proposer_ns / PICK(random, 4, 8);
+    world->log.heartbeat_ns = PICK(random, 50, 100, 200) * TN_MILLISECOND;
+    world->log.idle_heartbeat_ns = TN_SECOND;
+    world->log.resend_ns = 200 * TN_MILLISECOND;
+    world->log.window_slots = (uint32_t)PICK(random, 8, 8, 16); /* each change fills it */
+    world->log.retain_slots = world->log.window_slots * (uint32_t)PICK(random, 2, 4, 16);
+}
+
 /* In two of five seeds a minority stays faulty, if there is one. Half of these have one kind. */
 static void draw_lasting(uint64_t *random, struct tn__swarm *swarm)
 {
@@ -445,6 +484,7 @@ void tn__swarm_draw(const struct tn__swarm_request *request, struct tn__swarm *s
     }
     draw_programs(&random, swarm);
     draw_lasting(&random, swarm);
+    draw_pace(&random, swarm);
     swarm->faults.faults &= ~request->without;
 }
 

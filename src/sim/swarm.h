@@ -37,6 +37,8 @@ struct tn__swarm {
     struct tn__log_clients_options clients;     /* count 0: there are none */
     struct tn__service_clients_options callers; /* with world.store */
     enum tn__trial trial;                       /* likewise */
+    uint64_t events;                            /* under faults, unless the request has a number */
+    bool spares_lease_trials; /* no steady phase, and no trials of locks and leaders */
     bool spares_last_crash;                     /* the run ends without a crash of all nodes */
 };
 
