@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/random.h"
+#include "sim/judges/convergence_judge.h"
 #include "sim/judges/lead_judge.h"
 #include "sim/judges/lock_trials.h"
 #include "sim/judges/members_judge.h"
@@ -20,6 +21,7 @@
 #define STEADY_LEASES 10U
 #define RETRY_NS (2 * TN_SECOND) /* a failed write is tried again after a second (F4) */
 #define VARIED_PLACES_MAX 3072U  /* slots and waiting proposals that world_options.c can draw */
+#define WHY_BYTES 128U
 #define PATIENCE_NS (60 * TN_SECOND)
 
 struct tn__simulation {
@@ -92,17 +94,25 @@ static void run_for(struct tn__simulation *simulation, tn_time span)
 
 typedef bool is_so(const struct tn__simulation *simulation);
 
-/* Run until it is so. If that takes longer than `patience`, the rule is broken. */
-static void await(struct tn__simulation *simulation, tn_time patience, is_so *is_done,
-                  const char *rule, const char *text)
+/* Run until it is so, or a rule is broken. False: that takes longer than `patience`. */
+static bool comes_true(struct tn__simulation *simulation, tn_time patience, is_so *is_done)
 {
     tn_time until = simulation->world->now + patience;
     while (!has_failed(simulation) && !is_done(simulation)) {
         if (simulation->world->now >= until) {
-            tn__world_object(simulation->world, TN_WORLD_NONE, rule, "%s", text);
-            return;
+            return false;
         }
         run_for(simulation, patience / 600 + 1);
+    }
+    return true;
+}
+
+/* Run until it is so. If that takes longer than `patience`, the rule is broken. */
+static void await(struct tn__simulation *simulation, tn_time patience, is_so *is_done,
+                  const char *rule, const char *text)
+{
+    if (!comes_true(simulation, patience, is_done)) {
+        tn__world_object(simulation->world, TN_WORLD_NONE, rule, "%s", text);
     }
 }
 
@@ -250,68 +260,12 @@ static bool no_call_waits(const struct tn__simulation *simulation)
     return tn__log_clients_waiting(simulation->clients) == 0;
 }
 
-/* S1: a member with the group's lease is known as its leader. */
-static bool is_led(const struct tn__simulation *simulation, uint32_t group)
-{
-    const struct tn__world_options *world = &simulation->world->options;
-    bool is_led = world->lease.tables_count == 0 || world->modes[group] != TN_LOG_MODE_LEASED;
-    for (uint32_t i = 0; i < simulation->world->nodes_count && !is_led; i++) {
-        is_led = tn__world_is_up(simulation->world, i) &&
-                 tn__world_leads(simulation->world, i, group) != 0;
-    }
-    return is_led;
-}
-
-/* The slot that a process has reached in a group. A witness beside two sound full voters has
- * dropped all before it (X3), if a leader has stayed to say so. */
-static uint64_t reached_by(const struct tn__world *world, uint32_t process, uint32_t group)
-{
-    const struct tn__executor *executor = world->processes[process].groups[group].executor;
-    const struct tn__roster *roster = tn__world_roster(world, process);
-    if (executor->options.is_witness && world->options.modes[group] != TN_LOG_MODE_LEASED) {
-        return UINT64_MAX;
-    }
-    const struct tn__replica_members *members = &world->processes[process].replica->members;
-    tn_member_set voters = tn__placements_find(members->placements, roster, group).voters;
-    tn_member_set full = voters & ~roster->witnesses;
-    bool has_copies = __builtin_popcount(full) >= 2;
-    for (; executor->options.is_witness && full != 0; full &= full - 1) { /* V4: some stay so */
-        uint32_t voter = (uint32_t)__builtin_ctz(full);
-        has_copies = has_copies && !tn__world_stays_faulty(world, voter) &&
-                     tn__world_log_status(world, voter, group).state != TN_LOG_STATE_DAMAGED;
-    }
-    if (executor->options.is_witness && !has_copies) {
-        return (voters >> process & 1U) != 0 ? tn__world_log_status(world, process, group).committed
-                                             : UINT64_MAX;
-    }
-    return tn__executor_executed(executor);
-}
-
-/* Each member has executed all of each group, unless it has deleted the group, and each group has a
- * leader. So all have the same state: inv.P6 sees to that. */
 static bool are_equal(const struct tn__simulation *simulation)
 {
-    const struct tn__world *world = simulation->world;
-    for (uint32_t g = 0; g < simulation->swarm.world.groups_count; g++) {
-        const struct tn__world_group *other = NULL;
-        for (uint32_t i = 0; i < world->nodes_count; i++) {
-            const struct tn__world_group *group = &world->processes[i].groups[g];
-            if (!tn__world_is_member(world, i) || tn__world_stays_faulty(world, i) ||
-                tn__world_is_outside(world, i, g) ||
-                (tn__world_is_up(world, i) && group->log == NULL)) {
-                continue;
-            }
-            if (!tn__world_is_up(world, i) ||
-                reached_by(world, i, g) < tn__log_judge_committed(simulation->logs, g)) {
-                return false;
-            }
-            other = group;
-        }
-        if (other == NULL || !is_led(simulation, g)) {
-            return false;
-        }
-    }
-    return true;
+    char bytes[WHY_BYTES];
+    struct tn__text why;
+    tn__text_init(&why, bytes, sizeof(bytes));
+    return tn__has_converged(simulation->world, simulation->logs, &why);
 }
 
 /* Memory is bounded: no payload is kept without a reference (R). A slow write that began before the
@@ -341,7 +295,15 @@ static void await_equality(struct tn__simulation *simulation, is_so *is_equal, c
             }
         }
     }
-    await(simulation, PATIENCE_NS, is_equal, rule, "members do not become equal");
+    if (!comes_true(simulation, PATIENCE_NS, is_equal)) {
+        char bytes[WHY_BYTES];
+        struct tn__text why;
+        tn__text_init(&why, bytes, sizeof(bytes));
+        if (tn__has_converged(world, simulation->logs, &why)) {
+            tn__text_add(&why, "a member's etcd server is not ready");
+        }
+        tn__world_object(world, TN_WORLD_NONE, rule, "members do not become equal: %s", bytes);
+    }
 }
 
 static void come_to_rest(struct tn__simulation *simulation, const char *live, const char *equal)
@@ -550,7 +512,8 @@ static void try_leaders(struct tn__simulation *simulation)
     }
     const struct tn_lease_table_options *table = table_of(simulation);
     tn_time waits = 2 * table->back_off_ns + 4 * simulation->swarm.faults.granularity;
-    const struct tn__lead_times times = {.lease_ns = stretched(simulation, table->proposer_ns),
+    const struct tn__lead_times times = {.attempt_ns = 6 * simulation->swarm.faults.delay_ns,
+                                         .lease_ns = stretched(simulation, table->proposer_ns),
                                          .acceptor_ns = stretched(simulation, table->acceptor_ns),
                                          .election_ns = command_ns(&simulation->swarm) +
                                                         stretched(simulation, waits)};

@@ -208,6 +208,20 @@ static void P4_a_restart_that_does_not_find_what_was_durable(void **state)
     expect_rule("inv.P4");
 }
 
+static void P4_damage_after_the_lie_of_a_disk_was_repaired(void **state)
+{
+    (void)state;
+    const struct tn_log_recovered damaged = {.damaged = 1};
+    const struct tn_log_recovered whole = {0};
+    see(TN_SIGHT_HARMED, 0, (struct tn__sight){0});
+    see(TN_SIGHT_RECOVERED, 0, (struct tn__sight){.recovered = &damaged});
+    see(TN_SIGHT_RECOVERED, 0, (struct tn__sight){.recovered = &damaged});
+    see(TN_SIGHT_RECOVERED, 0, (struct tn__sight){.recovered = &whole});
+    assert_int_equal(world->violations.count, 0);
+    see(TN_SIGHT_RECOVERED, 0, (struct tn__sight){.recovered = &damaged});
+    expect_rule("inv.P4");
+}
+
 static void P8_a_slot_that_is_skipped(void **state)
 {
     (void)state;
@@ -359,6 +373,7 @@ int main(void)
         BY_HAND(P3_a_promise_that_does_not_tell_of_a_slot),
         BY_HAND(P3_accepted_said_before_it_is_durable),
         BY_HAND(P4_a_restart_that_does_not_find_what_was_durable),
+        BY_HAND(P4_damage_after_the_lie_of_a_disk_was_repaired),
         BY_HAND(P5_a_command_that_is_not_what_the_client_called),
         BY_HAND(P7_a_leader_that_is_ready_too_soon),
         BY_HAND(P8_a_slot_that_is_skipped),

@@ -15,7 +15,7 @@ static const struct tn__flag option_table[] = {
             .most = 1000000000),
     TN_FLAG(NUMBER, "seconds", "simulated seconds with faults [until --events are\ndone]",
             .least = 1, .most = 1000000000),
-    TN_FLAG(NUMBER, "events", "events of a run, about [20000; of a store 4000]", .least = 1,
+    TN_FLAG(NUMBER, "events", "events under faults, about [8000 to 20000]", .least = 1,
             .most = 1000000000),
     TN_FLAG(NUMBER, "nodes", "members, 1 to 15 [chosen by the seed]", .least = 1,
             .most = TN_MEMBERS_MAX),

@@ -1,15 +1,11 @@
 /* See lead_judge.h. */
 #include "sim/judges/lead_judge.h"
 
-#include "base/numbers.h"
 #include "base/random.h"
 #include "lease/quorum.h"
 
 /* How often per lease duration this checker polls which member leads. */
 #define POLLS_IN_A_LEASE 32U
-
-/* So many further elections may end in a split vote. Candidates only lower its chance. */
-#define SPLITS_MAX 3U
 
 struct trial {
     struct tn__world *world;
@@ -46,12 +42,13 @@ static bool is_prompt(const struct trial *trial, const struct tn__world_process 
     return is;
 }
 
-/* Return the set of voters if each one is healthy enough to lead, and has the feature level at
- * which a lagging member gives up leadership (TN_FEATURE_LAG_QUERIES). Otherwise return 0. */
+/* Return the voters without a lasting fault, if each one is healthy enough to lead. Otherwise
+ * return 0. log.md, S4: "This needs feature level 3". */
 static tn_member_set find_sound_voters(const struct trial *trial, uint32_t leader)
 {
     const struct tn__world *world = trial->world;
-    tn_member_set voters = tn__world_log_status(world, leader, trial->group).voters;
+    tn_member_set voters =
+        tn__world_log_status(world, leader, trial->group).voters & ~world->lasting;
     for (uint32_t i = 0; i < world->nodes_count; i++) {
         uint32_t state = tn__world_log_status(world, i, trial->group).state;
         bool is_sound = state >= TN_LOG_STATE_FOLLOWER && state <= TN_LOG_STATE_UPDATING &&
@@ -71,21 +68,30 @@ static void set_stuck(const struct trial *trial, tn_member_set processes)
     }
 }
 
-/* Propose one command at `process`. A state machine that set_stuck() has marked blocks when it
- * reaches this command. Returns false if the command was not committed. In that case, no state
- * machine has blocked. */
-static bool commit_at(const struct trial *trial, uint32_t process)
+/* Propose one command at the leader, and run until it is committed. A state machine that set_stuck()
+ * has marked blocks when it reaches this command. Returns false if it is not committed in time,
+ * which is a violation. */
+static bool commit_at(const struct trial *trial, uint32_t leader)
 {
+    struct tn__world *world = trial->world;
     const struct tn__log_operation operation = {
         .group = trial->group,
         .kind = TN_LOG_OPERATION_COMMAND,
         .command = {.kind = TN_LOG_COMMAND_ADD, .argument = 1}};
     uint64_t name = tn__log_judge_called(trial->judge, &operation);
     const struct tn__log_command command = tn__log_judge_operation(trial->judge, name)->command;
-    tn__world_propose(trial->world, process, trial->group, &command, 1,
-                      &(struct tn__world_proposal){.timeout_ns = trial->times.election_ns});
-    tn__world_run(trial->world, trial->world->now + trial->times.election_ns);
-    return tn__log_judge_operation(trial->judge, name)->slot != 0;
+    tn_time limit = trial->times.lease_ns + trial->times.election_ns;
+    tn_time until = world->now + limit;
+    tn__world_propose(world, leader, trial->group, &command, 1,
+                      &(struct tn__world_proposal){.timeout_ns = limit});
+    while (tn__log_judge_operation(trial->judge, name)->slot == 0) {
+        if (!tn__world_step(world, until)) {
+            tn__world_object(world, leader, "S4", "it leads group %u, and commits nothing",
+                             trial->group);
+            return false;
+        }
+    }
+    return true;
 }
 
 static void poll_once(const struct trial *trial)
@@ -107,6 +113,32 @@ static uint64_t count_refusals(const struct tn__world *world)
     return count;
 }
 
+/* The elections of a trial in which the vote has split. */
+struct splits {
+    uint64_t refusals; /* of all acceptors, at the last poll */
+    tn_time last_at;   /* when the last split was noticed */
+    uint32_t count;
+};
+
+/* Refusals within the time of one election belong to one split. */
+static void note_splits(const struct trial *trial, struct splits *splits)
+{
+    uint64_t refusals = count_refusals(trial->world);
+    if (refusals != splits->refusals &&
+        trial->world->now > splits->last_at + trial->times.attempt_ns) {
+        splits->last_at = trial->world->now;
+        splits->count++;
+    }
+    splits->refusals = refusals;
+}
+
+/* log.md, S4: "Another member leads within three lease times, unless the vote splits twice." The
+ * second split may block the lease once more. */
+static tn_time time_for_splits(const struct trial *trial, const struct splits *splits)
+{
+    return splits->count >= 2 ? trial->times.acceptor_ns + trial->times.election_ns : 0;
+}
+
 static void try_one_stuck(const struct trial *trial, uint32_t leader, uint32_t stuck)
 {
     struct tn__world *world = trial->world;
@@ -119,19 +151,15 @@ static void try_one_stuck(const struct trial *trial, uint32_t leader, uint32_t s
         tn__world_hand_over(world, leader, trial->group, world->processes[stuck].id);
     }
     /* The member with the stuck state machine can still win the leader lease until it detects its
-     * lag (lag.h). After that, one election may fail because candidates compete. An acceptor that
-     * voted in that election refuses other candidates until its vote expires (P5). */
+     * lag (lag.h). One of the three lease times is that of the acceptors, which keep a vote of a
+     * failed election for so long (P5). */
     tn_time detected = world->now + 3 * times->lease_ns / 2;
-    tn_time until = world->now + 2 * times->lease_ns + times->acceptor_ns + times->election_ns;
-    const tn_time latest = until + SPLITS_MAX * times->acceptor_ns;
-    uint64_t refusals = count_refusals(world);
+    tn_time until = world->now + 2 * times->lease_ns + times->acceptor_ns;
+    struct splits splits = {.refusals = count_refusals(world)};
     while (world->now < detected || find_leader(trial) == TN_WORLD_NONE ||
            find_leader(trial) == stuck) {
-        if (count_refusals(world) != refusals) {
-            refusals = count_refusals(world);
-            until = tn__larger(until, world->now + times->acceptor_ns + times->election_ns);
-        }
-        if (world->now > tn__smaller(until, latest)) {
+        note_splits(trial, &splits);
+        if (world->now > until + time_for_splits(trial, &splits)) {
             tn__world_object(world, stuck, "S4", "group %u has no leader that can work",
                              trial->group);
             return;
@@ -171,7 +199,7 @@ void tn__lead_judge_try(struct tn__world *world, struct tn__log_judge *judge,
         .times = *times};
     uint32_t leader = find_leader(&trial);
     tn_member_set voters = leader != TN_WORLD_NONE ? find_sound_voters(&trial, leader) : 0;
-    if (tn__members_in(voters) < 2) {
+    if (tn__members_in(voters) < 2 || tn__world_stays_faulty(world, leader)) {
         return;
     }
     uint32_t other = (uint32_t)__builtin_ctz(voters & ~tn__member_bit(leader));

@@ -20,6 +20,7 @@ struct tn__lead_times {
     /* Time allowed for the messages and disk writes of one election, or of committing one
      * command. */
     tn_time election_ns;
+    tn_time attempt_ns; /* two round trips: one attempt to get the leader lease */
 };
 
 /* Pick a random group (replicated log), block its state machine on one voter or on all members, and

@@ -85,7 +85,8 @@ static void run_until(struct tn__lock_trials *trials, trial_condition *is_over, 
  * an attempt after resend_ns if one voter has refused and the others have not replied (P5). A voter
  * refuses until its earlier vote for another member expires. So if resend_ns is below three message
  * delays (a round trip plus a margin), that one voter can make every attempt fail. Meanwhile the
- * member can neither get nor renew the lock. */
+ * member can neither get nor renew the lock. simulation.md: "`resend_ns` should be above one round
+ * trip. Else a member may miss its turns (H5) for a lease time". */
 static bool do_attempts_end_early(const struct tn__lock_trials *trials)
 {
     return trials->world->options.lease.tables[0].resend_ns < 3 * trials->options.delay_ns;

@@ -158,7 +158,6 @@ static void see_durable(struct tn__log_judge *judge, const struct tn__sight *sig
 static void see_admitted(struct tn__log_judge *judge, const struct tn__sight *sight)
 {
     uint32_t process = sight->process;
-    judge->harmed &= ~(1U << process);
     for (uint32_t g = 0; g < TN_WORLD_GROUPS_MAX; g++) {
         struct tn__judged_group *group = &judge->groups[g];
         group->nodes[process] = (struct tn__judged_node){0};
@@ -170,7 +169,16 @@ static void see_admitted(struct tn__log_judge *judge, const struct tn__sight *si
 
 static void see_harmed(struct tn__log_judge *judge, const struct tn__sight *sight)
 {
-    judge->harmed |= 1U << sight->process;
+    for (uint32_t g = 0; g < TN_WORLD_GROUPS_MAX; g++) {
+        judge->groups[g].nodes[sight->process].is_harmed = true;
+    }
+}
+
+/* members.md, G10: "If it comes back, it counts as damaged, and votes only when it has all again".
+ * simulation.md, inv.P4: a restart "reports damage if the disk lied". */
+static bool may_be_damaged(const struct tn__judged_node *node)
+{
+    return node->has_left || node->is_harmed;
 }
 
 /* What a restart found against what was durable before. */
@@ -183,8 +191,8 @@ static void see_recovered(struct tn__log_judge *judge, const struct tn__sight *s
     if (whole && tn_log_ballot_compare(found->promise, node->durable) < 0) {
         BROKEN("inv.P2", "a restart found a lower promise");
     }
-    if (!whole && (judge->harmed >> sight->process & 1U) == 0 && !node->has_left) {
-        BROKEN("inv.P4", "a disk that never lied is called damaged");
+    if (!whole && !may_be_damaged(node)) {
+        BROKEN("inv.P4", "a log is called damaged, and its disk has not lied");
     }
     uint32_t at = 0;
     for (uint64_t s = 1; s < group->slots_count || at < sight->entries_count; s++) {
@@ -210,7 +218,8 @@ static void see_recovered(struct tn__log_judge *judge, const struct tn__sight *s
                                      .seen = found->promise,
                                      .committed = found->committed,
                                      .executed = found->applied,
-                                     .has_left = node->has_left};
+                                     .has_left = node->has_left && found->damaged != 0,
+                                     .is_harmed = node->is_harmed && found->damaged != 0};
 }
 
 /* A machine with covered() was not given each value again, so some results may be unknown. */
@@ -315,6 +324,7 @@ static void see_accepted(struct tn__log_judge *judge, const struct tn__sight *si
         }
     }
     raise_promise(&group->nodes[sight->process].said, message->ballot);
+    group->nodes[sight->process].has_left = false;
 }
 
 static void see_sent(struct tn__log_judge *judge, const struct tn__sight *sight)

@@ -65,7 +65,8 @@ struct tn__judged_node {
     uint64_t executed;
     uint64_t token; /* of its tenure */
     tn_time deadline;
-    bool has_left; /* it has begun to delete its part once (G10) */
+    bool has_left;  /* it has deleted its part (G10), and has not voted or been found whole since */
+    bool is_harmed; /* its disk has lied, and no opening has found the group whole since */
 };
 
 /* G2: the voters of the slots from `from` on: a bit for each member id. */
@@ -105,7 +106,6 @@ struct tn__log_judge {
     struct tn__judged_group groups[TN_WORLD_GROUPS_MAX];
     struct tn__log_operation *operations; /* by name - 1 */
     uint64_t operations_count;
-    tn_member_set harmed; /* disks that ever lied */
     /* By version, if the cluster changes: whose the places are. */
     tn_node_id rosters[TN__JUDGED_ROSTERS_MAX][TN_WORLD_NODES_MAX];
     uint32_t rosters_count;

@@ -293,6 +293,13 @@ struct tn__log_operation *tn__log_judge_operation(const struct tn__log_judge *ju
     return &judge->operations[name - 1];
 }
 
+/* group.h, of a repeated request: "its result was dropped for newer ones, or lost in a restart: see
+ * covered()". */
+static bool may_lose_result(const struct tn__log_judge *judge, const struct tn__judged_slot *slot)
+{
+    return judge->world->options.covers != 0 && slot->told == TN__LOG_ANSWER_REPEATED;
+}
+
 static void see_done(struct tn__log_judge *judge, const struct tn__sight *sight,
                      struct tn__log_operation *operation)
 {
@@ -308,8 +315,7 @@ static void see_done(struct tn__log_judge *judge, const struct tn__sight *sight,
     uint32_t told = outcome->repeated == 1   ? TN__LOG_ANSWER_REPEATED
                     : outcome->repeated == 2 ? TN__LOG_ANSWER_NO_RESULT
                                              : TN__LOG_ANSWER_EXECUTED;
-    bool may_be_lost = judge->world->options.covers != 0 && slot->told == TN__LOG_ANSWER_REPEATED;
-    bool is_lost = may_be_lost && told == TN__LOG_ANSWER_NO_RESULT; /* covered() allows that */
+    bool is_lost = may_lose_result(judge, slot) && told == TN__LOG_ANSWER_NO_RESULT;
     if ((slot->told != told && !is_lost) ||
         result != (told == TN__LOG_ANSWER_NO_RESULT ? 0 : slot->answer)) {
         BROKEN("N4", COMMAND " was told another result than slot %" PRIu64 " has", name,

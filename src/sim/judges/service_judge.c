@@ -151,6 +151,20 @@ static bool has_long_command(const struct tn__service_judge *judge)
     return has;
 }
 
+/* group.h, of a repeated request: "its result was dropped for newer ones". The server then answers
+ * with a timeout. Only a small table of results drops any in a run. */
+static bool may_drop_results(const struct tn__service_judge *judge)
+{
+    return judge->world->options.once_bytes_max != TN_ONCE_BYTES_MAX;
+}
+
+/* etcd_compatibility.md, of "no leader": "A lease call can fail sooner." It can share a proposal or
+ * read with a call that has waited longer. */
+static bool may_fail_early(const struct tn__judged_call *call)
+{
+    return strncmp(call->method->name, "Lease/", 6) == 0;
+}
+
 static void judge_error(struct tn__service_judge *judge, const struct tn__judged_call *call,
                         const struct tn__world_parcel *parcel)
 {
@@ -167,19 +181,15 @@ static void judge_error(struct tn__service_judge *judge, const struct tn__judged
         call->sent_at >= tn__time_after(judge->steady_at, 2 * TICK_NS)) {
         CALL_BREAKS("silent", "\"%s\" in a steady cluster", parcel->text);
     }
-    /* If the table that deduplicates retried commands is small, it may have evicted the result of
-     * an earlier attempt. A timeout is then a correct response. */
-    bool keeps_results = judge->world->options.once_bytes_max == TN_ONCE_BYTES_MAX;
-    if ((is_away || (error == TN_ETCD_ERROR_TIMEOUT && keeps_results)) && has_long_command(judge) &&
+    bool timed_out = error == TN_ETCD_ERROR_TIMEOUT && !may_drop_results(judge);
+    if ((is_away || timed_out) && has_long_command(judge) &&
         !tn__judged_is_at_faulty_member(call)) {
         CALL_BREAKS("silent", "\"%s\" while a command takes its steps", parcel->text);
     }
     tn_time timeout = call->stream->options.timeout_ns;
     tn_time step = judge->world->processes[0].clock.granularity;
     bool must_wait = error == TN_ETCD_ERROR_NO_LEADER && !call->stream->options.needs_leader &&
-                     /* A lease call may fail with "no leader" without the full wait, because it can
-                      * share a proposal or read with a call that has waited longer. */
-                     strncmp(call->method->name, "Lease/", 6) != 0;
+                     !may_fail_early(call);
     timeout =
         must_wait ? tn__etcd_hold(judge->world->options.lease.tables[0].proposer_ns) : timeout;
     if ((must_wait || parcel->code == CODE_DEADLINE_EXCEEDED) &&

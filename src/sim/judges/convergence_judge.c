@@ -1,0 +1,103 @@
+/* See convergence_judge.h. */
+#include "sim/judges/convergence_judge.h"
+
+#include <inttypes.h>
+
+/* S1: a member with the group's lease is known as its leader. */
+static bool is_led(const struct tn__world *world, uint32_t group)
+{
+    bool is =
+        world->options.lease.tables_count == 0 || world->options.modes[group] != TN_LOG_MODE_LEASED;
+    for (uint32_t i = 0; i < world->nodes_count && !is; i++) {
+        is = tn__world_is_up(world, i) && tn__world_leads(world, i, group) != 0;
+    }
+    return is;
+}
+
+/* The voters of the group, as a process that is up knows them. */
+static tn_member_set voters_of(const struct tn__world *world, uint32_t process, uint32_t group)
+{
+    const struct tn__replica_members *members = &world->processes[process].replica->members;
+    return tn__placements_find(members->placements, tn__world_roster(world, process), group).voters;
+}
+
+/* log.md, X3: "Its position moves to a slot when each full voter, and two full members that stay,
+ * have that slot on disk as committed." V4: some full voters stay damaged. */
+static bool must_move_position(const struct tn__world *world, uint32_t process, uint32_t group)
+{
+    tn_member_set full =
+        voters_of(world, process, group) & ~tn__world_roster(world, process)->witnesses;
+    bool must = __builtin_popcount(full) >= 2 && (full & world->lasting) == 0;
+    for (; full != 0; full &= full - 1) {
+        uint32_t voter = (uint32_t)__builtin_ctz(full);
+        must = must && tn__world_log_status(world, voter, group).state != TN_LOG_STATE_DAMAGED;
+    }
+    return must;
+}
+
+/* The slot that a process has reached in a group: by execution, or as a witness by its position or
+ * its log. */
+static uint64_t reached_by(const struct tn__world *world, uint32_t process, uint32_t group)
+{
+    const struct tn__executor *executor = world->processes[process].groups[group].executor;
+    if (executor->options.is_witness && !must_move_position(world, process, group)) {
+        return tn__world_log_status(world, process, group).committed;
+    }
+    return tn__executor_executed(executor);
+}
+
+/* log.md, X4: "It gets only positions while all full voters keep up and are a majority." So a witness
+ * without a vote gets nothing while no position is due. */
+static bool is_idle_witness(const struct tn__world *world, uint32_t process, uint32_t group)
+{
+    return world->processes[process].groups[group].executor->options.is_witness &&
+           (voters_of(world, process, group) >> process & 1U) == 0 &&
+           !must_move_position(world, process, group);
+}
+
+/* Is the process a sound member of the group? One that has deleted the group is none. */
+static bool must_converge(const struct tn__world *world, uint32_t process, uint32_t group)
+{
+    return tn__world_is_member(world, process) && !tn__world_stays_faulty(world, process) &&
+           !tn__world_is_outside(world, process, group) &&
+           (!tn__world_is_up(world, process) ||
+            world->processes[process].groups[group].log != NULL);
+}
+
+static bool has_group_converged(const struct tn__world *world, uint32_t group, uint64_t committed,
+                                struct tn__text *why)
+{
+    bool has_member = false;
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        if (!must_converge(world, i, group)) {
+            continue;
+        }
+        if (!tn__world_is_up(world, i)) {
+            tn__text_add(why, "process %u is down", i);
+            return false;
+        }
+        uint64_t reached = reached_by(world, i, group);
+        if (reached < committed && !is_idle_witness(world, i, group)) {
+            tn__text_add(why, "%s %u is at slot %" PRIu64 " of %" PRIu64 " in group %u",
+                         tn__world_is_witness(world, i) ? "witness" : "process", i, reached,
+                         committed, group);
+            return false;
+        }
+        has_member = true;
+    }
+    if (!has_member || !is_led(world, group)) {
+        tn__text_add(why, "group %u has no %s", group, has_member ? "leader" : "sound member");
+        return false;
+    }
+    return true;
+}
+
+bool tn__has_converged(const struct tn__world *world, const struct tn__log_judge *logs,
+                       struct tn__text *why)
+{
+    bool has = true;
+    for (uint32_t g = 0; g < world->options.groups_count && has; g++) {
+        has = has_group_converged(world, g, tn__log_judge_committed(logs, g), why);
+    }
+    return has;
+}

@@ -1,0 +1,13 @@
+/* Checks that the sound members of each group have come to the same state. Each must have executed
+ * the whole log, and inv.P6 sees to it that they are equal then. A leased group must have a leader. */
+#ifndef TN_SIM_CONVERGENCE_JUDGE_H
+#define TN_SIM_CONVERGENCE_JUDGE_H
+
+#include "base/text.h"
+#include "sim/judges/log_judge.h"
+
+/* Have all groups converged? If not, `why` gets the first obstacle. */
+bool tn__has_converged(const struct tn__world *world, const struct tn__log_judge *logs,
+                       struct tn__text *why);
+
+#endif
