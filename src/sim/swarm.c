@@ -10,7 +10,7 @@
 
 /* Events under faults. */
 #define EVENTS 20000U
-#define EVENTS_WITH_CHANGES 12000U
+#define EVENTS_WITH_CHANGES 10000U
 #define EVENTS_WITH_STORE 8000U
 
 #define BIT(fault) tn__fault_bit(TN_FAULT_##fault)
@@ -393,12 +393,12 @@ static void draw_pace(uint64_t *random, struct tn__swarm *swarm)
     world->log.retain_slots = world->log.window_slots * (uint32_t)PICK(random, 2, 4, 16);
 }
 
-/* In two of five seeds a minority stays faulty, if there is one. Half of these have one kind. */
+/* In half of the seeds a minority stays faulty, if there is one. Half of these have one kind. */
 static void draw_lasting(uint64_t *random, struct tn__swarm *swarm)
 {
     const tn__fault_set kinds[] = {BIT(DEAD), BIT(CUT_OFF), BIT(DISK_HANGS), BIT(STAYS_FULL)};
     const struct tn__world_options *world = &swarm->world;
-    bool lasts = tn__random_below(random, 5) < 2;
+    bool lasts = tn__random_below(random, 2) == 0;
     uint64_t kind = tn__random_below(random, 8);
     tn__fault_set faults = kind < 4 ? kinds[kind] : TN_LASTING_FAULTS;
     faults &= world->groups_count == 0 ? ~BIT(STAYS_FULL) : faults;

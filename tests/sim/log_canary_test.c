@@ -214,9 +214,10 @@ static void P4_damage_after_the_lie_of_a_disk_was_repaired(void **state)
     const struct tn_log_recovered damaged = {.damaged = 1};
     const struct tn_log_recovered whole = {0};
     see(TN_SIGHT_HARMED, 0, (struct tn__sight){0});
-    see(TN_SIGHT_RECOVERED, 0, (struct tn__sight){.recovered = &damaged});
-    see(TN_SIGHT_RECOVERED, 0, (struct tn__sight){.recovered = &damaged});
-    see(TN_SIGHT_RECOVERED, 0, (struct tn__sight){.recovered = &whole});
+    for (uint32_t i = 0; i < 3; i++) {
+        see(TN_SIGHT_RECOVERED, 0, (struct tn__sight){.recovered = i < 2 ? &damaged : &whole});
+        see(TN_SIGHT_STARTED, 0, (struct tn__sight){0});
+    }
     assert_int_equal(world->violations.count, 0);
     see(TN_SIGHT_RECOVERED, 0, (struct tn__sight){.recovered = &damaged});
     expect_rule("inv.P4");

@@ -158,6 +158,7 @@ static void see_durable(struct tn__log_judge *judge, const struct tn__sight *sig
 static void see_admitted(struct tn__log_judge *judge, const struct tn__sight *sight)
 {
     uint32_t process = sight->process;
+    judge->harmed &= ~(1U << process);
     for (uint32_t g = 0; g < TN_WORLD_GROUPS_MAX; g++) {
         struct tn__judged_group *group = &judge->groups[g];
         group->nodes[process] = (struct tn__judged_node){0};
@@ -169,16 +170,15 @@ static void see_admitted(struct tn__log_judge *judge, const struct tn__sight *si
 
 static void see_harmed(struct tn__log_judge *judge, const struct tn__sight *sight)
 {
-    for (uint32_t g = 0; g < TN_WORLD_GROUPS_MAX; g++) {
-        judge->groups[g].nodes[sight->process].is_harmed = true;
-    }
+    judge->harmed |= 1U << sight->process;
 }
 
 /* members.md, G10: "If it comes back, it counts as damaged, and votes only when it has all again".
  * simulation.md, inv.P4: a restart "reports damage if the disk lied". */
-static bool may_be_damaged(const struct tn__judged_node *node)
+static bool may_be_damaged(const struct tn__log_judge *judge, const struct tn__sight *sight)
 {
-    return node->has_left || node->is_harmed;
+    return judge->groups[sight->group].nodes[sight->process].has_left ||
+           (judge->harmed >> sight->process & 1U) != 0;
 }
 
 /* What a restart found against what was durable before. */
@@ -191,7 +191,7 @@ static void see_recovered(struct tn__log_judge *judge, const struct tn__sight *s
     if (whole && tn_log_ballot_compare(found->promise, node->durable) < 0) {
         BROKEN("inv.P2", "a restart found a lower promise");
     }
-    if (!whole && !may_be_damaged(node)) {
+    if (!whole && !may_be_damaged(judge, sight)) {
         BROKEN("inv.P4", "a log is called damaged, and its disk has not lied");
     }
     uint32_t at = 0;
@@ -219,7 +219,7 @@ static void see_recovered(struct tn__log_judge *judge, const struct tn__sight *s
                                      .committed = found->committed,
                                      .executed = found->applied,
                                      .has_left = node->has_left && found->damaged != 0,
-                                     .is_harmed = node->is_harmed && found->damaged != 0};
+                                     .was_damaged = found->damaged != 0};
 }
 
 /* A machine with covered() was not given each value again, so some results may be unknown. */
@@ -266,12 +266,15 @@ static void judge_state(struct tn__log_judge *judge, const struct tn__sight *sig
 
 static void see_started(struct tn__log_judge *judge, const struct tn__sight *sight)
 {
+    bool is_whole = true;
     for (uint32_t g = 0; g < judge->world->options.groups_count; g++) {
+        is_whole = is_whole && !judge->groups[g].nodes[sight->process].was_damaged;
         if (judge->groups[g].nodes[sight->process].executed != 0 &&
             judge->world->processes[sight->process].groups[g].log != NULL) {
             judge_state(judge, sight, g, "K1");
         }
     }
+    judge->harmed &= is_whole ? ~(1U << sight->process) : UINT32_MAX;
 }
 
 /* ---- Messages -------------------------------------------------------------------------------- */

@@ -66,7 +66,7 @@ struct tn__judged_node {
     uint64_t token; /* of its tenure */
     tn_time deadline;
     bool has_left;  /* it has deleted its part (G10), and has not voted or been found whole since */
-    bool is_harmed; /* its disk has lied, and no opening has found the group whole since */
+    bool was_damaged; /* at its last opening */
 };
 
 /* G2: the voters of the slots from `from` on: a bit for each member id. */
@@ -106,6 +106,7 @@ struct tn__log_judge {
     struct tn__judged_group groups[TN_WORLD_GROUPS_MAX];
     struct tn__log_operation *operations; /* by name - 1 */
     uint64_t operations_count;
+    tn_member_set harmed; /* disks that have lied, until a start finds all their groups whole */
     /* By version, if the cluster changes: whose the places are. */
     tn_node_id rosters[TN__JUDGED_ROSTERS_MAX][TN_WORLD_NODES_MAX];
     uint32_t rosters_count;

@@ -46,34 +46,34 @@
 
 /* The rare states of the server: name, floor, sentence (sim/rare_states.h). */
 #define TN_SERVED_TABLE(X)                                                                         \
-    X(WRITE, 1, "a write is answered")                                                             \
-    X(READ, 1, "a read is answered")                                                               \
-    X(LONG_WRITE, 1, "the answer of a write comes in parts")                                       \
-    X(LONG_READ, 1, "a range comes in parts")                                                      \
-    X(NO_LEADER, 1, "a call ends with \"no leader\"")                                              \
-    X(TIMEOUT, 1, "a call ends with \"timed out\"")                                                \
-    X(NO_SPACE, 1, "a call ends with \"space exceeded\"")                                          \
-    X(ABANDONED, 1, "a client leaves a call")                                                      \
-    X(RENEWAL, 1, "a renewal is acknowledged")                                                     \
-    X(EXPIRY, 1, "a lease expires")                                                                \
+    X(WRITE, 480, "a write is answered")                                                           \
+    X(READ, 480, "a read is answered")                                                             \
+    X(LONG_WRITE, 200, "the answer of a write comes in parts")                                     \
+    X(LONG_READ, 170, "a range comes in parts")                                                    \
+    X(NO_LEADER, 450, "a call ends with \"no leader\"")                                            \
+    X(TIMEOUT, 210, "a call ends with \"timed out\"")                                              \
+    X(NO_SPACE, 20, "a call ends with \"space exceeded\"")                                         \
+    X(ABANDONED, 480, "a client leaves a call")                                                    \
+    X(RENEWAL, 430, "a renewal is acknowledged")                                                   \
+    X(EXPIRY, 190, "a lease expires")                                                              \
     X(TIMELY, 0, "a lease expires in a steady cluster")                                            \
     X(OUTLIVED, 0, "the same, after a restart or a change of leader")                              \
-    X(EVENT, 1, "a watcher gets an event")                                                         \
-    X(FRAGMENT, 1, "a watcher gets a fragment")                                                    \
-    X(PROGRESS, 1, "a watcher is told its progress")                                               \
-    X(RESUMED, 1, "a watcher begins at a revision")                                                \
-    X(COMPACTED, 1, "a compaction cancels a watcher")                                              \
-    X(SENT_AWAY, 1, "a member that can't serve ends a watch")                                      \
-    X(HELD, 1, "a Lock or Campaign is answered")                                                   \
-    X(WITHDRAWN, 1, "a member deletes the key of an abandoned one")                                \
-    X(OBSERVED, 1, "an observer is told of a leader")                                              \
-    X(LOGIN, 1, "a client logs in")                                                                \
-    X(DENIED, 1, "a client is denied")                                                             \
-    X(MEMBERS, 1, "a client gets the list of members")                                             \
-    X(STATUS, 1, "a client gets a member's status")                                                \
-    X(MOVED, 1, "a client moves the leader")                                                       \
-    X(BACKUP, 1, "a client gets a whole backup")                                                   \
-    X(RISEN, 0, "the store's feature level rises")
+    X(EVENT, 420, "a watcher gets an event")                                                       \
+    X(FRAGMENT, 120, "a watcher gets a fragment")                                                  \
+    X(PROGRESS, 420, "a watcher is told its progress")                                             \
+    X(RESUMED, 460, "a watcher begins at a revision")                                              \
+    X(COMPACTED, 190, "a compaction cancels a watcher")                                            \
+    X(SENT_AWAY, 60, "a member that can't serve ends a watch")                                     \
+    X(HELD, 410, "a Lock or Campaign is answered")                                                 \
+    X(WITHDRAWN, 220, "a member deletes the key of an abandoned one")                              \
+    X(OBSERVED, 250, "an observer is told of a leader")                                            \
+    X(LOGIN, 100, "a client logs in")                                                              \
+    X(DENIED, 100, "a client is denied")                                                           \
+    X(MEMBERS, 480, "a client gets the list of members")                                           \
+    X(STATUS, 400, "a client gets a member's status")                                              \
+    X(MOVED, 25, "a client moves the leader")                                                      \
+    X(BACKUP, 380, "a client gets a whole backup")                                                 \
+    X(RISEN, 20, "the store's feature level rises")
 
 enum tn__served {
 #define TN_SERVED_ENUM(name, floor, sentence) TN_SERVED_##name,
