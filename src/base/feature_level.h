@@ -124,4 +124,11 @@
  * display it (api/v1/api_hints.h). The lock itself works at each level (locks/lock_name.h). */
 #define TN_FEATURE_LONG_NAMES 4U
 
+/* From this feature level on, members report which logs they can vote in (group_report.h). */
+#define TN_FEATURE_GROUP_REPORTS 4U
+
+/* From this feature level on, the removal of a member can be cancelled. Earlier programs rely on a
+ * leaving member to leave. */
+#define TN_FEATURE_CANCELLING 4U
+
 #endif

@@ -1,6 +1,6 @@
 /*
  * A membership change that an operator or a program waits for. This node repeats its proposal until
- * the change is committed or the deadline has passed (replica/members/replica_changes.c).
+ * the change is committed or the deadline has passed (replica_changes.c).
  *
  *   PENDING --> DECIDED --> DONE
  *      '-----------'------> FAILED
@@ -17,6 +17,8 @@
 #include <stdbool.h>
 
 #include <tenure/types.h>
+
+#include "base/obstacle.h"
 
 /* The role that a learner is to get once it has caught up. */
 enum tn__calling {
@@ -35,10 +37,12 @@ enum tn__order_kind {
     TN_ORDER_PROMOTE,
     TN_ORDER_MOVE,
     TN_ORDER_ADD, /* a member that has not started yet */
+    TN_ORDER_CANCEL,
     /* These are about the members of one group (G8). */
     TN_ORDER_FOUND_GROUP,
     TN_ORDER_CHANGE_GROUP,
     TN_ORDER_DISSOLVE_GROUP,
+    TN_ORDER_CANCEL_GROUP,
 };
 
 /* A requested membership change. The requester gets its response when the change is complete
@@ -53,8 +57,12 @@ struct tn__members_order {
     /* Names with commas, or NULL. The founders of a group and a new member count as added. */
     const char *added;
     const char *removed;
-    tn_member_set added_places; /* the replica sets these two */
+
+    /* The replica sets these. */
+    tn_member_set added_places;
     tn_member_set removed_places;
+    bool is_taken;                /* the roster or the placement has the order */
+    struct tn__obstacle obstacle; /* why it waits, has timed out, or is refused; or none */
 };
 
 static inline bool tn__order_is_of_group(const struct tn__members_order *order)
@@ -77,7 +85,7 @@ struct tn__member_change {
     /* True for a request of etcd's membership API (G6). Voters change one at a time, and such a
      * request does not queue: it is refused if another change of the voters is due first. Its
      * `state` skips TN_CHANGE_DECIDED. True needs the feature level TN_FEATURE_MEMBER_ORDERS. If
-     * false, `order` must be an addition, a removal, or about a group. */
+     * false, `order` must not be a promotion or a move. */
     bool is_strict;
     /* The version that the member list must have, or else the change is refused. 0: any version.
      * Ignored if `is_strict`. */
@@ -91,8 +99,7 @@ struct tn__member_change {
     enum tn__change_state state;
     enum tn__change_state reported;
     /* In state FAILED: TN_ERROR_TIMEOUT (the change may still happen), TN_ERROR_REMOVED (this node
-     * has left), TN_ERROR_CLOSED, or an error of tn__replica_obey() or
-     * tn__replica_remove_member(). */
+     * has left), TN_ERROR_CLOSED, or an error of tn__replica_try_change(). */
     int error;
     struct tn__member_change *next;
 };

@@ -79,10 +79,16 @@ static void take_members(struct tn__lease_turn *turn, const struct tn_request *r
     }
 }
 
-/* Q3. */
-static void note_wait(struct tn_lease *lease, const struct tn__voter_report *report, tn_time wait)
+/* J5, Q3. `change` keeps only the first majority of the reports. */
+static void note_report(struct tn_lease *lease, uint32_t member,
+                        const struct tn__voter_report *report, tn_time wait, tn_time now)
 {
-    if (lease->names_times != 0 && report->version == lease->change.newest.version) {
+    tn__voter_change_report(&lease->change, member, report, now);
+    if (report->version != lease->change.newest.version) {
+        return;
+    }
+    lease->moved |= tn__member_bit(member);
+    if (lease->names_times != 0) {
         lease->reported_wait_ns = tn__larger(lease->reported_wait_ns, wait);
     }
 }
@@ -92,8 +98,7 @@ static void report_to_self(struct tn__lease_turn *turn)
 {
     struct tn_lease *lease = turn->lease;
     struct tn__voter_report report = tn__voter_report(&lease->voter, &lease->ceiling);
-    tn__voter_change_report(&lease->change, lease->self, &report, turn->now);
-    note_wait(lease, &report, longest_restart_wait(lease));
+    note_report(lease, lease->self, &report, longest_restart_wait(lease), turn->now);
 }
 
 void tn__lease_on_voters(struct tn__lease_turn *turn, const struct tn_request *request)
@@ -116,6 +121,7 @@ void tn__lease_on_voters(struct tn__lease_turn *turn, const struct tn_request *r
     tn_assert((record.voters & ~tn__members_all(lease->members_count)) == 0);
     tn__voter_change_begin(&lease->change, &record);
     lease->reported_wait_ns = 0;
+    lease->moved = 0;
     lease->move_at = turn->now + time_to_end_attempts(lease);
     report_to_self(turn);
 }
@@ -181,8 +187,7 @@ void tn__lease_on_report(struct tn__lease_turn *turn, const struct tn_message *m
     }
     const struct tn__voter_report report = {.ceiling = message->promised.counter + 1,
                                             .version = message->configuration};
-    tn__voter_change_report(&lease->change, turn->event->from, &report, turn->now); /* J5 */
-    note_wait(lease, &report, message->remaining);
+    note_report(lease, turn->event->from, &report, message->remaining, turn->now);
 }
 
 void tn__lease_voter_written(struct tn__lease_turn *turn, uint64_t write)
@@ -216,9 +221,8 @@ bool tn__lease_propose_voters(const struct tn_lease *lease, tn_member_set voters
     return true;
 }
 
-bool tn__lease_voters_moved(const struct tn_lease *lease)
+tn_member_set tn__lease_voters_moved(const struct tn_lease *lease)
 {
     const struct tn__voter_change *change = &lease->change;
-    return change->newest.version == 1 ||
-           tn__quorum_reached(change->reported, change->newest.voters);
+    return change->newest.voters & (change->newest.version == 1 ? UINT32_MAX : lease->moved);
 }

@@ -10,8 +10,8 @@
 bool tn__lease_propose_voters(const struct tn_lease *lease, tn_member_set voters, tn_time now,
                               struct tn_request *request);
 
-/* Return true if a majority of the newest voters has moved to the newest version. Then no lease
- * needs the vote of a removed voter any more (J10). */
-bool tn__lease_voters_moved(const struct tn_lease *lease);
+/* The newest voters that have moved to the newest version. When they are a majority, no lease needs
+ * the vote of a removed voter any more (J10). */
+tn_member_set tn__lease_voters_moved(const struct tn_lease *lease);
 
 #endif

@@ -20,6 +20,12 @@ static inline tn_member_set tn__member_bit(uint32_t member)
     return (tn_member_set)1 << member;
 }
 
+/* The member with the lowest place, as a set. */
+static inline tn_member_set tn__first_member(tn_member_set set)
+{
+    return set & (~set + 1);
+}
+
 static inline tn_member_set tn__members_all(uint32_t members_count)
 {
     tn_assert(members_count >= 1 && members_count <= TN_MEMBERS_MAX);

@@ -9,6 +9,8 @@
  *
  * The leader knows what each member has reported in its current run. Of a member without a report
  * it knows nothing, and counts 0. The others know what the leader has reported last. */
+#include "log/log_stored.h"
+
 #include "base/assert.h"
 #include "log/log_machine.h"
 
@@ -55,4 +57,20 @@ void tn__log_stored_take(struct tn_log *log, const struct tn_log_message *messag
 uint64_t tn__log_stored(const struct tn_log *log)
 {
     return tn__log_leads(log) || tn__log_others(log) == 0 ? stored_by_majority(log) : log->stored;
+}
+
+tn_member_set tn__log_committed_by(const struct tn_log *log, uint64_t slot)
+{
+    tn_member_set members = 0;
+    for (uint32_t i = 0; i < log->options.nodes_count; i++) {
+        uint64_t committed =
+            i == tn__log_self(log) ? tn__log_committed(log) : log->peers[i].committed;
+        members |= committed >= slot ? tn__log_bit(i) : 0;
+    }
+    return members;
+}
+
+bool tn__log_has_lost_promise(const struct tn_log *log)
+{
+    return log->damaged == 2;
 }

@@ -16,6 +16,7 @@
 #include <tenure/group.h>
 #include <tenure/node.h>
 
+#include "base/group_keys.h"
 #include "net/listener.h"
 #include "node/group/node_opener.h"
 #include "node/node_config.h"
@@ -229,12 +230,6 @@ void tn__node_members_publish(struct tn_node *node);
 void tn__node_send_note(struct tn_node *node, tn_node_id to, struct tn__span note);
 
 /* ---- Groups ---------------------------------------------------------------------------------- */
-
-/* Ids of the two built-in replicated logs (groups), which users of the library cannot open. The
- * cluster log decides who the members are. The store's log holds the client API's key-value
- * store. */
-#define TN_CLUSTER_GROUP TN_GROUP_ID_MAX
-#define TN_STORE_GROUP (TN_GROUP_ID_MAX - 1)
 
 /* Like tn_group_open(), but it also accepts the reserved ids TN_CLUSTER_GROUP and TN_STORE_GROUP.
  * An applier thread normally executes commands. If `is_brief` returns true for a command, the event

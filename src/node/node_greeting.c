@@ -9,6 +9,7 @@
 #include "base/random.h"
 #include "node/node_internal.h"
 #include "os/clock.h"
+#include "replica/members/obstacle_text.h"
 #include "replica/peers/level_wait.h"
 
 /* The warning of another cluster outlasts the pause between two of its connections. */
@@ -84,8 +85,6 @@ static const char *admission_refused(int error)
     switch (error) {
     case TN_ERROR_BUSY:
         return "the cluster decides just now whether it may join";
-    case TN_ERROR_NO_QUORUM:
-        return "a majority of the voters is needed to add a member, but too few are connected";
     case TN_ERROR_HELD:
         return "a member of this name is there already. Choose another name. If that member is "
                "gone for good, use: tenure members remove NAME";
@@ -98,9 +97,6 @@ static const char *admission_refused(int error)
                "existing, or without the list";
     case TN_ERROR_LAST_VOTER:
         return "with this witness, the witnesses would be a majority. Add a full member first";
-    case TN_ERROR_ONLY_COPY:
-        return "the member of this name has the only copy of some writes. Start it with its data "
-               "directory. If that is lost, see tenure recover";
     case TN_ERROR_FULL:
         return "the cluster has 15 members already";
     case TN_ERROR_INVALID:
@@ -188,15 +184,20 @@ static void admit(struct tn_node *node, const struct tn__hello_arrival *arrival,
         .list = theirs->listed,
         .is_witness = tn__roster_is_witness(&theirs->members, (uint32_t)place),
         .follows = (theirs->members.followers >> place & 1U) != 0};
-    answer->error = tn__replica_admit(node->replica, &newcomer, tn__node_enter(node),
+    struct tn__obstacle obstacle;
+    answer->error = tn__replica_admit(node->replica, &newcomer, &obstacle, tn__node_enter(node),
                                       tn__random_next(&node->random));
     tn__node_leave(node);
     answer->is_admitted = answer->error == TN_OK;
-    snprintf(answer->why, sizeof(answer->why), "%s",
-             answer->is_admitted ? "" : admission_refused(answer->error));
+    struct tn__text why;
+    tn__text_init(&why, answer->why, sizeof(answer->why));
     if (answer->error == TN_ERROR_VERSION) {
         tn__level_wait_explain(&node->replica->levels, &node->config.roster, node->config.self,
                                answer->why, sizeof(answer->why));
+    } else if (tn__obstacle_needs_operator(obstacle.kind)) {
+        tn__obstacle_add(&why, obstacle, &node->config.roster);
+    } else if (!answer->is_admitted) {
+        tn__text_add(&why, "%s", admission_refused(answer->error));
     }
 }
 

@@ -206,6 +206,7 @@ void tn__node_members_fill(const struct tn_node *node, struct tn_members *member
     const struct tn__node_config *config = &node->config;
     const struct tn__roster *roster = &config->roster;
     const struct tn__members_view view = tn__replica_view(node->replica);
+    tn_member_set may_stop = tn__replica_may_stop(node->replica);
     memset(members, 0, sizeof(*members));
     memcpy(members->cluster_id, roster->cluster_id, sizeof(members->cluster_id));
     members->version = roster->version;
@@ -227,7 +228,7 @@ void tn__node_members_fill(const struct tn_node *node, struct tn_members *member
                        : part == TN_PART_FOLLOWER ? TN_ROLE_FOLLOWER
                                                   : TN_ROLE_LEARNER;
         member->connected = (view.connected & bit) != 0;
-        member->may_stop = tn__replica_may_stop(node->replica, i);
+        member->may_stop = (may_stop & bit) != 0;
         member->leaving = (roster->leaving & bit) != 0;
         snprintf(member->name, sizeof(member->name), "%s", config->members[i].name);
         snprintf(member->address, sizeof(member->address), "%s", config->members[i].address_text);

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "lease/quorum.h"
+#include "replica/peers/replica_health.h"
 #include "wire/codec.h"
 
 /* Messages of leases that wait for the node file, and of each group for its log. */
@@ -152,6 +153,7 @@ void tn__replica_free(struct tn__replica *replica)
         tn__foundings_free(replica->members.foundings, replica->frames.options.memory);
         tn__placements_free(replica->members.placements, replica->frames.options.memory);
         tn__cluster_log_free(&replica->members.cluster_log);
+        tn__health_free(&replica->health, replica->frames.options.memory);
         tn__frames_free(&replica->frames);
     }
 }
@@ -381,13 +383,11 @@ enum tn__frame_fault tn__replica_frame(struct tn__replica *replica, uint32_t mem
     if (header->kind == TN_FRAME_NOTE) {
         const struct tn__span note = {bytes + TN_FRAME_HEADER_BYTES,
                                       header->length - TN_FRAME_HEADER_BYTES};
-        bool is_taken = tn__health_is_note(note)
-                            ? member < TN_MEMBERS_MAX &&
-                                  tn__health_take_note(&replica->health, member,
-                                                       replica->frames.options.members,
-                                                       replica->frames.options.members_count, note)
-                            : replica->world.note == NULL ||
-                                  replica->world.note(replica->world.context, header->sender, note);
+        bool is_taken =
+            tn__health_is_note(note) || tn__is_group_report(note)
+                ? member < TN_MEMBERS_MAX && tn__replica_take_report(replica, member, note)
+                : replica->world.note == NULL ||
+                      replica->world.note(replica->world.context, header->sender, note);
         return is_taken ? TN_FRAME_FAULT_NONE : TN_FRAME_FAULT_ITEM;
     }
     return TN_FRAME_FAULT_KIND;
@@ -422,7 +422,7 @@ void tn__replica_disconnected(struct tn__replica *replica, uint32_t member)
     if (member < TN_MEMBERS_MAX) {
         tn__levels_disconnected(&replica->levels, member);
         replica->members.seen_at[member] = replica->now;
-        replica->health.have_reported &= ~tn__member_bit(member);
+        tn__health_forget(&replica->health, member);
         replica->left |= tn__member_bit(member);
     }
 }

@@ -274,6 +274,8 @@ struct tn__replica_group {
     struct tn__comparison comparison;
     struct tn__placement placement; /* resolved, when the placements were last current */
     enum tn__group_part part;
+    bool is_disputed;     /* G7: the last comparison of settings holds up changes of members */
+    bool is_unsettled;    /* as world.placed was last called with */
     const char *founders; /* of the options, until the group is known to be founded */
 };
 
@@ -289,7 +291,6 @@ struct tn__replica_members {
     char address[TN_ADDRESS_BYTES_MAX + 1]; /* where this node answers; "": as in the roster */
     const char *client_url;                 /* of this node; NULL: as in the roster */
     bool is_gone;                           /* this node has left the cluster */
-    bool is_followed;       /* G2: the voters govern each group, as far as this node knows */
     uint32_t learner_in;    /* a voter_version up to which this node has had no vote; 0: none */
     tn_time learned_at;     /* when `roster` became the newest */
     tn_time look_at;        /* when something is to be done; NEVER: nothing */
@@ -410,8 +411,8 @@ uint32_t tn__replica_troubles(const struct tn__replica *replica, uint32_t member
 /* The highest committed slot of all groups but the cluster log. */
 uint64_t tn__replica_last_slot(const struct tn__replica *replica);
 
-/* May this member stop, and the others still decide everything? */
-bool tn__replica_may_stop(const struct tn__replica *replica, uint32_t member);
+/* The members of which any one may stop, and the others still decide everything. */
+tn_member_set tn__replica_may_stop(const struct tn__replica *replica);
 
 /* Is a majority of the voters connected? */
 bool tn__replica_has_quorum(const struct tn__replica *replica);
@@ -424,11 +425,11 @@ bool tn__replica_takes_part(const struct tn__replica *replica, uint32_t group);
 struct tn__members_view tn__replica_view(const struct tn__replica *replica);
 
 /* A node asks to become a member. 0: it is one. TN_ERROR_BUSY: the cluster decides it just now, so
- * ask again. Errors: those of tn__members_admit(); TN_ERROR_NO_QUORUM (no majority of the voters is
- * connected); TN_ERROR_WRONG_CONFIGURATION (the members of this cluster are fixed);
- * TN_ERROR_VERSION (the feature level has no witnesses). */
-int tn__replica_admit(struct tn__replica *replica, const struct tn__newcomer *newcomer, tn_time now,
-                      uint64_t random);
+ * ask again. Errors: those of tn__plan_admission(), some with an obstacle;
+ * TN_ERROR_WRONG_CONFIGURATION (the members of this cluster are fixed); TN_ERROR_VERSION (the
+ * feature level has no witnesses). */
+int tn__replica_admit(struct tn__replica *replica, const struct tn__newcomer *newcomer,
+                      struct tn__obstacle *obstacle, tn_time now, uint64_t random);
 
 /* Begin a change (member_change.h). Its state is valid at once, and only later ones are
  * reported. */
@@ -442,18 +443,11 @@ void tn__replica_end_changes(struct tn__replica *replica, int error);
  * False: there was nothing to report. */
 bool tn__replica_report_changes(struct tn__replica *replica);
 
-/* One step of a change that is not strict: a member is to leave. 0: it does. TN_ERROR_BUSY: as
- * above. `version`: refuse if the roster has another one; 0: any. Errors: those of
- * tn__members_leave(); TN_ERROR_NOT_FOUND, TN_ERROR_CONFLICT, TN_ERROR_WRONG_CONFIGURATION. */
-int tn__replica_remove_member(struct tn__replica *replica, tn_node_id id, uint32_t version,
-                              tn_time now, uint64_t random);
-
-/* One step of a strict change (G6). 0: the order is carried out. TN_ERROR_BUSY: it is under way, or
- * can be taken in a moment, so ask again, with the same struct. Errors: those of
- * tn__members_obey(); TN_ERROR_NO_QUORUM; TN_ERROR_WRONG_CONFIGURATION. Precondition: the level in
- * use is TN_FEATURE_MEMBER_ORDERS or more. */
-int tn__replica_obey(struct tn__replica *replica, struct tn__members_order *order, tn_time now,
-                     uint64_t random);
+/* One attempt at a change that is not begun. 0: the order is carried out. TN_ERROR_BUSY: repeat it,
+ * with the same struct. Errors: those of planner_orders.h; TN_ERROR_WRONG_CONFIGURATION (the
+ * members are fixed). */
+int tn__replica_try_change(struct tn__replica *replica, struct tn__member_change *change,
+                           tn_time now, uint64_t random);
 
 /* Have the roster show this client URL of this node. The text stays the caller's. */
 void tn__replica_publish(struct tn__replica *replica, const char *url, tn_time now,
@@ -617,8 +611,8 @@ void tn__replica_disk(struct tn__replica *replica, enum tn__log_disk disk, tn_ti
 /* A group of this member that the disk holds, and that is not open; TN_NO_GROUP: there is none. */
 uint32_t tn__replica_closed_group(const struct tn__replica *replica);
 
-/* Is such a group on all members? Only those follow the roster's voters. */
-bool tn__replica_lacks_group_of_all(const struct tn__replica *replica);
+/* The same among the groups on all members. Only those follow the roster's voters. */
+uint32_t tn__replica_closed_group_of_all(const struct tn__replica *replica);
 
 /* Has every group of the log got back what damage may have taken (W3)? False as well if a group of
  * the log is not open. */
@@ -716,12 +710,10 @@ void tn__replica_take_members(struct tn__replica *replica);
 /* The group of the cluster log; NULL: it is not open. */
 struct tn__replica_group *tn__replica_cluster_group(const struct tn__replica *replica);
 
-/* replica_reconfigure.c: the group may have another configuration. One that was proposed for a
+/* replica_steps.c: the group may have another configuration. One that was proposed for a
  * former roster can be committed when the group seems to follow the present roster already. */
 void tn__replica_compare_members(struct tn__replica_group *group);
 void tn__replica_do_members(struct tn__replica *replica);
-/* replica_changes.c: propose the pending changes again, or end them. */
-void tn__replica_step_changes(struct tn__replica *replica);
 /* Have the world open the cluster log, if it is not open. */
 void tn__replica_want_cluster_log(struct tn__replica *replica);
 /* Have the cluster log decide this value. It follows TN_ENVELOPE_BYTES_MIN free bytes in `bytes`;
@@ -754,9 +746,6 @@ void tn__replica_follow_times(struct tn__replica *replica);
 
 /* replica_crash.c (N4): give the groups the members in replica->left. */
 void tn__replica_show_left(struct tn__replica *replica);
-
-/* replica_orders.c: one step of TN_ORDER_ADD. Returns TN_ERROR_BUSY until it is over. */
-int tn__replica_announce(struct tn__replica *replica, struct tn__members_order *order);
 
 /* replica_foundings.c (G5): the cluster log names the first members of each group. Returns false
  * while a group that is here has none. */

@@ -349,9 +349,10 @@ static void post_all(struct tn__replica *replica, struct tn__replica_group *grou
         tn_assert(message->entries_first + message->entries_count <= effects->entries_count);
         message->group = group->id;
         message->entries_first = 0;
-        /* The leader of the cluster log decides who votes, for all groups. */
+        /* The leader of the cluster log decides who votes, for all groups. Without group reports
+         * it learns of their damage by this flag. */
         if (message->kind == TN_LOG_HEARTBEAT_ANSWER && group->id == replica->members.group &&
-            tn__replica_is_mute(replica)) {
+            tn__replica_level(replica) < TN_FEATURE_GROUP_REPORTS && tn__replica_is_mute(replica)) {
             message->flags |= TN_LOG_FLAG_MUTE;
         }
         if (message->kind == TN_LOG_PREPARE) {
@@ -575,6 +576,10 @@ static void take_written(struct tn__replica *replica, struct tn__replica_group *
     tn__replica_event(replica, written, &event);
     tn__replica_calls_written(written, write);
     tn__replica_drop_due(written);
+    if (written->id == replica->members.group &&
+        replica->health.confirmed < replica->members.roster.version) {
+        tn__replica_look_at_members(replica, replica->now); /* others wait for that report */
+    }
     tn__replica_follow(replica, written);
 }
 
@@ -647,9 +652,9 @@ uint32_t tn__replica_closed_group(const struct tn__replica *replica)
     return find_closed_group(replica, true);
 }
 
-bool tn__replica_lacks_group_of_all(const struct tn__replica *replica)
+uint32_t tn__replica_closed_group_of_all(const struct tn__replica *replica)
 {
-    return find_closed_group(replica, false) != TN_NO_GROUP;
+    return find_closed_group(replica, false);
 }
 
 /* ---- Damage ---------------------------------------------------------------------------------- */

@@ -1,6 +1,6 @@
 /* Exhaustive searches of model/holdings_model.h. In each state its invariants hold, and each change
- * ends once nothing fails any more. */
-/* timeout: 900 */
+ * ends once nothing fails any more, if the operator applies the remedies that the planner names. */
+/* timeout: 1800 */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -13,28 +13,61 @@
 #include "support/search.h"
 #include "support/slow_build.h"
 
-enum { A = 1, B = 2, C = 4, D = 8, E = 16, ON_ALL = 0 };
+enum { A = 1, B = 2, C = 4, D = 8, E = 16, ON_ALL = 0, NO_GROUP = 1 << 8 };
 
-/* The founders of a cluster, and of its group. */
+/* The founders of a cluster, and of its groups. */
 struct founders {
     uint32_t count;
     uint32_t witnesses;
-    uint32_t of_group;
+    uint32_t of_groups[HOLDINGS_GROUPS];
 };
 
-/* `settling` has the states from which all changes are known to end. */
-static bool settles(struct search *settling, struct holdings state)
+static const struct founders with_one_group[] = {{1, 0, {ON_ALL, NO_GROUP}},
+                                                 {1, 0, {A, NO_GROUP}},
+                                                 {2, 0, {ON_ALL, NO_GROUP}},
+                                                 {2, 0, {A | B, NO_GROUP}},
+                                                 {2, B, {ON_ALL, NO_GROUP}},
+                                                 {3, 0, {ON_ALL, NO_GROUP}},
+                                                 {3, 0, {A, NO_GROUP}},
+                                                 {3, 0, {A | B, NO_GROUP}},
+                                                 {3, C, {ON_ALL, NO_GROUP}},
+                                                 {3, C, {A, NO_GROUP}},
+                                                 {3, C, {A | C, NO_GROUP}},
+                                                 {3, C, {A | B | C, NO_GROUP}},
+                                                 {4, C | D, {ON_ALL, NO_GROUP}},
+                                                 {4, D, {A | B, NO_GROUP}},
+                                                 {4, D, {A | B | C, NO_GROUP}},
+                                                 {4, D, {A | B | D, NO_GROUP}},
+                                                 {5, D | E, {ON_ALL, NO_GROUP}},
+                                                 {5, D | E, {A | B | D, NO_GROUP}},
+                                                 {5, D | E, {A | B | D | E, NO_GROUP}},
+                                                 {0}};
+
+static const struct founders with_two_groups[] = {{1, 0, {ON_ALL, A}},
+                                                  {2, 0, {A, B}},
+                                                  {3, 0, {ON_ALL, B | C}},
+                                                  {3, 0, {A | B, B | C}},
+                                                  {3, C, {ON_ALL, A | C}},
+                                                  {4, D, {A | B | C, A | B | D}},
+                                                  {0}};
+
+/* What breaks on the way to the end of all changes; NULL: nothing. `settling` has the states from
+ * which that way is known. */
+static const char *settle(struct search *settling, struct holdings *state)
 {
     uint32_t known = settling->count;
-    while (holdings_go_on(&state)) {
-        holdings_normalise(&state);
+    while (holdings_go_on(state)) {
+        holdings_normalise(state);
         uint32_t count = settling->count;
-        uint32_t index = search_reach(settling, &state, (struct search_step){0});
+        uint32_t index = search_reach(settling, state, (struct search_step){0});
+        if (state->broken != 0) {
+            return holdings_judge(state);
+        }
         if (index < count) {
-            return index < known; /* else the steps go round in a circle */
+            return index < known ? NULL : "progress"; /* the steps go round in a circle */
         }
     }
-    return holdings_is_settled(&state);
+    return holdings_is_settled(state) ? NULL : "progress";
 }
 
 static void reach_successors(struct search *search, uint32_t index)
@@ -57,102 +90,104 @@ static const char *explore(struct founders founders, struct holdings first)
     struct search search = search_new(sizeof(first));
     struct search settling = search_new(sizeof(first));
     const char *broken = NULL;
-    holdings_found(&first, founders.count, founders.witnesses, founders.of_group);
+    holdings_found(&first, founders.count, founders.witnesses);
+    for (uint32_t i = 0; i < HOLDINGS_GROUPS && founders.of_groups[i] != NO_GROUP; i++) {
+        holdings_found_group(&first, founders.of_groups[i]);
+    }
     search_reach(&search, &first, (struct search_step){0});
     for (uint32_t i = 0; i < search.count && broken == NULL; i++) {
-        const struct holdings *state = search_state(&search, i);
-        broken = holdings_judge(state);
-        broken = broken != NULL || settles(&settling, *state) ? broken : "progress";
+        struct holdings state = *(const struct holdings *)search_state(&search, i);
+        broken = holdings_judge(&state);
+        broken = broken != NULL ? broken : settle(&settling, &state);
         if (broken != NULL) {
             search_print_trace(&search, i);
+            holdings_print(&state);
         }
         reach_successors(&search, i);
     }
-    printf("# %u members, witnesses %#x, group %#x: %u states, %s\n", founders.count,
-           founders.witnesses, founders.of_group, search.count, broken != NULL ? broken : "sound");
+    printf("# %u members, witnesses %#x, groups %#x and %#x: %u states, %s\n", founders.count,
+           founders.witnesses, founders.of_groups[0], founders.of_groups[1], search.count,
+           broken != NULL ? broken : "sound");
     search_free(&search);
     search_free(&settling);
     return broken != NULL ? broken : "none";
 }
 
-static void assert_sound(struct holdings first, bool has_list)
+/* Search each way to split so many orders between the cluster and the groups. */
+static void assert_sound(const struct founders *all, uint8_t orders, struct holdings first)
 {
-    static const struct founders all[] = {{3, 0, ON_ALL},
-                                          {3, 0, A},
-                                          {3, 0, A | B},
-                                          {3, C, ON_ALL},
-                                          {3, C, A},
-                                          {3, C, A | C},
-                                          {3, C, A | B | C},
-                                          {4, D, A},
-                                          {4, D, A | B},
-                                          {4, D, A | B | C},
-                                          {4, D, A | B | D},
-                                          {5, D | E, ON_ALL},
-                                          {5, D | E, A | B | D},
-                                          {5, D | E, A | B | D | E}};
-    for (uint32_t i = 0; i < (TN_SLOW_BUILD ? 5 : sizeof(all) / sizeof(all[0])); i++) {
-        first.listed_count = (uint8_t)(has_list ? all[i].count : 0);
-        assert_string_equal(explore(all[i], first), "none");
+    bool has_list = first.listed_count != 0;
+    for (; all->count != 0 && (!TN_SLOW_BUILD || all->count < 3); all++) {
+        first.listed_count = (uint8_t)(has_list ? all->count : 0);
+        for (first.group_orders = 0; first.group_orders <= orders; first.group_orders++) {
+            first.roster_orders = (uint8_t)(orders - first.group_orders);
+            assert_string_equal(explore(*all, first), "none");
+        }
     }
 }
 
-static void two_changes_end_and_break_nothing(void **state)
+static void one_change_with_a_value_and_an_unnoticed_fault(void **state)
 {
     (void)state;
-    assert_sound((struct holdings){.group_orders = 2}, false);
-    assert_sound((struct holdings){.group_orders = 1, .roster_orders = 1}, false);
+    assert_sound(with_one_group, 1, (struct holdings){.is_stale = 1, .faults = 1, .values = 1});
 }
 
-static void a_change_with_a_value_and_a_fault_ends_and_breaks_nothing(void **state)
+static void two_changes(void **state)
 {
     (void)state;
-    assert_sound((struct holdings){.group_orders = 1, .faults = 1, .values = 1}, false);
-    assert_sound((struct holdings){.roster_orders = 1, .faults = 1, .values = 1}, false);
+    assert_sound(with_one_group, 2, (struct holdings){0});
 }
 
-static void two_changes_with_a_fault_end_also_among_members_with_an_old_list(void **state)
+static void two_changes_with_an_unnoticed_fault(void **state)
 {
     (void)state;
-    for (uint8_t orders = 0; orders <= 2; orders++) {
-        const struct holdings first = {.is_prompt = 1,
-                                       .group_orders = orders,
-                                       .roster_orders = (uint8_t)(2 - orders),
-                                       .faults = 1};
-        assert_sound(first, false);
-        assert_sound(first, true);
-    }
+    assert_sound(with_one_group, 2, (struct holdings){.is_prompt = 1, .is_stale = 1, .faults = 1});
 }
 
-static void G4_a_recovery_may_come_before_during_and_after_changes(void **state)
+static void two_changes_with_a_fault_among_members_with_an_old_list(void **state)
 {
     (void)state;
-    assert_sound(
-        (struct holdings){
-            .is_prompt = 1, .group_orders = 1, .roster_orders = 1, .faults = 1, .recoveries = 1},
-        false);
+    assert_sound(with_one_group, 2,
+                 (struct holdings){.is_prompt = 1, .listed_count = 1, .faults = 1});
+}
+
+static void two_changes_with_a_fault_and_two_groups(void **state)
+{
+    (void)state;
+    assert_sound(with_two_groups, 2, (struct holdings){.is_prompt = 1, .faults = 1});
+}
+
+static void G4_a_recovery_may_come_before_during_and_after_a_change(void **state)
+{
+    (void)state;
+    assert_sound(with_one_group, 1,
+                 (struct holdings){.is_prompt = 1, .faults = 1, .recoveries = 1});
 }
 
 static void each_rule_is_needed(void **state)
 {
     (void)state;
     static const struct {
-        struct founders founders;
+        uint32_t of_group; /* in a cluster of three full members and a witness */
         struct holdings first;
         const char *broken;
     } rows[] = {
-        {{4, D, A}, {.lack = LACKS_LEARNING, .group_orders = 1}, "inv.X8"},
-        {{4, D, A | B | C}, {.lack = LACKS_ONE_CHANGE, .group_orders = 1, .faults = 1}, "inv.X8"},
-        {{4, D, A | B}, {.lack = LACKS_STORING, .group_orders = 1}, "inv.spare"},
-        {{4, D, A}, {.lack = LACKS_VERSION, .group_orders = 2, .faults = 1}, "progress"},
-        {{4, D, A | B | C}, {.lack = LACKS_RELEASE, .group_orders = 2}, "inv.G10"},
-        {{4, D, A | B | D}, {.lack = LACKS_COPIES, .values = 1}, "inv.spare"},
-        {{4, D, A}, {.lack = LACKS_NEEDED, .roster_orders = 1}, "progress"},
-        {{4, D, A}, {.lack = LACKS_KEPT_VOTE, .group_orders = 1, .roster_orders = 1}, "progress"},
-        {{4, D, A | B}, {.lack = LACKS_RECOVERY, .group_orders = 1, .recoveries = 1}, "inv.G4"},
+        {A, {.lack = LACKS_LEARNING, .group_orders = 1}, "inv.X8"},
+        {A | B | C, {.lack = LACKS_ONE_CHANGE, .group_orders = 1, .faults = 1}, "inv.X8"},
+        {A | B, {.lack = LACKS_STORING, .group_orders = 1}, "Z5"},
+        {A, {.lack = LACKS_VERSION, .group_orders = 2, .faults = 1}, "progress"},
+        {A | B | C, {.lack = LACKS_RELEASE, .group_orders = 2}, "inv.G10"},
+        {A | B | D, {.lack = LACKS_COPIES, .values = 1}, "Z5"},
+        {A, {.lack = LACKS_DRY_RUN, .roster_orders = 1}, "Z3"},
+        {A, {.lack = LACKS_KEPT_VOTE, .group_orders = 1, .roster_orders = 1}, "Z3"},
+        {A | B, {.lack = LACKS_RECOVERY, .group_orders = 1, .recoveries = 1}, "inv.G4"},
+        {A | B | C, {.lack = LACKS_SOUNDNESS, .group_orders = 1, .faults = 1}, "Z1"},
+        {A | B | D, {.lack = LACKS_SUCCESSORS, .group_orders = 1}, "Z2"},
+        {ON_ALL, {.lack = LACKS_KNOWING, .roster_orders = 1}, "Z5"},
     };
     for (uint32_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        assert_string_equal(explore(rows[i].founders, rows[i].first), rows[i].broken);
+        const struct founders founders = {4, D, {rows[i].of_group, NO_GROUP}};
+        assert_string_equal(explore(founders, rows[i].first), rows[i].broken);
     }
 }
 
@@ -160,10 +195,12 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_rule_is_needed),
-        cmocka_unit_test(G4_a_recovery_may_come_before_during_and_after_changes),
-        cmocka_unit_test(two_changes_with_a_fault_end_also_among_members_with_an_old_list),
-        cmocka_unit_test(a_change_with_a_value_and_a_fault_ends_and_breaks_nothing),
-        cmocka_unit_test(two_changes_end_and_break_nothing),
+        cmocka_unit_test(G4_a_recovery_may_come_before_during_and_after_a_change),
+        cmocka_unit_test(one_change_with_a_value_and_an_unnoticed_fault),
+        cmocka_unit_test(two_changes),
+        cmocka_unit_test(two_changes_with_an_unnoticed_fault),
+        cmocka_unit_test(two_changes_with_a_fault_among_members_with_an_old_list),
+        cmocka_unit_test(two_changes_with_a_fault_and_two_groups),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

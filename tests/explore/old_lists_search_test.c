@@ -1,5 +1,5 @@
 /* Exhaustive search of membership changes while some machines keep a static member list in their
- * configuration (old_lists.h). The real rules of membership.h decide each change. `--long`
+ * configuration (old_lists.h). The real planner decides each change. `--long`
  * searches with more machines.
  *
  * There are two lists: the short one names the initial members, the long one some more machines. At
@@ -25,7 +25,7 @@
 
 #include "base/crc32c.h"
 #include "check/explore.h"
-#include "replica/members/membership.h"
+#include "replica/members/planner_dry_run.h"
 
 #define MACHINES_MAX 7U
 
@@ -166,6 +166,16 @@ static bool admits(const struct bound *bound, const struct cluster *cluster,
     return tn__members_admit(&cluster->roster, &newcomer, view, &next) == TN_OK;
 }
 
+/* Does the planner change the vote of the member in the first place? */
+static bool changes_vote(const struct cluster *cluster, struct tn__members_view view,
+                         bool needs_no_quorum)
+{
+    view.connected = needs_no_quorum ? cluster->running : view.connected;
+    const struct tn__seen seen = tn__plan_ideal_view(&cluster->roster, view);
+    enum tn__step_kind kind = tn__plan_next(&seen, &seen.cluster, 1).kind;
+    return kind == TN_STEP_GIVE_VOTE || kind == TN_STEP_TAKE_VOTE;
+}
+
 /* Whether the rules allow this step for some set of connected members and assumed lists. */
 static bool may_happen(const struct bound *bound, const struct state *state, uint32_t machine,
                        enum step step)
@@ -181,7 +191,6 @@ static bool may_happen(const struct bound *bound, const struct state *state, uin
          view.connected = (view.connected - 1) & cluster.running) {
         for (uint32_t guess = NO_LIST; guess < LISTS && (guess == 0 || bound->names[guess] > 0);
              guess++) {
-            tn_member_set voters;
             know_lists(bound, &cluster, view.connected, guess, lists);
             bool knows_none = guess == NO_LIST;
             for (tn_member_set left = view.connected; left != 0; left &= left - 1) {
@@ -191,8 +200,7 @@ static bool may_happen(const struct bound *bound, const struct state *state, uin
             view.lists = ignores ? NULL : lists;
             if (step == IS_ADMITTED
                     ? admits(bound, &cluster, &view, machine, state->machines[machine].list)
-                    : tn__members_next_voters(&cluster.roster, &view, &voters) &&
-                          (voters ^ cluster.roster.voters) == 1) {
+                    : changes_vote(&cluster, view, ignores && bound->without == QUORUM)) {
                 return true;
             }
         }
@@ -213,7 +221,7 @@ static void initial(void *context, tn__explore_emit *emit, void *sink)
 }
 
 /* Apply the step to the machine. Returns false if the step does not apply to it. Any member except
- * the last remaining voter may be asked to leave, which is more than tn__members_leave() allows. */
+ * the last remaining voter may be asked to leave, which is more than the planner allows. */
 static bool take_step(const struct bound *bound, struct state *state, uint32_t index,
                       enum step step)
 {

@@ -1,11 +1,14 @@
-/* A model of a cluster and one of its groups, of which each member holds everything, only votes, or
+/* A model of a cluster and two of its groups, of which each member holds everything, only votes, or
  * nothing.
  *
- * The rules are the real code: replica/members/membership.h, replica/members/placement.h, and X3 of
- * log/log_witness.h. The logs are modelled. The cluster log decides at once while a majority of the
- * voters is up. In the group's log, each slot has the configuration that governs after it. A
+ * The decisions are the real code: the planner with its orders (replica/members/planner.h), and X3
+ * of log/log_witness.h. The logs are modelled. The cluster log decides at once while a majority of
+ * the voters is up. In a group's log, each slot has the configuration that governs after it. A
  * proposed configuration is committed at any later time, and each member stores slots as committed
- * whenever it can. A member that has been outside may act on that knowledge for ever.
+ * whenever it can.
+ *
+ * Views are stale in three ways. A member sees a log as far as it has stored it. A failure may stay
+ * unnoticed for any time. And a member that has been outside a group may act on that for ever.
  *
  * Members are places from 0 on, and no place is given twice. */
 #ifndef TN_TESTS_HOLDINGS_MODEL_H
@@ -14,7 +17,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum { HOLDINGS_PLACES = 8, HOLDINGS_SLOTS = 24 };
+enum { HOLDINGS_PLACES = 10, HOLDINGS_SLOTS = 16, HOLDINGS_GROUPS = 2 };
 
 /* A rule that the model leaves out. */
 enum holdings_lack {
@@ -25,53 +28,69 @@ enum holdings_lack {
     LACKS_VERSION,
     LACKS_RELEASE,
     LACKS_COPIES,
-    LACKS_NEEDED,
+    LACKS_DRY_RUN,
     LACKS_KEPT_VOTE,
     LACKS_RECOVERY,
+    LACKS_SOUNDNESS,
+    LACKS_SUCCESSORS,
+    LACKS_KNOWING,
 };
 
+/* Sets of members are bits. No struct here has padding, as states are compared by their bytes. */
 struct holdings_configuration {
-    uint8_t members;
-    uint8_t voters;
-    uint8_t version; /* 0: there is none */
+    uint16_t members;
+    uint16_t voters;
+    uint16_t version; /* 0: there is none */
 };
 
-/* Sets of members are bits. */
-struct holdings {
-    uint8_t lack;         /* enum holdings_lack */
-    uint8_t listed_count; /* so many first names are a list, with which their members start (G1) */
-    uint8_t is_prompt;    /* 1: members that are up store and delete at once */
-
-    /* What is left to happen. */
-    uint8_t group_orders;  /* add, remove or replace a member of the group */
-    uint8_t roster_orders; /* the same in the cluster; a newcomer may be a witness */
-    uint8_t faults;        /* a member fails and comes back, loses its log, or is lost for good */
-    uint8_t recoveries;    /* all members but one are lost */
-    uint8_t values;
-
-    struct holdings_configuration roster;
-    uint8_t founded;
-    uint8_t ready;
-    uint8_t leaving;
-    uint8_t witnesses;
-    uint8_t places_count;           /* that were given */
-    uint8_t names[HOLDINGS_PLACES]; /* the first place that had this name */
-
+struct holdings_group {
     struct holdings_configuration placed; /* as decided; version 0: on all members */
-    uint8_t placed_leaving;
-    uint8_t is_followed;
-
+    uint16_t leaving;
+    uint16_t damaged;
+    uint16_t bound;                                        /* bit i: X8 holds for proposed[i] */
     struct holdings_configuration log[HOLDINGS_SLOTS + 1]; /* from 1 on */
     struct holdings_configuration proposed[2];             /* in their order */
+    uint8_t is_followed;
+    uint8_t is_doomed; /* 1: a fault has taken more than the group can lose */
     uint8_t last;
     uint8_t since; /* the slot of the newest configuration; later ones have a value */
     uint8_t stored[HOLDINGS_PLACES];     /* as committed; of a witness: its position */
     uint8_t outside_in[HOLDINGS_PLACES]; /* the last version without it that it may still act on */
+};
 
-    uint8_t down;
-    uint8_t lost; /* they are down, too */
-    uint8_t damaged;
+struct holdings {
+    uint8_t lack;         /* enum holdings_lack */
+    uint8_t listed_count; /* so many first names are a list, with which their members start (G1) */
+    uint8_t is_prompt;    /* 1: members that are up store and delete at once */
+    uint8_t is_stale;     /* 1: failures are not noticed at once */
+
+    /* What is left to happen. */
+    uint8_t group_orders;  /* add, remove or replace a member of a group, or cancel that */
+    uint8_t roster_orders; /* the same in the cluster, with each role; or promote */
+    uint8_t faults;        /* a member fails and comes back, loses a log, or is lost for good */
+    uint8_t recoveries;    /* all members but one are lost */
+    uint8_t values;
+
+    uint8_t is_hurt; /* 1: there has been a fault */
+    uint8_t unused;
     uint8_t broken; /* by the last step: an index of the model's invariants; 0: none */
+    uint8_t founded;
+    uint8_t places_count;           /* that were given */
+    uint8_t names[HOLDINGS_PLACES]; /* the first place that had this name */
+    struct holdings_configuration roster;
+    uint16_t ready;
+    uint16_t leaving;
+    uint16_t held;
+    uint16_t wanted;
+    uint16_t witnesses;
+    uint16_t followers;
+    uint16_t called[2]; /* the learners that an operator has added as voters, and as learners */
+
+    uint16_t down;
+    uint16_t lost;      /* they are down, too */
+    uint16_t unnoticed; /* they are down, and seem to be up */
+    uint16_t groups_count;
+    struct holdings_group groups[HOLDINGS_GROUPS];
 };
 
 /* False: it can't be taken. Then the state is undefined. */
@@ -83,11 +102,12 @@ struct holdings_event {
     uint32_t arguments_count;
 };
 
-/* The last one has no name. */
+/* The last one has no name. An argument has the group in its hundreds, and members as digits. */
 extern const struct holdings_event holdings_events[];
 
-/* Found a cluster of so many voters, and its group; `founders` 0: on all members. */
-void holdings_found(struct holdings *state, uint32_t count, uint32_t witnesses, uint32_t founders);
+/* Found a cluster of so many voters. Then found each group; `founders` 0: on all members. */
+void holdings_found(struct holdings *state, uint32_t count, uint32_t witnesses);
+void holdings_found_group(struct holdings *state, uint32_t founders);
 
 /* After each step: equal states get equal bytes. */
 void holdings_normalise(struct holdings *state);
@@ -95,10 +115,13 @@ void holdings_normalise(struct holdings *state);
 /* The invariant that the state breaks; NULL: none. */
 const char *holdings_judge(const struct holdings *state);
 
-/* The next step when nothing fails any more. Members that are not lost come back. An operator
- * replaces the lost one, or else removes it, and adds a full member if a change can't do without
- * one. False: there is none. */
+/* The next step when nothing fails any more. Members that are not lost come back. When the members
+ * have no step left, an operator applies the remedy of an obstacle, and at last replaces or removes
+ * the lost member. False: there is none. */
 bool holdings_go_on(struct holdings *state);
+
+/* Print the members and the obstacles, as comments of TAP. */
+void holdings_print(const struct holdings *state);
 
 /* Has each change ended? */
 bool holdings_is_settled(const struct holdings *state);

@@ -137,7 +137,7 @@ static uint32_t join_until_it_votes(struct story *story)
         tn__world_run(story->world, story->world->now + MS / 10);
         tn__world_keep_connections(story->world);
     }
-    assert_false(story->world->processes[0].replica->members.is_followed);
+    assert_int_equal(tn__replica_may_stop(story->world->processes[0].replica) & 1U, 0);
     return d;
 }
 
@@ -172,7 +172,6 @@ static void G6_a_promotion_is_answered_when_the_groups_have_the_vote(void **stat
         error = tn__world_obey(story.world, 0, &order);
     }
     assert_int_equal(error, TN_OK);
-    assert_true(story.world->processes[0].replica->members.is_followed);
     tn_log_status(story.world->processes[0].groups[0].log, tn__world_local(story.world, 0),
                   &status);
     assert_true((status.voters >> d & 1U) != 0);
@@ -202,8 +201,11 @@ static void W3_a_voter_stays_until_those_that_remain_can_decide(void **state)
     story_await_voters(&story, 3);
     story_write_at(&story, 1);
     lose_log(&story, 0);
-    story_leave(&story, "b");
+    assert_int_equal(tn__world_remove(story.world, 0, "b"), TN_ERROR_NO_QUORUM);
+    /* At this feature level, c gets no report of the damage, and accepts the order. */
+    assert_int_equal(tn__world_remove(story.world, 2, "b"), TN_ERROR_BUSY);
     story_pass(&story, 60 * TN_SECOND);
+    assert_int_equal(story_roster(&story)->leaving, 2);
     assert_int_equal(story_roster(&story)->voters, 7);
     story_write_at(&story, 2);
     story_leave(&story, "a"); /* the operator replaces the damaged member */
@@ -258,14 +260,14 @@ static void E2_a_member_that_slept_through_changes_hears_of_them(void **state)
 {
     (void)state;
     struct story story;
-    story_begin(&story, 3);
-    story_await_voters(&story, 3);
-    tn__world_crash(story.world, 2, TN_SIM_DISK_LOSE_ALL, 0);
-    story_join(&story, "d");
-    story_pass(&story, 20 * TN_SECOND);
-    assert_true((story_roster(&story)->voters & 8U) != 0);
-    assert_int_equal(tn__world_start(story.world, 2), TN_OK);
+    story_begin(&story, 4);
     story_await_voters(&story, 4);
+    tn__world_crash(story.world, 2, TN_SIM_DISK_LOSE_ALL, 0);
+    story_join(&story, "e");
+    story_pass(&story, 20 * TN_SECOND);
+    assert_true((story_roster(&story)->voters & 16U) != 0);
+    assert_int_equal(tn__world_start(story.world, 2), TN_OK);
+    story_await_voters(&story, 5);
     story_end(&story);
 }
 
@@ -274,17 +276,17 @@ static void E2_a_member_that_slept_while_all_others_were_replaced_hears_of_it(vo
 {
     (void)state;
     struct story story;
-    story_begin(&story, 3);
-    story_await_voters(&story, 3);
+    story_begin(&story, 4);
+    story_await_voters(&story, 4);
     tn__world_crash(story.world, 2, TN_SIM_DISK_LOSE_ALL, 0);
-    story_join(&story, "d");
     story_join(&story, "e");
+    story_join(&story, "f");
     story_pass(&story, 30 * TN_SECOND);
-    story_leave(&story, "a");
-    story_pass(&story, 30 * TN_SECOND);
-    story_leave(&story, "b");
-    story_pass(&story, 30 * TN_SECOND);
-    assert_false(tn__world_is_up(story.world, 0) || tn__world_is_up(story.world, 1));
+    for (const char *name = "abd"; *name != '\0'; name++) {
+        story_leave(&story, (const char[]){*name, '\0'});
+        story_pass(&story, 30 * TN_SECOND);
+        assert_false(tn__world_is_up(story.world, (uint32_t)(*name - 'a')));
+    }
     assert_int_equal(tn__world_start(story.world, 2), TN_OK);
     story_await_voters(&story, 3);
     story_end(&story);
@@ -474,22 +476,25 @@ static void E12_a_newcomer_answers_for_no_predecessor(void **state)
     (void)state;
     struct story story;
     struct tn_read_result read = {.error = TN_ERROR_BUSY};
-    story_begin(&story, 3);
-    story_await_voters(&story, 3);
+    story_begin(&story, 4);
+    story_await_voters(&story, 4);
     story_write_at(&story, 0);
     tn__world_crash(story.world, 0, TN_SIM_DISK_LOSE_ALL, 0);
-    story_join(&story, "d");
-    story_pass(&story, 30 * TN_SECOND);
-    story_leave(&story, "c");
-    story_pass(&story, 30 * TN_SECOND);
-    assert_false(tn__world_is_member(story.world, 2));
     story_join(&story, "e");
     story_join(&story, "f");
+    story_pass(&story, 30 * TN_SECOND);
+    story_leave(&story, "c");
+    story_leave(&story, "d");
+    story_pass(&story, 60 * TN_SECOND);
+    assert_false(tn__world_is_member(story.world, 2) || tn__world_is_member(story.world, 3));
     story_write_at(&story, 1);
     uint64_t committed = tn__log_judge_committed(story.judge, 0);
     assert_int_equal(story_join(&story, "g"), 2);
+    tn__world_crash(story.world, 2, TN_SIM_DISK_LOSE_ALL, 0); /* it learns nothing */
+    assert_int_equal(story_join(&story, "h"), 3);
+    assert_int_equal(tn__world_start(story.world, 2), TN_OK);
     for (uint32_t i = 1; i < STORY_PLACES; i++) {
-        if (i != 2) {
+        if (i != 2 && i != 3) {
             tn__world_crash(story.world, i, TN_SIM_DISK_LOSE_ALL, 0);
         }
     }

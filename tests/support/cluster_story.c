@@ -204,7 +204,7 @@ void story_replace_at_once(struct story *story, const char *name)
         assert_true(other < STORY_PLACES);
     }
     tn_time waited = 0;
-    for (; !tn__replica_may_stop(story->world->processes[other].replica, place);
+    for (; (tn__replica_may_stop(story->world->processes[other].replica) >> place & 1U) == 0;
          waited += TN_MILLISECOND) {
         assert_true(waited < STORY_PATIENCE_NS);
         tn__world_run(story->world, story->world->now + TN_MILLISECOND);

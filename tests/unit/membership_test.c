@@ -1,5 +1,5 @@
-/* How the members of a cluster change: the rules one by one, random changes, and the state machine
- * of the cluster log. */
+/* The admission of members, questions about the roster, and the state machine of the cluster log.
+ * planner_test.c has the other changes. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -12,7 +12,6 @@
 
 #include <tenure/error.h>
 
-#include "base/random.h"
 #include "base/feature_level.h"
 #include "replica/members/membership.h"
 
@@ -107,71 +106,6 @@ static void an_address_is_given_to_another_node_only_if_its_member_is_not_connec
     assert_int_equal(admit(&three, "d", "localhost:1", 7, &all, &next), TN_OK);
 }
 
-static void the_last_voter_stays_and_so_does_one_without_whom_there_is_no_majority(void **state)
-{
-    (void)state;
-    const struct tn__roster one = founded_by(1);
-    const struct tn__roster three = founded_by(3);
-    const struct tn__members_view alone = {.connected = 1, .places = TN_MEMBERS_MAX};
-    const struct tn__members_view without_c = {.connected = 3, .places = TN_MEMBERS_MAX};
-    struct tn__roster next;
-    assert_int_equal(tn__members_leave(&one, 0, &alone, &next), TN_ERROR_LAST_VOTER);
-    assert_int_equal(tn__members_leave(&three, 1, &without_c, &next), TN_ERROR_NO_QUORUM);
-    assert_int_equal(tn__members_leave(&three, 2, &without_c, &next), TN_OK);
-    assert_int_equal(next.leaving, 4);
-    struct tn__roster again;
-    assert_int_equal(tn__members_leave(&next, 2, &without_c, &again),
-                     TN_OK); /* it leaves already */
-    assert_int_equal(again.version, 2);
-    assert_false(tn__members_may_stop(&three, 0, &without_c));
-    assert_true(tn__members_may_stop(&three, 2, &without_c));
-}
-
-static void J1_the_voters_change_one_by_one_in_the_order_that_keeps_a_majority(void **state)
-{
-    (void)state;
-    struct tn__roster roster = founded_by(3);
-    const struct tn__members_view all = {.connected = 15, .places = TN_MEMBERS_MAX};
-    const struct tn__members_view without_c = {.connected = 11, .places = TN_MEMBERS_MAX};
-    tn_member_set voters;
-    assert_false(tn__members_next_voters(&roster, &all, &voters));
-    roster.count = 4;
-    roster.ids[3] = roster.last_id = 4;
-    roster.since[3] = 1;
-    roster.names[3][0] = 'd';
-    roster.ready = 8;
-    roster.leaving = 4;
-    assert_true(tn__members_next_voters(&roster, &all, &voters));
-    assert_int_equal(voters, 15); /* a living one is replaced by adding the new one first */
-    assert_true(tn__members_next_voters(&roster, &without_c, &voters));
-    assert_int_equal(voters, 3); /* a dead one by removing it first */
-    struct tn__roster next;
-    tn__members_vote(&roster, voters, 77, &next);
-    assert_int_equal(next.voter_version, 2);
-    assert_int_equal(next.ceiling, 77);
-    tn__members_dismiss(&next, 2, &roster);
-    assert_int_equal(roster.ids[2], 0);
-    assert_int_equal(roster.leaving, 0);
-}
-
-static void G3_a_lone_voter_gets_a_second_one_together_with_a_third(void **state)
-{
-    (void)state;
-    const struct tn__members_view view = {.connected = 7, .places = TN_MEMBERS_MAX};
-    struct tn__roster roster = founded_by(3);
-    tn_member_set voters;
-    roster.voters = 1;
-    roster.ready = 2;
-    assert_false(tn__members_next_voters(&roster, &view, &voters));
-    roster.ready = 6;
-    assert_true(tn__members_next_voters(&roster, &view, &voters));
-    assert_int_equal(voters, 3);
-    roster.ready = 2;
-    roster.leaving = 1; /* but a lone voter that leaves needs a successor */
-    assert_true(tn__members_next_voters(&roster, &view, &voters));
-    assert_int_equal(voters, 3);
-}
-
 static void E12_a_place_means_its_member_only_since_that_has_come(void **state)
 {
     (void)state;
@@ -183,8 +117,6 @@ static void E12_a_place_means_its_member_only_since_that_has_come(void **state)
     assert_true(tn__members_means(&roster, 2, 7));
 }
 
-/* Whatever happens in whatever order: no id comes back, one voter changes at a time, and there is
- * always one. */
 static void G2_a_configuration_names_members_and_not_places(void **state)
 {
     (void)state;
@@ -212,169 +144,6 @@ static void C9_locks_go_to_a_voter_that_stays_and_that_clients_reach(void **stat
     assert_int_equal(tn__members_successor(&roster, 0, 14), 2);
     assert_int_equal(tn__members_successor(&roster, 0, 2), 1);
     assert_int_equal(tn__members_successor(&roster, 0, 9), -1);
-}
-
-static int obey(const struct tn__roster *from, uint32_t kind, tn_node_id member,
-                const struct tn__members_view *view, bool may_change, struct tn__roster *to)
-{
-    const struct tn__members_order order = {.kind = kind, .member = member, .address = "new:1"};
-    return tn__members_obey(from, &order, view, may_change, to);
-}
-
-/* One voter, and a ready learner b. */
-static struct tn__roster with_learner(enum tn__calling calling)
-{
-    const struct tn__roster one = founded_by(1);
-    const struct tn__members_view view = {.connected = 1, .places = TN_MEMBERS_MAX};
-    struct tn__roster two;
-    struct tn__roster ready;
-    assert_int_equal(admit(&one, "b", "host-b:1", 7, &view, &two), TN_OK);
-    tn__members_be_ready(&two, 1, calling, &ready);
-    return ready;
-}
-
-static void G6_only_a_member_that_was_added_as_a_voter_is_the_second_one(void **state)
-{
-    (void)state;
-    const struct tn__members_view both = {.connected = 3, .places = TN_MEMBERS_MAX};
-    tn_member_set voters;
-    for (enum tn__calling calling = TN_CALLING_OWN; calling < TN_CALLING_UNKNOWN; calling++) {
-        const struct tn__roster roster = with_learner(calling);
-        assert_int_equal(tn__members_next_voters(&roster, &both, &voters),
-                         calling == TN_CALLING_VOTER);
-        assert_int_equal(tn__roster_level(&roster), calling == TN_CALLING_OWN ? 1 : 2);
-    }
-}
-
-static void G6_a_promotion_is_over_when_each_group_has_the_vote(void **state)
-{
-    (void)state;
-    const struct tn__members_view both = {.connected = 3, .places = TN_MEMBERS_MAX};
-    const struct tn__members_view alone = {.connected = 1, .places = TN_MEMBERS_MAX};
-    const struct tn__roster held = with_learner(TN_CALLING_LEARNER);
-    struct tn__roster next;
-    struct tn__roster wanted;
-    struct tn__roster voting;
-    struct tn__roster over;
-    tn__members_fall_behind(&held, 1, &over);
-    assert_int_equal(obey(&over, TN_ORDER_PROMOTE, 2, &both, true, &next), TN_ERROR_HELD);
-    assert_int_equal(obey(&held, TN_ORDER_PROMOTE, 2, &both, false, &next), TN_ERROR_HELD);
-    assert_int_equal(obey(&held, TN_ORDER_PROMOTE, 2, &alone, true, &next), TN_ERROR_HELD);
-    assert_int_equal(obey(&held, TN_ORDER_PROMOTE, 3, &both, true, &next), TN_ERROR_NOT_FOUND);
-    assert_int_equal(obey(&held, TN_ORDER_PROMOTE, 2, &both, true, &wanted), TN_OK);
-    assert_int_equal(wanted.version, held.version + 1);
-    assert_int_equal(obey(&wanted, TN_ORDER_PROMOTE, 2, &both, true, &next), TN_ERROR_BUSY);
-    tn__members_vote(&wanted, 3, 0, &voting);
-    assert_int_equal(obey(&voting, TN_ORDER_PROMOTE, 2, &both, false, &next), TN_ERROR_BUSY);
-    tn__members_confirm(&voting, 1, &over);
-    assert_int_equal(obey(&over, TN_ORDER_PROMOTE, 2, &both, false, &next), TN_OK);
-    assert_int_equal(next.version, over.version);
-}
-
-static void G6_a_removal_is_over_when_the_member_of_that_id_is_gone(void **state)
-{
-    (void)state;
-    const struct tn__members_view all = {.connected = 7, .places = TN_MEMBERS_MAX};
-    const struct tn__roster three = founded_by(3);
-    const struct tn__roster held = with_learner(TN_CALLING_LEARNER);
-    struct tn__roster next;
-    struct tn__roster leaving;
-    struct tn__roster later;
-    assert_int_equal(obey(&held, TN_ORDER_REMOVE, 1, &all, true, &next), TN_ERROR_LAST_VOTER);
-    assert_int_equal(obey(&held, TN_ORDER_REMOVE, 2, &all, false, &next), TN_OK); /* no voter */
-    assert_int_equal(obey(&three, TN_ORDER_REMOVE, 4, &all, true, &next), TN_ERROR_NOT_FOUND);
-    assert_int_equal(obey(&three, TN_ORDER_REMOVE, 2, &all, false, &next), TN_ERROR_HELD);
-    assert_int_equal(obey(&three, TN_ORDER_REMOVE, 2, &all, true, &leaving), TN_OK);
-    assert_int_equal(leaving.leaving, 2);
-    assert_int_equal(obey(&leaving, TN_ORDER_REMOVE, 3, &all, true, &next), TN_ERROR_HELD);
-    assert_int_equal(admit(&leaving, "b", "host-b:1", 7, &all, &next), TN_OK);
-    tn__members_vote(&next, 5, 0, &later);
-    assert_int_equal(obey(&later, TN_ORDER_REMOVE, 2, &all, true, &next), TN_ERROR_BUSY);
-    tn__members_dismiss(&later, 1, &leaving);
-    assert_int_equal(obey(&leaving, TN_ORDER_REMOVE, 2, &all, true, &next), TN_OK);
-    assert_int_equal(next.version, leaving.version);
-    assert_int_equal(next.leaving, 0);
-}
-
-static void G6_an_address_of_an_operator_is_pinned(void **state)
-{
-    (void)state;
-    const struct tn__members_view all = {.connected = 7, .places = TN_MEMBERS_MAX};
-    const struct tn__roster three = founded_by(3);
-    struct tn__roster moved;
-    struct tn__roster next;
-    assert_int_equal(obey(&three, TN_ORDER_MOVE, 2, &all, false, &moved), TN_OK);
-    assert_string_equal(moved.addresses[1], "new:1");
-    assert_int_equal(moved.pinned, 2);
-    assert_int_equal(obey(&moved, TN_ORDER_MOVE, 2, &all, false, &next), TN_OK);
-    assert_int_equal(next.version, moved.version);
-}
-
-static void random_changes_keep_the_rules(void **state)
-{
-    (void)state;
-    uint64_t random = 5;
-    for (uint32_t run = 0; run < 50; run++) {
-        struct tn__roster roster = founded_by(1 + run % 5);
-        for (uint32_t i = 0; i < 300; i++) {
-            const struct tn__members_view view = {.connected =
-                                                      (tn_member_set)tn__random_next(&random),
-                                                  .lost = (tn_member_set)tn__random_next(&random),
-                                                  .places = TN_MEMBERS_MAX};
-            struct tn__roster next = roster;
-            uint32_t place = (uint32_t)tn__random_below(&random, roster.count);
-            tn_member_set bit = 1U << place;
-            tn_member_set voters;
-            char name[2] = {(char)('a' + tn__random_below(&random, 8))};
-            switch (tn__random_below(&random, 6)) {
-            case 0:
-                (void)admit(&roster, name, "host:1", (uint8_t)(1 + i % 255), &view, &next);
-                break;
-            case 1:
-                if (roster.ids[place] != 0 &&
-                    tn__members_leave(&roster, place, &view, &next) != TN_OK) {
-                    next = roster;
-                }
-                break;
-            case 2:
-                if ((roster.held & bit) != 0) {
-                    tn__members_fall_behind(&roster, place, &next);
-                } else if ((roster.wanted & roster.voters & bit) != 0) {
-                    tn__members_confirm(&roster, place, &next);
-                } else if (roster.ids[place] != 0 &&
-                           ((roster.voters | roster.leaving | roster.ready) & bit) == 0) {
-                    tn__members_be_ready(&roster, place, (enum tn__calling)(i % 3), &next);
-                }
-                break;
-            case 4:
-                if (obey(&roster, 1 + i % 3, roster.ids[place], &view, true, &next) != TN_OK) {
-                    next = roster;
-                }
-                break;
-            case 3:
-                if ((roster.leaving & ~roster.voters & bit) != 0) {
-                    tn__members_dismiss(&roster, place, &next);
-                }
-                break;
-            default:
-                if (tn__members_next_voters(&roster, &view, &voters)) {
-                    tn__members_vote(&roster, voters, i, &next);
-                }
-            }
-            assert_true(tn__roster_valid(&next) || next.version == roster.version);
-            if (next.version != roster.version + 1) {
-                continue;
-            }
-            for (uint32_t p = 0; p < next.count; p++) {
-                bool is_new = p >= roster.count || next.ids[p] != roster.ids[p];
-                assert_true(!is_new || next.ids[p] == 0 || next.ids[p] > roster.last_id);
-            }
-            assert_true(__builtin_popcount(next.voters ^ roster.voters) <= 1);
-            assert_int_equal(next.voters & roster.held, 0);
-            roster = next;
-        }
-        assert_true(roster.version > 20);
-    }
 }
 
 /* ---- The cluster log ------------------------------------------------------------------------- */
@@ -567,17 +336,9 @@ int main(void)
         cmocka_unit_test(a_newcomer_gets_an_id_of_its_own_and_learns),
         cmocka_unit_test(a_name_is_given_to_another_node_only_if_its_member_is_gone),
         cmocka_unit_test(an_address_is_given_to_another_node_only_if_its_member_is_not_connected),
-        cmocka_unit_test(the_last_voter_stays_and_so_does_one_without_whom_there_is_no_majority),
-        cmocka_unit_test(J1_the_voters_change_one_by_one_in_the_order_that_keeps_a_majority),
-        cmocka_unit_test(G3_a_lone_voter_gets_a_second_one_together_with_a_third),
         cmocka_unit_test(E12_a_place_means_its_member_only_since_that_has_come),
         cmocka_unit_test(G2_a_configuration_names_members_and_not_places),
         cmocka_unit_test(C9_locks_go_to_a_voter_that_stays_and_that_clients_reach),
-        cmocka_unit_test(G6_only_a_member_that_was_added_as_a_voter_is_the_second_one),
-        cmocka_unit_test(G6_a_promotion_is_over_when_each_group_has_the_vote),
-        cmocka_unit_test(G6_a_removal_is_over_when_the_member_of_that_id_is_gone),
-        cmocka_unit_test(G6_an_address_of_an_operator_is_pinned),
-        cmocka_unit_test(random_changes_keep_the_rules),
         cmocka_unit_test(of_two_changes_at_once_one_counts),
         cmocka_unit_test(U3_a_level_counts_for_the_newest_roster_only),
         cmocka_unit_test(G5_the_cluster_log_names_who_founds_a_group),

@@ -11,7 +11,7 @@
 #include <tenure/error.h>
 
 #include "base/crc32c.h"
-#include "replica/members/membership.h"
+#include "replica/members/planner_dry_run.h"
 
 /* Machines a, b and so on. The first `listed` of them run with a list of exactly those machines. */
 struct model {
@@ -104,16 +104,16 @@ static void G1_the_list_of_a_damaged_member_is_known(void **state)
 {
     (void)state;
     struct model model;
-    tn_member_set voters;
     found(&model, 5);
     model.listed = model.list.count = 2;
     model.roster.voters = 0xf;
     model.roster.ready = 0x10;
-    struct tn__members_view view = view_of(&model, 1);
-    assert_false(tn__members_next_voters(&model.roster, &view, &voters));
-    view.damaged = 1;
-    assert_true(tn__members_next_voters(&model.roster, &view, &voters));
-    assert_int_equal(voters, 0x1f);
+    struct tn__seen seen = tn__plan_ideal_view(&model.roster, view_of(&model, 1));
+    assert_int_equal(tn__plan_obstacle(&seen, &seen.cluster, 0x10).kind, TN_OBSTACLE_OLD_LIST);
+    seen = tn__plan_ideal_view(&model.roster, view_of(&model, 0));
+    model.lists[0].count = 0;
+    seen.cluster.soundness.damaged = 1;
+    assert_int_equal(tn__plan_next(&seen, &seen.cluster, 0x10).kind, TN_STEP_GIVE_VOTE);
 }
 
 int main(void)

@@ -170,6 +170,11 @@ static enum tn__frame_fault report(struct tn__replica *replica, uint32_t member,
     return tn__replica_frame(replica, member, bytes, &header, replica->now, 1);
 }
 
+static bool may_stop(const struct tn__replica *replica, uint32_t member)
+{
+    return (tn__replica_may_stop(replica) >> member & 1U) != 0;
+}
+
 static void a_member_with_a_trouble_counts_as_absent(void **state)
 {
     (void)state;
@@ -178,25 +183,24 @@ static void a_member_with_a_trouble_counts_as_absent(void **state)
     struct tn__replica *replica = make_at_level(&roster, 0, TN_FEATURE_HEALTH);
     tn__replica_connected(replica, 1, 1, 1, &program, 2, 1);
     tn__replica_connected(replica, 2, 1, 1, &program, 2, 1);
-    replica->members.is_followed = true;
     assert_int_equal(tn__replica_troubles(replica, 0), TN_TROUBLE_RESTART_WAIT);
     tn__replica_report_health(replica, TN_TROUBLE_BACKUP, 60 * TN_SECOND, 1);
     assert_int_equal(tn__replica_troubles(replica, 0), TN_TROUBLE_BACKUP);
-    assert_false(tn__replica_may_stop(replica, 1)); /* c has not reported yet */
+    assert_false(may_stop(replica, 1)); /* c has not reported yet */
     assert_int_equal(report(replica, 1, 0, 0), TN_FRAME_FAULT_NONE);
     for (uint32_t trouble = 1; trouble < TN_TROUBLES_END; trouble <<= 1) {
         if (trouble != TN_TROUBLE_UNKNOWN) {
             assert_int_equal(report(replica, 2, trouble, 0), TN_FRAME_FAULT_NONE);
-            assert_int_equal(tn__replica_may_stop(replica, 1), trouble >= TN_TROUBLE_BACKUP);
-            assert_true(tn__replica_may_stop(replica, 2));
+            assert_int_equal(may_stop(replica, 1), trouble >= TN_TROUBLE_BACKUP);
+            assert_true(may_stop(replica, 2));
         }
     }
     /* b and c do not reach each other, so they could not commit without a. */
-    assert_true(tn__replica_may_stop(replica, 0));
+    assert_true(may_stop(replica, 0));
     assert_int_equal(report(replica, 1, 0, 1U << 2), TN_FRAME_FAULT_NONE);
     assert_int_equal(report(replica, 2, 0, 1U << 1), TN_FRAME_FAULT_NONE);
-    assert_false(tn__replica_may_stop(replica, 0));
-    assert_true(tn__replica_may_stop(replica, 1) && tn__replica_may_stop(replica, 2));
+    assert_false(may_stop(replica, 0));
+    assert_true(may_stop(replica, 1) && may_stop(replica, 2));
     tn__replica_disconnected(replica, 2);
     tn__replica_connected(replica, 2, 2, 1, &program, replica->now, 1);
     assert_int_equal(tn__replica_troubles(replica, 2), TN_TROUBLE_UNKNOWN);

@@ -2,14 +2,12 @@
 #define _GNU_SOURCE
 #include "api/port/api.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include <tenure/error.h>
 
-#include "node/group/group_name.h"
+#include "replica/members/obstacle_text.h"
 #include "replica/members/replica_copies.h"
-#include "replica/members/replica_placements.h"
 
 /* A call that waits for a removal is answered "busy" if that is not decided for so long. */
 #define DECIDE_NS (500 * TN_MILLISECOND)
@@ -92,12 +90,6 @@ static enum tn__api_error refusal_of(int error, const char **reason)
     case TN_ERROR_CONFLICT:
         *reason = "the members have changed meanwhile: check them with: tenure members";
         return TN_API_ERROR_CONFLICT;
-    case TN_ERROR_LAST_VOTER:
-        *reason = "it is the last voter: a cluster needs one. To end the cluster, stop this member";
-        return TN_API_ERROR_CONFLICT;
-    case TN_ERROR_NO_QUORUM:
-        *reason = "too many of the members that would stay are not connected: start them first";
-        return TN_API_ERROR_CONFLICT;
     default:
         *reason = "the members of this cluster are fixed, as it has members without data "
                   "directories";
@@ -105,28 +97,20 @@ static enum tn__api_error refusal_of(int error, const char **reason)
     }
 }
 
-static void refuse(struct tn__connection *connection, int error, tn_node_id id, const char *name)
+static void refuse(struct tn__connection *connection, int error,
+                   const struct tn__members_order *order, const char *name)
 {
     const char *reason;
-    char text[256];
-    const struct tn__replica *replica = tn__node_replica_of(connection->api->node);
-    int32_t place = tn__roster_find(&replica->members.roster, id);
+    char bytes[2 * TN_WHY_BYTES_MAX];
+    tn_node_id id = order->member;
     enum tn__api_error kind = refusal_of(error, &reason);
-    if (error == TN_ERROR_LAST_VOTER && replica->members.roster.witnesses != 0) {
-        reason = "without it the witnesses would be a majority. Add a full member first, or remove "
-                 "a witness";
-    } else if (error == TN_ERROR_ONLY_COPY && place >= 0) {
-        uint32_t key = tn__replica_only_copy(replica, (uint32_t)place, false);
-        bool is_placed = key == tn__replica_placed_only_on(replica, (uint32_t)place, false);
-        snprintf(text, sizeof(text), "it has the only copy of %s%s. %s",
-                 tn__group_name(key & TN_GROUP_ID_MAX).text,
-                 is_placed && replica->members.roster.witnesses != 0
-                     ? ", or witnesses would be a majority there"
-                     : "",
-                 is_placed ? "First give that group another member (tenure groups add), or give it "
-                             "up (tenure groups dissolve)"
-                           : "Start it, and wait until another full member has caught up");
-        reason = text;
+    if (error != TN_ERROR_TIMEOUT && error != TN_ERROR_REMOVED &&
+        order->obstacle.kind != TN_OBSTACLE_NONE) {
+        struct tn__text text;
+        tn__text_init(&text, bytes, sizeof(bytes));
+        tn__obstacle_add(&text, order->obstacle,
+                         &tn__node_config_of(connection->api->node)->roster);
+        reason = bytes;
     }
     tn__api_fail(connection, kind, id != 0 ? json_pack("{s:i}", "node", (int)id) : NULL,
                  "member %s: %s", name, reason);
@@ -147,7 +131,7 @@ static void answer_removal(struct tn__member_change *change, tn_time now)
             json_pack("{s:b, s:b, s:i}", "leaving", true, "gone", true, "node", (int)id));
     } else if (change->state == TN_CHANGE_FAILED) {
         tn__node_member_name(connection->api->node, id, name);
-        refuse(connection, change->error, id, name);
+        refuse(connection, change->error, &change->order, name);
     }
 }
 
@@ -181,7 +165,7 @@ void tn__api_member_remove(struct tn__api_call *call)
     tn__node_begin_change(node, change);
     if (change->state == TN_CHANGE_FAILED || change->state == TN_CHANGE_DONE) {
         int error = change->state == TN_CHANGE_DONE ? TN_ERROR_REMOVED : change->error;
-        refuse(call->connection, error, change->order.member, name);
+        refuse(call->connection, error, &change->order, name);
         return;
     }
     tn__node_log(node, TN_LEVEL_INFO, "operator \"%s\" removes member %s from the cluster",

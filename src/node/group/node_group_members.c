@@ -4,9 +4,10 @@
 
 #include <string.h>
 
-#include "lease/quorum.h"
 #include "node/group/node_groups.h"
+#include "replica/members/obstacle_text.h"
 #include "replica/members/replica_placements.h"
+#include "replica/members/replica_seen.h"
 
 /* A founder may join the cluster a moment after the program has opened the group. */
 #define UNFOUNDED_PATIENCE_NS (5 * TN_SECOND)
@@ -27,14 +28,18 @@ static void fill(struct tn_node *node, const struct tn__placement *placement,
 {
     const struct tn__roster *roster = &node->config.roster;
     struct tn_members cluster;
+    struct tn__seen seen;
     tn__node_members_fill(node, &cluster);
-    *members = (struct tn_group_members){
-        .group = placement->key & TN_GROUP_ID_MAX,
-        .version = roster->version,
-        .is_placed = placement->version != 0,
-        .is_settled = placement->version != 0 ? tn__placement_is_settled(placement, roster)
-                                              : (roster->leaving | roster->wanted) == 0,
-        .has_left = has_left(node, placement->key & TN_GROUP_ID_MAX)};
+    tn__replica_see(node->replica, &seen);
+    const struct tn__obstacle obstacle =
+        tn__replica_group_obstacle(node->replica, &seen, placement);
+    tn__replica_free_seen(node->replica, &seen);
+    *members =
+        (struct tn_group_members){.group = placement->key & TN_GROUP_ID_MAX,
+                                  .version = roster->version,
+                                  .is_placed = placement->version != 0,
+                                  .is_settled = obstacle.kind == TN_OBSTACLE_NONE,
+                                  .has_left = has_left(node, placement->key & TN_GROUP_ID_MAX)};
     tn_node_id leader = tn__replica_find_leader(node->replica, placement->key);
     for (uint32_t i = 0; i < cluster.count; i++) {
         uint32_t place = (uint32_t)tn__roster_find(roster, cluster.list[i].id);
@@ -98,9 +103,6 @@ static const char *group_refusal(enum tn__order_kind kind, int error)
     case TN_ERROR_INVALID:
         return "give the names of members with commas between them, as in a,b,c. None can be both "
                "added and removed";
-    case TN_ERROR_ONLY_COPY:
-        return "no full member that can vote would stay, so its only copy would be lost. Add one "
-               "in the same change";
     case TN_ERROR_LAST_VOTER:
         return "each majority of it needs a full member that votes in the cluster: choose more of "
                "these, or fewer witnesses";
@@ -108,8 +110,6 @@ static const char *group_refusal(enum tn__order_kind kind, int error)
         return kind == TN_ORDER_FOUND_GROUP
                    ? "it exists already, with other members. Add and remove members instead"
                    : "a later change of its members has undone this one";
-    case TN_ERROR_HELD:
-        return "a member leads it. Close it at all members first";
     case TN_ERROR_VERSION:
         return "members of its own need feature level 3: upgrade all members of the cluster";
     case TN_ERROR_NO_QUORUM:
@@ -136,42 +136,17 @@ void tn__node_group_refusal(const struct tn_node *node, const struct tn__members
     }
 }
 
-static void add_names(const struct tn__roster *roster, tn_member_set members, struct tn__text *why)
-{
-    for (tn_member_set left = members; left != 0; left &= left - 1) {
-        tn__text_add(why, "%s%s", left == members ? "" : ", ", roster->names[__builtin_ctz(left)]);
-    }
-}
-
-/* What a change of the group waits for, as far as this member sees it. */
-static void add_obstacle(const struct tn_node *node, const struct tn__placement *placement,
-                         struct tn__text *why)
-{
-    const struct tn__roster *roster = &node->config.roster;
-    tn_member_set connected = tn__replica_view(node->replica).connected;
-    tn_member_set learners = placement->members & ~placement->voters & ~placement->leaving;
-    if (!tn__quorum_reached(connected & placement->voters, placement->voters)) {
-        tn__text_add(why, ". The group has no majority without ");
-        add_names(roster, placement->voters & ~connected, why);
-    } else if (learners != 0) {
-        tn__text_add(why, ". It waits for ");
-        add_names(roster, learners, why);
-        tn__text_add(why, ": an added member must run, have the group open (anew, if it has left "
-                          "it before), and catch up");
-    } else {
-        tn__text_add(why, ". A majority of the group's members must have it open");
-    }
-}
-
 void tn__node_group_failure(const struct tn_node *node, const struct tn__member_change *change,
                             struct tn__text *why)
 {
-    struct tn__placement placement;
-    tn__node_group_refusal(node, &change->order, change->error, why);
-    if (change->error == TN_ERROR_TIMEOUT && change->order.kind == TN_ORDER_CHANGE_GROUP &&
-        tn__replica_placement(node->replica, change->order.group, &placement) == TN_OK) {
-        add_obstacle(node, &placement, why);
+    const struct tn__members_order *order = &change->order;
+    if (order->obstacle.kind == TN_OBSTACLE_NONE) {
+        tn__node_group_refusal(node, order, change->error, why);
+        return;
     }
+    tn__text_add(why, "group %u: %s", order->group,
+                 change->error == TN_ERROR_TIMEOUT ? "the change is not complete yet: " : "");
+    tn__obstacle_add(why, order->obstacle, &node->config.roster);
 }
 
 void tn__node_group_unfounded(void *context, uint32_t key, int error)

@@ -36,18 +36,13 @@
 
 #include <tenure/log.h>
 
+#include "base/group_keys.h"
 #include "base/buffer.h"
 #include "replica/durable/log_writer.h"
 #include "replica/members/membership.h"
 #include "replica/apply/system_state.h"
 #include "store/checkpoint.h"
 #include "store/wal.h"
-
-/* The logs, the messages and the replica know a group by its key: its id, and in the upper half how
- * often it was deleted here. */
-#define TN_GROUP_KEY_STEP ((uint32_t)TN_GROUP_ID_MAX + 1)
-
-#define TN_NO_GROUP UINT32_MAX
 
 /* What is known of one group while it is closed. */
 struct tn__recovery_group {

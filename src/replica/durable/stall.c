@@ -8,6 +8,11 @@
 #define STALL_LEASES 2U
 #define STALL_CHECKS_PER_LEASE 4U
 
+bool tn__stall_hangs(const struct tn__stall *stall, tn_time now, tn_time lease_ns)
+{
+    return (now - stall->since) / STALL_LEASES >= lease_ns;
+}
+
 tn_time tn__stall_next_look(const struct tn__stall *stall, tn_time now, tn_time lease_ns)
 {
     tn_time step = lease_ns / STALL_CHECKS_PER_LEASE;
@@ -25,7 +30,7 @@ enum tn__stall_verdict tn__stall_look(struct tn__stall *stall, tn_time now, tn_t
     if (is_outrun && stall->outrun_at == 0) {
         stall->outrun_at = now;
     }
-    if (waits < STALL_LEASES * lease_ns) {
+    if (!tn__stall_hangs(stall, now, lease_ns)) {
         return TN_STALL_NONE;
     }
     if (!leads) {

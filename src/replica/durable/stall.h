@@ -58,7 +58,9 @@ static inline void tn__stall_end(struct tn__stall *stall, tn_time now)
     *stall = (struct tn__stall){.since = now, .last_ns = now - stall->since};
 }
 
-/* tn__stall_next_look() and tn__stall_look() require that a disk write is in flight. */
+/* The functions below require that a disk write is in flight. */
+
+bool tn__stall_hangs(const struct tn__stall *stall, tn_time now, tn_time lease_ns);
 
 /* The time of the next check for a stalled disk; TN_TIME_NEVER: the write has not been in flight
  * long enough to need one. */

@@ -1,10 +1,10 @@
-/* The rules by which the members of a cluster change, and the state machine of the cluster log,
- * which decides the changes.
+/* Changes of the roster, and the state machine of the cluster log, which decides them. planner.h
+ * chooses the changes.
  *
  * The cluster log is a replicated log that each node with a data directory may have. It needs no
  * lease, because it decides who votes on leases. Its values are whole rosters (base/roster.h):
  *
- *   newest roster --> a rule below makes the next one --> cluster log --> executed at each member
+ *   newest roster --> the planner makes the next one  --> cluster log --> executed at each member
  *                                                             |
  *                                     void, if another change was decided first
  *
@@ -27,9 +27,6 @@
  * A ready learner that is *held* waits for an operator's promotion. One that is *wanted* also votes
  * as the second voter, and stays wanted until each group has its vote. So the roster shows when a
  * promotion is over, as it does of a removal.
- *
- * Voters come and go one at a time (J1). The caller waits for the time between two of these changes
- * (J6) and fills in the ceiling.
  *
  * A place can get another member when its former one is gone. Then a group whose log is behind may
  * still have a configuration with the former member in this place. tn__members_means() tells the
@@ -66,12 +63,8 @@ struct tn__newcomer {
 /* Which members a node can see. */
 struct tn__members_view {
     tn_member_set connected; /* the node itself included */
-    tn_member_set damaged;   /* left out of `connected` as they can't vote. Their lists are known */
     tn_member_set lost;      /* not connected for TN_MEMBER_LOST_NS */
-    tn_member_set needed;    /* X6: each has the only copy of a part of some group */
-    tn_member_set placed;    /* G11: they are in a group with members of its own */
-    tn_member_set last_placed;      /* of these: perhaps no other member can lead that group */
-    uint32_t places;                /* that members can have: up to TN_MEMBERS_MAX */
+    uint32_t places;         /* that members can have: up to TN_MEMBERS_MAX */
     const struct tn__listed *lists; /* by place (old_lists.h); NULL: none counts */
 };
 
@@ -84,8 +77,7 @@ struct tn__members_view {
  * to a member that is lost, that one leaves. Errors: TN_ERROR_HELD (the name is in use),
  * TN_ERROR_FULL (no place or no id is free), TN_ERROR_INVALID (no valid name or address),
  * TN_ERROR_CONFLICT (with it a list of members would be outvoted), TN_ERROR_LAST_VOTER (witnesses
- * would be a majority), TN_ERROR_ONLY_COPY (the member of its name is needed),
- * TN_ERROR_WRONG_MEMBER (a connected member has its address). */
+ * would be a majority), TN_ERROR_WRONG_MEMBER (a connected member has its address). */
 int tn__members_admit(const struct tn__roster *from, const struct tn__newcomer *newcomer,
                       const struct tn__members_view *view, struct tn__roster *to);
 
@@ -95,32 +87,6 @@ int tn__members_admit(const struct tn__roster *from, const struct tn__newcomer *
 int tn__members_announce(const struct tn__roster *from, const struct tn__newcomer *newcomer,
                          const struct tn__members_view *view, struct tn__roster *to);
 
-/* The member in this place is to leave. If it leaves already, `to` has the version of `from`.
- * Errors: TN_ERROR_LAST_VOTER (also: witnesses would be a majority); TN_ERROR_NO_QUORUM (the voters
- * that stay could decide nothing, as too many of them are not connected); TN_ERROR_ONLY_COPY. */
-int tn__members_leave(const struct tn__roster *from, uint32_t place,
-                      const struct tn__members_view *view, struct tn__roster *to);
-
-/* G6: the next step of an operator's order. If the order is carried out, `to` has the version of
- * `from`: a removed member can be stopped, a promoted one votes. An order that changes the voters
- * is taken only if it is their next change, and `may_change`: no wait of J6 or G2 remains.
- *
- * TN_ERROR_BUSY: it is under way. Other errors leave nothing wished: TN_ERROR_HELD (a wait
- * remains, or the learner is not ready); TN_ERROR_NOT_FOUND (of a removal: the id is not given
- * yet); TN_ERROR_INVALID (no valid address); those of tn__members_leave(). */
-int tn__members_obey(const struct tn__roster *from, const struct tn__members_order *order,
-                     const struct tn__members_view *view, bool may_change, struct tn__roster *to);
-
-/* The learner in this place has what the voters have (G3). */
-void tn__members_be_ready(const struct tn__roster *from, uint32_t place, enum tn__calling calling,
-                          struct tn__roster *to);
-
-/* The held learner in this place has that no more. */
-void tn__members_fall_behind(const struct tn__roster *from, uint32_t place, struct tn__roster *to);
-
-/* Each group has the vote of the wanted voter in this place. */
-void tn__members_confirm(const struct tn__roster *from, uint32_t place, struct tn__roster *to);
-
 /* The member in this place has another address. */
 void tn__members_move(const struct tn__roster *from, uint32_t place, const char *address,
                       struct tn__roster *to);
@@ -129,16 +95,10 @@ void tn__members_move(const struct tn__roster *from, uint32_t place, const char 
 bool tn__members_publish(const struct tn__roster *from, uint32_t place, const char *url,
                          struct tn__roster *to);
 
-/* J1: the next change of the voters, by one voter. False: there is none to be made now. */
-bool tn__members_next_voters(const struct tn__roster *from, const struct tn__members_view *view,
-                             tn_member_set *voters);
-
-/* Make these voters vote, with the ceiling of their version (J6). */
-void tn__members_vote(const struct tn__roster *from, tn_member_set voters, uint64_t ceiling,
-                      struct tn__roster *to);
-
-/* The member in this place leaves, has no vote any more, and is not needed: it is gone. */
-void tn__members_dismiss(const struct tn__roster *from, uint32_t place, struct tn__roster *to);
+/* These two change `roster` itself, and leave its version to the caller. The member in `place` has
+ * no vote, and is needed no more. */
+void tn__members_mark_leaving(struct tn__roster *roster, tn_member_set members);
+void tn__members_dismiss(struct tn__roster *roster, uint32_t place);
 
 /* C9: the place of the member that gets the locks of the one in place `self`. `open`: the members
  * that are connected, and that clients can reach. -1: there is none. */
@@ -150,10 +110,6 @@ int32_t tn__members_successor(const struct tn__roster *roster, uint32_t self, tn
 bool tn__members_awaits_vote(const struct tn__roster *roster, uint32_t place,
                              enum tn__calling calling, const struct tn_log_status *group);
 
-/* Without this member, are the others that are connected still a majority? */
-bool tn__members_may_stop(const struct tn__roster *roster, uint32_t place,
-                          const struct tn__members_view *view);
-
 /* E12: is the member in this place the one that a configuration of this version means by it? */
 static inline bool tn__members_means(const struct tn__roster *roster, uint32_t place,
                                      uint32_t version)
@@ -161,6 +117,10 @@ static inline bool tn__members_means(const struct tn__roster *roster, uint32_t p
     tn_assert(place < TN_MEMBERS_MAX);
     return roster->since[place] <= version;
 }
+
+/* Those of `members` that are still there, and that a configuration of this version means. */
+tn_member_set tn__members_meant(const struct tn__roster *roster, tn_member_set members,
+                                uint32_t version);
 
 /* G2: do these members govern a group whose newest configuration is this one? */
 bool tn__members_govern(const struct tn__roster *roster, const struct tn_log_configuration *newest);

@@ -11,8 +11,8 @@
  *                                     v  a majority of the voters has stored that (J10)
  *                                  outside          it deletes its log and its checkpoint
  *
- * A program or an operator adds and removes. The leader of the group proposes all other steps, one
- * at a time. A member that leaves the cluster leaves its groups, and a newcomer of its name takes
+ * A program or an operator adds and removes. The planner has all other steps (planner.h).
+ * A member that leaves the cluster leaves its groups, and a newcomer of its name takes
  * them over. The roster keeps that member until no placement has it.
  *
  * Pure. */
@@ -32,17 +32,6 @@ struct tn__placement {
     uint32_t is_followed; /* 1: these members govern the group's log, and have stored that (J10) */
 };
 
-/* What the leader of a group knows of it. */
-struct tn__placement_view {
-    bool is_followed;        /* as in the placement */
-    bool is_stored;          /* J10: a majority of the voters has stored that */
-    bool is_changing;        /* a configuration is proposed, and not committed yet */
-    tn_member_set voters;    /* of the newest configuration */
-    tn_member_set connected; /* the leader included */
-    tn_member_set able;      /* connected, and not damaged */
-    tn_member_set caught_up; /* they keep up, and have stored what X8 demands */
-};
-
 /* A group that follows the roster, as a placement of version 0. */
 struct tn__placement tn__placement_of_all(const struct tn__roster *roster, uint32_t key);
 
@@ -57,48 +46,13 @@ struct tn__placement tn__placement_resolve(const struct tn__placement *decided,
 int tn__placement_found(const struct tn__roster *roster, uint32_t key, tn_member_set members,
                         struct tn__placement *to);
 
-/* Add some members, and have others leave. Errors: TN_ERROR_ONLY_COPY (no full member that can vote
- * would stay), TN_ERROR_LAST_VOTER (witnesses would be a majority), TN_ERROR_NOT_FOUND (an added
- * member leaves the cluster). */
-int tn__placement_change(const struct tn__placement *from, const struct tn__roster *roster,
-                         tn_member_set added, tn_member_set removed, struct tn__placement *to);
+/* Add some members, and have others leave. */
+struct tn__placement tn__placement_change(const struct tn__placement *from, tn_member_set added,
+                                          tn_member_set removed);
 
 /* The member in this place has deleted the group. With the last full voter it is dissolved. */
 void tn__placement_abandon(const struct tn__placement *from, const struct tn__roster *roster,
                            uint32_t place, struct tn__placement *to);
-
-/* G9, G10: the step that the group's leader proposes. False: there is none to be made now. */
-bool tn__placement_step(const struct tn__placement *from, const struct tn__roster *roster,
-                        const struct tn__placement_view *view, struct tn__placement *to);
-
-/* G2, X8: may the group's leader propose the configuration of this placement now? It may also be
- * that of a group on all members. */
-bool tn__placement_may_follow(const struct tn__placement *placement,
-                              const struct tn__roster *roster,
-                              const struct tn__placement_view *view);
-
-/* Is no step left, now or later? */
-bool tn__placement_is_settled(const struct tn__placement *placement,
-                              const struct tn__roster *roster);
-
-/* Have the added members their votes, as far as they can get one? Are the removed ones outside? */
-bool tn__placement_has_changed(const struct tn__placement *placement,
-                               const struct tn__roster *roster, tn_member_set added,
-                               tn_member_set removed);
-
-/* G11: the members that the group can't lose. `has_successor`: a full voter takes their place, so
- * witnesses do not become a majority. */
-tn_member_set tn__placement_needed(const struct tn__placement *placement,
-                                   const struct tn__roster *roster, bool has_successor);
-
-/* What all placements together demand of the roster (G11). */
-struct tn__placed_members {
-    tn_member_set members;
-    tn_member_set last; /* of the groups whose log may have no full voter that stays */
-};
-
-void tn__placed_members_add(struct tn__placed_members *all, const struct tn__placement *placement,
-                            const struct tn__roster *roster);
 
 /* Is this the configuration that the placement demands? */
 bool tn__placement_governs(const struct tn__placement *placement, const struct tn__roster *roster,

@@ -1,14 +1,145 @@
-/* Tracks and retries pending membership changes: see member_change.h. replica_orders.c makes each
- * attempt. */
-#include "replica/members/replica_placements.h"
-
+/* Orders that a caller waits for (member_change.h), and nodes that ask to join. Each attempt asks
+ * the planner (planner_orders.h), and proposes what it returns. */
 #include <tenure/error.h>
 
 #include "base/assert.h"
 #include "base/random.h"
+#include "replica/members/planner_orders.h"
+#include "replica/members/replica_placements.h"
+#include "replica/members/replica_seen.h"
 
 /* Retry interval of a pending membership change, unless a new member list arrives earlier. */
 #define RETRY_NS (50 * TN_MILLISECOND)
+
+/* ---- One attempt ----------------------------------------------------------------------------- */
+
+/* `result` is the planner's. */
+static int carry_out(struct tn__replica *replica, const struct tn__order_plan *plan, int result)
+{
+    if (plan->proposes == TN_PROPOSE_PLACEMENT) {
+        const struct tn__placement_value value = {.placement = plan->placement};
+        return tn__replica_propose_placement(replica, &value);
+    }
+    return plan->proposes == TN_PROPOSE_ROSTER ? tn__replica_propose_members(replica, &plan->roster)
+                                               : result;
+}
+
+int tn__replica_admit(struct tn__replica *replica, const struct tn__newcomer *newcomer,
+                      struct tn__obstacle *obstacle, tn_time now, uint64_t random)
+{
+    struct tn__order_plan plan;
+    struct tn__seen seen;
+    tn__replica_enter(replica, now, random);
+    *obstacle = (struct tn__obstacle){0};
+    if (newcomer->is_witness && tn__replica_level(replica) < TN_FEATURE_HOLDINGS) {
+        return TN_ERROR_VERSION;
+    }
+    if (replica->members.roster.version == 0 || replica->members.is_gone) {
+        return TN_ERROR_WRONG_CONFIGURATION;
+    }
+    tn__replica_see(replica, &seen);
+    int result = tn__plan_admission(&seen, newcomer, false, &plan);
+    tn__replica_free_seen(replica, &seen);
+    *obstacle = plan.why;
+    return carry_out(replica, &plan, result);
+}
+
+static int plan_announcement(struct tn__replica *replica, const struct tn__seen *seen,
+                             const struct tn__members_order *order, struct tn__order_plan *plan)
+{
+    const uint64_t disk_id[2] = {tn__random_next(&replica->random),
+                                 tn__random_next(&replica->random)};
+    const struct tn__newcomer newcomer = {
+        .name = order->added, .address = order->address, .disk_id = (const uint8_t *)disk_id};
+    return seen->level < TN_FEATURE_HOLDINGS ? TN_ERROR_VERSION
+                                             : tn__plan_admission(seen, &newcomer, true, plan);
+}
+
+/* A dissolved group is founded anew under its next key. */
+static int found_group(struct tn__replica *replica, struct tn__members_order *order,
+                       const struct tn__placement *placement, bool exists)
+{
+    tn_member_set named;
+    if (exists && placement->members != 0) {
+        int error = tn__roster_find_names(&replica->members.roster, order->added, &named);
+        bool is_same =
+            placement->version != 0 && named == (placement->members & ~placement->leaving);
+        return error != TN_OK || is_same ? error : TN_ERROR_CONFLICT;
+    }
+    uint32_t key = placement->key + (exists ? TN_GROUP_KEY_STEP : 0);
+    int error = key < UINT32_MAX - TN_GROUP_KEY_STEP
+                    ? tn__replica_found_placed(replica, key, order->added, NULL)
+                    : TN_ERROR_FULL;
+    order->proposed_in =
+        error == TN_ERROR_BUSY ? replica->members.roster.version : order->proposed_in;
+    return error;
+}
+
+static bool is_empty(const char *names)
+{
+    return names == NULL || names[0] == '\0';
+}
+
+static int plan_group_order(struct tn__replica *replica, const struct tn__seen *seen,
+                            struct tn__members_order *order, struct tn__order_plan *plan)
+{
+    struct tn__placement placement;
+    if (order->kind < TN_ORDER_DISSOLVE_GROUP && is_empty(order->added) &&
+        is_empty(order->removed)) {
+        return TN_ERROR_INVALID;
+    }
+    tn__replica_want_cluster_log(replica);
+    int error = tn__replica_placement(replica, order->group, &placement);
+    if (!seen->is_current || !tn__replica_has_read_cluster_log(replica)) {
+        plan->why = (struct tn__obstacle){.kind = TN_OBSTACLE_READING, .group = TN_NO_GROUP};
+        return TN_ERROR_BUSY;
+    }
+    if (order->kind == TN_ORDER_FOUND_GROUP) {
+        return found_group(replica, order, &placement, error == TN_OK);
+    }
+    const struct tn__seen_group group = tn__replica_see_group(replica, seen, &placement);
+    bool has_leader = tn__replica_find_leader(replica, placement.key) != 0;
+    return error == TN_OK ? tn__plan_group_order(seen, &group, has_leader, order, plan) : error;
+}
+
+/* A refused order must have no effect. But an earlier attempt's proposal can commit as long as the
+ * roster keeps the version from which it was made. So long the caller gets TN_ERROR_BUSY. */
+static int try_change(struct tn__replica *replica, const struct tn__seen *seen,
+                      struct tn__member_change *change)
+{
+    struct tn__members_order *order = &change->order;
+    uint32_t version = replica->members.roster.version;
+    struct tn__order_plan plan;
+    plan.proposes = TN_PROPOSE_NOTHING;
+    plan.why = (struct tn__obstacle){0};
+    if (version == 0 || replica->members.is_gone) {
+        return TN_ERROR_WRONG_CONFIGURATION;
+    }
+    int result = tn__order_is_of_group(order)  ? plan_group_order(replica, seen, order, &plan)
+                 : order->kind == TN_ORDER_ADD ? plan_announcement(replica, seen, order, &plan)
+                                               : tn__plan_member_order(seen, change, &plan);
+    result = carry_out(replica, &plan, result);
+    order->obstacle = plan.why;
+    if (plan.proposes != TN_PROPOSE_NOTHING && result == TN_ERROR_BUSY) {
+        order->proposed_in = version;
+    } else if (plan.proposes != TN_PROPOSE_NOTHING) {
+        order->obstacle = (struct tn__obstacle){0};
+    }
+    return result != TN_OK && order->proposed_in == version ? TN_ERROR_BUSY : result;
+}
+
+int tn__replica_try_change(struct tn__replica *replica, struct tn__member_change *change,
+                           tn_time now, uint64_t random)
+{
+    struct tn__seen seen;
+    tn__replica_enter(replica, now, random);
+    tn__replica_see(replica, &seen);
+    int result = try_change(replica, &seen, change);
+    tn__replica_free_seen(replica, &seen);
+    return result;
+}
+
+/* ---- Changes that callers wait for ----------------------------------------------------------- */
 
 static bool is_change_over(const struct tn__member_change *change)
 {
@@ -28,7 +159,7 @@ static void follow_change(const struct tn__replica *replica, struct tn__member_c
     const struct tn__frames_options *options = &replica->frames.options;
     int end = replica->members.is_gone ? TN_ERROR_REMOVED : replica->changes.end;
     bool is_removal = change->order.kind == TN_ORDER_REMOVE;
-    bool was_taken = change->state == TN_CHANGE_DECIDED || change->order.proposed_in != 0;
+    bool was_taken = change->order.is_taken || change->order.proposed_in != 0;
     if (is_change_over(change)) {
         return;
     }
@@ -42,38 +173,16 @@ static void follow_change(const struct tn__replica *replica, struct tn__member_c
     }
 }
 
-/* Try once to remove a member. TN_OK: the member is leaving. An earlier attempt may have proposed
- * the removal, and that proposal may still commit. While it can, return TN_ERROR_BUSY (retry)
- * instead of a refusal, because a removal that is reported as refused must never take effect. */
-static int step_removal(struct tn__replica *replica, struct tn__member_change *change)
+/* The removal of a member has no deadline once it is decided. */
+static void note_result(struct tn__replica *replica, struct tn__member_change *change, int result)
 {
-    uint32_t version = replica->members.roster.version;
-    int error = tn__replica_remove_member(replica, change->order.member, change->version,
-                                          replica->now, tn__random_next(&replica->random));
-    if (error == TN_ERROR_BUSY) {
-        change->order.proposed_in = version;
-    }
-    return error != TN_OK && version != 0 && change->order.proposed_in == version ? TN_ERROR_BUSY
-                                                                                  : error;
-}
-
-static void step_change(struct tn__replica *replica, struct tn__member_change *change)
-{
-    follow_change(replica, change);
-    bool is_of_group = tn__order_is_of_group(&change->order);
-    if (is_change_over(change) || (change->state == TN_CHANGE_DECIDED && !is_of_group)) {
-        return;
-    }
-    bool is_addition = change->order.kind == TN_ORDER_ADD;
-    int error = is_of_group         ? tn__replica_change_group(replica, change)
-                : is_addition       ? tn__replica_announce(replica, &change->order)
-                : change->is_strict ? tn__replica_obey(replica, &change->order, replica->now,
-                                                       tn__random_next(&replica->random))
-                                    : step_removal(replica, change);
-    if (error == TN_OK && !change->is_strict && change->order.kind == TN_ORDER_REMOVE) {
+    if (change->order.is_taken && !change->is_strict) {
         change->state = TN_CHANGE_DECIDED;
-    } else if (error != TN_ERROR_BUSY) {
-        end_change(change, error);
+    }
+    if (result != TN_ERROR_BUSY) {
+        end_change(change, result);
+    } else if (change->state == TN_CHANGE_DECIDED && change->order.kind == TN_ORDER_REMOVE) {
+        return;
     } else if (replica->now >= change->deadline) {
         end_change(change, TN_ERROR_TIMEOUT);
     } else {
@@ -90,7 +199,10 @@ void tn__replica_begin_change(struct tn__replica *replica, struct tn__member_cha
               (change->order.kind != TN_ORDER_PROMOTE && change->order.kind != TN_ORDER_MOVE));
     tn__replica_enter(replica, now, random);
     change->state = TN_CHANGE_PENDING;
-    step_change(replica, change);
+    follow_change(replica, change);
+    if (!is_change_over(change)) {
+        note_result(replica, change, tn__replica_try_change(replica, change, now, random));
+    }
     change->reported = change->state;
     if (!is_change_over(change)) {
         change->next = replica->changes.first;
@@ -115,11 +227,14 @@ void tn__replica_cancel_change(struct tn__replica *replica, struct tn__member_ch
     change->state = TN_CHANGE_NONE;
 }
 
-void tn__replica_step_changes(struct tn__replica *replica)
+void tn__replica_step_changes(struct tn__replica *replica, const struct tn__seen *seen)
 {
     for (struct tn__member_change *change = replica->changes.first; change != NULL;
          change = change->next) {
-        step_change(replica, change);
+        follow_change(replica, change);
+        if (!is_change_over(change)) {
+            note_result(replica, change, try_change(replica, seen, change));
+        }
     }
 }
 

@@ -50,24 +50,22 @@ static struct tn__copies count_copies(const struct tn__replica_group *group)
     return copies;
 }
 
-/* The group at this place of the order, if it has copies to count. */
-static const struct tn__replica_group *counted_group(const struct tn__replica *replica,
-                                                     uint32_t rank)
+static bool has_copies(const struct tn__replica_group *group)
 {
-    const struct tn__replica_group *group = &replica->groups[replica->order[rank]];
+    const struct tn__replica *replica = group->replica;
     struct tn_log_status status = {0};
     if (group->executor != NULL && group->id != replica->members.group && group->peers != 0) {
         tn_log_status(group->log, replica->now, &status);
     }
-    return status.voters != 0 ? group : NULL;
+    return status.voters != 0;
 }
 
 struct tn__copies tn__replica_fewest_copies(const struct tn__replica *replica)
 {
     struct tn__copies fewest = {.group = TN_NO_GROUP};
     for (uint32_t i = 0; i < replica->groups_count; i++) {
-        const struct tn__replica_group *group = counted_group(replica, i);
-        const struct tn__copies copies = group != NULL ? count_copies(group) : fewest;
+        const struct tn__replica_group *group = &replica->groups[replica->order[i]];
+        const struct tn__copies copies = has_copies(group) ? count_copies(group) : fewest;
         if (fewest.group == TN_NO_GROUP ||
             tn__members_in(copies.holders) < tn__members_in(fewest.holders)) {
             fewest = copies;
@@ -77,43 +75,20 @@ struct tn__copies tn__replica_fewest_copies(const struct tn__replica *replica)
 }
 
 /* Just after a start, this member may not know yet that it lacks slots. */
-static bool is_only_copy(const struct tn__replica_group *group, uint32_t member, bool is_away)
+tn_member_set tn__replica_only_copies(const struct tn__replica_group *group)
 {
     const struct tn__replica *replica = group->replica;
+    const struct tn__roster *roster = &replica->members.roster;
+    if (roster->witnesses == 0 || !has_copies(group)) {
+        return 0;
+    }
     const struct tn__copies copies = count_copies(group);
+    tn_member_set known = copies.holders | copies.awaited;
+    tn_member_set away = roster->voters & ~tn__replica_view(replica).connected;
     tn_member_set unheard;
     (void)tn__log_witnesses_ahead(group->log, &unheard);
     bool is_unsure = copies.holders == tn__member_bit(replica->frames.options.self) &&
                      (unheard & replica->frames.connected[TN_CHANNEL_CONTROL]) != 0;
-    return (copies.holders | copies.awaited) == tn__member_bit(member) || (is_away && is_unsure);
-}
-
-uint32_t tn__replica_only_copy(const struct tn__replica *replica, uint32_t member,
-                               bool has_successor)
-{
-    const struct tn__roster *roster = &replica->members.roster;
-    uint32_t placed = tn__replica_placed_only_on(replica, member, has_successor);
-    if (placed != TN_NO_GROUP || roster->witnesses == 0 || tn__roster_is_witness(roster, member)) {
-        return placed;
-    }
-    bool is_away = ((roster->voters & ~tn__replica_view(replica).connected) >> member & 1U) != 0;
-    for (uint32_t i = 0; i < replica->groups_count; i++) {
-        const struct tn__replica_group *group = counted_group(replica, i);
-        if (group != NULL && (group->peers >> member & 1U) != 0 &&
-            is_only_copy(group, member, is_away)) {
-            return group->id;
-        }
-    }
-    return is_away ? tn__replica_closed_group(replica) : TN_NO_GROUP;
-}
-
-struct tn__members_view tn__replica_view_with_copies(const struct tn__replica *replica,
-                                                     bool has_successor)
-{
-    struct tn__members_view view = tn__replica_view(replica);
-    for (uint32_t i = 0; i < replica->members.roster.count; i++) {
-        view.needed |=
-            tn__replica_only_copy(replica, i, has_successor) != TN_NO_GROUP ? tn__member_bit(i) : 0;
-    }
-    return view;
+    tn_member_set only = (tn__members_in(known) == 1 ? known : 0) | (is_unsure ? away : 0);
+    return only & group->peers & ~roster->witnesses;
 }

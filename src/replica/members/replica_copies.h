@@ -18,14 +18,8 @@ struct tn__copies {
 /* Of the group with the fewest. */
 struct tn__copies tn__replica_fewest_copies(const struct tn__replica *replica);
 
-/* A group of which only this member may have a copy; TN_NO_GROUP: there is none. Where each
- * majority has the state, the rules for voters cover that. `has_successor`: see
- * tn__placement_needed(). */
-uint32_t tn__replica_only_copy(const struct tn__replica *replica, uint32_t member,
-                               bool has_successor);
-
-/* tn__replica_view(), with the members that have such a copy. */
-struct tn__members_view tn__replica_view_with_copies(const struct tn__replica *replica,
-                                                     bool has_successor);
+/* The members that may have the only copy of this group. Without witnesses there is none: each
+ * majority has the state, and the rules for voters cover that. */
+tn_member_set tn__replica_only_copies(const struct tn__replica_group *group);
 
 #endif

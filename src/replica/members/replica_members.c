@@ -2,7 +2,7 @@
  *
  *   greeting of a member, cluster log --> a newer roster --> frames, lease machine, logs, world
  *
- * replica_reconfigure.c decides what to propose. */
+ * The planner decides what to propose (planner.h). */
 #include <string.h>
 
 #include <tenure/error.h>
@@ -128,6 +128,7 @@ static void change_place(struct tn__replica *replica, uint32_t place, tn_node_id
 {
     tn__frames_disconnected(&replica->frames, place);
     tn__levels_disconnected(&replica->levels, place);
+    tn__health_forget(&replica->health, place);
     replica->frames.options.members[place] = id;
     replica->members.seen_at[place] = replica->now;
     for (uint32_t i = 0; i < replica->groups_count; i++) {
@@ -173,7 +174,6 @@ static void learn(struct tn__replica *replica, const struct tn__roster *roster)
     members->roster = *roster;
     members->learned_at = replica->now;
     replica->notes->strangers_until = replica->notes->holders_until; /* R8: one may have left */
-    members->is_followed = false;
     members->is_gone = self >= roster->count || roster->ids[self] != former.ids[self];
     for (uint32_t i = 0; i < TN_MEMBERS_MAX && !members->is_gone; i++) {
         tn_node_id before = i < former.count ? former.ids[i] : 0;
@@ -227,7 +227,6 @@ void tn__replica_begin_members(struct tn__replica *replica, const struct tn__ros
     tn__replica_enter(replica, now, random);
     members->roster = *roster;
     members->learned_at = now;
-    members->is_followed = roster->version <= 1; /* else tn__replica_do_members() sets it */
     members->look_at = TN_TIME_NEVER;
     memcpy(members->address, address, strlen(address) + 1);
     for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
@@ -247,6 +246,13 @@ void tn__replica_begin_members(struct tn__replica *replica, const struct tn__ros
     if (has_cluster_log && replica->world.open_cluster_log != NULL) {
         replica->world.open_cluster_log(replica->world.context);
     }
+}
+
+void tn__replica_publish(struct tn__replica *replica, const char *url, tn_time now, uint64_t random)
+{
+    tn__replica_enter(replica, now, random);
+    replica->members.client_url = url;
+    tn__replica_look_at_members(replica, now);
 }
 
 /* ---- Proposing ------------------------------------------------------------------------------- */
@@ -309,7 +315,7 @@ int tn__replica_decide(struct tn__replica *replica, uint8_t *bytes, uint32_t len
 int tn__replica_propose_members(struct tn__replica *replica, const struct tn__roster *next)
 {
     uint8_t bytes[TN_ENVELOPE_BYTES_MIN + TN_ROSTER_BYTES_MAX];
-    tn_assert(next->version == replica->members.roster.version + 1);
+    tn_assert(next->version == replica->members.roster.version + 1 && tn__roster_valid(next));
     if (tn__roster_level(next) > tn__replica_level(replica)) { /* U5: a greeting has brought it */
         tn__replica_look_at_members(replica, replica->now + TN_MEMBERS_LOOK_NS);
         return TN_ERROR_BUSY;

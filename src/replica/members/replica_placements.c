@@ -4,7 +4,6 @@
 #include <tenure/error.h>
 
 #include "base/numbers.h"
-#include "lease/quorum.h"
 #include "replica/durable/replica_witness.h"
 
 /* Between two checks while a deletion waits for the executor. */
@@ -65,54 +64,6 @@ uint32_t tn__replica_next_group(const struct tn__replica *replica, uint32_t firs
         }
     }
     return next;
-}
-
-struct tn__placed_members tn__replica_placed_members(const struct tn__replica *replica)
-{
-    const struct tn__replica_members *members = &replica->members;
-    struct tn__placed_members all = {0};
-    if (!tn__replica_knows_placements(replica)) {
-        return (struct tn__placed_members){UINT32_MAX, UINT32_MAX};
-    }
-    for (const struct tn__placement_value *at = members->placements; at != NULL; at = at->next) {
-        const struct tn__placement placement =
-            tn__placement_resolve(&at->placement, &members->roster);
-        tn__placed_members_add(&all, &placement, &members->roster);
-    }
-    return all;
-}
-
-uint32_t tn__replica_placed_only_on(const struct tn__replica *replica, uint32_t member,
-                                    bool has_successor)
-{
-    const struct tn__replica_members *members = &replica->members;
-    for (const struct tn__placement_value *at = members->placements; at != NULL; at = at->next) {
-        const struct tn__placement placement =
-            tn__placement_resolve(&at->placement, &members->roster);
-        if ((tn__placement_needed(&placement, &members->roster, has_successor) >> member & 1U) !=
-            0) {
-            return placement.key;
-        }
-    }
-    return TN_NO_GROUP;
-}
-
-bool tn__replica_placements_spare(const struct tn__replica *replica, uint32_t member,
-                                  tn_member_set fit)
-{
-    const struct tn__replica_members *members = &replica->members;
-    for (const struct tn__placement_value *at = members->placements; at != NULL; at = at->next) {
-        const struct tn__placement placement =
-            tn__placement_resolve(&at->placement, &members->roster);
-        tn_member_set others = fit & placement.voters & ~tn__member_bit(member);
-        if ((placement.members >> member & 1U) != 0 &&
-            (placement.is_followed == 0 || (placement.leaving & ~placement.voters) != 0 ||
-             ((placement.voters >> member & 1U) != 0 &&
-              !tn__quorum_reached(others, placement.voters)))) {
-            return false;
-        }
-    }
-    return tn__replica_knows_placements(replica);
 }
 
 /* ---- The peers of a group -------------------------------------------------------------------- */
@@ -275,7 +226,7 @@ void tn__replica_apply_placements(struct tn__replica *replica)
     }
 }
 
-/* ---- Steps ----------------------------------------------------------------------------------- */
+/* ---- Proposing ------------------------------------------------------------------------------- */
 
 int tn__replica_propose_placement(struct tn__replica *replica,
                                   const struct tn__placement_value *value)
@@ -294,30 +245,6 @@ int tn__replica_propose_placement(struct tn__replica *replica,
     tn__placement_value_write(bytes + TN_ENVELOPE_BYTES_MIN, value);
     length += tn__roster_write(bytes + length, &next);
     return tn__replica_decide(replica, bytes, length);
-}
-
-static bool next_of_leader(const struct tn__replica_group *group, struct tn__placement *next)
-{
-    const struct tn__replica *replica = group->replica;
-    const struct tn__roster *roster = &replica->members.roster;
-    struct tn_log_status status;
-    struct tn_log_configurations known;
-    tn_log_status(group->log, replica->now, &status);
-    tn_log_configurations(group->log, &known);
-    const struct tn_log_configuration *newest = &known.list[known.count - 1];
-    if (status.able == 0 || known.count > 1) {
-        return false; /* it does not lead, or the newest configuration does not govern yet */
-    }
-    tn_member_set connected = tn__replica_view(replica).connected;
-    const struct tn__placement_view view = {
-        .is_followed = tn__placement_governs(&group->placement, roster, newest),
-        .is_stored = status.stored + 1 >= newest->first_slot,
-        .voters = newest->voters,
-        .connected = connected,
-        .able = status.able & connected,
-        .caught_up =
-            tn__log_may_get_vote(group->log) & (tn__log_holders(group->log) | roster->witnesses)};
-    return tn__placement_step(&group->placement, roster, &view, next);
 }
 
 static bool next_of_deleter(const struct tn__replica *replica, const struct tn__placement *decided,
@@ -348,7 +275,7 @@ static bool close_recovery(struct tn__replica *replica)
     return true;
 }
 
-bool tn__replica_step_placements(struct tn__replica *replica)
+bool tn__replica_tidy_placements(struct tn__replica *replica)
 {
     struct tn__placement_value value = {0};
     bool is_due = false;
@@ -357,10 +284,8 @@ bool tn__replica_step_placements(struct tn__replica *replica)
     }
     const struct tn__placement_value *at = replica->members.placements;
     for (; at != NULL && !is_due; at = at->next) {
-        const struct tn__replica_group *group = tn__replica_here(replica, at->placement.key);
-        is_due = group == NULL ? next_of_deleter(replica, &at->placement, &value.placement)
-                               : group->peers != 0 && group->placement.version != 0 &&
-                                     next_of_leader(group, &value.placement);
+        is_due = tn__replica_here(replica, at->placement.key) == NULL &&
+                 next_of_deleter(replica, &at->placement, &value.placement);
     }
     if (is_due) {
         (void)tn__replica_propose_placement(replica, &value); /* it is repeated, too */

@@ -75,26 +75,12 @@ void tn__replica_await_placements(struct tn__replica *replica);
 /* Give all groups their placements, and delete what this member has left. */
 void tn__replica_apply_placements(struct tn__replica *replica);
 
-/* Propose the next step of a group that this member leads, or has deleted. False: none is due. */
-bool tn__replica_step_placements(struct tn__replica *replica);
+/* Propose that this member leaves a group that it has deleted, or that a recovery is over. False:
+ * neither is due. */
+bool tn__replica_tidy_placements(struct tn__replica *replica);
 
 /* Returns as tn__replica_decide(), or TN_ERROR_NO_QUORUM, or TN_ERROR_VERSION. */
 int tn__replica_propose_placement(struct tn__replica *replica,
                                   const struct tn__placement_value *value);
-
-/* Of all groups. While the placements are not current, each member is in each set. */
-struct tn__placed_members tn__replica_placed_members(const struct tn__replica *replica);
-
-/* The key of a group that can't lose this member; TN_NO_GROUP: there is none. */
-uint32_t tn__replica_placed_only_on(const struct tn__replica *replica, uint32_t member,
-                                    bool has_successor);
-
-/* Can each placed group go on without this member? `fit`: the members that work. */
-bool tn__replica_placements_spare(const struct tn__replica *replica, uint32_t member,
-                                  tn_member_set fit);
-
-/* replica_orders.c: one step of a change of a group's members. Sets the change's state to DECIDED
- * when the cluster has taken it. Returns TN_ERROR_BUSY until it is over. */
-int tn__replica_change_group(struct tn__replica *replica, struct tn__member_change *change);
 
 #endif

@@ -74,3 +74,12 @@ bool tn__health_take_note(struct tn__health *health, uint32_t place, const tn_no
     health->have_reported |= (tn_member_set)(1U << place);
     return true;
 }
+
+void tn__health_free(struct tn__health *health, const struct tn__memory *memory)
+{
+    for (uint32_t i = 0; i < TN_MEMBERS_MAX; i++) {
+        if (health->group_reports[i].bytes != NULL) {
+            (void)memory->allocate(memory->context, health->group_reports[i].bytes, 0);
+        }
+    }
+}

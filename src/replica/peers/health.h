@@ -8,13 +8,15 @@
  *       16  8 * n  the ids of the members to which the sender has no connection
  *
  * Reports may be lost, so the runtime repeats them. A report is valid until its connection ends. No
- * protocol depends on reports: they only decide what operators are shown (etcd/probes.h).
+ * safety rule depends on reports. They decide what operators are shown (etcd/probes.h), and when
+ * the members change (members/planner.h).
  */
 #ifndef TN_REPLICA_HEALTH_H
 #define TN_REPLICA_HEALTH_H
 
 #include <tenure/types.h>
 
+#include "base/buffer.h"
 #include "base/span.h"
 
 /* The message type of a health report. It is higher than the types of the other messages that
@@ -54,7 +56,21 @@ struct tn__health {
     tn_member_set have_reported;       /* members that sent a health report since they connected */
     uint32_t reported[TN_MEMBERS_MAX]; /* each member's reported problems, by member index */
     tn_member_set unreached[TN_MEMBERS_MAX]; /* whom each member has reported as not connected */
+
+    tn_member_set have_group_reports; /* the same for group_report.h */
+    struct tn__buffer group_reports[TN_MEMBERS_MAX];
+    uint32_t confirmed; /* the roster version in this member's last group report */
+    uint32_t sent;      /* the checksum of its last two reports */
 };
+
+/* The connection to this member has ended, and with it its reports. */
+static inline void tn__health_forget(struct tn__health *health, uint32_t place)
+{
+    health->have_reported &= ~((tn_member_set)1 << place);
+    health->have_group_reports &= ~((tn_member_set)1 << place);
+}
+
+void tn__health_free(struct tn__health *health, const struct tn__memory *memory);
 
 /* The API's name for the most serious health problem in a set; NULL: the set is empty. */
 const char *tn__trouble_name(uint32_t troubles);

@@ -1,11 +1,17 @@
-/* The replica's part of health.h: it finds this member's health problems, tracks those of the other
- * members, and decides which member may be stopped safely. */
-#include "replica/members/replica_copies.h"
-#include "replica/members/replica_placements.h"
+/* The replica's part of health.h and group_report.h: it finds this member's health problems, and
+ * tracks those of the other members. */
+#include "replica/peers/replica_health.h"
+
+#include <string.h>
 
 #include "base/assert.h"
+#include "base/crc32c.h"
 #include "base/feature_level.h"
+#include "base/numbers.h"
 #include "lease/quorum.h"
+#include "log/log_stored.h"
+#include "replica/members/replica_placements.h"
+#include "replica/members/replica_seen.h"
 
 static uint32_t find_troubles_of_logs(const struct tn__replica *replica)
 {
@@ -42,14 +48,82 @@ bool tn__replica_is_mute(const struct tn__replica *replica)
     return (find_troubles_of_logs(replica) & TN_TROUBLE_DAMAGED) != 0;
 }
 
-void tn__replica_report_health(struct tn__replica *replica, uint32_t of_world, tn_time now,
-                               uint64_t random)
+/* ---- What the planner needs ------------------------------------------------------------------ */
+
+struct tn__reported_group tn__replica_own_state(const struct tn__replica_group *group)
+{
+    if (group == NULL || tn__replica_is_outside(group)) {
+        return (struct tn__reported_group){.state = TN_GROUP_CLOSED};
+    }
+    struct tn__reported_group own = {.state = TN_GROUP_SOUND};
+    struct tn_log_status status;
+    tn_member_set unheard;
+    tn_log_status(group->log, group->replica->now, &status);
+    if (status.state == TN_LOG_STATE_STOPPED || tn__log_has_lost_promise(group->log)) {
+        own.state = TN_GROUP_FAULTY;
+    } else if (status.state == TN_LOG_STATE_DAMAGED) {
+        own.state = TN_GROUP_DAMAGED;
+    } else if (status.state == TN_LOG_STATE_BEHIND ||
+               tn__log_witnesses_ahead(group->log, &unheard) != 0) {
+        own.state = TN_GROUP_BEHIND;
+    }
+    if (group->placement.is_followed == 0 && status.voters != 0 && !group->is_witnessed) {
+        tn_member_set voters = tn__replica_newest_configuration(group).voters;
+        own.voters = voters != group->placement.voters ? voters : 0;
+    }
+    return own;
+}
+
+/* The cluster log has no lease, so the shortest one measures a hang. */
+bool tn__replica_has_faulty_disk(const struct tn__replica *replica)
+{
+    struct tn_lease_status lease = {0};
+    tn_time lease_ns = TN_TIME_NEVER;
+    if (replica->lease != NULL) {
+        tn_lease_status(replica->lease, replica->now, &lease);
+    }
+    for (uint32_t i = 0; i < TN_TABLES_MAX; i++) {
+        lease_ns =
+            replica->lease_ns[i] != 0 ? tn__smaller(lease_ns, replica->lease_ns[i]) : lease_ns;
+    }
+    bool is_faulty = replica->disk != TN_LOG_DISK_SOUND || lease.ceiling_failed != 0;
+    for (uint32_t i = 0; i < replica->groups_count && !is_faulty; i++) {
+        const struct tn__replica_group *group = &replica->groups[replica->order[i]];
+        is_faulty = group->line.appended > group->line.durable &&
+                    tn__stall_hangs(&group->stall, replica->now, lease_ns);
+    }
+    return is_faulty;
+}
+
+uint32_t tn__replica_confirmed(const struct tn__replica *replica)
+{
+    const struct tn__replica_group *log = tn__replica_cluster_group(replica);
+    return log == NULL || log->line.durable == log->line.appended ? replica->members.roster.version
+                                                                  : replica->health.confirmed;
+}
+
+/* ---- Reports --------------------------------------------------------------------------------- */
+
+static size_t write_group_report(const struct tn__replica *replica, uint8_t *bytes)
+{
+    size_t length = tn__group_report_begin(bytes, replica->health.confirmed,
+                                           tn__replica_has_faulty_disk(replica));
+    for (uint32_t i = 0; i < replica->groups_count; i++) {
+        const struct tn__replica_group *group = &replica->groups[replica->order[i]];
+        if (group->presence == TN__GROUP_HERE && !tn__replica_is_outside(group)) {
+            length = tn__group_report_add(bytes, length, group->id, tn__replica_own_state(group));
+        }
+    }
+    return length;
+}
+
+static void send_reports(struct tn__replica *replica, bool repeats)
 {
     const struct tn__frames_options *options = &replica->frames.options;
     uint8_t note[TN_HEALTH_NOTE_BYTES_MAX];
-    tn__replica_enter(replica, now, random);
-    replica->health.of_world = of_world;
-    if (tn__replica_level(replica) < TN_FEATURE_HEALTH) {
+    uint8_t groups[TN_GROUP_REPORT_BYTES_MAX];
+    replica->health.confirmed = tn__replica_confirmed(replica);
+    if (tn__replica_level(replica) < TN_FEATURE_HEALTH || tn__replica_is_alone(replica)) {
         return;
     }
     tn_member_set unreached = tn__members_all(options->members_count) &
@@ -57,11 +131,63 @@ void tn__replica_report_health(struct tn__replica *replica, uint32_t of_world, t
                               ~replica->frames.connected[TN_CHANNEL_CONTROL];
     size_t length =
         tn__health_note_write(note, find_own_troubles(replica), options->members, unreached);
+    bool has_groups = tn__replica_level(replica) >= TN_FEATURE_GROUP_REPORTS;
+    size_t groups_length = has_groups ? write_group_report(replica, groups) : 0;
+    uint32_t checksum = tn__crc32c(tn__crc32c(0, note, length), groups, groups_length);
+    if (!repeats && checksum == replica->health.sent) {
+        return;
+    }
+    replica->health.sent = checksum;
     for (uint32_t member = 0; member < options->members_count; member++) {
         if (member != options->self) {
             tn__frames_send_note(&replica->frames, member, note, length);
         }
+        if (member != options->self && has_groups) {
+            tn__frames_send_note(&replica->frames, member, groups, groups_length);
+        }
     }
+}
+
+void tn__replica_report_health(struct tn__replica *replica, uint32_t of_world, tn_time now,
+                               uint64_t random)
+{
+    tn__replica_enter(replica, now, random);
+    replica->health.of_world = of_world;
+    send_reports(replica, true);
+}
+
+void tn__replica_report_news(struct tn__replica *replica)
+{
+    send_reports(replica, false);
+}
+
+/* Without memory the member counts as one that has not reported yet. */
+bool tn__replica_take_report(struct tn__replica *replica, uint32_t member, struct tn__span note)
+{
+    const struct tn__frames_options *options = &replica->frames.options;
+    struct tn__health *health = &replica->health;
+    struct tn__buffer *kept = &health->group_reports[member];
+    if (tn__health_is_note(note)) {
+        return tn__health_take_note(health, member, options->members, options->members_count, note);
+    }
+    if (!tn__group_report_valid(note)) {
+        return false;
+    }
+    if ((health->have_group_reports >> member & 1U) != 0 && kept->length == note.count &&
+        memcmp(kept->bytes, note.at, note.count) == 0) {
+        return true;
+    }
+    health->have_group_reports &= ~tn__member_bit(member);
+    kept->length = 0;
+    if (tn__buffer_make_room(kept, options->memory, note.count)) {
+        memcpy(kept->bytes, note.at, note.count);
+        kept->length = note.count;
+        health->have_group_reports |= tn__member_bit(member);
+    }
+    if (replica->members.look_at != TN_TIME_NEVER) { /* a change may wait for it */
+        tn__replica_look_at_members(replica, replica->now);
+    }
+    return true;
 }
 
 uint32_t tn__replica_troubles(const struct tn__replica *replica, uint32_t member)
@@ -90,38 +216,4 @@ uint64_t tn__replica_last_slot(const struct tn__replica *replica)
         last = status.committed > last ? status.committed : last;
     }
     return last;
-}
-
-/* If `member` stops, is there another healthy voter that is connected to a majority of healthy
- * voters, and so could lead? `fit` has the members that are healthy and connected. */
-static bool has_possible_leader(const struct tn__replica *replica, uint32_t member,
-                                struct tn__members_view fit)
-{
-    const struct tn__health *health = &replica->health;
-    const struct tn__roster *roster = &replica->members.roster;
-    tn_member_set voters = tn__roster_voters(roster);
-    bool has = (voters & tn__member_bit(member)) == 0;
-    for (uint32_t i = 0; i < roster->count && !has; i++) {
-        struct tn__members_view reached = fit;
-        reached.connected &= (health->have_reported >> i & 1U) != 0 ? ~health->unreached[i] : ~0U;
-        has = i != member && ((fit.connected & voters & ~roster->witnesses) >> i & 1U) != 0 &&
-              tn__members_may_stop(roster, member, &reached);
-    }
-    return has;
-}
-
-bool tn__replica_may_stop(const struct tn__replica *replica, uint32_t member)
-{
-    const struct tn__roster *roster = &replica->members.roster;
-    struct tn__members_view view = tn__replica_view(replica);
-    for (uint32_t i = 0; i < roster->count && tn__replica_level(replica) >= TN_FEATURE_HEALTH;
-         i++) {
-        if ((tn__replica_troubles(replica, i) & TN_TROUBLES_UNFIT) != 0) {
-            view.connected &= ~tn__member_bit(i);
-        }
-    }
-    bool votes = (tn__roster_voters(roster) >> member & 1U) != 0;
-    return has_possible_leader(replica, member, view) && (!votes || replica->members.is_followed) &&
-           tn__replica_only_copy(replica, member, false) == TN_NO_GROUP &&
-           tn__replica_placements_spare(replica, member, view.connected);
 }

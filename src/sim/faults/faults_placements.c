@@ -32,9 +32,8 @@ static bool is_at_rest(const struct tn__world *world, uint32_t process, uint32_t
     }
     uint64_t kept = tn__world_log_status(world, process, group).committed -
                     (here->is_witnessed ? here->executor->passed : 0);
-    return here->placement.version == 0 ||
-           (tn__placement_is_settled(&here->placement, &replica->members.roster) &&
-            here->part == TN_GROUP_KEPT && (!tn__replica_is_outside(here) || kept == 0));
+    return here->placement.version == 0 || (!here->is_unsettled && here->part == TN_GROUP_KEPT &&
+                                            (!tn__replica_is_outside(here) || kept == 0));
 }
 
 static bool is_pending(const struct tn__faults *faults, const struct tn__group_call *call)
@@ -147,8 +146,9 @@ static void move_group(struct tn__faults *faults, uint32_t process)
     const struct tn__placement placement = tn__faults_placement(faults, group);
     tn_member_set members = tn__roster_members(roster);
     tn_member_set staying = members & placement.members & ~placement.leaving;
-    bool is_stuck = !tn__placement_is_settled(&placement, roster) && placement.version != 0;
-    bool needs_lost = (tn__placement_needed(&placement, roster, false) & find_lost(faults)) != 0;
+    bool is_stuck =
+        placement.version != 0 && (placement.leaving != 0 || placement.members != placement.voters);
+    bool needs_lost = (placement.members & find_lost(faults)) != 0 && placement.version != 0;
     if (is_pending(faults, call)) {
         return;
     }

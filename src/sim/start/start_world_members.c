@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "lease/quorum.h"
+#include "replica/members/planner_dry_run.h"
 #include "replica/members/membership.h"
 
 static bool are_of_one_cluster(const struct tn__roster *a, const struct tn__roster *b)
@@ -153,19 +154,16 @@ void tn__start_world_change(struct tn__start_world *world, struct tn__start_mach
         return;
     }
     const struct tn__roster *roster = &cluster->newest;
-    const struct tn__members_view view = view_of(world, member);
     uint32_t self = member->greeting.self;
-    tn_member_set gone = roster->leaving & ~roster->voters;
-    tn_member_set voters;
-    struct tn__roster next;
+    struct tn__seen seen = tn__plan_ideal_view(roster, view_of(world, member));
+    seen.own = tn__member_bit(self);
+    seen.ceiling = roster->ceiling + 1;
+    const struct tn__step step = tn__plan_next(&seen, &seen.cluster, TN_ALL_MEMBERS);
+    struct tn__roster next = *roster;
     if (strcmp(roster->addresses[self], member->name) != 0) {
         tn__members_move(roster, self, member->name, &next);
-    } else if (((roster->voters | roster->ready | roster->leaving) >> self & 1U) == 0) {
-        tn__members_be_ready(roster, self, TN_CALLING_OWN, &next);
-    } else if (tn__members_next_voters(roster, &view, &voters)) {
-        tn__members_vote(roster, voters, roster->ceiling + 1, &next);
-    } else if (gone != 0) {
-        tn__members_dismiss(roster, (uint32_t)__builtin_ctz(gone), &next);
+    } else if (step.kind > TN_STEP_WAIT) {
+        tn__plan_apply_to_roster(&seen, step, &next);
     } else {
         return;
     }

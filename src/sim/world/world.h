@@ -399,6 +399,7 @@ struct tn__world_process {
     struct tn__world_clock clock;
     tn_time timer_due;   /* the deadline, local, that the timer was planned for */
     tn_time timer_fired; /* the last one */
+    tn_time reported_at; /* its last health report, by the clock of the world */
     uint32_t timers;     /* in a row, without time passing */
     struct tn__world_plan jobs[TN_JOBS_END]; /* by enum tn__world_job */
     struct tn__sim_disk_plan faults[TN_JOBS_END];

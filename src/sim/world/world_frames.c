@@ -108,7 +108,8 @@ bool tn__world_read_frame(const struct tn__world *world, const struct tn__world_
     struct tn__frame_header header;
     struct tn__log_reader reader;
     if (tn__frame_open(frame->bytes, frame->bytes_count, &expected, &header) !=
-        TN_FRAME_FAULT_NONE) {
+            TN_FRAME_FAULT_NONE ||
+        header.kind != TN_FRAME_LOG) {
         return false;
     }
     tn__log_reader_begin(&reader, frame->bytes, &header);
@@ -228,6 +229,17 @@ static bool greet(struct tn__world_process *process, struct tn__world_process *p
     return answer->error == TN_OK;
 }
 
+/* As in the runtime: after a greeting, and about twice a second. Only the planner needs that. */
+#define REPORT_NS (500 * TN_MILLISECOND)
+
+static void report_health(struct tn__world_process *process)
+{
+    if (process->world->options.changes != 0) {
+        process->reported_at = process->world->now;
+        TN__GIVE(process, tn__replica_report_health, 0);
+    }
+}
+
 /* Both have accepted: the process counts `peer` as connected, in place of any other process of that
  * member. */
 static void agree(struct tn__world_process *process, const struct tn__world_process *peer,
@@ -326,6 +338,7 @@ void tn__world_connect(struct tn__world *world, uint32_t index, uint32_t peer)
         const struct tn__program program = tn__hello_program(&other->greeting.hello);
         tn__replica_connected(process->replica, other->member, other->restart_word, status.counter,
                               &program, local, tn__sim_random(process));
+        report_health(process);
     }
     tn__replica_connected_bulk(process->replica, other->member, local, tn__sim_random(process));
     tn__sim_turn_end(process);
@@ -357,6 +370,10 @@ void tn__world_keep_connections(struct tn__world *world)
                 tn__replica_disconnected(process->replica, peer);
                 tn__sim_turn_end(process);
             }
+        }
+        if (tn__world_runs(world, i) && world->now >= process->reported_at + REPORT_NS) {
+            report_health(process);
+            tn__sim_turn_end(process);
         }
     }
 }

@@ -59,7 +59,8 @@ int tn__world_admit(struct tn__world *world, uint32_t process, const struct tn__
                     uint32_t *place)
 {
     struct tn__world_process *node = &world->processes[process];
-    int error = TN__GIVE(node, tn__replica_admit, newcomer);
+    struct tn__obstacle obstacle;
+    int error = TN__GIVE(node, tn__replica_admit, newcomer, &obstacle);
     if (error == TN_ERROR_BUSY) {
         (void)dismiss(node, newcomer->name);
     }
@@ -118,10 +119,11 @@ int tn__world_recover(struct tn__world *world, uint32_t process)
 int tn__world_remove(struct tn__world *world, uint32_t process, const char *name)
 {
     struct tn__world_process *node = &world->processes[process];
-    tn_node_id id = dismiss(node, name);
-    int error = TN__GIVE(node, tn__replica_remove_member, id, 0);
+    struct tn__member_change change = {
+        .order = {.kind = TN_ORDER_REMOVE, .member = dismiss(node, name)}};
+    int error = TN__GIVE(node, tn__replica_try_change, &change);
     tn__sim_turn_end(node);
-    return error;
+    return change.order.is_taken ? TN_OK : error;
 }
 
 void tn__world_begin_change(struct tn__world *world, uint32_t process,
@@ -145,8 +147,10 @@ int tn__world_obey(struct tn__world *world, uint32_t process, struct tn__members
     if (tn__replica_level(node->replica) < TN_FEATURE_MEMBER_ORDERS) {
         return TN_ERROR_VERSION;
     }
-    int error = TN__GIVE(node, tn__replica_obey, order);
-    /* If the process crashed inside tn__replica_obey(), it may already have proposed the membership
+    struct tn__member_change change = {.order = *order, .is_strict = true};
+    int error = TN__GIVE(node, tn__replica_try_change, &change);
+    *order = change.order;
+    /* If the process crashed inside that call, it may already have proposed the membership
      * change. So report TN_ERROR_BUSY ("in progress") to the invariant checkers. */
     struct tn__sight sight = {.kind = TN_SIGHT_ORDERED,
                               .order = order,

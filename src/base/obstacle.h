@@ -1,0 +1,60 @@
+/* Why a membership change waits, or why it is refused. The planner finds the obstacle
+ * (replica/members/planner.h). replica/members/obstacle_text.h has its reason and its remedy. */
+#ifndef TN_BASE_OBSTACLE_H
+#define TN_BASE_OBSTACLE_H
+
+#include <stdbool.h>
+
+#include <tenure/types.h>
+
+#include "base/group_keys.h"
+
+/* X(kind, its name in the API). The comments are about the obstacle's `member` and `group`. */
+#define TN_OBSTACLE_TABLE(X)                                                                       \
+    /* These end by themselves. */                                                                 \
+    X(UNDER_WAY, "under_way")       /* a step is proposed, or is being stored */                   \
+    X(READING, "reading")           /* this node has not executed the cluster log yet */           \
+    X(LEASE_WAIT, "lease_wait")     /* J6 */                                                       \
+    X(RESTART_WAIT, "restart_wait") /* A4 */                                                       \
+    X(UNCONFIRMED, "unconfirmed")   /* the member has not reported that it has the last step */    \
+    X(CATCHING_UP, "catching_up")                                                                  \
+    X(REPAIRING, "repairing") /* W3 */                                                             \
+    X(TURN, "turn")           /* the change of that member comes first */                          \
+    /* These need an operator. */                                                                  \
+    X(NOT_CONNECTED, "not_connected")                                                              \
+    X(DISK, "disk")           /* full, failed or hanging; or a promise is lost (V4) */             \
+    X(CLOSED, "closed")       /* the member does not have the group open */                        \
+    X(SETTINGS, "settings")   /* G7 */                                                             \
+    X(NO_QUORUM, "no_quorum") /* the member is one of the voters that are missing */               \
+    X(THIRD_MEMBER, "third_member")                                                                \
+    X(WITNESS_MAJORITY, "witness_majority") /* X2 */                                               \
+    X(LAST_VOTER, "last_voter")                                                                    \
+    X(OLD_LIST, "old_list") /* G1 */                                                               \
+    /* These are only reasons of refusals. */                                                      \
+    X(ONLY_COPY, "only_copy")                                                                      \
+    X(HAS_LEADER, "has_leader")         /* a group that works is not dissolved */                  \
+    X(TOO_LATE, "too_late")             /* the member's vote has changed already */                \
+    X(REPLACED, "replaced")             /* a successor has the member's name */                    \
+    X(LEAVES_CLUSTER, "leaves_cluster") /* that, and no order about the group, removes it */       \
+    X(NOTHING_PENDING, "nothing_pending")
+
+enum tn__obstacle_kind {
+    TN_OBSTACLE_NONE = 0,
+#define TN_OBSTACLE_ENUM(kind, name) TN_OBSTACLE_##kind,
+    TN_OBSTACLE_TABLE(TN_OBSTACLE_ENUM)
+#undef TN_OBSTACLE_ENUM
+        TN_OBSTACLES_END
+};
+
+struct tn__obstacle {
+    enum tn__obstacle_kind kind;
+    uint32_t group;    /* a key; TN_NO_GROUP: the cluster itself */
+    tn_node_id member; /* 0: none is to blame */
+};
+
+static inline bool tn__obstacle_needs_operator(enum tn__obstacle_kind kind)
+{
+    return kind >= TN_OBSTACLE_NOT_CONNECTED;
+}
+
+#endif

@@ -1,0 +1,13 @@
+/* What a log knows of the disks of its members, apart from tn_log_status (log_stored.c). */
+#ifndef TN_LOG_LOG_STORED_H
+#define TN_LOG_LOG_STORED_H
+
+#include <tenure/log.h>
+
+/* The members that are known to have committed this slot, this one included. */
+tn_member_set tn__log_committed_by(const struct tn_log *log, uint64_t slot);
+
+/* V4: may damage have taken a promise of this member? Then it never votes in the group again. */
+bool tn__log_has_lost_promise(const struct tn_log *log);
+
+#endif

@@ -1,0 +1,190 @@
+/* See obstacle_text.h. */
+#include "replica/members/obstacle_text.h"
+
+#include "base/assert.h"
+
+/* In the texts, @ stands for the member's name, & for the group's name, and # for its id. */
+struct wording {
+    const char *reason;
+    const char *remedy;
+};
+
+static struct wording of_delay(enum tn__obstacle_kind kind)
+{
+    switch (kind) {
+    case TN_OBSTACLE_READING:
+        return (struct wording){"this member has not read the log of members yet", "Wait"};
+    case TN_OBSTACLE_LEASE_WAIT:
+        return (struct wording){"leases from before the last change may still run",
+                                "Wait for one lease time"};
+    case TN_OBSTACLE_RESTART_WAIT:
+        return (struct wording){"@ started a moment ago, and does not vote yet",
+                                "Wait for one lease time"};
+    case TN_OBSTACLE_UNCONFIRMED:
+        return (struct wording){"@ has not confirmed the last step",
+                                "Wait. If that lasts, check its disk and its network"};
+    case TN_OBSTACLE_CATCHING_UP:
+        return (struct wording){"@ is catching up", "Wait"};
+    case TN_OBSTACLE_REPAIRING:
+        return (struct wording){"@ repairs its damaged log from the other members", "Wait"};
+    case TN_OBSTACLE_TURN:
+        return (struct wording){"the change of @ comes first", "Wait, or cancel that change"};
+    default:
+        return (struct wording){"& is applying a step", "Wait"};
+    }
+}
+
+/* These have another remedy in a group of a program. */
+static struct wording in_group(enum tn__obstacle_kind kind)
+{
+    switch (kind) {
+    case TN_OBSTACLE_NOT_CONNECTED:
+        return (struct wording){"@ is not connected",
+                                "Start it, or remove it: tenure groups remove # @"};
+    case TN_OBSTACLE_DISK:
+        return (struct wording){"the disk of @ is full, hangs or has lost data",
+                                "Repair it, or remove the member: tenure groups remove # @"};
+    case TN_OBSTACLE_NO_QUORUM:
+        return (struct wording){
+            "& has no quorum without @",
+            "Bring that member back with its data, or give the group up: tenure groups dissolve #"};
+    case TN_OBSTACLE_WITNESS_MAJORITY:
+        return (struct wording){
+            "witnesses would be a majority of &",
+            "Add a full member (tenure groups add # NAME), or remove a witness"};
+    case TN_OBSTACLE_LAST_VOTER:
+        return (struct wording){
+            "& would lose its only copy, on @",
+            "Give it another member (tenure groups add # NAME), take its change "
+            "back (tenure groups cancel #), or give it up (tenure groups "
+            "dissolve #)"};
+    case TN_OBSTACLE_ONLY_COPY:
+        return (struct wording){"@ has the only copy of &",
+                                "Start it with its data, and wait until another full member has "
+                                "caught up. If it is lost: tenure groups dissolve #"};
+    case TN_OBSTACLE_TOO_LATE:
+        return (struct wording){"it is too late, as @ is leaving & and has no vote there",
+                                "Add it again: tenure groups add # @"};
+    default:
+        return (struct wording){0};
+    }
+}
+
+static struct wording in_cluster(enum tn__obstacle_kind kind)
+{
+    switch (kind) {
+    case TN_OBSTACLE_NOT_CONNECTED:
+        return (struct wording){"@ is not connected",
+                                "Start it, or remove it: tenure members remove @"};
+    case TN_OBSTACLE_DISK:
+        return (struct wording){"the disk of @ is full, hangs or has lost data",
+                                "Repair it, or remove the member: tenure members remove @"};
+    case TN_OBSTACLE_CLOSED:
+        return (struct wording){"& is not open at @", "Have its program open the group (anew, if "
+                                                      "it has left it before), or delete it"};
+    case TN_OBSTACLE_SETTINGS:
+        return (struct wording){"the members of & differ in its window or mode",
+                                "Start each with the group's first options: see their logs"};
+    case TN_OBSTACLE_NO_QUORUM:
+        return (struct wording){"& has no quorum without @",
+                                "Bring that member back with its data. If a majority is lost, see "
+                                "tenure recover"};
+    case TN_OBSTACLE_THIRD_MEMBER:
+        return (struct wording){"@ does not vote before a third member is ready, as two voters "
+                                "tolerate no failure",
+                                "Add a third member"};
+    case TN_OBSTACLE_WITNESS_MAJORITY:
+        return (struct wording){"the witnesses would be a majority",
+                                "Add a full member first, or remove a witness"};
+    case TN_OBSTACLE_LAST_VOTER:
+        return (struct wording){"@ is the last voter, and a cluster needs one",
+                                "Add other members first. To end the cluster, stop this member"};
+    case TN_OBSTACLE_OLD_LIST:
+        return (struct wording){"the members that are not in the founders' list (--peers, "
+                                "--initial-cluster) would be a majority",
+                                "Restart one member of that list with --initial-cluster-state "
+                                "existing, or without the list"};
+    case TN_OBSTACLE_ONLY_COPY:
+        return (struct wording){"@ has the only copy of &",
+                                "Start it with its data, and wait until another full member has "
+                                "caught up. If it is lost, see tenure recover"};
+    case TN_OBSTACLE_HAS_LEADER:
+        return (struct wording){"a member leads it", "Close it at all members first"};
+    case TN_OBSTACLE_TOO_LATE:
+        return (struct wording){"it is too late, as the vote of @ has changed already",
+                                "Wait for the end. Then add or remove the member again"};
+    case TN_OBSTACLE_REPLACED:
+        return (struct wording){"a new member has taken the name @, and that can't be undone",
+                                "Let the replacement end, or remove the new member"};
+    case TN_OBSTACLE_LEAVES_CLUSTER:
+        return (struct wording){"@ leaves the cluster", "Take that back: tenure members cancel @"};
+    case TN_OBSTACLE_NOTHING_PENDING:
+        return (struct wording){"no change is pending", "See tenure members, and tenure groups"};
+    default:
+        return of_delay(kind);
+    }
+}
+
+static bool is_of_program(uint32_t key)
+{
+    return key != TN_NO_GROUP && (key & TN_GROUP_ID_MAX) < TN_STORE_GROUP;
+}
+
+static struct wording wording_of(struct tn__obstacle obstacle)
+{
+    tn_assert(obstacle.kind != TN_OBSTACLE_NONE && obstacle.kind < TN_OBSTACLES_END);
+    const struct wording wording = in_group(obstacle.kind);
+    return wording.reason != NULL && is_of_program(obstacle.group) ? wording
+                                                                   : in_cluster(obstacle.kind);
+}
+
+static void fill_in(struct tn__text *text, const char *pattern, struct tn__obstacle obstacle,
+                    const struct tn__roster *roster)
+{
+    int32_t place = obstacle.member != 0 ? tn__roster_find(roster, obstacle.member) : -1;
+    uint32_t id = obstacle.group & TN_GROUP_ID_MAX;
+    for (; *pattern != '\0'; pattern++) {
+        if (*pattern == '@') {
+            tn__text_add(text, "%s", place >= 0 ? roster->names[place] : "a member");
+        } else if (*pattern == '#') {
+            tn__text_add(text, "%u", (unsigned)id);
+        } else if (*pattern != '&') {
+            tn__text_add(text, "%c", *pattern);
+        } else if (is_of_program(obstacle.group)) {
+            tn__text_add(text, "group %u", (unsigned)id);
+        } else {
+            tn__text_add(text, "%s", id == TN_STORE_GROUP ? "the store" : "the cluster");
+        }
+    }
+}
+
+const char *tn__obstacle_name(enum tn__obstacle_kind kind)
+{
+    static const char names[][24] = {
+#define TN_OBSTACLE_NAME(kind, name) [TN_OBSTACLE_##kind] = name,
+        TN_OBSTACLE_TABLE(TN_OBSTACLE_NAME)
+#undef TN_OBSTACLE_NAME
+    };
+    tn_assert(kind != TN_OBSTACLE_NONE && kind < TN_OBSTACLES_END);
+    return names[kind];
+}
+
+void tn__obstacle_add_reason(struct tn__text *text, struct tn__obstacle obstacle,
+                             const struct tn__roster *roster)
+{
+    fill_in(text, wording_of(obstacle).reason, obstacle, roster);
+}
+
+void tn__obstacle_add_remedy(struct tn__text *text, struct tn__obstacle obstacle,
+                             const struct tn__roster *roster)
+{
+    fill_in(text, wording_of(obstacle).remedy, obstacle, roster);
+}
+
+void tn__obstacle_add(struct tn__text *text, struct tn__obstacle obstacle,
+                      const struct tn__roster *roster)
+{
+    tn__obstacle_add_reason(text, obstacle, roster);
+    tn__text_add(text, ". ");
+    tn__obstacle_add_remedy(text, obstacle, roster);
+}

@@ -1,0 +1,52 @@
+/* Whether an order is accepted (Z1, Z3), what it proposes, and when it is over.
+ *
+ * An order only changes the goal: it marks a member as leaving, or adds a learner. Before that is
+ * proposed, tn__plan_next() runs to its end on a copy of what the node sees:
+ *
+ *   with all members sound    A leaver that gets stuck, and did not without the order, refuses it.
+ *   with them as they are     For a removal: a leaver that keeps a vote refuses it.
+ *
+ * The caller repeats an order until it has a final result. Pure. */
+#ifndef TN_REPLICA_PLANNER_ORDERS_H
+#define TN_REPLICA_PLANNER_ORDERS_H
+
+#include "replica/members/planner.h"
+
+struct tn__order_plan {
+    enum {
+        TN_PROPOSE_NOTHING = 0,
+        TN_PROPOSE_ROSTER,
+        TN_PROPOSE_PLACEMENT,
+    } proposes;
+    struct tn__roster roster;
+    struct tn__placement placement;
+    struct tn__obstacle why; /* of a wait or a refusal; some errors have none */
+};
+
+/* All three return TN_OK if the order is carried out, and TN_ERROR_BUSY if the caller has to
+ * propose plan->proposes and repeat it. Any other error is a refusal. Their common one is
+ * TN_ERROR_NO_QUORUM: too few voters are sound, now or after the change. */
+
+/* A node asks to join, or an operator announces it. Errors: those of tn__members_admit() and
+ * tn__members_announce(); TN_ERROR_ONLY_COPY, TN_ERROR_LAST_VOTER (the member of its name is
+ * needed). */
+int tn__plan_admission(const struct tn__seen *seen, const struct tn__newcomer *newcomer,
+                       bool is_announced, struct tn__order_plan *plan);
+
+/* An order about a member of the cluster, but for TN_ORDER_ADD. Errors: TN_ERROR_NOT_FOUND;
+ * TN_ERROR_INVALID (no valid address); TN_ERROR_LAST_VOTER (also: witnesses would be a majority);
+ * TN_ERROR_ONLY_COPY (a group needs the member); TN_ERROR_HELD (a strict order can't be carried out
+ * at once); TN_ERROR_CONFLICT (another version, an old list, a cancelled removal, or nothing can be
+ * cancelled); TN_ERROR_VERSION. */
+int tn__plan_member_order(const struct tn__seen *seen, struct tn__member_change *change,
+                          struct tn__order_plan *plan);
+
+/* An order about a founded group. `has_leader`: a member owns its lease. Errors:
+ * TN_ERROR_NOT_FOUND, TN_ERROR_INVALID (of the names); TN_ERROR_ONLY_COPY (no full voter would
+ * stay); TN_ERROR_LAST_VOTER (witnesses would be a majority); TN_ERROR_HELD (a group that works is
+ * not dissolved); TN_ERROR_CONFLICT (a later change has undone it, or nothing can be cancelled). */
+int tn__plan_group_order(const struct tn__seen *seen, const struct tn__seen_group *group,
+                         bool has_leader, struct tn__members_order *order,
+                         struct tn__order_plan *plan);
+
+#endif

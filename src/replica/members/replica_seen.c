@@ -1,0 +1,318 @@
+/* See replica_seen.h. */
+#include "replica/members/replica_seen.h"
+
+#include <string.h>
+
+#include "lease/lease_voters.h"
+#include "lease/quorum.h"
+#include "log/log_stored.h"
+#include "replica/members/replica_copies.h"
+#include "replica/members/replica_placements.h"
+#include "replica/peers/replica_health.h"
+
+/* How long each voter has before the next one is a coordinator, too. */
+#define TURN_NS (5 * TN_SECOND)
+
+/* A member that has left and is not connected for so long will not come back for its farewell. */
+#define FAREWELL_NS (10 * TN_SECOND)
+
+/* A strict order waits for so long for its turn, instead of being refused. */
+#define SOON_NS (2 * TN_SECOND)
+
+bool tn__replica_coordinates(const struct tn__replica *replica, tn_member_set connected,
+                             tn_member_set voters)
+{
+    const struct tn__replica_members *members = &replica->members;
+    tn_member_set own = tn__member_bit(tn__replica_self(replica));
+    tn_member_set full = voters & ~members->roster.witnesses; /* X9 */
+    uint32_t before = tn__members_in(full & connected & (own - 1));
+    return (full & own) != 0 && replica->now >= members->learned_at + before * TURN_NS;
+}
+
+/* ---- A log ----------------------------------------------------------------------------------- */
+
+struct tn_log_configuration tn__replica_newest_configuration(const struct tn__replica_group *group)
+{
+    struct tn_log_configurations configurations;
+    tn_log_configurations(group->log, &configurations);
+    return configurations.list[configurations.count - 1];
+}
+
+/* A member that leaves had no vote in the configurations before its vote, either. So while one is
+ * about to go, only the version tells. A leader of feature level 1 would not propose it. */
+bool tn__replica_is_followed(const struct tn__replica_group *group,
+                             const struct tn_log_configuration *newest)
+{
+    const struct tn__roster *roster = &group->replica->members.roster;
+    bool needs_version = (roster->leaving & ~roster->voters) != 0 &&
+                         tn__replica_level(group->replica) >= TN_FEATURE_MEMBER_ORDERS;
+    return newest->version >= roster->version ||
+           (group->placement.version != 0 ? tn__placement_governs(&group->placement, roster, newest)
+                                          : !needs_version && tn__members_govern(roster, newest));
+}
+
+static void see_log(const struct tn__replica_group *here, struct tn__seen_group *group)
+{
+    const struct tn__roster *roster = &here->replica->members.roster;
+    const struct tn_log_configuration newest = tn__replica_newest_configuration(here);
+    struct tn__seen_log *log = &group->log;
+    struct tn_log_status status;
+    bool is_placed = group->placement.version != 0;
+    tn_log_status(here->log, here->replica->now, &status);
+    log->is_disputed = here->is_disputed;
+    if (status.voters != 0 && roster->version != 0 &&
+        (status.able != 0 || group->placement.is_followed == 0)) {
+        log->voters = tn__members_meant(roster, newest.voters, newest.version);
+    }
+    if (is_placed && status.able == 0) {
+        return; /* its placement shows how far it is */
+    }
+    log->is_open = true;
+    log->is_in_force = status.voters != 0 && newest.first_slot <= status.committed + 1; /* G5 */
+    log->is_followed = status.voters != 0 && tn__replica_is_followed(here, &newest);
+    /* At level 1, a leaver that is behind may have a configuration from before its vote. */
+    bool may_be_old = tn__replica_level(here->replica) < TN_FEATURE_MEMBER_ORDERS &&
+                      newest.version < roster->version && status.committed < status.stored;
+    log->is_stored = status.stored + 1 >= newest.first_slot && !may_be_old;
+    tn_member_set sound = log->voters & ~tn__unsound(group) & ~roster->witnesses;
+    log->is_known = status.stored + 1 >= newest.first_slot ||
+                    (status.leader == 0 &&
+                     (sound & ~tn__log_committed_by(here->log, newest.first_slot - 1)) == 0);
+    if (status.able != 0) {
+        log->leads = true;
+        log->is_changing = tn__log_is_changing(here->log);
+        log->able = status.able;
+        log->caught_up = tn__log_may_get_vote(here->log) &
+                         (is_placed ? tn__log_holders(here->log) | roster->witnesses : UINT32_MAX);
+    }
+}
+
+/* ---- A group --------------------------------------------------------------------------------- */
+
+static void note_state(struct tn__soundness *soundness, tn_member_set member,
+                       enum tn__group_state state)
+{
+    soundness->closed |= state == TN_GROUP_CLOSED ? member : 0;
+    soundness->behind |= state == TN_GROUP_BEHIND ? member : 0;
+    soundness->damaged |= state == TN_GROUP_DAMAGED ? member : 0;
+    soundness->faulty |= state == TN_GROUP_FAULTY ? member : 0;
+}
+
+/* `key`: of the log. `group` has its placement, and the soundness that is common to all logs. */
+static void see_members(const struct tn__replica *replica, uint32_t key,
+                        struct tn__seen_group *group)
+{
+    const struct tn__placement *placement = &group->placement;
+    const struct tn__replica_group *here = tn__replica_here(replica, key);
+    uint32_t self = tn__replica_self(replica);
+    group->log = (struct tn__seen_log){
+        .voters = placement->voters, .able = TN_ALL_MEMBERS, .caught_up = placement->voters};
+    tn_member_set left = placement->members & replica->health.have_group_reports;
+    for (; left != 0; left &= left - 1) {
+        const struct tn__reported_group reported = tn__group_report_find(
+            tn__replica_group_report(replica, (uint32_t)__builtin_ctz(left)), key);
+        note_state(&group->soundness, tn__first_member(left), reported.state);
+        if (reported.voters != 0 && placement->is_followed == 0) {
+            group->log.voters = reported.voters;
+        }
+    }
+    note_state(&group->soundness, tn__member_bit(self), tn__replica_own_state(here).state);
+    group->soundness.closed &= ~replica->members.roster.witnesses; /* X9: they open on demand */
+    if (here != NULL && here->proposals != NULL && here->peers != 0 &&
+        !tn__replica_is_dormant(here)) {
+        see_log(here, group);
+    }
+}
+
+struct tn__seen_group tn__replica_see_group(const struct tn__replica *replica,
+                                            const struct tn__seen *seen,
+                                            const struct tn__placement *placement)
+{
+    const struct tn__replica_group *here = tn__replica_here(replica, placement->key);
+    struct tn__seen_group group = {.placement = *placement, .soundness = seen->common};
+    see_members(replica, placement->key, &group);
+    group.only_copy = here != NULL ? tn__replica_only_copies(here) : 0;
+    return group;
+}
+
+static void see_groups(const struct tn__replica *replica, struct tn__seen *seen)
+{
+    const struct tn__replica_members *members = &replica->members;
+    const struct tn__placement_value *placed = members->placements;
+    uint32_t rank = 0;
+    while (rank < replica->groups_count || placed != NULL) {
+        const struct tn__replica_group *here =
+            rank < replica->groups_count ? &replica->groups[replica->order[rank]] : NULL;
+        struct tn__placement placement = {0};
+        if (placed != NULL && (here == NULL || placed->placement.key <= here->id)) {
+            placement = tn__placement_resolve(&placed->placement, &members->roster);
+            rank += here != NULL && here->id == placement.key;
+            placed = placed->next;
+        } else {
+            bool is_on_all = here->presence == TN__GROUP_HERE && here->founders == NULL &&
+                             here->id != members->group;
+            placement = is_on_all ? tn__placement_of_all(&members->roster, here->id) : placement;
+            rank++;
+        }
+        if (placement.members != 0) {
+            seen->groups[seen->groups_count++] = tn__replica_see_group(replica, seen, &placement);
+        }
+    }
+}
+
+static bool allocate_groups(const struct tn__replica *replica, struct tn__seen *seen)
+{
+    const struct tn__memory *memory = replica->frames.options.memory;
+    size_t count = replica->groups_count + 1;
+    const struct tn__placement_value *placed = replica->members.placements;
+    for (; placed != NULL; placed = placed->next) {
+        count++;
+    }
+    seen->groups = memory->allocate(memory->context, NULL, 2 * count * sizeof(seen->groups[0]));
+    if (seen->groups == NULL) {
+        return false;
+    }
+    seen->scratch = seen->groups + count;
+    memset(seen->scratch, 0, count * sizeof(seen->scratch[0]));
+    return true;
+}
+
+/* ---- The cluster ----------------------------------------------------------------------------- */
+
+/* Below the level of group reports, a trouble of a member counts in each of its logs. */
+static void see_member(const struct tn__replica *replica, uint32_t place, struct tn__seen *seen)
+{
+    const struct tn__health *health = &replica->health;
+    tn_member_set member = tn__member_bit(place);
+    uint32_t troubles = tn__replica_troubles(replica, place);
+    seen->restarting |= (troubles & TN_TROUBLE_RESTART_WAIT) != 0 ? member : 0;
+    if (seen->level >= TN_FEATURE_HEALTH && (troubles & TN_TROUBLES_UNFIT) != 0) {
+        seen->unfit |= member;
+    }
+    if ((health->have_reported & member) != 0) {
+        seen->reached[place] = tn__roster_members(seen->roster) & ~health->unreached[place];
+    }
+    if (member == seen->own) {
+        seen->common.faulty |= tn__replica_has_faulty_disk(replica) ? member : 0;
+        seen->unconfirmed |= tn__replica_confirmed(replica) < seen->roster->version ? member : 0;
+    } else if ((health->have_group_reports & member) != 0) {
+        const struct tn__span report = tn__replica_group_report(replica, place);
+        seen->common.faulty |= tn__group_report_is_faulty(report) ? member : 0;
+        seen->unconfirmed |= tn__group_report_version(report) < seen->roster->version ? member : 0;
+    } else if (seen->level >= TN_FEATURE_GROUP_REPORTS) {
+        seen->unconfirmed |= member;
+        seen->unfit |= member;
+    } else {
+        uint32_t faults = TN_TROUBLE_DISK_FULL | TN_TROUBLE_DISK_FAULT;
+        seen->common.faulty |= (troubles & faults) != 0 ? member : 0;
+        seen->common.damaged |= (troubles & TN_TROUBLE_DAMAGED) != 0 ? member : 0;
+        seen->unconfirmed |= (troubles & TN_TROUBLE_UNKNOWN) != 0 ? member : 0;
+    }
+}
+
+/* J6 does not depend on which member changes. */
+static void see_leases(const struct tn__replica *replica, struct tn__seen *seen)
+{
+    tn_member_set other = seen->roster->voters | (tn_member_set)1 << TN_MEMBERS_MAX;
+    struct tn_request request = {0};
+    if (replica->lease == NULL || seen->roster->version == 0) {
+        seen->moved = TN_ALL_MEMBERS;
+        return;
+    }
+    seen->moved = tn__lease_voters_moved(replica->lease);
+    seen->may_change_soon =
+        tn__lease_propose_voters(replica->lease, other, replica->now + SOON_NS, &request);
+    seen->may_change = tn__lease_propose_voters(replica->lease, other, replica->now, &request);
+    seen->ceiling = request.ceiling;
+}
+
+static void see_cluster(const struct tn__replica *replica, struct tn__seen *seen)
+{
+    const struct tn__roster *roster = seen->roster;
+    struct tn__seen_group *cluster = &seen->cluster;
+    cluster->placement = tn__placement_of_all(roster, TN_NO_GROUP);
+    cluster->soundness = seen->common;
+    see_members(replica, replica->members.group, cluster);
+    seen->unconfirmed |= cluster->soundness.closed; /* a member opens that log by itself */
+    cluster->soundness.closed = 0;
+    if (roster->witnesses != 0 && seen->closed_group != TN_NO_GROUP) { /* X6: it can't tell */
+        cluster->only_copy = roster->voters & ~roster->witnesses & seen->common.absent;
+    }
+}
+
+void tn__replica_see(const struct tn__replica *replica, struct tn__seen *seen)
+{
+    const struct tn__replica_members *members = &replica->members;
+    const struct tn__roster *roster = &members->roster;
+    *seen = (struct tn__seen){.roster = roster,
+                              .view = tn__replica_view(replica),
+                              .level = tn__replica_level(replica),
+                              .closed_group = tn__replica_closed_group(replica),
+                              .closed_of_all = TN_NO_GROUP,
+                              .is_recent = replica->now < members->learned_at + SOON_NS,
+                              .own = tn__member_bit(tn__replica_self(replica)),
+                              .has_caught_up = true,
+                              .calling = TN_CALLING_UNKNOWN,
+                              .has_never_voted = members->learner_in == roster->voter_version};
+    if (seen->closed_group != TN_NO_GROUP) {
+        seen->closed_of_all = tn__replica_closed_group_of_all(replica);
+    }
+    seen->coordinates = tn__replica_coordinates(replica, seen->view.connected, roster->voters);
+    seen->common.absent = ~seen->view.connected;
+    for (uint32_t i = 0; i < roster->count; i++) {
+        if ((seen->view.connected >> i & 1U) != 0) {
+            see_member(replica, i, seen);
+        } else if (replica->now >= members->seen_at[i] + FAREWELL_NS) {
+            seen->gone |= tn__member_bit(i);
+        }
+    }
+    see_leases(replica, seen);
+    see_cluster(replica, seen);
+    seen->is_current = tn__replica_knows_placements(replica) &&
+                       (roster->version <= 1 || seen->cluster.log.is_open) &&
+                       allocate_groups(replica, seen);
+    if (seen->is_current) {
+        see_groups(replica, seen);
+    }
+}
+
+void tn__replica_free_seen(const struct tn__replica *replica, struct tn__seen *seen)
+{
+    const struct tn__memory *memory = replica->frames.options.memory;
+    if (seen->groups != NULL) {
+        (void)memory->allocate(memory->context, seen->groups, 0);
+    }
+    seen->groups = seen->scratch = NULL;
+}
+
+/* ---- For people ------------------------------------------------------------------------------ */
+
+struct tn__obstacle tn__replica_member_obstacle(const struct tn__seen *seen, uint32_t place)
+{
+    tn_member_set member = tn__plan_changing(seen->roster) & tn__member_bit(place);
+    return member != 0 ? tn__plan_obstacle(seen, &seen->cluster, member) : (struct tn__obstacle){0};
+}
+
+struct tn__obstacle tn__replica_group_obstacle(const struct tn__replica *replica,
+                                               const struct tn__seen *seen,
+                                               const struct tn__placement *placement)
+{
+    const struct tn__seen_group group = tn__replica_see_group(replica, seen, placement);
+    if (placement->version != 0) {
+        return tn__plan_obstacle(seen, &group, TN_ALL_MEMBERS);
+    }
+    const struct tn__obstacle quorum = tn__plan_quorum(seen, &group);
+    tn_member_set changing = seen->roster->leaving | seen->roster->wanted;
+    return quorum.kind != TN_OBSTACLE_NONE || changing == 0
+               ? quorum
+               : tn__plan_obstacle(seen, &seen->cluster, changing);
+}
+
+tn_member_set tn__replica_may_stop(const struct tn__replica *replica)
+{
+    struct tn__seen seen;
+    tn__replica_see(replica, &seen);
+    tn_member_set members = tn__plan_may_stop(&seen);
+    tn__replica_free_seen(replica, &seen);
+    return members;
+}

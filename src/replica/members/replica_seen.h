@@ -1,0 +1,48 @@
+/* What the replica sees of the members, gathered for the planner (planner.h). Nothing is decided
+ * here, and nothing changes. */
+#ifndef TN_REPLICA_REPLICA_SEEN_H
+#define TN_REPLICA_REPLICA_SEEN_H
+
+#include "replica/members/planner.h"
+#include "replica/replica.h"
+
+/* `seen` is valid until the next event, and must be freed. Without memory it is not current. */
+void tn__replica_see(const struct tn__replica *replica, struct tn__seen *seen);
+void tn__replica_free_seen(const struct tn__replica *replica, struct tn__seen *seen);
+
+/* One group, which need not be among seen->groups. `placement` is resolved. */
+struct tn__seen_group tn__replica_see_group(const struct tn__replica *replica,
+                                            const struct tn__seen *seen,
+                                            const struct tn__placement *placement);
+
+/* For people: what the change of a member of the cluster waits for, or that of a group. A group
+ * without a quorum has that obstacle even without a change. TN_OBSTACLE_NONE: it is settled. */
+struct tn__obstacle tn__replica_member_obstacle(const struct tn__seen *seen, uint32_t place);
+struct tn__obstacle tn__replica_group_obstacle(const struct tn__replica *replica,
+                                               const struct tn__seen *seen,
+                                               const struct tn__placement *placement);
+
+/* ---- Shared by replica*.c -------------------------------------------------------------------- */
+
+struct tn_log_configuration tn__replica_newest_configuration(const struct tn__replica_group *group);
+
+/* G2: is `newest` the configuration that the roster, or the group's placement, demands? */
+bool tn__replica_is_followed(const struct tn__replica_group *group,
+                             const struct tn_log_configuration *newest);
+
+/* replica_changes.c: propose the pending changes again, or end them. */
+void tn__replica_step_changes(struct tn__replica *replica, const struct tn__seen *seen);
+
+/* The coordinator is the full voter with the lowest place that this node sees connected. The next
+ * one helps it when the roster has not changed for a while. */
+bool tn__replica_coordinates(const struct tn__replica *replica, tn_member_set connected,
+                             tn_member_set voters);
+
+/* A witness does not know which of its groups the programs have deleted, and needs nothing of a
+ * group without a leader. */
+static inline bool tn__replica_is_dormant(const struct tn__replica_group *group)
+{
+    return group->is_witnessed && !tn__log_hears_leader(group->log, group->replica->now);
+}
+
+#endif

@@ -1,0 +1,247 @@
+/* This node carries out the planner's steps (planner.h), and keeps its own entry in the roster.
+ *
+ *   look_at --> take what the cluster log has executed --> gather what the node sees
+ *           --> the cluster, then each group: propose its step, if this node is the actor
+ *           --> the orders that callers wait for (replica_changes.c)
+ *
+ * A step is proposed without a caller. So this file asks the planner again a little later.
+ *
+ * Invariant: while a plan is not DONE, look_at is not NEVER. */
+#include <string.h>
+
+#include "lease/quorum.h"
+#include "replica/durable/replica_witness.h"
+#include "replica/members/replica_placements.h"
+#include "replica/members/replica_seen.h"
+#include "replica/peers/replica_health.h"
+#include "replica/peers/replica_status.h"
+
+/* A learner is ready when it has kept up for so long (G3). */
+#define KEEPS_UP_NS TN_SECOND
+
+/* The interval while a change waits for an operator. */
+#define SLOW_POLL_NS (500 * TN_MILLISECOND)
+
+/* ---- This node as a learner (G3) ------------------------------------------------------------- */
+
+/* The configuration of a group that names this member comes after its admission. */
+static bool keeps_up_in(const struct tn__replica_group *group)
+{
+    const struct tn__replica *replica = group->replica;
+    uint32_t self = tn__replica_self(replica);
+    struct tn_log_status status;
+    tn_log_status(group->log, replica->now, &status);
+    bool is_named = ((status.learners | status.voters) >> self & 1U) != 0 &&
+                    status.configuration >= replica->members.roster.since[self];
+    bool rests = group->is_witnessed && tn__log_resting(group->log) != 0;
+    return is_named && (rests || status.committed + status.window_slots >= status.ahead);
+}
+
+/* J9: the new majority may also need this node's vote on leases. */
+static bool has_caught_up(const struct tn__replica *replica, const struct tn__seen *seen)
+{
+    bool has = seen->is_current && seen->cluster.log.is_open &&
+               seen->closed_of_all == TN_NO_GROUP && (seen->restarting & seen->own) == 0 &&
+               keeps_up_in(tn__replica_cluster_group(replica));
+    for (uint32_t i = 0; i < seen->groups_count && has; i++) {
+        const struct tn__seen_group *group = &seen->groups[i];
+        has = group->placement.version != 0 || !group->log.is_open ||
+              tn__plan_quorum(seen, group).kind != TN_OBSTACLE_NONE ||
+              keeps_up_in(tn__replica_here(replica, group->placement.key));
+    }
+    return has;
+}
+
+static void see_own_learning(struct tn__replica *replica, struct tn__seen *seen)
+{
+    struct tn__replica_members *members = &replica->members;
+    const struct tn__replica_world *world = &replica->world;
+    seen->has_caught_up = (seen->roster->voters & seen->own) == 0 && has_caught_up(replica, seen);
+    if (!seen->has_caught_up || (seen->roster->ready & seen->own) != 0) {
+        members->kept_up_since = 0;
+    } else if (members->kept_up_since == 0) {
+        members->kept_up_since = replica->now;
+    } else if (replica->now >= members->kept_up_since + KEEPS_UP_NS) {
+        bool asks = seen->level >= TN_FEATURE_MEMBER_ORDERS && world->calling != NULL;
+        seen->calling = asks ? world->calling(world->context) : TN_CALLING_OWN;
+    }
+}
+
+/* ---- This node's addresses ------------------------------------------------------------------- */
+
+/* The next roster, if it lacks this node's peer addresses or its client URL. */
+static bool update_own_entry(const struct tn__replica *replica, struct tn__roster *next)
+{
+    const struct tn__replica_members *members = &replica->members;
+    const struct tn__roster *roster = &members->roster;
+    uint32_t self = tn__replica_self(replica);
+    char own[TN_ADDRESS_BYTES_MAX + 1];
+    memcpy(own, members->address, sizeof(own));
+    if (tn__replica_level(replica) < TN_FEATURE_ADDRESS_LISTS) {
+        own[strcspn(own, ",")] = '\0';
+    }
+    if (own[0] != '\0' && (roster->pinned >> self & 1U) == 0 &&
+        strcmp(own, roster->addresses[self]) != 0) {
+        tn__members_move(roster, self, own, next);
+        return true;
+    }
+    return members->client_url != NULL && !tn__replica_is_alone(replica) &&
+           tn__replica_level(replica) >= TN_FEATURE_MEMBER_ORDERS &&
+           tn__members_publish(roster, self, members->client_url, next);
+}
+
+/* ---- Steps ----------------------------------------------------------------------------------- */
+
+static void propose_configuration(struct tn__replica_group *group, tn_member_set voters,
+                                  tn_member_set learners, uint32_t version)
+{
+    tn__replica_propose_value(group, &(struct tn_log_value){.kind = TN_LOG_VALUE_CONFIGURATION,
+                                                            .voters = voters,
+                                                            .learners = learners,
+                                                            .version = version});
+}
+
+/* Only a leader knows who votes, and reports how far the others are. A free group gets one by a
+ * proposal without effect. A proposal that waits already does as well. */
+static void elect_leader(struct tn__replica_group *group, const struct tn__seen *seen)
+{
+    const struct tn__replica *replica = group->replica;
+    const struct tn_log_configuration newest = tn__replica_newest_configuration(group);
+    tn_member_set voters = group->placement.version != 0 ? newest.voters : seen->roster->voters;
+    struct tn_log_status status;
+    tn_log_status(group->log, replica->now, &status);
+    if (status.mode == TN_LOG_MODE_FREE && status.leader == 0 && status.waiting == 0 &&
+        status.voters != 0 && newest.first_slot <= status.committed + 1 &&
+        tn__replica_coordinates(replica, seen->view.connected, voters)) {
+        propose_configuration(group, newest.voters, newest.learners, newest.version);
+    }
+}
+
+/* Does the cluster need the leaders of the logs on all members? A held learner does, too. */
+static bool needs_leaders(const struct tn__seen *seen)
+{
+    return !seen->is_current || (tn__plan_changing(seen->roster) | seen->roster->held) != 0;
+}
+
+/* `here`: the log of `group`, or NULL. A proposal that fails is repeated at the next poll. */
+static struct tn__step take_step(struct tn__replica *replica, const struct tn__seen *seen,
+                                 const struct tn__seen_group *group, struct tn__replica_group *here)
+{
+    const struct tn__placement *placement = &group->placement;
+    const struct tn__step step = tn__plan_next(seen, group, TN_ALL_MEMBERS);
+    if (step.kind == TN_STEP_CONFIGURE) {
+        propose_configuration(here, placement->voters, placement->members & ~placement->voters,
+                              seen->roster->version);
+    } else if (step.kind > TN_STEP_WAIT && group == &seen->cluster) {
+        struct tn__roster next = *seen->roster;
+        tn__plan_apply_to_roster(seen, step, &next);
+        (void)tn__replica_propose_members(replica, &next);
+    } else if (step.kind > TN_STEP_WAIT) {
+        const struct tn__placement_value value = {.placement =
+                                                      tn__plan_apply_to_placement(group, step)};
+        (void)tn__replica_propose_placement(replica, &value);
+    }
+    bool needs_leader = placement->version != 0 ? step.kind == TN_STEP_WAIT
+                                                : needs_leaders(seen) || !group->log.is_followed;
+    if (needs_leader && here != NULL && here->proposals != NULL && here->peers != 0 &&
+        step.why.kind != TN_OBSTACLE_NO_QUORUM) {
+        elect_leader(here, seen);
+    }
+    if (step.kind != TN_STEP_DONE) {
+        bool is_slow = tn__obstacle_needs_operator(step.why.kind);
+        tn__replica_look_at_members(replica,
+                                    replica->now + (is_slow ? SLOW_POLL_NS : TN_MEMBERS_LOOK_NS));
+    }
+    return step;
+}
+
+static void take_steps(struct tn__replica *replica, const struct tn__seen *seen)
+{
+    bool has_news = false;
+    (void)take_step(replica, seen, &seen->cluster, tn__replica_cluster_group(replica));
+    for (uint32_t i = 0; i < seen->groups_count; i++) {
+        const struct tn__seen_group *group = &seen->groups[i];
+        struct tn__replica_group *here = tn__replica_here(replica, group->placement.key);
+        const struct tn__step step = take_step(replica, seen, group, here);
+        bool is_unsettled = group->placement.version != 0 ? step.kind != TN_STEP_DONE
+                                                          : step.why.kind == TN_OBSTACLE_NO_QUORUM;
+        if (here != NULL && here->is_unsettled != is_unsettled) {
+            here->is_unsettled = is_unsettled;
+            has_news = true;
+        }
+    }
+    if (has_news && replica->world.placed != NULL) {
+        replica->world.placed(replica->world.context);
+    }
+}
+
+/* ---- The poll -------------------------------------------------------------------------------- */
+
+/* G7 */
+static void compare_settings(struct tn__replica *replica, tn_member_set connected)
+{
+    for (uint32_t i = 0; i < replica->groups_count; i++) {
+        struct tn__replica_group *group = &replica->groups[replica->order[i]];
+        if (group->presence != TN__GROUP_HERE || group->proposals == NULL ||
+            (!tn__replica_knows_placements(replica) && group->id != replica->members.group)) {
+            continue;
+        }
+        if (group->peers != 0 && group->founders == NULL) {
+            tn_member_set voters = group->placement.version != 0
+                                       ? tn__replica_newest_configuration(group).voters
+                                       : replica->members.roster.voters;
+            group->is_disputed = !tn__replica_follow_settings(
+                group, tn__replica_coordinates(replica, connected, voters));
+        }
+        tn__replica_look(replica, group, replica->now); /* a new voter may lead */
+    }
+}
+
+void tn__replica_compare_members(struct tn__replica_group *group)
+{
+    const struct tn__replica_members *members = &group->replica->members;
+    if (members->roster.version == 0 ||
+        members->look_at <= group->replica->now + TN_MEMBERS_LOOK_NS) {
+        return; /* the members are fixed, or the next poll is near */
+    }
+    const struct tn_log_configuration newest = tn__replica_newest_configuration(group);
+    const struct tn__settings *own = &group->comparison.own;
+    if (!tn__replica_is_followed(group, &newest) || newest.window_slots != own->window_slots ||
+        newest.mode != own->mode) {
+        tn__replica_look_at_members(group->replica, group->replica->now);
+    }
+}
+
+void tn__replica_do_members(struct tn__replica *replica)
+{
+    struct tn__replica_members *members = &replica->members;
+    struct tn__roster next;
+    struct tn__seen seen;
+    tn__replica_take_members(replica);
+    if (members->is_gone) {
+        return;
+    }
+    if (replica->groups_count > 0) {
+        tn__replica_want_cluster_log(replica);
+    }
+    tn_member_set connected = tn__replica_view(replica).connected;
+    tn__replica_apply_placements(replica);
+    tn__replica_do_levels(replica,
+                          tn__replica_coordinates(replica, connected, members->roster.voters));
+    bool are_founded = tn__replica_found_groups(replica);
+    tn__replica_want_group(replica, tn__replica_closed_group(replica));
+    compare_settings(replica, connected);
+    tn__replica_report_news(replica);
+    if (update_own_entry(replica, &next)) {
+        (void)tn__replica_propose_members(replica, &next); /* it plans the next poll */
+    }
+    tn__replica_see(replica, &seen);
+    see_own_learning(replica, &seen);
+    take_steps(replica, &seen);
+    bool tidies = tn__replica_tidy_placements(replica);
+    tn__replica_step_changes(replica, &seen);
+    if (!are_founded || tidies || members->roster.held != 0) {
+        tn__replica_look_at_members(replica, replica->now + TN_MEMBERS_LOOK_NS);
+    }
+    tn__replica_free_seen(replica, &seen);
+}

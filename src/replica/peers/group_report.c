@@ -1,0 +1,86 @@
+/* See group_report.h. */
+#include "replica/peers/group_report.h"
+
+#include "base/assert.h"
+#include "base/bytes.h"
+
+#define FLAG_FAULTY 1U
+
+size_t tn__group_report_begin(uint8_t *bytes, uint32_t version, bool is_faulty)
+{
+    tn__put_u64(bytes, TN_GROUP_REPORT_KIND);
+    tn__put_u32(bytes + 8, version);
+    tn__put_u32(bytes + 12, is_faulty ? FLAG_FAULTY : 0);
+    return TN_GROUP_REPORT_HEAD_BYTES;
+}
+
+size_t tn__group_report_add(uint8_t *bytes, size_t length, uint32_t key,
+                            struct tn__reported_group group)
+{
+    _Static_assert(TN_MEMBERS_MAX <= 16, "two bytes of voters");
+    if (length > TN_GROUP_REPORT_HEAD_BYTES) {
+        uint8_t *last = bytes + length - TN_GROUP_REPORT_RANGE_BYTES;
+        uint16_t count = tn__get_u16(last + 4);
+        if (tn__get_u32(last) + count == key && tn__get_u16(last + 6) == group.state &&
+            tn__get_u16(last + 8) == group.voters) {
+            tn__put_u16(last + 4, (uint16_t)(count + 1));
+            return length;
+        }
+    }
+    tn_assert(length + TN_GROUP_REPORT_RANGE_BYTES <= TN_GROUP_REPORT_BYTES_MAX);
+    tn__put_u32(bytes + length, key);
+    tn__put_u16(bytes + length + 4, 1);
+    tn__put_u16(bytes + length + 6, (uint16_t)group.state);
+    tn__put_u16(bytes + length + 8, (uint16_t)group.voters);
+    return length + TN_GROUP_REPORT_RANGE_BYTES;
+}
+
+bool tn__is_group_report(struct tn__span note)
+{
+    return note.count >= sizeof(uint64_t) && tn__get_u64(note.at) == TN_GROUP_REPORT_KIND;
+}
+
+bool tn__group_report_valid(struct tn__span note)
+{
+    if (note.count < TN_GROUP_REPORT_HEAD_BYTES || note.count > TN_GROUP_REPORT_BYTES_MAX ||
+        (note.count - TN_GROUP_REPORT_HEAD_BYTES) % TN_GROUP_REPORT_RANGE_BYTES != 0) {
+        return false;
+    }
+    for (size_t at = TN_GROUP_REPORT_HEAD_BYTES; at < note.count;
+         at += TN_GROUP_REPORT_RANGE_BYTES) {
+        if (tn__get_u16(note.at + at + 6) > TN_GROUP_FAULTY ||
+            tn__get_u16(note.at + at + 8) >> TN_MEMBERS_MAX != 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+uint32_t tn__group_report_version(struct tn__span report)
+{
+    return tn__get_u32(report.at + 8);
+}
+
+bool tn__group_report_is_faulty(struct tn__span report)
+{
+    return (tn__get_u32(report.at + 12) & FLAG_FAULTY) != 0;
+}
+
+struct tn__reported_group tn__group_report_find(struct tn__span report, uint32_t key)
+{
+    size_t low = 0;
+    size_t high = (report.count - TN_GROUP_REPORT_HEAD_BYTES) / TN_GROUP_REPORT_RANGE_BYTES;
+    while (low < high) {
+        size_t middle = (low + high) / 2;
+        const uint8_t *range =
+            report.at + TN_GROUP_REPORT_HEAD_BYTES + middle * TN_GROUP_REPORT_RANGE_BYTES;
+        if (key < tn__get_u32(range)) {
+            high = middle;
+        } else if (key - tn__get_u32(range) >= tn__get_u16(range + 4)) {
+            low = middle + 1;
+        } else {
+            return (struct tn__reported_group){tn__get_u16(range + 6), tn__get_u16(range + 8)};
+        }
+    }
+    return (struct tn__reported_group){.state = TN_GROUP_CLOSED};
+}

@@ -1,0 +1,53 @@
+/* A member's report on its logs, for the planner (replica/members/planner.h). From
+ * TN_FEATURE_GROUP_REPORTS on, it follows each health report (health.h), and is valid as long.
+ *
+ *   offset  bytes  field (little-endian)
+ *        0      8  TN_GROUP_REPORT_KIND
+ *        8      4  a roster version: the sender's disk has answered since it learned that one
+ *       12      4  flags: 1 = its disk is full, has failed, or hangs
+ *       16  10 * n ranges of groups, by rising key:
+ *                    the first key 4, the number of keys 2, enum tn__group_state 2, voters 2
+ *
+ * A group that is in no range is closed at the sender. `voters` are those of the group's log, if
+ * they differ from the decided ones, and else 0. Pure. */
+#ifndef TN_REPLICA_GROUP_REPORT_H
+#define TN_REPLICA_GROUP_REPORT_H
+
+#include <tenure/limits.h>
+#include <tenure/types.h>
+
+#include "base/span.h"
+
+#define TN_GROUP_REPORT_KIND 513U
+#define TN_GROUP_REPORT_HEAD_BYTES 16U
+#define TN_GROUP_REPORT_RANGE_BYTES 10U
+#define TN_GROUP_REPORT_BYTES_MAX                                                                  \
+    (TN_GROUP_REPORT_HEAD_BYTES + TN_GROUP_REPORT_RANGE_BYTES * (TN_GROUPS_MAX + 2U))
+
+enum tn__group_state {
+    TN_GROUP_CLOSED = 0,
+    TN_GROUP_SOUND,
+    TN_GROUP_BEHIND,  /* it waits for a checkpoint */
+    TN_GROUP_DAMAGED, /* the other voters repair its log (W3) */
+    TN_GROUP_FAULTY,  /* its log has stopped, or has lost a promise (V4) */
+};
+
+struct tn__reported_group {
+    enum tn__group_state state;
+    tn_member_set voters;
+};
+
+/* Both return the length of the report. Keys must be added in rising order. */
+size_t tn__group_report_begin(uint8_t *bytes, uint32_t version, bool is_faulty);
+size_t tn__group_report_add(uint8_t *bytes, size_t length, uint32_t key,
+                            struct tn__reported_group group);
+
+bool tn__is_group_report(struct tn__span note);
+bool tn__group_report_valid(struct tn__span note);
+
+/* These take a valid report. */
+uint32_t tn__group_report_version(struct tn__span report);
+bool tn__group_report_is_faulty(struct tn__span report);
+struct tn__reported_group tn__group_report_find(struct tn__span report, uint32_t key);
+
+#endif

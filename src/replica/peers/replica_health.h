@@ -1,0 +1,32 @@
+/* This member's report on its logs (group_report.h), and those of the others. For replica*.c. */
+#ifndef TN_REPLICA_REPLICA_HEALTH_H
+#define TN_REPLICA_REPLICA_HEALTH_H
+
+#include "replica/peers/group_report.h"
+#include "replica/replica.h"
+
+/* What this member reports of a group; NULL is a closed one. */
+struct tn__reported_group tn__replica_own_state(const struct tn__replica_group *group);
+
+/* Is this member's disk full, or has it failed, or does it hang? */
+bool tn__replica_has_faulty_disk(const struct tn__replica *replica);
+
+/* The newest roster version since which this member's disk has answered. Each roster is a write of
+ * the cluster log, so a disk that hangs shows here before a step relies on it. */
+uint32_t tn__replica_confirmed(const struct tn__replica *replica);
+
+/* Send the reports now, if they differ from the last ones. */
+void tn__replica_report_news(struct tn__replica *replica);
+
+/* A health report or a group report has come from this member. False: it is malformed. */
+bool tn__replica_take_report(struct tn__replica *replica, uint32_t member, struct tn__span note);
+
+/* Of a member in health.have_group_reports. */
+static inline struct tn__span tn__replica_group_report(const struct tn__replica *replica,
+                                                       uint32_t member)
+{
+    const struct tn__buffer *report = &replica->health.group_reports[member];
+    return (struct tn__span){report->bytes, report->length};
+}
+
+#endif

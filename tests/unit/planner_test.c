@@ -1,0 +1,494 @@
+/* The planner, as tables of before and after. tests/explore/holdings_test.c searches the interplay.
+ *
+ * A cluster or a group is written as its members. A member is a letter; "C" is a further member of
+ * the name "c". It is a sound full voter, unless marks follow:
+ *
+ *   w witness   f follower   l learner   r ready learner   h held   + wanted   - leaving
+ *   ! absent    # disk       % damaged   / closed          ? unconfirmed       ~ restart wait
+ *   < has not caught up      = has the only copy
+ *
+ * A group begins with marks of its own and a colon: * on all members, u placement not followed yet,
+ * s not stored, c a configuration is undecided. ^ marks a member whose vote differs in its log. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include <tenure/error.h>
+
+#include "replica/members/obstacle_text.h"
+#include "replica/members/planner_dry_run.h"
+
+#define GROUP 7U
+#define COUNT(rows) (sizeof(rows) / sizeof((rows)[0]))
+
+struct row {
+    const char *cluster;
+    const char *group; /* NULL: none */
+    const char *order; /* of the test */
+    const char *expected;
+};
+
+static struct {
+    struct tn__roster roster;
+    struct tn__seen seen;
+    struct tn__seen_group groups[3];
+    char letters[TN_MEMBERS_MAX + 1];
+} scene;
+
+static tn_member_set member_of(char letter)
+{
+    const char *at = strchr(scene.letters, letter);
+    assert_non_null(at);
+    return 1U << (at - scene.letters);
+}
+
+/* The members of `text` that have one of these marks; "" gives all. */
+static tn_member_set marked(const char *text, const char *marks)
+{
+    tn_member_set members = 0;
+    for (; *text != '\0'; text += strcspn(text, " "), text += strspn(text, " ")) {
+        bool has = marks[0] == '\0' || strcspn(text + 1, marks) < strcspn(text + 1, " ");
+        members |= has ? member_of(*text) : 0;
+    }
+    return members;
+}
+
+static void read_group(const char *text)
+{
+    struct tn__seen_group *group = &scene.groups[0];
+    const char *members = strchr(text, ':') + 2;
+    bool is_on_all = text[0] == '*';
+#define HAS(mark) (strcspn(text, mark) < strcspn(text, ":"))
+    *group = scene.seen.cluster;
+    group->placement.key = GROUP;
+    if (!is_on_all) {
+        group->placement = (struct tn__placement){GROUP,
+                                                  1,
+                                                  marked(members, ""),
+                                                  marked(members, "") & ~marked(members, "l"),
+                                                  marked(members, "-"),
+                                                  !HAS("u")};
+        group->placement = tn__placement_resolve(&group->placement, &scene.roster);
+    }
+    group->soundness.damaged = marked(members, "%");
+    group->soundness.closed = marked(members, "/");
+    group->only_copy = marked(members, "=");
+    group->log.voters = group->placement.voters ^ marked(members, "^");
+    group->log.is_followed = marked(members, "^") == 0;
+    group->log.caught_up = ~marked(members, "<");
+    group->log.is_stored = group->log.is_known = !HAS("s");
+    group->log.is_changing = HAS("c");
+    scene.seen.groups_count = 1;
+}
+
+/* This node is the actor of each step. */
+static struct tn__seen *see(const struct row *row)
+{
+    const char *text = row->cluster;
+    struct tn__roster *roster = &scene.roster;
+    memset(&scene, 0, sizeof(scene));
+    for (const char *at = text; *at != '\0'; at += strcspn(at, " "), at += strspn(at, " ")) {
+        scene.letters[roster->count] = *at;
+        roster->names[roster->count][0] = roster->addresses[roster->count][0] = (char)(*at | 0x20);
+        roster->since[roster->count] = 1;
+        roster->ids[roster->count] = ++roster->last_id;
+        roster->count++;
+    }
+    roster->version = roster->voter_version = roster->founded = roster->founders = 1;
+    roster->voters = marked(text, "") & ~marked(text, "flrh");
+    roster->witnesses = marked(text, "w");
+    roster->followers = marked(text, "f");
+    roster->ready = marked(text, "rh");
+    roster->held = marked(text, "h");
+    roster->wanted = marked(text, "+");
+    roster->leaving = marked(text, "-");
+    assert_true(tn__roster_valid(roster));
+    const struct tn__members_view view = {.connected = ~marked(text, "!"),
+                                          .places = TN_MEMBERS_MAX};
+    scene.seen = tn__plan_ideal_view(roster, view);
+    scene.seen.cluster.soundness.faulty = marked(text, "#");
+    scene.seen.unconfirmed = marked(text, "?");
+    scene.seen.restarting = scene.seen.unfit = marked(text, "~");
+    scene.seen.calling = marked(text, "<") != 0 ? TN_CALLING_UNKNOWN : TN_CALLING_OWN;
+    scene.seen.gone = 0;
+    scene.seen.groups = scene.groups;
+    scene.seen.scratch = scene.groups + 1;
+    if (row->group != NULL) {
+        read_group(row->group);
+    }
+    return &scene.seen;
+}
+
+static void add_members(struct tn__text *text, tn_member_set members)
+{
+    for (; members != 0; members &= members - 1) {
+        tn__text_add(text, " %c", scene.letters[__builtin_ctz(members)]);
+    }
+}
+
+static void add_obstacle(struct tn__text *text, struct tn__obstacle why)
+{
+    if (why.kind != TN_OBSTACLE_NONE) {
+        tn__text_add(text, " %s%s", tn__obstacle_name(why.kind), why.group == GROUP ? " 7" : "");
+        add_members(text, why.member != 0 ? 1U << (why.member - 1) : 0);
+    }
+}
+
+static void check_rows(const struct row *rows, size_t count,
+                       void (*tell)(struct tn__seen *, const char *, struct tn__text *))
+{
+    uint32_t wrong = 0;
+    for (const struct row *row = rows; row < rows + count; row++) {
+        char bytes[100];
+        struct tn__text text;
+        tn__text_init(&text, bytes, sizeof(bytes));
+        tell(see(row), row->order, &text);
+        if (strcmp(bytes, row->expected) != 0) {
+            print_error("{%s} {%s} %s: \"%s\", not \"%s\"\n", row->cluster,
+                        row->group != NULL ? row->group : "", row->order, bytes, row->expected);
+            wrong++;
+        }
+    }
+    assert_int_equal(wrong, 0);
+}
+
+/* ---- Steps. The order is "cluster", "group", or a member of the cluster. ---------------------- */
+
+static void tell_step(struct tn__seen *seen, const char *subject, struct tn__text *text)
+{
+    static const char *const kinds[] = {"done", "wait",      "ready", "fall behind", "give",
+                                        "take", "configure", "undo",  "confirm",     "release"};
+    const struct tn__step step =
+        tn__plan_next(seen, strcmp(subject, "group") == 0 ? seen->groups : &seen->cluster,
+                      subject[1] == '\0' ? member_of(subject[0]) : TN_ALL_MEMBERS);
+    tn__text_add(text, "%s", kinds[step.kind]);
+    add_members(text, step.member);
+    add_obstacle(text, step.why);
+}
+
+static void Z1_no_step_of_the_cluster_takes_a_quorum_away(void **state)
+{
+    (void)state;
+    static const struct row rows[] = {
+        {"a b c", NULL, "cluster", "done"},
+        {"a b c dl", NULL, "cluster", "ready d"},
+        {"a b c dl<", NULL, "cluster", "wait catching_up d"},
+        {"a b c- dr", NULL, "cluster", "give d"},
+        {"a b c-! dr", NULL, "cluster", "take c"},
+        {"a b c-# dr", NULL, "cluster", "take c"},
+        {"a b c-! dr", NULL, "d", "wait under_way"},
+        {"a b c! dr", NULL, "cluster", "wait not_connected c"},
+        {"a b c d! er", NULL, "cluster", "give e"},
+        {"a b c dr#", NULL, "cluster", "wait disk d"},
+        {"a b- c#", NULL, "cluster", "wait disk c"},
+        {"a b- c?", NULL, "cluster", "wait unconfirmed c"},
+        {"a b- c~", NULL, "cluster", "wait restart_wait c"},
+        {"a~ b-~ c~", NULL, "cluster", "take b"},
+        {"a b! c! dr", NULL, "cluster", "wait no_quorum b"},
+        {"a b- c", "*: c%", "cluster", "wait repairing 7 c"},
+        {"a b- c", "*: c/", "cluster", "wait closed 7 c"},
+        {"a b c dr", "*: d/", "cluster", "give d"},
+        {"a b c dr", "*: d%", "cluster", "wait repairing 7 d"},
+        {"a b c- d", "*: d^", "cluster", "wait under_way 7"},
+        {"a b c-! d", "*: d^/", "cluster", "take c"},
+        {"a br", NULL, "cluster", "wait third_member b"},
+        {"a br cr", NULL, "cluster", "give b"},
+        {"a br cr!", NULL, "cluster", "wait not_connected c"},
+        {"a br+", NULL, "cluster", "give b"},
+        {"a bh cr", NULL, "cluster", "wait third_member c"},
+        {"a- br", NULL, "cluster", "give b"},
+        {"a b c dwr er", NULL, "cluster", "give e"},
+        {"a b cw dwr", NULL, "cluster", "give d"},
+        {"a b! cw dwr", NULL, "cluster", "wait not_connected b"},
+        {"a b- cw dwr", NULL, "d", "wait witness_majority d"},
+        {"a-! b cw dw Ar", NULL, "cluster", "give A"},
+        {"a-! b cw dw Al<", NULL, "a", "wait catching_up A"},
+    };
+    check_rows(rows, COUNT(rows), tell_step);
+}
+
+static void Z2_a_replacement_keeps_the_copies(void **state)
+{
+    (void)state;
+    static const struct row rows[] = {
+        {"a b c d", ": a- b c dl<", "group", "wait catching_up 7 d"},
+        {"a b c d", ": a- b c dl", "group", "give d"},
+        {"a b c d!", ": a- b c dl", "group", "wait not_connected 7 d"},
+        {"a b c d", ": a- b c dl/", "group", "wait closed 7 d"},
+        {"a! b c d", ": a- b c dl", "group", "take a"},
+        {"a# b c d", ": a- b c dl", "group", "take a"},
+        {"a b c d!", ": al- b c dl", "group", "wait not_connected 7 d"},
+        {"a b c! d", ": a- b c dl", "group", "wait not_connected 7 c"},
+        {"a b cw dw!", ": a b c- dl", "group", "take c"},
+        {"a br", ": a- bl", "group", "wait third_member b"},
+        {"a br", ": a bl", "group", "done"},
+        {"a b c", ": a- b<", "group", "wait catching_up 7 b"},
+        {"a bl- c d!", ": a- b- dl", "group", "wait not_connected 7 d"},
+        {"a b c- Cl<", NULL, "c", "wait catching_up C"},
+        {"a b c- dl<", NULL, "cluster", "take c"},
+    };
+    check_rows(rows, COUNT(rows), tell_step);
+}
+
+static void a_change_ends_when_the_voters_have_stored_it(void **state)
+{
+    (void)state;
+    static const struct row rows[] = {
+        {"a b c", "us: al- b c", "group", "wait under_way 7"},
+        {"a b c", "u: al- b c", "group", "release a"},
+        {"a b c", "us: b c", "group", "wait under_way 7"},
+        {"a b c", "u: b c", "group", "confirm"},
+        {"a! b cw", "us: a b c", "group", "wait not_connected 7 a"},
+        {"a b c", "u: a b c^", "group", "configure"},
+        {"a b c", "uc: a b c^", "group", "wait under_way 7"},
+        {"a b c!", "u: a b c^", "group", "undo"},
+        {"a b cl-", "*s: ", "cluster", "wait under_way 7"},
+        {"a b cl-", "*: ", "cluster", "release c"},
+        {"a b cl-", ": a b cl", "cluster", "wait under_way 7"},
+        {"a! b cw dl-", "*s: ", "cluster", "wait not_connected a"},
+        {"a b cl-! Cl<", "*s: ", "c", "release c"},
+        {"a b+", "*s: ", "cluster", "wait under_way 7"},
+        {"a b+", "*: ", "cluster", "confirm b"},
+    };
+    check_rows(rows, COUNT(rows), tell_step);
+}
+
+static void Z4_a_lost_group_holds_up_nothing_outside_itself(void **state)
+{
+    (void)state;
+    static const struct row rows[] = {
+        {"a b c", ": b c%", "group", "wait no_quorum 7 c"},
+        {"a b c dr", ": b c%", "cluster", "give d"},
+        {"a b c dr", "*: b% c%", "cluster", "give d"},
+        {"a b c-! Cr", ": b c", "cluster", "take c"},
+        {"a b cl-! C", ": b c", "cluster", "wait no_quorum 7 c"},
+        {"a b c-!", ": b c", "cluster", "wait no_quorum 7 c"},
+        {"a b c-!", ": a b c", "cluster", "take c"},
+        {"a b- c dw e!", ": a b- d el", "cluster", "wait not_connected 7 e"},
+        {"a b c dw-", ": a b d", "cluster", "take d"},
+    };
+    check_rows(rows, COUNT(rows), tell_step);
+}
+
+/* ---- Orders ---------------------------------------------------------------------------------- */
+
+/* "remove c", "strict c" (etcd's removal), "promote c", "cancel c", "join c", "witness c";
+ * "group +d -a", "group cancel", "group dissolve". */
+static int give_order(struct tn__seen *seen, const char *order, struct tn__order_plan *plan)
+{
+    const char name[] = {order[strlen(order) - 1], '\0'};
+    if (order[0] == 'j' || order[0] == 'w') {
+        const struct tn__newcomer newcomer = {.name = name,
+                                              .address = name,
+                                              .disk_id = (uint8_t[16]){1},
+                                              .is_witness = order[0] == 'w'};
+        return tn__plan_admission(seen, &newcomer, false, plan);
+    }
+    if (order[0] == 'g') {
+        const char added[] = {strchr(order, '+') != NULL ? strchr(order, '+')[1] : '\0', '\0'};
+        struct tn__members_order of_group = {.kind = order[6] == 'c'   ? TN_ORDER_CANCEL_GROUP
+                                                     : order[6] == 'd' ? TN_ORDER_DISSOLVE_GROUP
+                                                                       : TN_ORDER_CHANGE_GROUP,
+                                             .added = added,
+                                             .removed = strchr(order, '-') != NULL ? name : NULL};
+        return tn__plan_group_order(seen, seen->groups, true, &of_group, plan);
+    }
+    struct tn__member_change change = {
+        .order = {.kind = order[0] == 'c'   ? TN_ORDER_CANCEL
+                          : order[0] == 'p' ? TN_ORDER_PROMOTE
+                                            : TN_ORDER_REMOVE,
+                  .member = (tn_node_id)(__builtin_ctz(member_of(name[0])) + 1)},
+        .is_strict = order[0] == 's' || order[0] == 'p'};
+    return tn__plan_member_order(seen, &change, plan);
+}
+
+/* An accepted order is shown by who leaves then. */
+static void tell_order(struct tn__seen *seen, const char *order, struct tn__text *text)
+{
+    static struct tn__order_plan plan;
+    int result = give_order(seen, order, &plan);
+    if (plan.proposes == TN_PROPOSE_NOTHING) {
+        tn__text_add(text, "%s",
+                     result == TN_OK ? "OK" : tn_err_name(result) + strlen("TN_ERROR_"));
+        add_obstacle(text, plan.why);
+        return;
+    }
+    assert_int_equal(result, TN_ERROR_BUSY);
+    tn__text_add(text, "leaving:");
+    add_members(text,
+                plan.proposes == TN_PROPOSE_ROSTER ? plan.roster.leaving : plan.placement.leaving);
+}
+
+static void Z3_an_order_is_accepted_only_if_it_would_end(void **state)
+{
+    (void)state;
+    static const struct row rows[] = {
+        {"a", NULL, "remove a", "LAST_VOTER last_voter a"},
+        {"a br", NULL, "remove a", "LAST_VOTER last_voter a"},
+        {"a b c!", NULL, "remove b", "NO_QUORUM not_connected c"},
+        {"a b c#", NULL, "remove b", "NO_QUORUM disk c"},
+        {"a b c~?", NULL, "remove b", "leaving: b"},
+        {"a b c#", NULL, "remove c", "leaving: c"},
+        {"a b c-!", NULL, "remove b", "leaving: b c"},
+        {"a b c-", NULL, "remove c", "BUSY under_way"},
+        {"a b! c! dl", NULL, "remove d", "NO_QUORUM no_quorum b"},
+        {"a b c!", NULL, "join d", "leaving:"},
+        {"a b cw dw", NULL, "remove a", "LAST_VOTER witness_majority a"},
+        {"a b cw dw", NULL, "remove c", "leaving: c"},
+        {"a b cw dw", NULL, "witness e", "LAST_VOTER"},
+        {"a-! b cw dw Al", NULL, "remove A", "LAST_VOTER witness_majority a"},
+        {"a b c", ": a", "remove a", "ONLY_COPY last_voter 7 a"},
+        {"a b c!", ": a- cl", "remove c", "ONLY_COPY last_voter 7 a"},
+        {"a b c!", ": b c", "remove c", "NO_QUORUM no_quorum 7 c"},
+        {"a b c!", ": b c", "join c", "leaving: c"},
+        {"a b c!", ": c", "join c", "ONLY_COPY only_copy 7 c"},
+        {"a b c-!", ": c al", "join c", "ONLY_COPY only_copy 7 c"},
+        {"a! b cw", "*: a=", "remove a", "ONLY_COPY only_copy 7 a"},
+        {"a b c! d e", ": a b c", "remove b", "NO_QUORUM not_connected 7 c"},
+        {"a b c dw ew", ": a b d e", "remove a", "ONLY_COPY witness_majority 7 a"},
+        {"a b c dw", ": a d", "group -a", "ONLY_COPY last_voter 7 a"},
+        {"a b c dw", ": a d", "group +b -a", "leaving: a"},
+        {"a b cw dw", ": a b c d", "group -a", "LAST_VOTER witness_majority 7 a"},
+        {"a b cw dw", ": a c", "group +d", "LAST_VOTER witness_majority 7 d"},
+        {"a b c! d", ": a b c", "group -a", "NO_QUORUM not_connected 7 c"},
+        {"a b c! d", ": a b c", "group +d -a", "leaving: a"},
+        {"a b c", "*: ", "group -a", "leaving: a"},
+        {"a bl", ": a", "group +b -a", "leaving: a"},
+        {"a b c", ": a b", "group +b -c", "OK"},
+        {"a b c", "u: a b", "group +b -c", "BUSY under_way 7"},
+        {"a b c", ": b c", "group dissolve", "HELD has_leader 7"},
+        {"a b c!", ": b c", "group dissolve", "leaving:"},
+    };
+    check_rows(rows, COUNT(rows), tell_order);
+}
+
+static void G6_a_strict_order_is_accepted_only_if_it_is_the_next_change(void **state)
+{
+    (void)state;
+    static const struct row rows[] = {
+        {"a b c", NULL, "strict b", "leaving: b"},
+        {"a b c dr", NULL, "strict b", "HELD under_way"},
+        {"a b c dr", NULL, "strict d", "leaving: d"},
+        {"a b c d", "*: d^", "strict b", "HELD under_way 7"},
+        {"a b c dw", ": a b d", "strict b", "leaving: b"},
+        {"a bh", NULL, "promote b", "leaving:"},
+        {"a bl", NULL, "promote b", "HELD catching_up b"},
+        {"a b c! dh", NULL, "promote d", "HELD not_connected c"},
+        {"a b+", NULL, "promote b", "BUSY under_way"},
+        {"a b", "*: b^", "promote b", "BUSY under_way 7"},
+        {"a b", "*: ", "promote b", "OK"},
+    };
+    check_rows(rows, COUNT(rows), tell_order);
+}
+
+static void Z4_a_change_can_be_cancelled_until_the_vote_is_lost(void **state)
+{
+    (void)state;
+    static const struct row rows[] = {
+        {"a b- c!", NULL, "cancel b", "leaving:"},
+        {"a bl- c", NULL, "cancel b", "CONFLICT too_late b"},
+        {"a b c! dr", NULL, "cancel d", "leaving: d"},
+        {"a b c", NULL, "cancel b", "CONFLICT nothing_pending b"},
+        {"a b c-! Cl", NULL, "cancel C", "CONFLICT replaced C"},
+        {"a b c-! Cl", NULL, "cancel c", "CONFLICT replaced c"},
+        {"a- b cw- dw", NULL, "cancel c", "LAST_VOTER witness_majority a"},
+        {"a b c d!", ": a- b c dl", "group cancel", "leaving: d"},
+        {"a b c d!", ": al- b c dl", "group cancel", "CONFLICT too_late 7 a"},
+        {"a- b c", ": a b c", "group cancel", "CONFLICT leaves_cluster 7 a"},
+        {"a b c", ": a b c", "group cancel", "CONFLICT nothing_pending 7"},
+    };
+    check_rows(rows, COUNT(rows), tell_order);
+}
+
+static void an_address_of_an_operator_is_pinned(void **state)
+{
+    (void)state;
+    static struct tn__order_plan plan;
+    struct tn__member_change change = {
+        .order = {.kind = TN_ORDER_MOVE, .member = 2, .address = "new:1"}, .is_strict = true};
+    const struct tn__seen *seen = see(&(struct row){.cluster = "a b c"});
+    assert_int_equal(tn__plan_member_order(seen, &change, &plan), TN_ERROR_BUSY);
+    assert_string_equal(plan.roster.addresses[1], "new:1");
+    assert_int_equal(plan.roster.pinned, 2);
+    scene.roster = plan.roster;
+    assert_int_equal(tn__plan_member_order(seen, &change, &plan), TN_OK);
+}
+
+/* ---- MAY STOP -------------------------------------------------------------------------------- */
+
+static void tell_may_stop(struct tn__seen *seen, const char *unused, struct tn__text *text)
+{
+    (void)unused;
+    tn__text_add(text, "yes:");
+    add_members(text, tn__plan_may_stop(seen));
+}
+
+static void Z5_a_member_may_stop_if_the_others_go_on_at_once(void **state)
+{
+    (void)state;
+    static const struct row rows[] = {
+        {"a b c", NULL, "", "yes: a b c"},
+        {"a b c!", NULL, "", "yes: c"},
+        {"a b c~", NULL, "", "yes: c"},
+        {"a b c-", NULL, "", "yes: c"},
+        {"a br", NULL, "", "yes: b"},
+        {"a br+", NULL, "", "yes:"},
+        {"a b c dr!", NULL, "", "yes: a b c d"},
+        {"a b cw", "*s: ", "", "yes:"},
+        {"a b c dl- ef", "*s: ", "", "yes: e"},
+        {"a b c", "*: c%", "", "yes: c"},
+        {"a b c", "*: b/ c/", "", "yes: a b c"},
+        {"a b c d", ": a b", "", "yes: c d"},
+        {"a b c d", "u: a b c", "", "yes: d"},
+        {"a b c d", ": a- b c dl<", "", "yes: a b c d"},
+        {"a b cw", "*: a=", "", "yes: b c"},
+    };
+    check_rows(rows, COUNT(rows), tell_may_stop);
+}
+
+/* ---- Texts ----------------------------------------------------------------------------------- */
+
+static void each_obstacle_has_a_reason_and_a_remedy_that_fit_a_message(void **state)
+{
+    (void)state;
+    static const uint32_t keys[] = {TN_NO_GROUP, TN_STORE_GROUP, TN_GROUP_KEY_STEP + 65533};
+    char bytes[TN_WHY_BYTES_MAX + 1];
+    struct tn__text text;
+    (void)see(&(struct row){.cluster = "a"});
+    memcpy(scene.roster.names[0], "db-eu-1", sizeof("db-eu-1"));
+    for (uint32_t i = 0; i < (TN_OBSTACLES_END - 1) * COUNT(keys); i++) {
+        const struct tn__obstacle why = {1 + i / COUNT(keys), keys[i % COUNT(keys)], 1};
+        tn__text_init(&text, bytes, sizeof(bytes));
+        tn__text_add(&text, "group 65533: the change is not complete yet: ");
+        tn__obstacle_add(&text, why, &scene.roster);
+        assert_false(text.cut);
+        assert_null(strpbrk(bytes, "@&#"));
+    }
+    tn__text_init(&text, bytes, sizeof(bytes));
+    tn__obstacle_add(&text, (struct tn__obstacle){TN_OBSTACLE_NO_QUORUM, keys[2], 1},
+                     &scene.roster);
+    assert_string_equal(bytes, "group 65533 has no quorum without db-eu-1. Bring that member back "
+                               "with its data, or give the group up: tenure groups dissolve 65533");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(Z1_no_step_of_the_cluster_takes_a_quorum_away),
+        cmocka_unit_test(Z2_a_replacement_keeps_the_copies),
+        cmocka_unit_test(a_change_ends_when_the_voters_have_stored_it),
+        cmocka_unit_test(Z4_a_lost_group_holds_up_nothing_outside_itself),
+        cmocka_unit_test(Z3_an_order_is_accepted_only_if_it_would_end),
+        cmocka_unit_test(G6_a_strict_order_is_accepted_only_if_it_is_the_next_change),
+        cmocka_unit_test(Z4_a_change_can_be_cancelled_until_the_vote_is_lost),
+        cmocka_unit_test(an_address_of_an_operator_is_pinned),
+        cmocka_unit_test(Z5_a_member_may_stop_if_the_others_go_on_at_once),
+        cmocka_unit_test(each_obstacle_has_a_reason_and_a_remedy_that_fit_a_message),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
