@@ -132,6 +132,9 @@ static void test_the_json_has_the_state_of_each_node(void **state)
     expect_json(ASKED "settle\nadvance 500ms\n",
                 "\"owns\":true,\"owns_ms\":1500,\"promise\":\"1.1\",\"accepted\":\"1.1\","
                 "\"granted_to\":1,\"granted_ms\":1502,\"silent_ms\":0}");
+    expect_json("cluster spare=1\nadvance 3s\njoin node=1 name=d\ncrash node=2\n",
+                "A new machine d asks node 1 for admission");
+    expect_json("cluster spare=1\n", "The cluster has 3 nodes");
     expect_json("cluster log=leased\nlead node=1 token=7\npropose node=1 value=a\n",
                 "[{\"slot\":1,\"value\":\"a\",\"ballot\":\"7.1.1\",\"committed\":false}]");
     expect_json("cluster\ncrash node=2\ncut from=2 to=3\n",

@@ -202,6 +202,14 @@ static void test_a_command_that_cannot_be_done_is_an_error_that_says_why(void **
         {"cluster\n\nadvance to=5s\n\nadvance to=1s\n", "?? that is past"},
         {"cluster\n\nrestart node=1\n", "?? node 1 is up"},
         {"cluster\n\nclock node=1 lag=long\n", "lag=long is not a duration"},
+        {"cluster\n\njoin node=1 name=d\n", "?? join needs a cluster with spare="},
+        {"cluster spare=1\n\ndeliver\n", "?? deliver needs a cluster without spare="},
+        {"cluster spare=5\n", "?? spare=5 is out of range"},
+        {"cluster nodes=9 spare=0\n", "?? nodes=9 is out of range"},
+        {"cluster spare=1\n\nrestart node=4\n", "?? node 4 is no member"},
+        {"cluster spare=1\n\njoin node=1\n", "?? name= must be one small letter"},
+        {"cluster spare=1\n\nremove node=1 name=z\n", "?? name=z is no member"},
+        {"cluster spare=1\n\nplace node=1\n", "?? add= or remove= is missing"},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct tn__scenario_result result;

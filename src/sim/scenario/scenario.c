@@ -16,11 +16,13 @@ enum needs {
     NODES = 1, /* a cluster */
     LEASES = 2,
     LOG = 4,
-    QUIET = 8,    /* a drawing without it misses nothing */
-    NAMED = 16,   /* node=1,3 is required */
-    RUNNING = 32, /* those must be up */
-    EACH = 64,    /* all nodes, unless node= is there */
-    STEPS = 128,  /* it may make several steps, and steps=2 ends it after the second */
+    QUIET = 8,     /* a drawing without it misses nothing */
+    NAMED = 16,    /* node=1,3 is required */
+    RUNNING = 32,  /* those must be up */
+    EACH = 64,     /* all nodes, unless node= is there */
+    STEPS = 128,   /* it may make several steps, and steps=2 ends it after the second */
+    CHANGES = 256, /* a cluster with spare=, which takes no other verbs than these */
+    ANY = 512,     /* and these */
 };
 
 static const struct verb {
@@ -28,7 +30,7 @@ static const struct verb {
     tn__story_verb *run;
     uint32_t needs; /* a set of enum needs */
 } verbs[] = {
-    {"cluster", tn__story_do_cluster, QUIET},
+    {"cluster", tn__story_do_cluster, QUIET | ANY},
     {"acquire", tn__story_do_request, LEASES | NAMED | RUNNING},
     {"release", tn__story_do_request, LEASES | NAMED | RUNNING},
     {"hand-over", tn__story_do_request, LEASES | NAMED | RUNNING},
@@ -49,16 +51,20 @@ static const struct verb {
     {"cut", tn__story_do_cut, NODES},
     {"heal", tn__story_do_heal, NODES},
     {"network", tn__story_do_network, NODES | QUIET},
-    {"advance", tn__story_do_advance, NODES | QUIET | STEPS},
+    {"advance", tn__story_do_advance, NODES | QUIET | STEPS | ANY},
     {"run", tn__story_do_run, NODES | QUIET | STEPS},
-    {"crash", tn__story_do_crash, NODES | NAMED | RUNNING},
-    {"restart", tn__story_do_restart, NODES | NAMED},
+    {"crash", tn__story_do_crash, NODES | NAMED | RUNNING | ANY},
+    {"restart", tn__story_do_restart, NODES | NAMED | ANY},
     {"pause", tn__story_do_pause, NODES | NAMED | RUNNING},
     {"resume", tn__story_do_resume, NODES | NAMED | RUNNING},
     {"disk", tn__story_do_disk, NODES | NAMED},
     {"clock", tn__story_do_clock, NODES | NAMED},
     {"reconfigure", tn__story_do_reconfigure, NODES | NAMED | RUNNING},
     {"status", tn__story_do_status, NODES | EACH | QUIET},
+    {"join", tn__story_do_join, CHANGES | NAMED | RUNNING},
+    {"remove", tn__story_do_remove, CHANGES | NAMED | RUNNING},
+    {"place", tn__story_do_place, CHANGES | NAMED | RUNNING},
+    {"members", tn__story_do_members, CHANGES | NAMED | RUNNING | QUIET},
 };
 
 /* ---- The words of a command ------------------------------------------------------------------ */
@@ -217,6 +223,8 @@ static void run_verb(struct tn__story *story, const struct verb *verb)
     tn_member_set nodes = 1;
     if (verb->run != tn__story_do_cluster && story->nodes_count == 0) {
         REFUSE("cluster comes first");
+    } else if ((verb->needs & ANY) == 0 && ((verb->needs & CHANGES) != 0) != story->has_changes) {
+        REFUSE("%s needs a cluster %s spare=", verb->name, story->has_changes ? "without" : "with");
     } else if (((verb->needs & LEASES) != 0 && !story->has_leases) ||
                ((verb->needs & LOG) != 0 && !story->has_log)) {
         REFUSE("%s needs a cluster with %s", verb->name,

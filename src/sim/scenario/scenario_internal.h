@@ -8,6 +8,7 @@
  *   scenario_json.c      the steps and the last state, for the playground
  *   scenario_network.c   verbs for messages: deliver, drop, hold, split ...
  *   scenario_nodes.c     verbs that make and move the nodes: cluster, advance, crash, disk ...
+ *   scenario_members.c   verbs that change the members: join, remove, place, members
  *   scenario_clients.c   verbs that ask the nodes: acquire, propose, read, status, show ... */
 #ifndef TN_SIM_SCENARIO_INTERNAL_H
 #define TN_SIM_SCENARIO_INTERNAL_H
@@ -104,6 +105,7 @@ struct tn__story {
     uint32_t nodes_count; /* 0: no cluster yet */
     bool has_leases;
     bool has_log;
+    bool has_changes; /* of its members: messages arrive by themselves, and are not told */
     bool muted;       /* what happens is not the point of the story */
     uint32_t awaited; /* deliver nothing more when this node owns the lease: its id; 0: no node */
     tn_time zero;     /* when the story begins, real time */
@@ -264,6 +266,11 @@ void tn__story_deliver_all(struct tn__story *story);
 /* Lose the attempts of all other nodes to get a lease. */
 void tn__story_drop_rivals(struct tn__story *story, uint32_t node);
 
+/* ---- scenario_members.c ---------------------------------------------------------------------- */
+
+/* So much time passes in a cluster that has changes, and its nodes connect by themselves. */
+void tn__story_live(struct tn__story *story, tn_time span);
+
 /* ---- The verbs: of the command, and at story->node ------------------------------------------- */
 
 typedef void tn__story_verb(struct tn__story *story);
@@ -275,5 +282,6 @@ tn__story_verb tn__story_do_cluster, tn__story_do_advance, tn__story_do_crash, t
     tn__story_do_clock, tn__story_do_tenure, tn__story_do_lead, tn__story_do_write;
 tn__story_verb tn__story_do_request, tn__story_do_propose, tn__story_do_read,
     tn__story_do_reconfigure, tn__story_do_status, tn__story_do_who, tn__story_do_show;
+tn__story_verb tn__story_do_join, tn__story_do_remove, tn__story_do_place, tn__story_do_members;
 
 #endif

@@ -1,4 +1,5 @@
 /* Verbs that make the nodes and let things happen to them. */
+#include <stdio.h>
 #include <string.h>
 
 #include <tenure/error.h>
@@ -75,22 +76,45 @@ static void connect(struct tn__story *story, uint32_t node)
 static void start_all(struct tn__story *story)
 {
     story->muted = true;
-    for (uint32_t i = 0; i < story->nodes_count; i++) {
+    for (uint32_t i = 0; i < story->world->options.nodes_count; i++) {
         int error = tn__world_start(story->world, i);
         tn_assert(error == TN_OK);
     }
-    tn__story_pass(story, story->zero - story->world->now);
-    for (uint32_t i = 0; story->has_log && i < story->nodes_count; i++) {
+    (story->has_changes ? tn__story_live : tn__story_pass)(story, story->zero - story->world->now);
+    for (uint32_t i = 0; story->has_log && !story->has_changes && i < story->nodes_count; i++) {
         connect(story, i);
         tn__story_deliver_all(story);
     }
     story->muted = false;
 }
 
+/* cluster spare=1: the nodes run as a program's do, with a leased group and the cluster log. */
+static void read_changes(struct tn__story *story, struct tn__world_options *options)
+{
+    const char *founders = tn__story_value(story, "group", "");
+    options->standby_count =
+        (uint32_t)tn__story_number(story, "spare", TN_WORLD_NODES_MAX - options->nodes_count, 0);
+    if (strlen(founders) >= sizeof(options->founders[0])) {
+        REFUSE("group=%s is too long", founders);
+    }
+    snprintf(options->founders[0], sizeof(options->founders[0]), "%s", founders);
+    options->changes = options->moves_groups = 1;
+    options->single_message = options->unchecked = 0;
+    options->level = TN_FEATURE_LEVEL;
+    options->groups_count = 2;
+    options->modes[0] = TN_LOG_MODE_LEASED;
+    options->modes[1] = TN_LOG_MODE_FREE;
+    options->log.window_slots = 8;
+    options->lease = (struct tn_lease_options){
+        .tables_count = 1, .tables = {{.proposer_ns = TN_SECOND, .names_max = 16}}};
+    story->nodes_count += options->standby_count;
+}
+
 void tn__story_do_cluster(struct tn__story *story)
 {
     const char *log = tn__story_value(story, "log", NULL);
-    uint32_t most = log != NULL ? TN_WORLD_NODES_MAX : TN_MEMBERS_MAX;
+    bool has_spare = tn__story_value(story, "spare", NULL) != NULL;
+    uint32_t most = log != NULL || has_spare ? TN_WORLD_NODES_MAX : TN_MEMBERS_MAX;
     char why[256];
     if (story->nodes_count != 0) {
         REFUSE("there is a cluster already");
@@ -102,13 +126,18 @@ void tn__story_do_cluster(struct tn__story *story)
                                         .single_message = 1,
                                         .segment_bytes = SEGMENT_BYTES,
                                         .unchecked = tn__story_has(story, "unchecked")};
-    story->has_log = log != NULL;
+    story->has_changes = has_spare;
+    story->has_log = log != NULL || story->has_changes;
     story->has_leases = log == NULL || tn__story_value(story, "lease", NULL) != NULL;
     story->name = story->has_log ? "log/0" : "lock"; /* the owner of log/0 leads */
-    if (story->has_leases) {
+    if (story->has_changes) {
+        read_changes(story, &options);
+    } else if (story->has_leases) {
         options.lease = read_lease(story);
     }
-    if (story->has_log) {
+    if (log != NULL && story->has_changes) {
+        REFUSE("spare= brings its own log: leave out log=");
+    } else if (log != NULL) {
         options.log = read_log(story, log);
         options.modes[0] = options.log.mode;
         options.groups_count = 1;
@@ -121,7 +150,9 @@ void tn__story_do_cluster(struct tn__story *story)
         }
         return;
     }
-    story->world->hooks = tn__story_hooks(story);
+    if (!story->has_changes) {
+        story->world->hooks = tn__story_hooks(story);
+    }
     story->judge = story->has_log ? tn__log_judge_new(story->world) : NULL;
     tn__world_observe(story->world, tn__story_see, story);
     story->lease_judge = story->has_leases ? tn__lease_judge_new(story->world) : NULL;
@@ -130,7 +161,7 @@ void tn__story_do_cluster(struct tn__story *story)
     start_all(story);
     NARRATE(RULE("P4", "N2"),
             "The cluster has %u nodes, and %s needs a majority of those that vote",
-            story->nodes_count, story->has_log ? "each value of its log" : "its lock");
+            options.nodes_count, story->has_log ? "each value of its log" : "its lock");
     tn__story_row(story);
 }
 
@@ -143,6 +174,9 @@ void tn__story_do_advance(struct tn__story *story)
         REFUSE("that is past");
     } else if (span == TN_TIME_NEVER) {
         REFUSE("advance by how much?");
+    } else if (!story->wrong && story->has_changes) {
+        tn__story_live(story, span);
+        NARRATE("N1", "Time passes until %s s", SECONDS(story->world->now - story->zero));
     } else if (!story->wrong) {
         tn__story_pass_in_steps(story, span);
     }
@@ -175,6 +209,10 @@ void tn__story_do_restart(struct tn__story *story)
         REFUSE("node %u is up", story->node + 1);
         return;
     }
+    if (!tn__world_is_member(story->world, story->node)) {
+        REFUSE("node %u is no member", story->node + 1);
+        return;
+    }
     if (plan.crash_at != 0) {
         tn__sim_disk_arm(story->world->processes[story->node].data.disk, &plan);
     }
@@ -191,6 +229,9 @@ void tn__story_do_restart(struct tn__story *story)
     EXPLAIN(COMMAND, RULE("A4", "V2"), "start~ again, %s",
             story->has_log ? "with the promise and the values from the disk"
                            : "with no record of the leases that were granted before");
+    if (story->has_changes) {
+        return; /* it connects by itself */
+    }
     tn__story_do_status(story);
     if (story->has_leases) {
         struct tn_lease_status status;

@@ -345,6 +345,9 @@ void tn__story_see(void *context, const struct tn__sight *sight)
 {
     struct tn__story *story = context;
     uint32_t node = story->node;
+    if (story->has_changes && sight->kind != TN_SIGHT_STARTED) {
+        return;
+    }
     story->node = sight->process;
     switch ((enum tn__sight_kind)sight->kind) {
     case TN_SIGHT_STARTED:
