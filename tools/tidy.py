@@ -40,6 +40,8 @@ HIDDEN = {"node/node_internal.h": {"api", "backup"}, "node/group/node_groups.h":
 # What a folder may call although a higher one defines it: the end of an assertion, and the reply of
 # a state machine.
 CALLS_UP = {"tn__assert_failed", "tn_execution_reply"}
+# Folders that ask the replica by its functions, and read none of its fields.
+REPLICA_CALLERS = {"api", "backup"}
 PURE = ("base", "wire", "store", "http", "etcd", "lease", "log", "kv", "convert", "replica",
         "service", "locks", "start")
 
@@ -227,6 +229,17 @@ def check_call_direction(tree):
         folder = paths[built].parts[1]
         if name not in CALLS_UP and LEVELS[homes.get(name, folder)] > LEVELS[folder]:
             yield paths[built], 1, f"{folder} calls {name} of {homes[name]}: calls only point down"
+
+
+def check_replica_fields(tree):
+    for path in tree.below("src"):
+        if path.parts[1] in REPLICA_CALLERS:
+            text = "\n".join(line for _, line in tree.bare_lines(path))
+            names = re.findall(r"struct tn__replica(?:_group)? \*(?:const )?(\w+)", text)
+            pointers = [r"tn__(?:node_replica_of|replica_here)\((?:[^()]|\([^()]*\))*\)", *names]
+            for match in re.finditer(rf"\b(?:{'|'.join(pointers)})\s*->(\w+)", text):
+                yield path, text.count("\n", 0, match.start()) + 1, \
+                    f"{match[1]} is a field of the replica: call a function of the replica"
 
 
 def check_outside_headers(tree):
@@ -498,6 +511,7 @@ def check_core_names(tree):
 RULES = {
     "include_direction": (check_include_direction, "includes only point down"),
     "call_direction": (check_call_direction, "no folder calls a higher one"),
+    "replica_fields": (check_replica_fields, "the client API reads no field of the replica"),
     "outside_headers": (check_outside_headers, "each folder uses only the outside it may"),
     "function_length": (check_function_length, "functions are under 70 lines"),
     "file_length": (check_file_length, "files of 700 lines and more are named"),
