@@ -74,8 +74,10 @@ static void reach_successors(struct search *search, uint32_t index)
 {
     const struct holdings state = *(const struct holdings *)search_state(search, index);
     for (const struct holdings_event *event = holdings_events; event->name != NULL; event++) {
-        for (uint32_t argument = 0; argument < event->arguments_count; argument++) {
+        bool is_spent = event->budget != 0 && ((const uint8_t *)&state)[event->budget] == 0;
+        for (uint32_t argument = 0; argument < event->arguments_count && !is_spent; argument++) {
             struct holdings next = state;
+            ((uint8_t *)&next)[event->budget] -= event->budget != 0;
             if (event->step(&next, argument)) {
                 holdings_normalise(&next);
                 search_reach(search, &next, (struct search_step){event->name, index, argument});
@@ -168,7 +170,8 @@ static void each_rule_is_needed(void **state)
 {
     (void)state;
     static const struct {
-        uint32_t of_group; /* in a cluster of three full members and a witness */
+        uint32_t
+            of_group; /* in a cluster of three full members and a witness; ON_ALL: without it */
         struct holdings first;
         const char *broken;
     } rows[] = {
@@ -183,10 +186,12 @@ static void each_rule_is_needed(void **state)
         {A | B, {.lack = LACKS_RECOVERY, .group_orders = 1, .recoveries = 1}, "inv.G4"},
         {A | B | C, {.lack = LACKS_SOUNDNESS, .group_orders = 1, .faults = 1}, "Z1"},
         {A | B | D, {.lack = LACKS_SUCCESSORS, .group_orders = 1}, "Z2"},
-        {ON_ALL, {.lack = LACKS_KNOWING, .roster_orders = 1}, "Z5"},
+        {ON_ALL, {.lack = LACKS_KNOWING, .roster_orders = 2}, "Z5"},
     };
     for (uint32_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        const struct founders founders = {4, D, {rows[i].of_group, NO_GROUP}};
+        const struct founders founders = {rows[i].of_group != ON_ALL ? 4 : 3,
+                                          rows[i].of_group != ON_ALL ? D : 0,
+                                          {rows[i].of_group, NO_GROUP}};
         assert_string_equal(explore(founders, rows[i].first), rows[i].broken);
     }
 }
@@ -197,10 +202,10 @@ int main(void)
         cmocka_unit_test(each_rule_is_needed),
         cmocka_unit_test(G4_a_recovery_may_come_before_during_and_after_a_change),
         cmocka_unit_test(one_change_with_a_value_and_an_unnoticed_fault),
-        cmocka_unit_test(two_changes),
         cmocka_unit_test(two_changes_with_an_unnoticed_fault),
         cmocka_unit_test(two_changes_with_a_fault_among_members_with_an_old_list),
         cmocka_unit_test(two_changes_with_a_fault_and_two_groups),
+        cmocka_unit_test(two_changes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

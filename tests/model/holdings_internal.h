@@ -42,7 +42,7 @@ void holdings_decide_placement(struct holdings *state, const struct tn__placemen
 /* The members that can vote in the group, and the full ones that have stored this slot. */
 tn_member_set holdings_able(const struct holdings *state, uint32_t group);
 tn_member_set holdings_holders(const struct holdings *state, uint32_t group, uint32_t slot);
-/* Those of `able` that can lead these voters. A leader needs a lease, so it votes in the cluster. */
+/* Those of `able` that can lead these voters. Only a voter of the cluster gets a lease. */
 tn_member_set holdings_leaders(const struct holdings *state, tn_member_set able,
                                tn_member_set voters);
 bool holdings_has_leader(const struct holdings *state, uint32_t group);

@@ -1,16 +1,16 @@
 /* The steps of members and logs, and the faults: see holdings_internal.h. */
-#include <string.h>
+#include <stddef.h>
 
 #include <tenure/error.h>
 
 #include "log/log_witness.h"
 #include "model/holdings_internal.h"
 
-/* The argument has the group in its hundreds, and the member in its ones. NULL: there is none. */
+/* The argument has the group in its tens, and the member in its ones. NULL: there is none. */
 static struct holdings_group *group_of(struct holdings *state, uint32_t argument)
 {
-    return argument / 100 < state->groups_count && argument % 100 < state->places_count
-               ? &state->groups[argument / 100]
+    return argument / 10 < state->groups_count && argument % 10 < state->places_count
+               ? &state->groups[argument / 10]
                : NULL;
 }
 
@@ -120,7 +120,7 @@ static bool commit(struct holdings *state, uint32_t key)
 
 static bool commit_value(struct holdings *state, uint32_t key)
 {
-    if (state->values-- == 0 || key >= state->groups_count || !holdings_has_leader(state, key)) {
+    if (key >= state->groups_count || !holdings_has_leader(state, key)) {
         return false;
     }
     append(&state->groups[key], state->groups[key].log[state->groups[key].last]);
@@ -146,8 +146,8 @@ static uint8_t next_position(const struct holdings *state, uint32_t key)
 static bool store(struct holdings *state, uint32_t argument)
 {
     struct holdings_group *group = group_of(state, argument);
-    uint32_t key = argument / 100;
-    uint32_t member = argument % 100;
+    uint32_t key = argument / 10;
+    uint32_t member = argument % 10;
     if (group == NULL || (group->log[group->last].members & up_of(state) & BIT(member)) == 0 ||
         group->stored[member] == group->last) {
         return false;
@@ -171,12 +171,12 @@ static bool store(struct holdings *state, uint32_t argument)
 static bool delete_part(struct holdings *state, uint32_t argument)
 {
     struct holdings_group *group = group_of(state, argument);
-    uint32_t member = argument % 100;
+    uint32_t member = argument % 10;
     if (group == NULL || group->stored[member] == 0 ||
         (up_of(state) & ~state->witnesses & BIT(member)) == 0) {
         return false;
     }
-    tn_member_set members = holdings_placement(state, argument / 100).members;
+    tn_member_set members = holdings_placement(state, argument / 10).members;
     const struct tn__placement known = {
         .version = (members & BIT(member)) != 0 ? group->outside_in[member] : group->placed.version,
         .members = members != 0 ? EVERYBODY & ~BIT(member) : 0};
@@ -196,7 +196,7 @@ static bool delete_part(struct holdings *state, uint32_t argument)
 
 static bool fail(struct holdings *state, uint32_t member)
 {
-    if (state->faults-- == 0 || (up_of(state) & BIT(member)) == 0) {
+    if ((up_of(state) & BIT(member)) == 0) {
         return false;
     }
     state->is_hurt = 1;
@@ -237,15 +237,15 @@ static void note_loss(struct holdings *state, uint32_t key)
 static bool lose_log(struct holdings *state, uint32_t argument)
 {
     struct holdings_group *group = group_of(state, argument);
-    uint32_t member = argument % 100;
-    if (state->faults-- == 0 || group == NULL ||
-        (holdings_able(state, argument / 100) & ~state->witnesses & BIT(member)) == 0) {
+    uint32_t member = argument % 10;
+    if (group == NULL ||
+        (holdings_able(state, argument / 10) & ~state->witnesses & BIT(member)) == 0) {
         return false;
     }
     group->damaged |= (uint16_t)BIT(member);
     group->stored[member] = 0;
     state->is_hurt = 1;
-    note_loss(state, argument / 100);
+    note_loss(state, argument / 10);
     return true;
 }
 
@@ -266,27 +266,30 @@ static bool lose_machine(struct holdings *state, uint32_t member)
 /* ---- All steps ------------------------------------------------------------------------------- */
 
 /* The members take the first ones by themselves. */
-enum { OWN_EVENTS = 6, OF_GROUPS = 100 * (HOLDINGS_GROUPS - 1) + PLACES };
+enum { OWN_EVENTS = 6, OF_GROUPS = 10 * HOLDINGS_GROUPS };
+
+#define USES(field) offsetof(struct holdings, field)
 
 const struct holdings_event holdings_events[] = {
-    {"come back", come_back, 1},
-    {"notice", notice, 1},
-    {"store", store, OF_GROUPS},
-    {"commit", commit, HOLDINGS_GROUPS},
-    {"step of the group", step_group, HOLDINGS_GROUPS},
-    {"step of the cluster, at", step_cluster, PLACES},
-    {"delete", delete_part, OF_GROUPS},
-    {"commit a value", commit_value, HOLDINGS_GROUPS},
-    {"change the group", holdings_change_group, 100 * HOLDINGS_GROUPS},
-    {"cancel the change of the group", holdings_cancel_group, HOLDINGS_GROUPS},
-    {"add a member: full, witness, follower, as a voter, as a learner", holdings_add_member, 5},
-    {"replace the lost member: full, witness", holdings_replace_member, 2},
-    {"remove (0x), cancel (1x), promote (2x)", holdings_order_member, 30},
-    {"recover", holdings_recover, PLACES},
-    {"fail", fail, PLACES},
-    {"lose the log", lose_log, OF_GROUPS},
-    {"lose the machine", lose_machine, PLACES},
-    {NULL, NULL, 0},
+    {"come back", come_back, 1, 0},
+    {"notice", notice, 1, 0},
+    {"store", store, OF_GROUPS, 0},
+    {"commit", commit, HOLDINGS_GROUPS, 0},
+    {"step of the group", step_group, HOLDINGS_GROUPS, 0},
+    {"step of the cluster, at", step_cluster, PLACES, 0},
+    {"delete", delete_part, OF_GROUPS, 0},
+    {"commit a value", commit_value, HOLDINGS_GROUPS, USES(values)},
+    {"change the group", holdings_change_group, 100 * HOLDINGS_GROUPS, USES(group_orders)},
+    {"cancel the change of the group", holdings_cancel_group, HOLDINGS_GROUPS, USES(group_orders)},
+    {"add a member: full, witness, follower, as a voter, as a learner", holdings_add_member, 5,
+     USES(roster_orders)},
+    {"replace the lost member: full, witness", holdings_replace_member, 2, USES(roster_orders)},
+    {"remove (0x), cancel (1x), promote (2x)", holdings_order_member, 30, USES(roster_orders)},
+    {"recover", holdings_recover, PLACES, USES(recoveries)},
+    {"fail", fail, PLACES, USES(faults)},
+    {"lose the log", lose_log, OF_GROUPS, USES(faults)},
+    {"lose the machine", lose_machine, PLACES, USES(faults)},
+    {NULL, NULL, 0, 0},
 };
 
 bool holdings_go_on(struct holdings *state)
@@ -375,7 +378,7 @@ static void normalise_group(struct holdings *state, uint32_t key)
 {
     struct holdings_group *group = &state->groups[key];
     for (uint32_t i = 0; i < 2U * state->places_count && state->is_prompt != 0; i++) {
-        uint32_t argument = 100 * key + i % state->places_count;
+        uint32_t argument = 10 * key + i % state->places_count;
         tn_maybe(store(state, argument) || delete_part(state, argument));
     }
     tn_member_set inside = holdings_placement(state, key).members;

@@ -100,9 +100,10 @@ struct holdings_event {
     const char *name;
     holdings_step *step;
     uint32_t arguments_count;
+    uint32_t budget; /* the offset of the state's field that each such event uses up; 0: none */
 };
 
-/* The last one has no name. An argument has the group in its hundreds, and members as digits. */
+/* The last one has no name. An argument has a digit for the group, and one for each member. */
 extern const struct holdings_event holdings_events[];
 
 /* Found a cluster of so many voters. Then found each group; `founders` 0: on all members. */

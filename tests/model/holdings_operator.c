@@ -11,10 +11,10 @@ enum role { FULL, WITNESS, FOLLOWER, CALLED_VOTER, CALLED_LEARNER };
 /* A refusal has a remedy too, and that one may be refused again. */
 #define REMEDIES_MAX 4U
 
-/* ---- Orders. Each returns whether it is accepted; if not, `refusal` may have an obstacle. ----- */
+/* ---- Orders. Each returns whether it is accepted --------------------------------------------- */
 
 static struct tn__order_plan plan;
-static struct tn__obstacle refusal;
+static struct tn__obstacle refusal; /* of the last order */
 
 /* The operator asks a full member, a voter if one is up. */
 static struct tn__seen *ask(const struct holdings *state)
@@ -124,30 +124,29 @@ static void recover(struct holdings *state, uint32_t member)
 
 bool holdings_add_member(struct holdings *state, uint32_t role)
 {
-    return state->roster_orders-- > 0 && admit(state, state->places_count, role);
+    return admit(state, state->places_count, role);
 }
 
 bool holdings_replace_member(struct holdings *state, uint32_t role)
 {
     tn_member_set lost = state->lost & state->roster.members;
-    return state->roster_orders-- > 0 && lost != 0 &&
-           admit(state, state->names[__builtin_ctz(lost)], role);
+    return lost != 0 && admit(state, state->names[__builtin_ctz(lost)], role);
 }
 
 bool holdings_order_member(struct holdings *state, uint32_t argument)
 {
     static const enum tn__order_kind kinds[] = {TN_ORDER_REMOVE, TN_ORDER_CANCEL, TN_ORDER_PROMOTE};
-    return state->roster_orders-- > 0 && (state->roster.members & BIT(argument % 10)) != 0 &&
+    return (state->roster.members & BIT(argument % 10)) != 0 &&
            order_member(state, kinds[argument / 10], argument % 10);
 }
 
-/* The added member is in the tens, and the removed one in the ones. 9: none. */
+/* The digits are the group, the added member and the removed one. 9: none. */
 bool holdings_change_group(struct holdings *state, uint32_t argument)
 {
     uint32_t group = argument / 100;
     tn_member_set added = BIT(argument / 10 % 10) & ~BIT(9);
     tn_member_set removed = BIT(argument % 10) & ~BIT(9);
-    if (state->group_orders-- == 0 || group >= state->groups_count || (added | removed) == 0 ||
+    if (group >= state->groups_count || (added | removed) == 0 ||
         ((added | removed) & ~(tn_member_set)state->roster.members) != 0) {
         return false;
     }
@@ -159,13 +158,12 @@ bool holdings_change_group(struct holdings *state, uint32_t argument)
 
 bool holdings_cancel_group(struct holdings *state, uint32_t group)
 {
-    return state->group_orders-- > 0 && group < state->groups_count &&
-           order_group(state, TN_ORDER_CANCEL_GROUP, group, 0, 0);
+    return group < state->groups_count && order_group(state, TN_ORDER_CANCEL_GROUP, group, 0, 0);
 }
 
 bool holdings_recover(struct holdings *state, uint32_t member)
 {
-    if (state->recoveries-- == 0 || (up_of(state) & ~state->witnesses & BIT(member)) == 0) {
+    if ((up_of(state) & ~state->witnesses & BIT(member)) == 0) {
         return false;
     }
     recover(state, member);

@@ -157,7 +157,7 @@ static void check_rows(const struct row *rows, size_t count,
     assert_int_equal(wrong, 0);
 }
 
-/* ---- Steps. The order is "cluster", "group", or a member of the cluster. ---------------------- */
+/* ---- Steps. The order is "cluster", "group", or a member of the cluster. --------------------- */
 
 static void tell_step(struct tn__seen *seen, const char *subject, struct tn__text *text)
 {

@@ -82,8 +82,8 @@ static bool is_in_use(const struct tn__roster *roster, const char *address,
     return false;
 }
 
-/* G1: do the lists allow an admission? Also for all that are to vote, or the newcomer would wait for
- * ever. */
+/* G1: do the lists allow an admission? Also for all that are to vote, or the newcomer would wait
+ * for ever. */
 static bool newcomer_keeps_lists(const struct tn__roster *from, const struct tn__members_view *view,
                                  const struct tn__roster *to, uint32_t place,
                                  const struct tn__listed *list)

@@ -643,7 +643,7 @@ static struct tn__step plan_member(const struct tn__seen *seen, const struct tn_
 }
 
 /* The first step of these members, or else the first obstacle. An unsound leaver goes first, and a
- * sound one last. A full member gets its vote before a witness, which would have to keep the log. */
+ * sound one last. A full member votes before a witness, which would have to keep the log. */
 static struct tn__step plan_members(const struct tn__seen *seen, const struct tn__seen_group *group,
                                     tn_member_set members)
 {

@@ -10,7 +10,7 @@
  *   stored   The level is on disk. This node notifies the other members.
  *   used     This node's frames and proposals carry the level.
  *
- * The voter that coordinates membership changes (replica_reconfigure.c) asks all members to confirm
+ * The voter that coordinates membership changes (replica_seen.h) asks all members to confirm
  * that they support a new level, and then proposes it. Frames and disk writes can be lost, so both
  * are retried.
  *
