@@ -388,13 +388,28 @@ static tn_time begin_time(const struct tn_log *log, tn_time now)
     return leased ? log->begin_at : tn__larger(log->begin_at, log->leader_until);
 }
 
+/* W4: a leader with a full disk refuses every value. In a free group no lease ends its leadership,
+ * so it steps down by itself, if the other voters can elect another leader. */
+static bool blocks_free_group(const struct tn_log *log)
+{
+    if (log->full == 0 || tn__log_is_leased(log)) {
+        return false;
+    }
+    tn_member_set others = 0;
+    for (uint32_t i = 0; i < log->options.nodes_count; i++) {
+        others |= i != tn__log_self(log) && log->peers[i].votes != 0 ? tn__log_bit(i) : 0;
+    }
+    return tn__log_configuration_quorum(tn__log_now(log), others);
+}
+
 /* N1: the tenure is over, or the configuration no longer names this node or this mode. */
 static bool must_retire(const struct tn_log *log, tn_time now)
 {
     const struct tn_log_configuration *config = tn__log_now(log);
     tn_assert(config->voters != 0);
     return (tn__log_is_leased(log) && !has_tenure(log, now)) ||
-           config->mode_number != log->proposer.ballot.mode_number || !tn__log_is_voter(log);
+           config->mode_number != log->proposer.ballot.mode_number || !tn__log_is_voter(log) ||
+           blocks_free_group(log);
 }
 
 void tn__log_role_due(struct tn__log_turn *turn)

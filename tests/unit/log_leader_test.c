@@ -588,6 +588,32 @@ static void W4_a_full_disk_accepts_nothing_and_goes_on_when_there_is_space(void 
     cluster_free(cluster);
 }
 
+static void W4_the_leader_of_a_free_group_steps_down_while_its_disk_is_full(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = free_cluster(3);
+    cluster_propose(cluster, 1, 1);
+    cluster_run(cluster, cluster->now + TN_SECOND);
+    cluster_event(cluster, 1, TN_LOG_EVENT_STORE_FULL, 1);
+    cluster_run(cluster, cluster->now + 5 * TN_SECOND);
+    cluster_propose(cluster, 0, 1);
+    cluster_run(cluster, cluster->now + TN_SECOND);
+    assert_int_equal(cluster->committed, 2);
+    cluster_free(cluster);
+}
+
+static void W4_a_leader_that_no_member_could_replace_stays_with_a_full_disk(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = free_cluster(2);
+    cluster_propose(cluster, 1, 1);
+    cluster_run(cluster, cluster->now + TN_SECOND);
+    cluster_event(cluster, 1, TN_LOG_EVENT_STORE_FULL, 1);
+    cluster_run(cluster, cluster->now + 5 * TN_SECOND);
+    assert_int_equal(log_cluster_status(cluster, 1).ready, 1);
+    cluster_free(cluster);
+}
+
 /* ---- Silence --------------------------------------------------------------------------------- */
 
 static void a_lost_accept_is_sent_again(void **state)
@@ -685,6 +711,8 @@ int main(void)
         cmocka_unit_test(N3_the_own_vote_counts_after_the_own_sync),
         cmocka_unit_test(V3_a_failed_write_stops_the_machine),
         cmocka_unit_test(W4_a_full_disk_accepts_nothing_and_goes_on_when_there_is_space),
+        cmocka_unit_test(W4_the_leader_of_a_free_group_steps_down_while_its_disk_is_full),
+        cmocka_unit_test(W4_a_leader_that_no_member_could_replace_stays_with_a_full_disk),
         cmocka_unit_test(a_lost_accept_is_sent_again),
         cmocka_unit_test(a_lost_prepare_is_sent_again),
         cmocka_unit_test(V1_a_refused_proposer_goes_on_above_the_ballot_that_it_was_told),
