@@ -242,6 +242,11 @@ void tn__log_on_fetched(struct tn__log_turn *turn, const struct tn_log_message *
         if (peer->committed > before) { /* it can't send that yet: do not ask again at once */
             log->fetch_at = tn__log_later(turn->now, log->options.heartbeat_ns);
         }
+        /* If its disk hangs, it never can. So it gives way to a leader that has the slot. */
+        if (log->leader != TN__LOG_NOBODY && log->leader != message->from &&
+            log->leader != tn__log_self(log) && log->peers[log->leader].committed > before) {
+            peer->committed = tn__smaller(peer->committed, before);
+        }
     }
     tn_assert(log->fetching <= 1);
 }

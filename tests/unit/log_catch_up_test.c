@@ -44,6 +44,42 @@ static void C2_asks_at_once_when_a_connection_is_made(void **state)
     cluster_free(cluster);
 }
 
+/* Catch the FETCH messages to node 1, and note the slot of the last one. */
+static bool catch_fetch(struct log_cluster *cluster, uint32_t from, uint32_t to,
+                        const struct tn_log_message *message)
+{
+    bool is_caught = from == 2 && to == 1 && message->kind == TN_LOG_FETCH;
+    if (is_caught) {
+        *(uint64_t *)cluster->filter_data = message->slot;
+    }
+    return !is_caught;
+}
+
+/* A member whose disk hangs knows what is committed, but has it neither in memory nor stored. */
+static void C2_the_leader_is_asked_if_a_member_answers_without_the_slots(void **state)
+{
+    (void)state;
+    struct log_cluster *cluster = led(NULL);
+    cluster->cut = 4;
+    propose_many(cluster, 10);
+    cluster_run(cluster, cluster->now + TN_SECOND);
+    uint64_t asked = 1;
+    cluster->filter = catch_fetch;
+    cluster->filter_data = &asked;
+    cluster->cut = 0;
+    for (uint32_t i = 0; i < 500; i++) {
+        const struct tn_log_message nothing = {
+            .kind = TN_LOG_FETCHED, .slot = asked, .committed = 100, .accepted = 100};
+        if (asked != 0) {
+            asked = 0;
+            cluster_forge(cluster, 1, 2, &nothing);
+        }
+        cluster_run(cluster, cluster->now + 10 * MS);
+    }
+    assert_int_equal(cluster->nodes[2].committed, 100);
+    cluster_free(cluster);
+}
+
 static void C2_what_memory_lacks_comes_from_the_store(void **state)
 {
     (void)state;
@@ -515,6 +551,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(C2_asks_at_once_when_a_connection_is_made),
+        cmocka_unit_test(C2_the_leader_is_asked_if_a_member_answers_without_the_slots),
         cmocka_unit_test(C2_what_memory_lacks_comes_from_the_store),
         cmocka_unit_test(ceph_flaw_11_a_catch_up_run_is_bounded_in_bytes),
         cmocka_unit_test(C2_one_member_serves_the_stream_and_not_the_leader_if_another_has_it),
