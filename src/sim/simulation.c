@@ -268,19 +268,20 @@ static bool are_equal(const struct tn__simulation *simulation)
     return tn__has_converged(simulation->world, simulation->logs, &why);
 }
 
-/* Memory is bounded: no payload is kept without a reference (R). A slow write that began before the
- * healing may still hold some. */
+/* No payload is kept without a reference (R). The batches of a disk that hangs refer to some. */
 static bool is_memory_free(const struct tn__simulation *simulation)
 {
     const struct tn__world_options *options = &simulation->world->options;
     uint64_t places = options->varies != 0 ? VARIED_PLACES_MAX
                                            : options->log.retain_slots + options->log.waiting_max;
     uint64_t most = 64 + 2 * places * options->groups_count;
-    uint32_t i = 0;
-    while (i < simulation->world->nodes_count && simulation->world->processes[i].blocks <= most) {
-        i++;
+    bool is_free = true;
+    for (uint32_t i = 0; i < simulation->world->nodes_count; i++) {
+        const struct tn__world_process *process = &simulation->world->processes[i];
+        uint64_t unwritten = process->batches[0].entries_count + process->batches[1].entries_count;
+        is_free = is_free && process->blocks <= most + unwritten;
     }
-    return i == simulation->world->nodes_count;
+    return is_free;
 }
 
 /* In a free group no member leads without need. So a read at each member resolves the open slots
@@ -494,13 +495,14 @@ static void run_trial(struct tn__simulation *simulation)
 
 /* ---- A run ----------------------------------------------------------------------------------- */
 
-/* The bound is that of an owner for each name, and two elections of a free group. */
+/* The bound is that of an owner for each name, and six election timeouts. After four, a forward
+ * without an answer counts as lost (N4). Then a free group may need an election. */
 static void await_progress(struct tn__simulation *simulation)
 {
     const struct tn__swarm *swarm = &simulation->swarm;
     if (swarm->world.groups_count > 0) {
         tn_time election = stretched(simulation, swarm->world.log.election_ns);
-        tn__progress_judge_try(simulation->progress, patience_of(simulation) + 2 * election,
+        tn__progress_judge_try(simulation->progress, patience_of(simulation) + 6 * election,
                                TN_SECOND + command_ns(swarm));
     }
 }

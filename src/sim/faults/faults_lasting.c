@@ -109,12 +109,30 @@ static void begin_fault(struct tn__faults *faults, enum tn__fault fault, uint32_
     tn__faults_watch_connections(faults);
 }
 
+/* A leader whose disk hangs stops all writes in two kinds of group. runtime.md, of a free one: "Free
+ * groups have no lease, and keep their leader." Of one with a witness, whose disk is never ahead:
+ * "A majority of the other voters must have been ahead of its disk for one lease time." */
+static bool would_keep_the_lead(const struct tn__world *world, uint32_t process)
+{
+    bool would = false;
+    for (uint32_t g = 0; g < world->options.groups_count; g++) {
+        const struct tn_log_status status = tn__world_log_status(world, process, g);
+        bool has_witness = (status.voters & tn__world_roster(world, process)->witnesses) != 0;
+        would = would || (!tn_log_ballot_is_none(status.ballot) &&
+                          (status.mode == TN_LOG_MODE_FREE || has_witness));
+    }
+    return would;
+}
+
 static void try_fault(struct tn__faults *faults)
 {
     uint32_t process = (uint32_t)tn__faults_below(faults, faults->nodes_count);
     uint64_t first = tn__faults_below(faults, LASTING_COUNT);
     for (uint64_t i = first; i < first + LASTING_COUNT; i++) {
         enum tn__fault fault = lasting_faults[i % LASTING_COUNT];
+        if (fault == TN_FAULT_DISK_HANGS && would_keep_the_lead(faults->world, process)) {
+            continue;
+        }
         if (tn__faults_has(faults, fault) && may_fail(faults, process)) {
             begin_fault(faults, fault, process);
             return;

@@ -163,7 +163,7 @@ void tn__faults_frame_sent(void *context, struct tn__world_frame *frame)
     link_of(faults, frame)->frames++;
     enum tn__fault loss = loss_of(faults, frame);
     if (loss != TN_FAULTS_COUNT) {
-        faults->hits[loss]++;
+        faults->hits[loss] += loss != TN_FAULT_CUT_OFF; /* that one counts its beginning */
         tn__world_drop_frame(faults->world, frame);
         return;
     }
