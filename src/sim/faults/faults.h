@@ -163,7 +163,7 @@ struct tn__faults *tn__faults_new(struct tn__world *world,
                                   const struct tn__faults_options *options);
 void tn__faults_free(struct tn__faults *faults);
 
-/* End all faults but the lasting ones, start or resume every node, and let every node want every name. */
+/* End all faults but the lasting ones, start or resume the nodes, and let each want every name. */
 void tn__faults_heal(struct tn__faults *faults);
 
 /* After healing: has every change of members come to its end, and does every node know of it? */

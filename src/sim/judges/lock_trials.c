@@ -341,15 +341,16 @@ static void judge_race(struct tn__lock_trials *trials)
     }
 }
 
-/* promises.md: "With `TN_OBSERVE_OWNER`, tries that collide beside a silent member can all fail." An attempt waits for that member (is_stuck() in lease_attempts.c). */
-static bool may_tries_collide(const struct tn__world *world)
+/* promises.md: "With `TN_OBSERVE_OWNER`, a collision beside a silent member costs a lease time: tries
+ * can all fail, and a waiter can lose its turns." See is_stuck() in lease_attempts.c. */
+static bool do_collisions_stall(const struct tn__world *world)
 {
     return world->lasting != 0 && world->options.lease.tables[0].observe == TN_OBSERVE_OWNER;
 }
 
 void tn__lock_trials_race(struct tn__lock_trials *trials)
 {
-    if (may_tries_collide(trials->world) ||
+    if (do_collisions_stall(trials->world) ||
         !begin_trial(trials, 2 + (uint32_t)draw(trials, ENTRANTS_MAX - 1))) {
         return;
     }
@@ -388,7 +389,7 @@ static bool is_queue_over(const struct tn__lock_trials *trials)
 void tn__lock_trials_queue(struct tn__lock_trials *trials)
 {
     const struct tn__lock_trials_options *options = &trials->options;
-    if (!begin_trial(trials, 2 + (uint32_t)draw(trials, ENTRANTS_MAX - 1))) {
+    if (do_collisions_stall(trials->world) || !begin_trial(trials, 2 + (uint32_t)draw(trials, ENTRANTS_MAX - 1))) {
         return;
     }
     if (trials->entrants_count > 2 && draw(trials, 2) == 0) {
