@@ -18,27 +18,27 @@ enum tn__scope {
     TN_SCOPES_COUNT,
 };
 
-/* Name, scope, floor, sentence. A floor is about half of the measured rate. */
+/* Name, scope, floor, sentence. A floor is at most half of the measured rate. */
 #define TN_CHANGE_TABLE(X)                                                                         \
-    X(HELD, MEMBERS, 1, "a learner is ready, and stays a learner")                                 \
-    X(PROMOTED, MEMBERS, 1, "a promotion is answered")                                             \
-    X(NOT_PROMOTED, MEMBERS, 1, "a promotion is refused")                                          \
-    X(REMOVED, MEMBERS, 1, "a removal is answered, and the machine is lost at once")               \
-    X(NOT_REMOVED, MEMBERS, 1, "a removal is refused")                                             \
-    X(SECOND_VOTER, MEMBERS, 1, "an operator gets a second voter")                                 \
-    X(MOVED, MEMBERS, 1, "the only member moves to another machine")                               \
-    X(BESIDE_LIST, MEMBERS, 1, "a member votes that an old list does not name")                    \
+    X(HELD, MEMBERS, 60, "a learner is ready, and stays a learner")                                \
+    X(PROMOTED, MEMBERS, 40, "a promotion is answered")                                            \
+    X(NOT_PROMOTED, MEMBERS, 250, "a promotion is refused")                                        \
+    X(REMOVED, MEMBERS, 80, "a removal is answered, and the machine is lost at once")              \
+    X(NOT_REMOVED, MEMBERS, 80, "a removal is refused")                                            \
+    X(SECOND_VOTER, MEMBERS, 30, "an operator gets a second voter")                                \
+    X(MOVED, MEMBERS, 4, "the only member moves to another machine")                               \
+    X(BESIDE_LIST, MEMBERS, 15, "a member votes that an old list does not name")                   \
     X(AGAINST_LIST, MEMBERS, 1, "a newcomer is refused, as an old list would be outvoted")         \
     X(POSITION, WITNESSES, 1, "a witness stores a safe position")                                  \
-    X(ONE_COPY, WITNESSES, 1, "a witness drops slots that have one copy")                          \
-    X(WITNESS_SERVES, WITNESSES, 1, "a full member fetches slots from a witness")                  \
-    X(GROUP_MOVED, GROUPS, 1, "a group gets a new member, and that is answered")                   \
-    X(PART_DELETED, GROUPS, 1, "a member deletes its part of a group")                             \
+    X(ONE_COPY, WITNESSES, 120, "a witness drops slots that have one copy")                        \
+    X(WITNESS_SERVES, WITNESSES, 100, "a full member fetches slots from a witness")                \
+    X(GROUP_MOVED, GROUPS, 100, "a group gets a new member, and that is answered")                 \
+    X(PART_DELETED, GROUPS, 250, "a member deletes its part of a group")                           \
     X(RETURNED, GROUPS, 1, "such a member votes in that group again")                              \
     X(DOWNGRADED, UPGRADES, 1, "a member goes back to its former program")                         \
-    X(LEVEL_STORED, UPGRADES, 1, "a member stores a higher feature level")                         \
-    X(DISCONNECTED, MEMBERS, 1, "a silent connection ends")                                        \
-    X(RETIMED, TIMES, 1, "a member begins to use another lease time")
+    X(LEVEL_STORED, UPGRADES, 220, "a member stores a higher feature level")                       \
+    X(DISCONNECTED, MEMBERS, 15, "a silent connection ends")                                       \
+    X(RETIMED, TIMES, 400, "a member begins to use another lease time")
 
 enum tn__change {
 #define TN_CHANGE_ENUM(name, scope, floor, sentence) TN_CHANGE_##name,
