@@ -35,7 +35,7 @@ from typing import Any, Callable, Iterator, NamedTuple, Sequence
 from tenure import (_WAIT_MAX, Error, Holding, LockTaken, _Claim, _ended, _exiting, _Latch, _Thread,
                     now)
 
-__all__ = ["Group", "GroupMembers", "Member", "Node", "NodeLock", "RolledBack"]
+__all__ = ["Group", "GroupMembers", "Member", "Node", "NodeLock", "Obstacle", "RolledBack"]
 
 _log = logging.getLogger("tenure")
 
@@ -120,6 +120,9 @@ _Members = _struct("tn_members", cluster_id=_u8 * 16, version=_u32, count=_u32, 
 _GroupMembers = _struct("tn_group_members", group=_u32, version=_u32, count=_u32, witnesses=_u32,
                         leader=_u16, is_placed=_u8, is_settled=_u8, is_member=_u8, has_left=_u8,
                         reserved=_u8 * 6, list=_Member * 15)
+_Obstacle = _struct("tn_obstacle", name=ctypes.c_char * 24, group=ctypes.c_int32,
+                    needs_operator=_u32, member=ctypes.c_char * 64, reason=ctypes.c_char * 256,
+                    remedy=ctypes.c_char * 256)
 _Leader = _struct("tn_leader", node=_u16, reserved=_u16 * 3, version=_u64, name=ctypes.c_char * 64)
 
 _Size = _struct("tn_size", id=_u32, bytes=_u32)
@@ -162,8 +165,12 @@ _FUNCTIONS = {
     "tn_node_who_sized": (_int, _pointer, _text, _text, _pointer),
     "tn_node_members_sized": (_int, _pointer, _pointer),
     "tn_node_feature_level": (_u32, _pointer),
-    "tn_node_member_remove": (_int, _pointer, _text, _u32, _u64),
-    "tn_node_member_add": (_int, _pointer, _text, _text, _u64),
+    "tn_node_member_remove_why": (_int, _pointer, _text, _u32, _u64, _pointer, _size),
+    "tn_node_member_add_why": (_int, _pointer, _text, _text, _u64, _pointer, _size),
+    "tn_node_member_cancel": (_int, _pointer, _text, _u64, _pointer, _size),
+    "tn_node_member_obstacle": (_int, _pointer, _text, _pointer),
+    "tn_node_group_obstacle": (_int, _pointer, _u32, _pointer),
+    "tn_node_group_cancel": (_int, _pointer, _u32, _u64, _pointer, _size),
     "tn_node_group_members": (_int, _pointer, _u32, _pointer),
     "tn_node_group_found": (_int, _pointer, _u32, _text, _u64, _pointer, _size),
     "tn_node_group_change": (_int, _pointer, _u32, _text, _text, _u64, _pointer, _size),
@@ -396,6 +403,16 @@ class GroupMembers(NamedTuple):
     has_left: bool
 
 
+class Obstacle(NamedTuple):
+    """What a change of members waits for: see struct tn_obstacle in tenure/changes.h."""
+    name: str
+    group: int | None
+    member: str | None
+    reason: str
+    remedy: str
+    needs_operator: bool
+
+
 def _members_of(members: Any) -> list[Member]:
     return [Member(one.id, one.name.decode(), one.address.decode(), _ROLES[one.role],
                    bool(one.connected), bool(one.may_stop), bool(one.leaving),
@@ -477,13 +494,26 @@ class Node:
 
     def add_member(self, name: str, address: str, timeout: float = 10.0) -> None:
         """Add a member before it starts with `join`: see tn_node_member_add() in tenure/node.h."""
-        _expect(self._call(_library().tn_node_member_add, _c_string(name), _c_string(address),
-                           _nanoseconds(timeout)))
+        self._change(_library().tn_node_member_add_why, timeout, _c_string(name),
+                     _c_string(address))
 
     def remove_member(self, name: str, timeout: float = 10.0) -> None:
         """Have a member leave the cluster for good. It is needed while members() lists it."""
-        _expect(self._call(_library().tn_node_member_remove, _c_string(name), 0,
-                           _nanoseconds(timeout)))
+        self._change(_library().tn_node_member_remove_why, timeout, _c_string(name), 0)
+
+    def cancel_member(self, name: str, timeout: float = 10.0) -> None:
+        """Take a member's removal or addition back: see tenure/changes.h."""
+        self._change(_library().tn_node_member_cancel, timeout, _c_string(name))
+
+    def member_obstacle(self, name: str) -> Obstacle | None:
+        """What the change of this member waits for. None: it has no change."""
+        return self._obstacle(_library().tn_node_member_obstacle, _c_string(name),
+                              b"%s is no member" % _c_string(name))
+
+    def group_obstacle(self, number: int) -> Obstacle | None:
+        """What the change of this group waits for, or "no_quorum". None: it is settled."""
+        return self._obstacle(_library().tn_node_group_obstacle, _group_number(number),
+                              b"group %d is not founded" % number)
 
     def group_members(self, number: int) -> GroupMembers:
         """Who is in a group, and who leads it. The group need not be open at this node."""
@@ -498,17 +528,23 @@ class Node:
 
     def found_group(self, number: int, members: str | Sequence[str], timeout: float = 10.0) -> None:
         """Found a group on the members of these names, before a program opens it."""
-        self._change(_library().tn_node_group_found, number, timeout, _names(members))
+        self._change(_library().tn_node_group_found, timeout, _group_number(number),
+                     _names(members))
 
     def change_group(self, number: int, add: str | Sequence[str] = (),
                      remove: str | Sequence[str] = (), timeout: float = 10.0) -> None:
         """Add, remove or replace members of a group, and wait until that is complete. After
         TN_ERROR_TIMEOUT the change goes on, and a second call waits for it."""
-        self._change(_library().tn_node_group_change, number, timeout, _names(add), _names(remove))
+        self._change(_library().tn_node_group_change, timeout, _group_number(number), _names(add),
+                     _names(remove))
+
+    def cancel_group(self, number: int, timeout: float = 10.0) -> None:
+        """Take the pending change of a group's members back: see tenure/changes.h."""
+        self._change(_library().tn_node_group_cancel, timeout, _group_number(number))
 
     def dissolve_group(self, number: int, timeout: float = 10.0) -> None:
         """Give a group up for ever: see tn_node_group_dissolve() in tenure/group_members.h."""
-        self._change(_library().tn_node_group_dissolve, number, timeout)
+        self._change(_library().tn_node_group_dissolve, timeout, _group_number(number))
 
     def delete_group(self, number: int) -> None:
         """Delete the log of a closed group here: see tn_group_delete() in tenure/group.h."""
@@ -546,12 +582,20 @@ class Node:
 
         return _in_thread(call)
 
-    def _change(self, function: Callable[..., int], number: int, timeout: float,
-                *names: bytes) -> None:
+    def _change(self, function: Callable[..., int], timeout: float, *what: int | bytes) -> None:
         why = ctypes.create_string_buffer(512)
-        error = self._call(function, _group_number(number), *names, _nanoseconds(timeout), why,
-                           len(why))
+        error = self._call(function, *what, _nanoseconds(timeout), why, len(why))
         _expect(error, why.value)
+
+    def _obstacle(self, function: Callable[..., int], what: int | bytes,
+                  missing: bytes) -> Obstacle | None:
+        found = _Obstacle()
+        error = self._call(function, what, ctypes.byref(found))
+        _expect(error, missing if error == _NOT_FOUND else b"")
+        name, member, reason, remedy = (text.decode(errors="replace") for text in (
+            found.name, found.member, found.reason, found.remedy))
+        return Obstacle(name, found.group if found.group >= 0 else None, member or None, reason,
+                        remedy, bool(found.needs_operator)) if name else None
 
     def _open(self, words: list[bytes], wait_until: float) -> None:
         count = _int(len(words))

@@ -31,7 +31,7 @@ struct tn_group_members {
     uint32_t witnesses; /* bit i is set if list[i] is a witness */
     tn_node_id leader;  /* the owner of the group's lease; 0: there is none, or the group is free */
     uint8_t is_placed;  /* 1: the group has members of its own. 0: it follows the cluster */
-    uint8_t is_settled; /* 1: no change is under way */
+    uint8_t is_settled; /* 1: it has a quorum, and no change is under way (see changes.h) */
     uint8_t is_member;  /* 1: this node is in the list */
     uint8_t has_left;   /* 1: the group is open at this node, and has halted with TN_HALT_LEFT */
     uint8_t reserved[6];
@@ -58,7 +58,7 @@ TN_EXPORT int tn_node_group_members(struct tn_node *node, uint32_t id,
  *
  *   TN_ERROR_NOT_FOUND   no such group, or no member of such a name that stays in the cluster
  *   TN_ERROR_LAST_VOTER  witnesses would be a majority of the group, or no member could vote
- *   TN_ERROR_NO_QUORUM   too few voters of the cluster are connected
+ *   TN_ERROR_NO_QUORUM   too few voters of the cluster work, or would stay in the group
  *   TN_ERROR_VERSION     the cluster is below feature level 3
  *   TN_ERROR_INVALID, TN_ERROR_WRONG_CONFIGURATION, TN_ERROR_WRONG_THREAD */
 
@@ -69,20 +69,20 @@ TN_EXPORT int tn_node_group_found(struct tn_node *node, uint32_t id, const char 
                                   tn_time timeout_ns, char *why, size_t why_size);
 
 /* Add members to a group, remove others, or replace some by giving both. Either list may be NULL.
- * An added member learns the log, then votes. A removed one serves until then. The function returns
+ * An added member learns the log, then votes. A replaced one votes until then. The function returns
  * when the added members vote and the removed ones are outside. The group must be open at the added
  * members, and have a majority. A group that has followed the cluster does so no more.
  *
  * Further errors: TN_ERROR_ONLY_COPY (no full member that can vote would stay); TN_ERROR_CONFLICT
- * (a later change has undone this one). */
+ * (this change was cancelled, or a later one has undone it). */
 TN_EXPORT int tn_node_group_change(struct tn_node *node, uint32_t id, const char *added,
                                    const char *removed, tn_time timeout_ns, char *why,
                                    size_t why_size);
 
 /* Give a group up: it has no members any more, and commits nothing. This cannot be undone. It is
  * the way out if a majority of the group is lost for good, since the cluster keeps each member that
- * a group has. The members keep their data until tn_group_delete(). Further error: TN_ERROR_HELD (a
- * member leads the group: close it at all members first). */
+ * a group has. Where it is open, calls end with TN_ERROR_NOT_IN_GROUP. Its data stays until
+ * tn_group_delete(). Further error: TN_ERROR_HELD (it has a quorum and a leader: close it). */
 TN_EXPORT int tn_node_group_dissolve(struct tn_node *node, uint32_t id, tn_time timeout_ns,
                                      char *why, size_t why_size);
 

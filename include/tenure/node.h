@@ -112,8 +112,8 @@ struct tn_member {
     tn_node_id id; /* never given to another member */
     uint16_t role; /* enum tn_member_role */
     uint8_t connected;
-    /* 1: without it, the others that are connected are still a majority, in the groups that this
-     * node has, too. From feature level 3 on, only those count that can vote, store and execute. */
+    /* 1: if it alone stops now, the others go on, also in its groups and during a change. From
+     * feature level 3 on, only those count that can vote, store and execute. */
     uint8_t may_stop;
     uint8_t leaving; /* 1: it is to leave the cluster, and serves until it is not needed any more */
     uint8_t reserved;
@@ -485,11 +485,11 @@ TN_EXPORT int tn_node_member_add(struct tn_node *node, const char *name, const c
 /* Have a member leave the cluster for good [not callback]. It returns when the cluster has decided
  * it. The member then gives its vote back and serves until the others have all that it was needed
  * for. If it has left already or is leaving, this changes nothing. `version`: do nothing if the
- * members have another version; 0: any. `timeout_ns`: the longest wait.
+ * members have another version; 0: any. `timeout_ns`: the longest wait. See also changes.h.
  *
  * Errors: TN_ERROR_NOT_FOUND (no such member); TN_ERROR_CONFLICT (another version);
  * TN_ERROR_LAST_VOTER (also: witnesses would be a majority); TN_ERROR_ONLY_COPY (of a group);
- * TN_ERROR_NO_QUORUM (too many of the voters that stay are not connected);
+ * TN_ERROR_NO_QUORUM (too few of the voters that stay work, here or in a group);
  * TN_ERROR_WRONG_CONFIGURATION (the members of a cluster without data directories are fixed);
  * TN_ERROR_TIMEOUT (it may still happen); TN_ERROR_INVALID; TN_ERROR_BUSY; TN_ERROR_CLOSED;
  * TN_ERROR_WRONG_THREAD. */

@@ -35,6 +35,14 @@ groups:
           summary: "{{ $labels.instance }} counts {{ $value }} copies of the newest writes"
           description: "A witness votes in the place of a full member. If the remaining one loses its disk now, writes may be lost. Start or replace the missing member: see witness.md."
 
+      - alert: TenureObstacle
+        expr: tenure_health_condition{name="obstacle"} > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "a change of members, or a group without a quorum, needs an operator"
+          description: "tenure status at {{ $labels.instance }} has the obstacle and the remedy."
+
       - alert: TenureScrapeFails
         expr: up == 0 and on (job, instance) max_over_time(tenure_up_seconds[1d])
         for: 3m

@@ -83,6 +83,7 @@ const char *tn__fact_name(enum tn__fact fact)
         [TN_FACT_LEADERLESS_LOG] = "leaderless_log",
         [TN_FACT_NO_COPY] = "no_copy",
         [TN_FACT_ONE_COPY] = "one_copy",
+        [TN_FACT_OBSTACLE] = "obstacle",
         [TN_FACT_MEMBER_AWAY] = "member_away",
         [TN_FACT_MEMBER_TROUBLE] = "member_trouble",
         [TN_FACT_BACKUP] = "backup",

@@ -65,6 +65,7 @@ enum tn__fact {
     TN_FACT_LEADERLESS_LOG,
     TN_FACT_NO_COPY,        /* X5: a group waits for a member that has its only copy */
     TN_FACT_ONE_COPY,       /* beside a witness, one member has the newest writes */
+    TN_FACT_OBSTACLE,       /* a change of members, or a lost group, needs an operator */
     TN_FACT_MEMBER_AWAY,    /* another member is not connected */
     TN_FACT_MEMBER_TROUBLE, /* another member has reported a problem (replica/peers/health.h) */
     TN_FACT_BACKUP,         /* this member's last scheduled backup has failed */

@@ -13,6 +13,7 @@
 #include "base/assert.h"
 #include "base/numbers.h"
 #include "node/group/node_groups.h"
+#include "node/node_obstacles.h"
 #include "os/clock.h"
 
 #define TIMEOUT_NS_DEFAULT (10 * TN_SECOND)
@@ -23,7 +24,7 @@
 struct request {
     struct tn__member_change change; /* must be the first field */
     struct tn_node *node;
-    const char *name; /* of a member to remove */
+    const char *name; /* of the member of the cluster that the order is about */
     struct tn__text why;
     int result;
     sem_t ended;
@@ -61,6 +62,9 @@ static void end_request(struct tn__member_change *change, tn_time now)
     request->result = change->state == TN_CHANGE_FAILED ? change->error : TN_OK;
     if (is_of_group && request->result != TN_OK) {
         tn__node_group_failure(request->node, change, &request->why);
+    } else if (request->result != TN_OK) {
+        tn__node_member_failure(request->node, &change->order, request->name, change->error,
+                                &request->why);
     }
     tn__node_cancel_change(request->node, change);
     sem_post(&request->ended);
@@ -72,7 +76,7 @@ static int begin_on_loop(struct tn_node *node, void *argument)
     if (node->stopping) {
         return TN_ERROR_CLOSED;
     }
-    if (request->name != NULL) {
+    if (request->name != NULL && request->change.order.kind != TN_ORDER_ADD) {
         (void)tn__node_member_find(node, request->name, &request->change.order.member); /* else 0 */
     }
     request->change.report = end_request;
@@ -83,37 +87,62 @@ static int begin_on_loop(struct tn_node *node, void *argument)
     return TN_OK;
 }
 
-static int change_cluster(struct request *request, tn_time timeout_ns)
+static int change_cluster(struct request *request, tn_time timeout_ns, char *why, size_t why_size)
 {
-    if (tn__node_is_served_here(request->node)) {
-        return TN_ERROR_WRONG_THREAD;
-    }
+    char text[2 * TN_WHY_BYTES_MAX];
+    tn__text_init(&request->why, text, sizeof(text));
     request->change.deadline = tn__time_after(tn__clock_now(), timeout_ns);
-    int error = run_request(request, begin_on_loop);
+    int error = request->name == NULL                    ? TN_ERROR_INVALID
+                : tn__node_is_served_here(request->node) ? TN_ERROR_WRONG_THREAD
+                                                         : run_request(request, begin_on_loop);
+    tn__node_why(why, why_size, error != TN_OK && text[0] == '\0' ? tn_strerror(error) : text);
     return error == TN_ERROR_REMOVED ? TN_ERROR_WRONG_CONFIGURATION : error;
+}
+
+int tn_node_member_remove_why(struct tn_node *node, const char *name, uint32_t version,
+                              tn_time timeout_ns, char *why, size_t why_size)
+{
+    struct request request = {.change = {.order = {.kind = TN_ORDER_REMOVE}, .version = version},
+                              .node = node,
+                              .name = name};
+    return change_cluster(&request, timeout_ns, why, why_size);
 }
 
 int tn_node_member_remove(struct tn_node *node, const char *name, uint32_t version,
                           tn_time timeout_ns)
 {
-    struct request request = {.change = {.order = {.kind = TN_ORDER_REMOVE}, .version = version},
-                              .node = node,
-                              .name = name};
-    return name != NULL ? change_cluster(&request, timeout_ns) : TN_ERROR_INVALID;
+    return tn_node_member_remove_why(node, name, version, timeout_ns, NULL, 0);
+}
+
+int tn_node_member_add_why(struct tn_node *node, const char *name, const char *peer_address,
+                           tn_time timeout_ns, char *why, size_t why_size)
+{
+    struct tn__peers_member member;
+    struct request request = {
+        .change.order = {.kind = TN_ORDER_ADD, .added = name, .address = peer_address},
+        .node = node,
+        .name = name};
+    if (name == NULL || peer_address == NULL || !tn__node_config_is_name(name) ||
+        tn__peers_member_set(&member, peer_address, NULL, 0) != TN_OK) {
+        tn__node_why(why, why_size, "give a valid name of a member, and its address as HOST:PORT");
+        return TN_ERROR_INVALID;
+    }
+    return change_cluster(&request, timeout_ns != 0 ? timeout_ns : TIMEOUT_NS_DEFAULT, why,
+                          why_size);
 }
 
 int tn_node_member_add(struct tn_node *node, const char *name, const char *peer_address,
                        tn_time timeout_ns)
 {
-    struct tn__peers_member member;
-    struct request request = {
-        .change.order = {.kind = TN_ORDER_ADD, .added = name, .address = peer_address},
-        .node = node};
-    if (name == NULL || peer_address == NULL || !tn__node_config_is_name(name) ||
-        tn__peers_member_set(&member, peer_address, NULL, 0) != TN_OK) {
-        return TN_ERROR_INVALID;
-    }
-    return change_cluster(&request, timeout_ns != 0 ? timeout_ns : TIMEOUT_NS_DEFAULT);
+    return tn_node_member_add_why(node, name, peer_address, timeout_ns, NULL, 0);
+}
+
+int tn_node_member_cancel(struct tn_node *node, const char *name, tn_time timeout_ns, char *why,
+                          size_t why_size)
+{
+    struct request request = {.change.order.kind = TN_ORDER_CANCEL, .node = node, .name = name};
+    return change_cluster(&request, timeout_ns != 0 ? timeout_ns : TIMEOUT_NS_DEFAULT, why,
+                          why_size);
 }
 
 /* ---- Groups ---------------------------------------------------------------------------------- */
@@ -191,11 +220,35 @@ int tn_node_group_change(struct tn_node *node, uint32_t id, const char *added, c
     return change_group(node, order, timeout_ns, why, why_size);
 }
 
+int tn_node_group_cancel(struct tn_node *node, uint32_t id, tn_time timeout_ns, char *why,
+                         size_t why_size)
+{
+    const struct tn__members_order order = {.kind = TN_ORDER_CANCEL_GROUP, .group = id};
+    return change_group(node, order, timeout_ns, why, why_size);
+}
+
 int tn_node_group_dissolve(struct tn_node *node, uint32_t id, tn_time timeout_ns, char *why,
                            size_t why_size)
 {
     const struct tn__members_order order = {.kind = TN_ORDER_DISSOLVE_GROUP, .group = id};
     return change_group(node, order, timeout_ns, why, why_size);
+}
+
+/* ---- Queries --------------------------------------------------------------------------------- */
+
+/* Repeat `query` while this node reads who has which group. */
+static int query_group(struct tn_node *node, uint32_t id,
+                       int (*query)(struct tn_node *node, void *argument), void *argument)
+{
+    tn_time deadline = tn__clock_now() + TIMEOUT_NS_DEFAULT;
+    if (id >= TN_CLUSTER_GROUP) {
+        return TN_ERROR_NOT_FOUND;
+    }
+    int error = tn__node_call(node, query, argument, false);
+    while (error == TN_ERROR_BUSY && !tn__node_is_served_here(node) && pause_before(deadline)) {
+        error = tn__node_call(node, query, argument, false);
+    }
+    return error;
 }
 
 static int members_on_loop(struct tn_node *node, void *argument)
@@ -207,14 +260,69 @@ static int members_on_loop(struct tn_node *node, void *argument)
 
 int tn_node_group_members(struct tn_node *node, uint32_t id, struct tn_group_members *members)
 {
-    tn_time deadline = tn__clock_now() + TIMEOUT_NS_DEFAULT;
     *members = (struct tn_group_members){.group = id};
-    if (id >= TN_CLUSTER_GROUP) {
-        return TN_ERROR_NOT_FOUND;
-    }
-    int error = tn__node_call(node, members_on_loop, members, false);
-    while (error == TN_ERROR_BUSY && !tn__node_is_served_here(node) && pause_before(deadline)) {
-        error = tn__node_call(node, members_on_loop, members, false);
+    return query_group(node, id, members_on_loop, members);
+}
+
+struct obstacle_query {
+    const char *name; /* of a member */
+    uint32_t group;
+    struct tn__obstacle found;
+    struct tn_obstacle *obstacle;
+};
+
+static void take_obstacle(void *context, const struct tn_group_members *members,
+                          struct tn__obstacle obstacle)
+{
+    (void)members;
+    ((struct obstacle_query *)context)->found = obstacle;
+}
+
+static int group_obstacle_on_loop(struct tn_node *node, void *argument)
+{
+    struct obstacle_query *query = argument;
+    struct tn_group_members members = {.group = query->group};
+    int error = members_on_loop(node, &members);
+    if (error == TN_OK) {
+        (void)tn__node_list_groups(node, query->group, 1, take_obstacle, query);
+        tn__node_describe_obstacle(node, query->found, query->obstacle);
     }
     return error;
+}
+
+int tn_node_group_obstacle(struct tn_node *node, uint32_t id, struct tn_obstacle *obstacle)
+{
+    struct obstacle_query query = {.group = id, .obstacle = obstacle};
+    *obstacle = (struct tn_obstacle){.group = -1};
+    return query_group(node, id, group_obstacle_on_loop, &query);
+}
+
+static int member_obstacle_on_loop(struct tn_node *node, void *argument)
+{
+    const struct obstacle_query *query = argument;
+    struct tn__obstacle obstacles[TN_MEMBERS_MAX];
+    const struct tn__roster *roster = &node->config.roster;
+    int error = TN_ERROR_NOT_FOUND;
+    if (node->stopping) {
+        return TN_ERROR_CLOSED;
+    }
+    tn__node_member_obstacles(node, obstacles);
+    for (uint32_t i = 0; i < node->config.members_count; i++) {
+        if (node->config.ids[i] != 0 && strcmp(node->config.members[i].name, query->name) == 0) {
+            error = TN_OK;
+            /* In a replacement two members have the name. The former one is the last to finish. */
+            if (query->obstacle->name[0] == '\0' || (roster->leaving >> i & 1U) != 0) {
+                tn__node_describe_obstacle(node, obstacles[i], query->obstacle);
+            }
+        }
+    }
+    return error;
+}
+
+int tn_node_member_obstacle(struct tn_node *node, const char *name, struct tn_obstacle *obstacle)
+{
+    struct obstacle_query query = {.name = name, .obstacle = obstacle};
+    *obstacle = (struct tn_obstacle){.group = -1};
+    return name != NULL ? tn__node_call(node, member_obstacle_on_loop, &query, false)
+                        : TN_ERROR_INVALID;
 }

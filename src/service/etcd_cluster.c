@@ -382,7 +382,11 @@ static void answer_change(struct tn__etcd_call *call)
 {
     const struct order *order = call->detail;
     const struct tn__member_change *change = &order->change;
-    if (change->state == TN_CHANGE_FAILED) {
+    if (change->state == TN_CHANGE_FAILED && change->error == TN_ERROR_CONFLICT &&
+        change->order.is_taken) { /* after an error of etcd, a client would remove it again */
+        tn__etcd_refuse(call, CODE_FAILED_PRECONDITION,
+                        "the removal of this member was cancelled, and it stays");
+    } else if (change->state == TN_CHANGE_FAILED) {
         tn__etcd_fail(call, error_of_order(order, change->error));
     } else if (change->state != TN_CHANGE_PENDING) {
         answer_members(call);

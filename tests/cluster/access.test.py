@@ -72,6 +72,8 @@ ROUTES = [
     own("POST /v1/force-release", ROOT, OPERATE, STORE_LEASE),
     own("POST /v1/leader", ROOT, OPERATE, {"group": 65534, "to": "n1"}),
     own("POST /v1/members/remove", ROOT, OPERATE, {"name": "nobody"}),
+    own("POST /v1/members/cancel", ROOT, OPERATE, {"name": "nobody"}),
+    own("POST /v1/groups/cancel", ROOT, OPERATE, {"group": 65534}),
     own("POST /v1/groups/found", ROOT, OPERATE, {"group": 65534, "members": "n1"}),
     own("POST /v1/groups/change", ROOT, OPERATE, {"group": 65534, "add": "n1"}),
     own("POST /v1/groups/dissolve", ROOT, OPERATE, {"group": 65534}),

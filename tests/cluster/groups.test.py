@@ -89,7 +89,7 @@ def an_operator_changes_it():
     expect("a_replacement_can_be_repeated", tool("groups", "replace", "1", "a", "d"), 0, "settled")
     expect("a_change_can_be_repeated", tool("groups", "remove", "1", "a"), 0, "settled")
     expect("a_change_that_waits_ends_with_124", tool("groups", "add", "1", "a", "--within", "1s"),
-           124, "It waits for a: ")
+           124, "group 1 is not open at a")
     expect("it_is_shown_as_under_way", tool("groups", "1"), 0, "a (learner)")
     groups["a"].close()
     groups["a"] = nodes["a"].group(Counter(), 1)
@@ -140,7 +140,7 @@ def a_group_is_founded_anew():
 def the_only_member_of_a_group_stays():
     expect("an_operator_founds_a_group", tool("groups", "found", "2", "c"), 0, " c\n")
     expect("its_member_can_not_be_removed", tool("members", "remove", "c"), 1,
-           "only copy of group 2")
+           "group 2 would lose its only copy")
     expect("the_group_is_given_up", tool("groups", "dissolve", "2", typed="yes\n"), 0, "dissolved")
     closed = [nodes[name].group(Counter(), 7, members="a,b,d") for name in "abd"]
     for group in closed:
@@ -149,7 +149,7 @@ def the_only_member_of_a_group_stays():
         group.close()
     nodes["a"].found_group(6, "a,b,c", PATIENCE)
     expect("a_removal_names_the_group_that_is_open_nowhere",
-           tool("members", "remove", "c", "--within", "1s"), 124, "still needed in group 6")
+           tool("members", "remove", "c", "--within", "1s"), 124, "group 6 is not open")
     nodes["a"].dissolve_group(6, PATIENCE)
     suite.check("then_it_leaves",
                 wait_for(lambda: "c" not in [one.name for one in nodes["a"].members()]),

@@ -57,6 +57,8 @@ static const struct {
     [TN_FACT_LEADERLESS_LOG] = {"warning: a group of the program has no leader", ".......", ""},
     [TN_FACT_NO_COPY] = {COPIES, ".......", ""},
     [TN_FACT_ONE_COPY] = {COPIES, ".......", ""},
+    [TN_FACT_OBSTACLE] = {"warning: a change of members or a lost group needs an operator",
+                          ".......", ""},
     [TN_FACT_MEMBER_AWAY] = {OTHERS, ".......", ""},
     [TN_FACT_MEMBER_TROUBLE] = {OTHERS, ".......", ""},
     [TN_FACT_BACKUP] = {SOON, ".......", ""},

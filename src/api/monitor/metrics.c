@@ -10,6 +10,7 @@
 #include "api/monitor/metrics_text.h"
 #include "base/assert.h"
 #include "node/disk/node_store_fault.h"
+#include "replica/members/obstacle_text.h"
 #include "replica/members/replica_copies.h"
 #include "replica/durable/replica_witness.h"
 
@@ -232,9 +233,20 @@ static void write_copies(struct tn__text *text, const struct tn__metrics_groups 
     }
 }
 
+static void write_obstacles(struct tn__text *text, const struct tn__metrics_groups *groups)
+{
+    head(text, "tenure_obstacles", "members and groups that wait at this obstacle");
+    for (enum tn__obstacle_kind kind = TN_OBSTACLE_UNDER_WAY; kind < TN_OBSTACLE_ONLY_COPY;
+         kind++) { /* the later ones only refuse */
+        tn__text_add(text, "tenure_obstacles{name=\"%s\"} %u\n", tn__obstacle_name(kind),
+                     groups->obstacles[kind]);
+    }
+}
+
 static void write_groups(struct tn__text *text, const struct tn__metrics_groups *groups)
 {
     write_copies(text, groups);
+    write_obstacles(text, groups);
     value(text, "tenure_groups", "groups open at this node", groups->count);
     head(text, "tenure_groups_state", "groups in that state at this node");
     for (uint32_t state = TN_LOG_STATE_FOLLOWER; state <= TN_LOG_STATE_BEHIND; state++) {

@@ -30,6 +30,7 @@ struct tn__metrics_groups {
     uint32_t is_witness;
     uint32_t has_copies; /* 1: this member has a group, so `copies` is valid */
     uint32_t copies;
+    uint32_t obstacles[TN_OBSTACLES_END]; /* members and groups that wait; the caller sets it */
     uint64_t witnessed_bytes;
     uint64_t waiting;
     uint64_t calls;

@@ -589,9 +589,11 @@ void tn__api_groups(struct tn__api_call *call);
 void tn__api_leader(struct tn__api_call *call);
 void tn__api_members(struct tn__api_call *call);
 void tn__api_member_remove(struct tn__api_call *call);
+void tn__api_member_cancel(struct tn__api_call *call);
 void tn__api_group_members(struct tn__api_call *call);
 void tn__api_group_found(struct tn__api_call *call);
 void tn__api_group_change(struct tn__api_call *call);
+void tn__api_group_cancel(struct tn__api_call *call);
 void tn__api_group_dissolve(struct tn__api_call *call);
 const char *tn__api_role_name(enum tn_member_role role);
 

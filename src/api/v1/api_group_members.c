@@ -6,18 +6,24 @@
 
 #include <tenure/error.h>
 
+#include "api/v1/api_obstacles.h"
 #include "node/group/node_group_members.h"
-#include "replica/members/replica_placements.h"
 
 #define LIMIT_DEFAULT 100U
 #define LIMIT_MAX 1000U
-#define WAIT_MS_DEFAULT 10000U
-#define WAIT_MS_MAX 600000U
 
 /* ---- Showing --------------------------------------------------------------------------------- */
 
-static json_t *members_of(struct tn__api *api, const struct tn_group_members *members)
+struct listing {
+    struct tn__api *api;
+    json_t *groups;
+};
+
+static void list_group(void *context, const struct tn_group_members *members,
+                       struct tn__obstacle obstacle)
 {
+    const struct listing *listing = context;
+    struct tn__api *api = listing->api;
     json_t *list = json_array();
     tn__api_charge(api, TN_API_COST_SHOWN);
     for (uint32_t i = 0; i < members->count; i++) {
@@ -28,15 +34,17 @@ static json_t *members_of(struct tn__api *api, const struct tn_group_members *me
                                               members->witnesses >> i & 1U, "connected",
                                               member->connected, "leaving", member->leaving));
     }
-    return json_pack("{s:i, s:b, s:b, s:o, s:o*}", "group", (int)members->group, "placed",
-                     members->is_placed, "settled", members->is_settled, "members", list, "leader",
-                     members->leader != 0 ? tn__api_json_owner(api, members->leader) : NULL);
+    json_array_append_new(
+        listing->groups,
+        json_pack("{s:i, s:b, s:b, s:o, s:o*, s:o}", "group", (int)members->group, "placed",
+                  members->is_placed, "settled", members->is_settled, "members", list, "leader",
+                  members->leader != 0 ? tn__api_json_owner(api, members->leader) : NULL,
+                  "obstacle", tn__api_json_obstacle(api->node, obstacle)));
 }
 
 void tn__api_group_members(struct tn__api_call *call)
 {
     struct tn_node *node = call->api->node;
-    const struct tn__replica *replica = tn__node_replica_of(node);
     struct tn_group_members members;
     uint64_t first = 0;
     uint64_t limit = LIMIT_DEFAULT;
@@ -51,39 +59,15 @@ void tn__api_group_members(struct tn__api_call *call)
         return;
     }
     limit = limit < TN_API_PAGE_MAX ? limit : TN_API_PAGE_MAX;
-    json_t *groups = json_array();
-    uint32_t id = tn__replica_next_group(replica, (uint32_t)first);
-    for (; id != TN_NO_GROUP && json_array_size(groups) < limit;
-         id = tn__replica_next_group(replica, id + 1)) {
-        if (tn__node_group_members_fill(node, id, &members) == TN_OK) {
-            json_array_append_new(groups, members_of(call->api, &members));
-        }
-    }
+    struct listing listing = {call->api, json_array()};
+    uint32_t id =
+        tn__node_list_groups(node, (uint32_t)first, (uint32_t)limit, list_group, &listing);
     tn__api_answer(call->connection, 200,
-                   json_pack("{s:o, s:o*}", "groups", groups, "next",
+                   json_pack("{s:o, s:o*}", "groups", listing.groups, "next",
                              id != TN_NO_GROUP ? json_sprintf("%u", id) : NULL));
 }
 
 /* ---- Changing -------------------------------------------------------------------------------- */
-
-static enum tn__api_error group_error(int error)
-{
-    switch (error) {
-    case TN_ERROR_INVALID:
-        return TN_API_ERROR_BAD_REQUEST;
-    case TN_ERROR_NOT_FOUND:
-        return TN_API_ERROR_NOT_FOUND;
-    case TN_ERROR_TIMEOUT:
-        return TN_API_ERROR_TIMEOUT;
-    case TN_ERROR_NO_QUORUM:
-        return TN_API_ERROR_NO_QUORUM;
-    case TN_ERROR_REMOVED:
-    case TN_ERROR_CLOSED:
-        return TN_API_ERROR_STOPPING;
-    default:
-        return TN_API_ERROR_CONFLICT;
-    }
-}
 
 static void answer_group_change(struct tn__connection *connection)
 {
@@ -95,9 +79,20 @@ static void answer_group_change(struct tn__connection *connection)
         struct tn__text why;
         tn__text_init(&why, bytes, sizeof(bytes));
         tn__node_group_failure(node, change, &why);
-        tn__api_fail(connection, group_error(change->error), NULL, "%s", bytes);
+        /* The client may send `version` to any member, and an older one would refuse it. */
+        bool goes_on = change->error == TN_ERROR_TIMEOUT && change->order.is_taken &&
+                       tn_node_feature_level(node) >= TN_FEATURE_CANCELLING;
+        uint32_t version = tn__node_config_of(node)->roster.version;
+        tn__api_fail(connection, tn__api_error_of_change(change->error),
+                     json_pack("{s:o, s:o*}", "obstacle",
+                               tn__api_json_obstacle(node, change->order.obstacle), "version",
+                               goes_on ? json_integer(version) : NULL),
+                     "%s", bytes);
     } else if (tn__node_group_members_fill(node, change->order.group, &members) == TN_OK) {
-        tn__api_answer(connection, 200, members_of(connection->api, &members));
+        struct listing listing = {connection->api, json_array()};
+        (void)tn__node_list_groups(node, change->order.group, 1, list_group, &listing);
+        tn__api_answer(connection, 200, json_incref(json_array_get(listing.groups, 0)));
+        json_decref(listing.groups);
     } else {
         tn__api_fail(connection, TN_API_ERROR_BUSY, NULL,
                      "the members of the cluster change just now: repeat the request");
@@ -124,7 +119,8 @@ static void change_group_by(struct tn__api_call *call, enum tn__order_kind kind,
     struct tn__connection *connection = call->connection;
     struct tn__api_names *names = connection->names;
     uint64_t group = UINT64_MAX;
-    uint64_t wait_ms = WAIT_MS_DEFAULT;
+    uint64_t wait_ms = TN_API_CHANGE_WAIT_MS_DEFAULT;
+    uint64_t version = 0;
     size_t length;
     names = connection->names = names != NULL ? names : malloc(sizeof(*names));
     if (names == NULL) {
@@ -132,7 +128,8 @@ static void change_group_by(struct tn__api_call *call, enum tn__order_kind kind,
         return;
     }
     if (!tn__api_take_number(call, "group", 0, TN_GROUP_ID_MAX, &group) ||
-        !tn__api_take_number(call, "wait_ms", 0, WAIT_MS_MAX, &wait_ms) ||
+        !tn__api_take_number(call, "wait_ms", 0, TN_API_CHANGE_WAIT_MS_MAX, &wait_ms) ||
+        !tn__api_take_number(call, "version", 0, UINT32_MAX, &version) ||
         !tn__api_take_text(call, added, names->added, sizeof(names->added), &length,
                            kind == TN_ORDER_FOUND_GROUP) ||
         !tn__api_take_text(call, "remove", names->removed, sizeof(names->removed), &length,
@@ -150,6 +147,7 @@ static void change_group_by(struct tn__api_call *call, enum tn__order_kind kind,
                                              .group = (uint32_t)group,
                                              .added = names->added,
                                              .removed = names->removed},
+                                   .version = (uint32_t)version,
                                    .deadline = call->now + wait_ms * TN_MILLISECOND,
                                    .report = report_group_change};
     tn__node_begin_change(call->api->node, &connection->change);
@@ -158,6 +156,7 @@ static void change_group_by(struct tn__api_call *call, enum tn__order_kind kind,
                      connection->client,
                      kind == TN_ORDER_FOUND_GROUP    ? "founds"
                      : kind == TN_ORDER_CHANGE_GROUP ? "changes the members of"
+                     : kind == TN_ORDER_CANCEL_GROUP ? "cancels the change of"
                                                      : "dissolves",
                      (unsigned)group);
     }
@@ -176,6 +175,11 @@ void tn__api_group_found(struct tn__api_call *call)
 void tn__api_group_change(struct tn__api_call *call)
 {
     change_group_by(call, TN_ORDER_CHANGE_GROUP, "add");
+}
+
+void tn__api_group_cancel(struct tn__api_call *call)
+{
+    change_group_by(call, TN_ORDER_CANCEL_GROUP, "add");
 }
 
 void tn__api_group_dissolve(struct tn__api_call *call)

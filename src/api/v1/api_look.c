@@ -9,6 +9,7 @@
 #include "api/monitor/metrics.h"
 #include "api/monitor/status_page.h"
 #include "api/port/api.h"
+#include "api/v1/api_obstacles.h"
 #include "base/assert.h"
 #include "base/base64.h"
 #include "base/plain.h"
@@ -382,7 +383,9 @@ static void fill_status(struct tn__api *api, const struct tn_node_status *status
     json_object_set_new(body, "fenced", json_boolean(!status->diskless));
     json_object_set_new(body, "out_of_date", json_boolean(status->out_of_date));
     struct tn__facts facts;
+    struct tn__api_changes changes;
     tn__api_facts(api, &facts);
+    tn__api_gather_changes(api->node, &changes, &facts);
     const char *fault = tn__probe_fault(&facts, TN_PROBE_NOT_READY, 0);
     if (fault != NULL) {
         json_object_set_new(body, "not_ready", json_string(fault));
@@ -399,6 +402,7 @@ static void fill_status(struct tn__api *api, const struct tn_node_status *status
     json_object_set_new(body, "drift_ppm", json_integer(status->drift_ppm));
     json_object_set_new(body, "up_ms", tn__api_json_milliseconds(status->up_ns));
     json_object_set_new(body, "members", members_of(status));
+    json_object_set_new(body, "changes", tn__api_json_changes(api->node, &changes.pending));
     json_object_set_new(body, "feature_level", level_of(api->node, status));
     json_object_set_new(body, "tables", tables_of(status, api->node));
     json_object_set_new(body, "names", json_integer(status->lease.names_count));
@@ -529,7 +533,10 @@ void tn__api_metrics(struct tn__api_call *call)
         tn__etcd_metrics_gather(&etcd, call->api->store);
     }
     struct tn__facts facts;
+    struct tn__api_changes changes;
     tn__api_facts(call->api, &facts);
+    tn__api_gather_changes(call->api->node, &changes, &facts);
+    memcpy(groups.obstacles, changes.pending.by_obstacle, sizeof(groups.obstacles));
     struct tn__metrics metrics = {
         .facts = &facts,
         .status = status,

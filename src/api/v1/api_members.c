@@ -1,4 +1,4 @@
-/* The members of the cluster over HTTP: shown, and asked to leave. */
+/* The members of the cluster over HTTP: shown, asked to leave, and their changes cancelled. */
 #define _GNU_SOURCE
 #include "api/port/api.h"
 
@@ -6,7 +6,7 @@
 
 #include <tenure/error.h>
 
-#include "replica/members/obstacle_text.h"
+#include "api/v1/api_obstacles.h"
 #include "replica/members/replica_copies.h"
 
 /* A call that waits for a removal is answered "busy" if that is not decided for so long. */
@@ -48,12 +48,19 @@ void tn__api_members(struct tn__api_call *call)
         return;
     }
     struct tn_members members;
+    struct tn__obstacle obstacles[TN_MEMBERS_MAX];
+    const struct tn__roster *roster = &tn__node_config_of(call->api->node)->roster;
     tn__node_members_fill(call->api->node, &members);
+    tn__node_member_obstacles(call->api->node, obstacles);
     json_t *list = json_array();
     for (uint32_t i = 0; i < members.count; i++) {
         json_t *member = member_of(call->api->node, &members.list[i]);
         uint64_t lag;
         json_object_set_new(member, "witness", json_boolean(members.witnesses >> i & 1U));
+        json_object_set_new(
+            member, "obstacle",
+            tn__api_json_obstacle(call->api->node,
+                                  obstacles[tn__roster_find(roster, members.list[i].id)]));
         if (asks != 0 && tn__hints_ask_lag(call->api, members.list[i].id, call->now, &lag)) {
             json_object_set_new(member, "lag", json_integer((json_int_t)(lag & INT64_MAX)));
         }
@@ -74,46 +81,32 @@ void tn__api_members(struct tn__api_call *call)
                              "copies", has_copies ? json_integer(members.copies) : NULL));
 }
 
-/* Why a member can't leave, with the way out. */
-static enum tn__api_error refusal_of(int error, const char **reason)
+static void fail(struct tn__connection *connection, enum tn__api_error kind, int error,
+                 const char *name)
 {
-    switch (error) {
-    case TN_ERROR_TIMEOUT:
-        *reason = "the cluster decides it just now: ask again";
-        return TN_API_ERROR_BUSY;
-    case TN_ERROR_REMOVED:
-        *reason = "the member that was asked has left the cluster: ask another one";
-        return TN_API_ERROR_STOPPING;
-    case TN_ERROR_NOT_FOUND:
-        *reason = "there is no such member: see tenure members";
-        return TN_API_ERROR_NOT_FOUND;
-    case TN_ERROR_CONFLICT:
-        *reason = "the members have changed meanwhile: check them with: tenure members";
-        return TN_API_ERROR_CONFLICT;
-    default:
-        *reason = "the members of this cluster are fixed, as it has members without data "
-                  "directories";
-        return TN_API_ERROR_CONFLICT;
-    }
+    const struct tn__members_order *order = &connection->change.order;
+    const struct tn_node *node = connection->api->node;
+    char bytes[3 * TN_WHY_BYTES_MAX];
+    struct tn__text why;
+    tn__text_init(&why, bytes, sizeof(bytes));
+    tn__node_member_failure(node, order, name, error, &why);
+    tn__api_fail(connection, kind,
+                 json_pack("{s:o*, s:o}", "node",
+                           order->member != 0 ? json_integer(order->member) : NULL, "obstacle",
+                           tn__api_json_obstacle(node, order->obstacle)),
+                 "%s%s", bytes, kind == TN_API_ERROR_BUSY ? ", and ask again" : "");
 }
 
-static void refuse(struct tn__connection *connection, int error,
-                   const struct tn__members_order *order, const char *name)
+/* ---- Removing -------------------------------------------------------------------------------- */
+
+/* A client repeats a removal after each 503, so too few voters are a conflict here. */
+static void refuse(struct tn__connection *connection, int error, const char *name)
 {
-    const char *reason;
-    char bytes[2 * TN_WHY_BYTES_MAX];
-    tn_node_id id = order->member;
-    enum tn__api_error kind = refusal_of(error, &reason);
-    if (error != TN_ERROR_TIMEOUT && error != TN_ERROR_REMOVED &&
-        order->obstacle.kind != TN_OBSTACLE_NONE) {
-        struct tn__text text;
-        tn__text_init(&text, bytes, sizeof(bytes));
-        tn__obstacle_add(&text, order->obstacle,
-                         &tn__node_config_of(connection->api->node)->roster);
-        reason = bytes;
-    }
-    tn__api_fail(connection, kind, id != 0 ? json_pack("{s:i}", "node", (int)id) : NULL,
-                 "member %s: %s", name, reason);
+    fail(connection,
+         error == TN_ERROR_TIMEOUT     ? TN_API_ERROR_BUSY
+         : error == TN_ERROR_NO_QUORUM ? TN_API_ERROR_CONFLICT
+                                       : tn__api_error_of_change(error),
+         error, name);
 }
 
 static void answer_removal(struct tn__member_change *change, tn_time now)
@@ -131,7 +124,7 @@ static void answer_removal(struct tn__member_change *change, tn_time now)
             json_pack("{s:b, s:b, s:i}", "leaving", true, "gone", true, "node", (int)id));
     } else if (change->state == TN_CHANGE_FAILED) {
         tn__node_member_name(connection->api->node, id, name);
-        refuse(connection, change->error, &change->order, name);
+        refuse(connection, change->error, name);
     }
 }
 
@@ -165,7 +158,7 @@ void tn__api_member_remove(struct tn__api_call *call)
     tn__node_begin_change(node, change);
     if (change->state == TN_CHANGE_FAILED || change->state == TN_CHANGE_DONE) {
         int error = change->state == TN_CHANGE_DONE ? TN_ERROR_REMOVED : change->error;
-        refuse(call->connection, error, &change->order, name);
+        refuse(call->connection, error, name);
         return;
     }
     tn__node_log(node, TN_LEVEL_INFO, "operator \"%s\" removes member %s from the cluster",
@@ -175,5 +168,57 @@ void tn__api_member_remove(struct tn__api_call *call)
     } else {
         tn__node_cancel_change(node, change);
         tn__api_answer(call->connection, 200, json_pack("{s:b}", "leaving", true));
+    }
+}
+
+/* ---- Cancelling ------------------------------------------------------------------------------ */
+
+/* Returns whether the cancellation has ended. */
+static bool answer_cancellation(struct tn__connection *connection, const char *name)
+{
+    const struct tn__member_change *change = &connection->change;
+    if (change->state == TN_CHANGE_DONE) {
+        tn__api_answer(connection, 200,
+                       json_pack("{s:i, s:b}", "node", (int)change->order.member, "leaving",
+                                 change->order.removed_places != 0));
+    } else if (change->state == TN_CHANGE_FAILED) {
+        fail(connection, tn__api_error_of_change(change->error), change->error, name);
+    }
+    return change->state == TN_CHANGE_DONE || change->state == TN_CHANGE_FAILED;
+}
+
+static void report_cancellation(struct tn__member_change *change, tn_time now)
+{
+    (void)now;
+    struct tn__connection *connection = tn__api_connection_of_change(change);
+    char name[TN_MEMBER_NAME_BYTES_MAX + 1];
+    if (connection->state == TN_API_WAITING) {
+        tn__node_member_name(connection->api->node, change->order.member, name);
+        (void)answer_cancellation(connection, name);
+    }
+}
+
+void tn__api_member_cancel(struct tn__api_call *call)
+{
+    struct tn_node *node = call->api->node;
+    struct tn__member_change *change = &call->connection->change;
+    char name[TN_MEMBER_NAME_BYTES_MAX + 1];
+    size_t length;
+    uint64_t wait_ms = TN_API_CHANGE_WAIT_MS_DEFAULT;
+    if (!tn__api_take_text(call, "name", name, sizeof(name), &length, true) ||
+        !tn__api_take_number(call, "wait_ms", 0, TN_API_CHANGE_WAIT_MS_MAX, &wait_ms)) {
+        return;
+    }
+    *change = (struct tn__member_change){.order.kind = TN_ORDER_CANCEL,
+                                         .deadline = call->now + wait_ms * TN_MILLISECOND,
+                                         .report = report_cancellation};
+    (void)tn__node_member_find(node, name, &change->order.member); /* else 0 */
+    tn__node_begin_change(node, change);
+    if (change->order.proposed_in != 0) {
+        tn__node_log(node, TN_LEVEL_INFO, "operator \"%s\" cancels the change of member %s",
+                     call->connection->client, name);
+    }
+    if (!answer_cancellation(call->connection, name)) {
+        call->connection->state = TN_API_WAITING;
     }
 }

@@ -15,6 +15,7 @@
 #include "os/clock.h"
 #include "os/entropy.h"
 #include "os/memory.h"
+#include "replica/members/obstacle_text.h"
 
 /* ---- The store ------------------------------------------------------------------------------- */
 
@@ -298,8 +299,37 @@ static void begin_change(void *context, struct tn__member_change *change)
     tn__node_begin_change(node_of(context), change);
 }
 
+/* Clients compare the texts of etcd's errors, so only the log can name the obstacle. Clients repeat
+ * a refused call while a wait ends by itself, and that is not logged. */
+static void log_obstacle(const struct tn_node *node, const struct tn__member_change *change)
+{
+    const struct tn__roster *roster = &tn__node_config_of(node)->roster;
+    const struct tn__members_order *order = &change->order;
+    int32_t place = tn__roster_find(roster, order->member);
+    bool needs_operator = tn__obstacle_needs_operator(order->obstacle.kind);
+    bool is_late = change->error == TN_ERROR_TIMEOUT;
+    if (place < 0 || order->obstacle.kind == TN_OBSTACLE_NONE || !(needs_operator || is_late) ||
+        change->error == TN_ERROR_CLOSED || change->error == TN_ERROR_REMOVED) {
+        return;
+    }
+    char line[3 * TN_WHY_BYTES_MAX];
+    struct tn__text text;
+    tn__text_init(&text, line, sizeof(line));
+    tn__text_add(&text, "the %s of member %s %s: ",
+                 order->kind == TN_ORDER_REMOVE    ? "removal"
+                 : order->kind == TN_ORDER_PROMOTE ? "promotion"
+                                                   : "update",
+                 roster->names[place], is_late ? "is not complete yet" : "is refused");
+    tn__obstacle_add(&text, order->obstacle, roster);
+    tn__node_log(node, needs_operator ? TN_LEVEL_WARNING : TN_LEVEL_INFO, "%s", line);
+}
+
+/* The service calls this at the end of each call that has begun a change. */
 static void cancel_change(void *context, struct tn__member_change *change)
 {
+    if (change->state == TN_CHANGE_FAILED) {
+        log_obstacle(node_of(context), change);
+    }
     tn__node_cancel_change(node_of(context), change);
 }
 

@@ -8,13 +8,17 @@
 #include <tenure/error.h>
 #include <tenure/limits.h>
 
+#include "base/lasting.h"
 #include "cmd/cmd_table.h"
-#include "cmd/tenure/tool.h"
+#include "cmd/tenure/tool_changes.h"
 #include "node/node_front.h"
 #include "os/clock.h"
 
 /* Between two requests while a member is busy. */
 #define REPEAT_NS (50 * TN_MILLISECOND)
+
+/* Lines about obstacles below the table. */
+#define OBSTACLES_SHOWN_MAX 10U
 
 /* ---- Showing --------------------------------------------------------------------------------- */
 
@@ -28,9 +32,16 @@ static const char *remark_on(const json_t *member)
                                                  : NULL;
 }
 
-static const char *state_of(const json_t *group)
+/* Without a quorum of the cluster, the obstacle has no group. */
+static bool lacks_quorum(const json_t *group)
 {
-    const json_t *members = json_object_get(group, "members");
+    const json_t *obstacle = json_object_get(group, "obstacle");
+    int64_t id = tn__tool_number(group, "group", 0);
+    if (obstacle != NULL) {
+        return strcmp(tn__tool_text(obstacle, "name", ""), "no_quorum") == 0 &&
+               tn__tool_number(obstacle, "group", id) == id;
+    }
+    const json_t *members = json_object_get(group, "members"); /* a server of release 0.3.0 */
     const json_t *member;
     size_t i;
     uint32_t voters = 0;
@@ -41,10 +52,15 @@ static const char *state_of(const json_t *group)
         voters += is_voter ? 1 : 0;
         connected += is_voter && tn__tool_flag(member, "connected") ? 1 : 0;
     }
-    return json_array_size(members) == 0     ? "dissolved"
-           : connected <= voters / 2         ? "no quorum"
-           : tn__tool_flag(group, "settled") ? "settled"
-                                             : "changing";
+    return connected <= voters / 2;
+}
+
+static const char *state_of(const json_t *group)
+{
+    return json_array_size(json_object_get(group, "members")) == 0 ? "dissolved"
+           : lacks_quorum(group)                                   ? "no quorum"
+           : tn__tool_flag(group, "settled")                       ? "settled"
+                                                                   : "changing";
 }
 
 static void add_group(struct tn__table *table, const json_t *group)
@@ -72,6 +88,27 @@ static void add_group(struct tn__table *table, const json_t *group)
     }
 }
 
+/* On standard error, because scripts read each line of the table as a group. */
+static void print_obstacles(const json_t *groups)
+{
+    const json_t *group;
+    size_t i;
+    uint32_t count = 0;
+    fflush(stdout);
+    json_array_foreach(groups, i, group)
+    {
+        if (json_is_object(json_object_get(group, "obstacle")) && count++ < OBSTACLES_SHOWN_MAX) {
+            tn__cmd_print(stderr, "group %lld waits%s\n",
+                          (long long)tn__tool_number(group, "group", 0),
+                          tn__tool_obstacle(group).text);
+        }
+    }
+    if (count > OBSTACLES_SHOWN_MAX) {
+        tn__cmd_print(stderr, "%u more groups wait: see tenure groups GROUP, or --json\n",
+                      count - OBSTACLES_SHOWN_MAX);
+    }
+}
+
 static void print_groups(const json_t *groups)
 {
     static const struct tn__column columns[] = {
@@ -86,6 +123,7 @@ static void print_groups(const json_t *groups)
         add_group(&table, json_array_get(groups, i));
     }
     tn__table_print(&table);
+    print_obstacles(groups);
 }
 
 static bool is_busy(const struct tn__tool_answer *answer)
@@ -159,17 +197,49 @@ static const struct verb verbs[] = {
     {"dissolve", "/v1/groups/dissolve", {NULL}},
 };
 
-/* A change can be repeated. So each request waits only for a part of its endpoint's time. */
+/* Takes `group` over. */
+static void print_changed(const struct tn__tool *tool, json_t *group)
+{
+    if (tool->json) {
+        tn__tool_print(group);
+    } else {
+        json_t *groups = json_pack("[o]", group);
+        print_groups(groups);
+        json_decref(groups);
+    }
+}
+
+static int cancel_change(struct tn__tool *tool, uint32_t group)
+{
+    struct tn__tool_answer answer;
+    int status = tn__tool_cancel(tool, "/v1/groups/cancel", json_pack("{s:i}", "group", (int)group),
+                                 &answer);
+    if (status == TN_CMD_DONE) {
+        print_changed(tool, answer.json);
+    }
+    return status;
+}
+
+/* A change can be repeated. So each request waits only for a part of its endpoint's time. Once the
+ * change is decided, the next ones only wait for it, or else they would undo a cancellation. */
 static int request_change(struct tn__tool *tool, const char *path, json_t *body)
 {
     tn_time end = tn__clock_now() + tn__flag_duration(&tool->options, "within");
     tn_time wait = tool->timeout / tool->nodes_count / 2;
+    tn_time note_at = tool->json ? TN_TIME_NEVER : tn__clock_now() + TN_LASTING_S * TN_SECOND;
     struct tn__tool_answer answer = {0};
     int status = TN_CMD_FAILED;
     json_object_set_new(body, "wait_ms",
                         json_integer((json_int_t)(wait < TN_SECOND ? wait : TN_SECOND) /
                                      (json_int_t)TN_MILLISECOND));
     do {
+        if (answer.json != NULL && tn__clock_now() >= note_at) {
+            tn__cmd_print(stderr, "tenure: waiting%s\n", tn__tool_obstacle(answer.json).text);
+            note_at = TN_TIME_NEVER;
+        }
+        if (json_object_get(answer.json, "version") != NULL) {
+            json_object_set(body, "version", json_object_get(answer.json, "version"));
+        }
         if (answer.json != NULL) {
             json_decref(answer.json);
             pause_briefly();
@@ -181,13 +251,7 @@ static int request_change(struct tn__tool *tool, const char *path, json_t *body)
     if (answer.status != 200) {
         return tn__tool_refused(tool, &answer);
     }
-    if (tool->json) {
-        tn__tool_print(answer.json);
-    } else {
-        json_t *groups = json_pack("[o]", answer.json);
-        print_groups(groups);
-        json_decref(groups);
-    }
+    print_changed(tool, answer.json);
     return TN_CMD_DONE;
 }
 
@@ -266,6 +330,10 @@ int tn__tool_groups(struct tn__tool *tool)
     if (count == 0 || (count == 1 && tn__tool_parse_group(arguments[0], &group))) {
         return show_groups(tool, group, count == 1);
     }
+    if (count == 2 && strcmp(arguments[0], "cancel") == 0 &&
+        tn__tool_parse_group(arguments[1], &group)) {
+        return cancel_change(tool, group);
+    }
     for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++) {
         const struct verb *verb = &verbs[i];
         uint32_t words = 2U + (verb->fields[0] != NULL) + (verb->fields[1] != NULL);
@@ -274,8 +342,9 @@ int tn__tool_groups(struct tn__tool *tool)
             return change_by_verb(tool, verb, group);
         }
     }
-    return tn__tool_fail(tool, TN_CMD_USAGE, "usage",
-                         "write: tenure groups [GROUP], tenure groups found|add|remove GROUP "
-                         "MEMBERS, tenure groups replace GROUP OLD NEW, or tenure groups dissolve "
-                         "GROUP. GROUP is a number, and MEMBERS are names with commas: a,b,c");
+    return tn__tool_fail(
+        tool, TN_CMD_USAGE, "usage",
+        "write: tenure groups [GROUP], tenure groups found|add|remove GROUP "
+        "MEMBERS, tenure groups replace GROUP OLD NEW, or tenure groups cancel|dissolve "
+        "GROUP. GROUP is a number, and MEMBERS are names with commas: a,b,c");
 }

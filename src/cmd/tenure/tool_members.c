@@ -1,4 +1,4 @@
-/* members, members remove NAME: who belongs to the cluster, who votes, and who may be stopped. Of a
+/* members [remove|cancel NAME]: who belongs to the cluster, who votes, and who may be stopped. Of a
  * cluster of etcd's servers it shows what these tell. */
 #define _GNU_SOURCE
 #include <stdio.h>
@@ -12,11 +12,13 @@
 #include "base/feature_level.h"
 #include "cmd/cmd_progress.h"
 #include "cmd/cmd_table.h"
+#include "cmd/tenure/tool_changes.h"
 #include "cmd/tenure/tool_restore.h"
 #include "cmd/tenure/tool_store.h"
 #include "node/disk/node_found.h"
 #include "os/clock.h"
 #include "os/file_posix.h"
+#include "os/journal.h"
 
 /* Between two questions while the cluster decides. */
 #define ASK_AGAIN_NS (100 * TN_MILLISECOND)
@@ -307,6 +309,22 @@ static void warn_of_unasked(const json_t *members)
     }
 }
 
+/* On standard error, because scripts read each line of the table as a member. */
+static void show_changes(const json_t *members)
+{
+    const json_t *member;
+    size_t i;
+    fflush(stdout);
+    json_array_foreach(members, i, member)
+    {
+        if (json_is_object(json_object_get(member, "obstacle"))) {
+            tn__cmd_print(stderr, "the %s of %s waits%s\n",
+                          tn__tool_flag(member, "leaving") ? "removal" : "promotion",
+                          tn__tool_text(member, "name", "?"), tn__tool_obstacle(member).text);
+        }
+    }
+}
+
 /* A server of release afc5a8d9 gives neither its version nor the level. */
 static void fill_in_first_level(json_t *answer)
 {
@@ -380,6 +398,7 @@ static int show(struct tn__tool *tool)
     }
     print_members(members, tn__tool_number(answer.json, "level", 0));
     show_copies(answer.json);
+    show_changes(members);
     warn_of_unasked(members);
     json_decref(answer.json);
     return TN_CMD_DONE;
@@ -393,8 +412,17 @@ struct removal {
     int64_t id;      /* 0: no member has the name */
     int64_t version; /* of the newest roster that was seen; -1: none was */
     bool can_wait;   /* the server takes `node` and `wait`, which release afc5a8d9 does not */
-    enum { REMOVAL_WISHED, REMOVAL_DECIDED, REMOVAL_OVER } state;
+    enum { REMOVAL_WISHED, REMOVAL_DECIDED, REMOVAL_CANCELLED, REMOVAL_OVER } state;
+    json_t *last; /* the last member or error that had the field `obstacle`; NULL: none */
 };
+
+static void note_obstacle(struct removal *removal, json_t *object)
+{
+    if (json_is_object(json_object_get(object, "obstacle"))) {
+        json_decref(removal->last);
+        removal->last = json_incref(object);
+    }
+}
 
 /* The id of the member with this name. One that stays goes before one that leaves. 0: none. */
 static int64_t id_of(const json_t *members, const char *name)
@@ -424,8 +452,9 @@ static int look_at_removal(struct tn__tool *tool, struct removal *removal)
         return tn__tool_refused(tool, &answer);
     }
     const json_t *members = json_object_get(answer.json, "members");
-    const json_t *member;
+    json_t *member;
     size_t i;
+    bool was_decided = removal->state == REMOVAL_DECIDED;
     int64_t version = tn__tool_number(answer.json, "version", 0);
     removal->can_wait = json_object_get(answer.json, "level") != NULL;
     /* A server may be behind the last one. One that has left lists no members. */
@@ -436,8 +465,10 @@ static int look_at_removal(struct tn__tool *tool, struct removal *removal)
         json_array_foreach(members, i, member)
         {
             if (tn__tool_number(member, "node", 0) == removal->id) {
-                removal->state =
-                    tn__tool_flag(member, "leaving") ? REMOVAL_DECIDED : REMOVAL_WISHED;
+                removal->state = tn__tool_flag(member, "leaving") ? REMOVAL_DECIDED
+                                 : was_decided                    ? REMOVAL_CANCELLED
+                                                                  : REMOVAL_WISHED;
+                note_obstacle(removal, member);
             }
         }
     }
@@ -446,7 +477,8 @@ static int look_at_removal(struct tn__tool *tool, struct removal *removal)
 }
 
 /* Ask for the removal, and wait for it until `end` at most. Without an answer the next look shows
- * what has happened. A server that takes no id is held to the roster that was seen. */
+ * what has happened. A server that takes no id is held to the roster that was seen. So is each one
+ * after the decision, or else this request would undo a cancellation. */
 static int ask_for_removal(struct tn__tool *tool, struct removal *removal, tn_time end)
 {
     struct tn__tool_answer answer;
@@ -457,6 +489,9 @@ static int ask_for_removal(struct tn__tool *tool, struct removal *removal, tn_ti
                                    (json_int_t)removal->id, "wait", waits)
                        : json_pack("{s:s, s:I}", "name", removal->name, "version",
                                    (json_int_t)(removal->id != 0 ? removal->version : 0));
+    if (removal->state == REMOVAL_DECIDED) {
+        json_object_set_new(body, "version", json_integer(removal->version));
+    }
     tn_time deadline = !waits ? now + tool->timeout : end - now < HELD_NS ? end : now + HELD_NS;
     if (tn__tool_call_node(&tool->nodes[tool->current], "POST", "/v1/members/remove", body,
                            deadline, &answer) != TN_OK) {
@@ -470,6 +505,7 @@ static int ask_for_removal(struct tn__tool *tool, struct removal *removal, tn_ti
     if (answer.status != 200 && answer.status != 503 && !is_outdated) {
         return tn__tool_refused(tool, &answer);
     }
+    note_obstacle(removal, answer.json);
     if (strcmp(error, "stopping") == 0) {
         tool->current = (tool->current + 1) % tool->nodes_count;
     }
@@ -478,74 +514,58 @@ static int ask_for_removal(struct tn__tool *tool, struct removal *removal, tn_ti
     return TN_CMD_DONE;
 }
 
-/* Name the first group with members of its own that still has the member. An older server has
- * none. */
-static void name_holding_group(struct tn__tool *tool, int64_t id, char *text, size_t size)
-{
-    struct tn__tool_answer answer = {0};
-    const json_t *group;
-    const json_t *member;
-    size_t i;
-    size_t k;
-    (void)tn__tool_call_node(&tool->nodes[tool->current], "GET", "/v1/groups/members?limit=1000",
-                             NULL, tn__clock_now() + ASK_MEMBER_NS, &answer);
-    json_array_foreach(json_object_get(answer.json, "groups"), i, group)
-    {
-        json_array_foreach(json_object_get(group, "members"), k, member)
-        {
-            if (text[0] == '\0' && tn__tool_flag(group, "placed") &&
-                tn__tool_number(member, "node", 0) == id) {
-                snprintf(text, size,
-                         " in group %lld (see tenure groups). A majority of a group's members must "
-                         "have it open, or it must be dissolved",
-                         (long long)tn__tool_number(group, "group", 0));
-            }
-        }
-    }
-    json_decref(answer.json);
-}
-
 static int report_wait(struct tn__tool *tool, const struct removal *removal)
 {
-    char where[200] = "";
-    bool is_decided = removal->state == REMOVAL_DECIDED;
-    if (is_decided) {
-        name_holding_group(tool, removal->id, where, sizeof(where));
-    }
-    return tn__tool_fail(tool, TN_TOOL_TIMEOUT, "timeout",
-                         "%s %s%s. Do not stop it while tenure members lists it", removal->name,
-                         is_decided ? "leaves the cluster, but is still needed"
-                                    : "may still leave, but that is not decided yet",
-                         where);
+    char message[TN_TOOL_MESSAGE_BYTES];
+    snprintf(message, sizeof(message),
+             "%.100s %s%s. Do not stop %.100s while tenure members lists it", removal->name,
+             removal->state == REMOVAL_DECIDED ? "leaves the cluster, but is still needed"
+                                               : "may still leave, but that is not decided yet",
+             tn__tool_obstacle(removal->last).text, removal->name);
+    tn__cmd_print(stderr, "%stenure: %s\n", tn__journal_stderr(TN_LEVEL_ERROR), message);
+    return tn__tool_end(
+        tool, TN_TOOL_TIMEOUT, "timeout", message,
+        json_pack("{s:O?}", "obstacle", json_object_get(removal->last, "obstacle")));
 }
 
 /* G6: succeed when the member is gone. It is no error if it leaves already. */
-static int leave(struct tn__tool *tool, const char *name)
+static int await_removal(struct tn__tool *tool, struct removal *removal)
 {
     const struct timespec pause = {.tv_nsec = ASK_AGAIN_NS};
-    struct removal removal = {.name = name, .version = -1};
     tn_time end = tn__clock_now() + tn__flag_duration(&tool->options, "within");
     tn_time note_at = tn__clock_now() + HELD_NS;
-    int status = look_at_removal(tool, &removal);
-    while (status == TN_CMD_DONE && removal.state != REMOVAL_OVER) {
-        bool is_decided = removal.state == REMOVAL_DECIDED;
+    int status = look_at_removal(tool, removal);
+    while (status == TN_CMD_DONE && removal->state != REMOVAL_OVER) {
+        bool is_decided = removal->state == REMOVAL_DECIDED;
+        if (removal->state == REMOVAL_CANCELLED) {
+            return tn__tool_fail(tool, TN_CMD_FAILED, "conflict",
+                                 "member %s: its removal was cancelled, and it stays",
+                                 removal->name);
+        }
         if (tn__clock_now() >= end + (is_decided ? 0 : tool->timeout)) {
-            return report_wait(tool, &removal);
+            return report_wait(tool, removal);
         }
         if (is_decided && !tool->json && tn__clock_now() >= note_at) {
-            char where[200] = "";
-            name_holding_group(tool, removal.id, where, sizeof(where));
-            tn__cmd_print(stderr, "tenure: waiting, as %s is still needed%s\n", name, where);
+            tn__cmd_print(stderr, "tenure: waiting, as %s is still needed%s\n", removal->name,
+                          tn__tool_obstacle(removal->last).text);
             note_at = TN_TIME_NEVER;
         }
-        if (removal.can_wait || !is_decided) {
-            status = ask_for_removal(tool, &removal, end);
+        if (removal->can_wait || !is_decided) {
+            status = ask_for_removal(tool, removal, end);
         }
-        if (status == TN_CMD_DONE && removal.state != REMOVAL_OVER) {
+        if (status == TN_CMD_DONE && removal->state != REMOVAL_OVER) {
             (void)nanosleep(&pause, NULL);
-            status = look_at_removal(tool, &removal);
+            status = look_at_removal(tool, removal);
         }
     }
+    return status;
+}
+
+static int leave(struct tn__tool *tool, const char *name)
+{
+    struct removal removal = {.name = name, .version = -1};
+    int status = await_removal(tool, &removal);
+    json_decref(removal.last);
     if (status == TN_CMD_DONE && tool->json) {
         tn__tool_print(json_pack("{s:s, s:I, s:b, s:b}", "name", name, "node",
                                  (json_int_t)removal.id, "leaving", true, "gone", true));
@@ -557,6 +577,27 @@ static int leave(struct tn__tool *tool, const char *name)
     return status;
 }
 
+static int cancel(struct tn__tool *tool, const char *name)
+{
+    struct tn__tool_answer answer;
+    json_t *body = json_pack("{s:s}", "name", name);
+    if (body == NULL) {
+        return tn__tool_fail(tool, TN_CMD_USAGE, "usage", "the name of a member must be UTF-8");
+    }
+    int status = tn__tool_cancel(tool, "/v1/members/cancel", body, &answer);
+    if (status == TN_CMD_DONE && tool->json) {
+        json_object_set_new(answer.json, "name", json_string(name));
+        tn__tool_print(answer.json);
+    } else if (status == TN_CMD_DONE) {
+        tn__cmd_print(stdout, "%s %s\n", name,
+                      tn__tool_flag(answer.json, "leaving")
+                          ? "gets no vote, and leaves the cluster"
+                          : "stays in the cluster, and in the groups in which it still votes");
+        json_decref(answer.json);
+    }
+    return status;
+}
+
 int tn__tool_members(struct tn__tool *tool)
 {
     uint32_t count = tool->options.arguments_count;
@@ -564,9 +605,13 @@ int tn__tool_members(struct tn__tool *tool)
     if (count == 0) {
         return show(tool);
     }
+    if (count == 2 && strcmp(arguments[0], "cancel") == 0) {
+        return cancel(tool, arguments[1]);
+    }
     if (count != 2 || strcmp(arguments[0], "remove") != 0) {
         return tn__tool_fail(tool, TN_CMD_USAGE, "usage",
-                             "write: tenure members, or tenure members remove NAME");
+                             "write: tenure members, tenure members remove NAME, or tenure "
+                             "members cancel NAME");
     }
     return leave(tool, arguments[1]);
 }

@@ -70,24 +70,24 @@ static const struct tn__flags_command command_table[] = {
                             "move lets the member lead, drop lets any other one lead. GROUP is the "
                             "number of\nthe log; leave it out if there is one log only.\n"},
     [TN_TOOL_MEMBERS] = {.name = "members",
-                         .arguments = "[remove NAME]",
+                         .arguments = "[remove|cancel NAME]",
                          .help = "show the members, or have one leave for good",
                          .arguments_max = 2,
-                         .epilogue =
-                             "MAY STOP is yes if the others are a majority without that "
-                             "member, also in\neach of its groups (tenure groups). A member "
-                             "with a damaged log counts as\nabsent, if its client port can "
-                             "be reached.\n"},
+                         .epilogue = "MAY STOP is yes if the others go on without that member, "
+                                     "also in each of\nits groups (tenure groups). cancel keeps a "
+                                     "member that is leaving, or\nremoves one that waits for its "
+                                     "vote.\n"},
     [TN_TOOL_GROUPS] =
         {.name = "groups",
          .arguments = "[GROUP] | found|add|remove GROUP MEMBERS | replace GROUP OLD NEW | "
-                      "dissolve GROUP",
+                      "cancel|dissolve GROUP",
          .help = "show or change the members of replicated logs",
          .arguments_max = 4,
          .epilogue =
              "GROUP is the number of a program's log. MEMBERS, OLD and NEW are names with\n"
              "commas: a,b,c. A change ends when the added members vote, and the removed "
-             "ones\nare outside. It can be repeated. dissolve gives a group up for ever.\n"},
+             "ones\nare outside. It can be repeated. cancel takes it back. dissolve gives a "
+             "group\nup for ever.\n"},
     [TN_TOOL_INIT] = {.name = "init",
                       .arguments = "--name NAME --data-dir DIR",
                       .help = "found a cluster: make its first member",

@@ -59,6 +59,26 @@ static void show_wishes(const json_t *table)
     }
 }
 
+/* The first change that needs an operator is among the conditions already. */
+static void show_changes(const json_t *changes)
+{
+    const json_t *list = json_object_get(changes, "list");
+    const json_t *change;
+    size_t i;
+    json_array_foreach(list, i, change)
+    {
+        bool is_warning = tn__tool_flag(change, "warning");
+        if (i > 0 || !is_warning) {
+            tn__cmd_print(stdout, "  %s: %s\n", is_warning ? "warning" : "change",
+                          tn__tool_text(change, "text", "?"));
+        }
+    }
+    int64_t more = tn__tool_number(changes, "count", 0) - (int64_t)json_array_size(list);
+    if (more > 0) {
+        tn__cmd_print(stdout, "  %lld more groups wait: see tenure groups\n", (long long)more);
+    }
+}
+
 static void show_node(const json_t *node)
 {
     const json_t *members = json_object_get(node, "members");
@@ -83,6 +103,7 @@ static void show_node(const json_t *node)
             tn__cmd_print(stdout, "  %s: %s\n", tn__tool_text(item, "verdict", "?"), reason);
         }
     }
+    show_changes(is_out_of_date ? NULL : json_object_get(node, "changes"));
     if (silent > 0 && !is_out_of_date) {
         char left[24];
         tn__flag_print_duration(left, sizeof(left),

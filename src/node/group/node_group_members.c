@@ -23,17 +23,14 @@ static bool has_left(const struct tn_node *node, uint32_t id)
     return here != NULL && here->part == TN_GROUP_DELETED;
 }
 
-static void fill(struct tn_node *node, const struct tn__placement *placement,
-                 struct tn_group_members *members)
+/* `cluster` and `seen` take long to gather, so a caller may use them for many groups. */
+static struct tn__obstacle fill_from(struct tn_node *node, const struct tn_members *cluster,
+                                     const struct tn__seen *seen,
+                                     const struct tn__placement *placement,
+                                     struct tn_group_members *members)
 {
     const struct tn__roster *roster = &node->config.roster;
-    struct tn_members cluster;
-    struct tn__seen seen;
-    tn__node_members_fill(node, &cluster);
-    tn__replica_see(node->replica, &seen);
-    const struct tn__obstacle obstacle =
-        tn__replica_group_obstacle(node->replica, &seen, placement);
-    tn__replica_free_seen(node->replica, &seen);
+    const struct tn__obstacle obstacle = tn__replica_group_obstacle(node->replica, seen, placement);
     *members =
         (struct tn_group_members){.group = placement->key & TN_GROUP_ID_MAX,
                                   .version = roster->version,
@@ -41,14 +38,14 @@ static void fill(struct tn_node *node, const struct tn__placement *placement,
                                   .is_settled = obstacle.kind == TN_OBSTACLE_NONE,
                                   .has_left = has_left(node, placement->key & TN_GROUP_ID_MAX)};
     tn_node_id leader = tn__replica_find_leader(node->replica, placement->key);
-    for (uint32_t i = 0; i < cluster.count; i++) {
-        uint32_t place = (uint32_t)tn__roster_find(roster, cluster.list[i].id);
+    for (uint32_t i = 0; i < cluster->count; i++) {
+        uint32_t place = (uint32_t)tn__roster_find(roster, cluster->list[i].id);
         if ((placement->members >> place & 1U) == 0) {
             continue;
         }
-        members->witnesses |= (cluster.witnesses >> i & 1U) << members->count;
+        members->witnesses |= (cluster->witnesses >> i & 1U) << members->count;
         struct tn_member *member = &members->list[members->count++];
-        *member = cluster.list[i];
+        *member = cluster->list[i];
         member->leaving = placement->leaving >> place & 1U;
         member->role = (placement->voters >> place & 1U) != 0 ? TN_ROLE_VOTER
                        : member->role == TN_ROLE_FOLLOWER     ? TN_ROLE_FOLLOWER
@@ -56,6 +53,38 @@ static void fill(struct tn_node *node, const struct tn__placement *placement,
         members->is_member |= place == node->config.self;
         members->leader = member->id == leader ? leader : members->leader;
     }
+    return obstacle;
+}
+
+static void fill(struct tn_node *node, const struct tn__placement *placement,
+                 struct tn_group_members *members)
+{
+    struct tn_members cluster;
+    struct tn__seen seen;
+    tn__node_members_fill(node, &cluster);
+    tn__replica_see(node->replica, &seen);
+    (void)fill_from(node, &cluster, &seen, placement, members);
+    tn__replica_free_seen(node->replica, &seen);
+}
+
+uint32_t tn__node_list_groups(struct tn_node *node, uint32_t first, uint32_t limit,
+                              tn__on_listed_group *on_group, void *context)
+{
+    struct tn_members cluster;
+    struct tn__seen seen;
+    tn__node_members_fill(node, &cluster);
+    tn__replica_see(node->replica, &seen);
+    uint32_t id = tn__replica_next_group(node->replica, first);
+    for (; id != TN_NO_GROUP && limit > 0; id = tn__replica_next_group(node->replica, id + 1)) {
+        struct tn__placement placement;
+        struct tn_group_members members;
+        if (tn__replica_placement(node->replica, id, &placement) == TN_OK) {
+            on_group(context, &members, fill_from(node, &cluster, &seen, &placement, &members));
+            limit--;
+        }
+    }
+    tn__replica_free_seen(node->replica, &seen);
+    return id;
 }
 
 int tn__node_group_members_fill(struct tn_node *node, uint32_t id, struct tn_group_members *members)
@@ -109,7 +138,7 @@ static const char *group_refusal(enum tn__order_kind kind, int error)
     case TN_ERROR_CONFLICT:
         return kind == TN_ORDER_FOUND_GROUP
                    ? "it exists already, with other members. Add and remove members instead"
-                   : "a later change of its members has undone this one";
+                   : "this change was cancelled, or a later one has undone it";
     case TN_ERROR_VERSION:
         return "members of its own need feature level 3: upgrade all members of the cluster";
     case TN_ERROR_NO_QUORUM:
@@ -119,7 +148,9 @@ static const char *group_refusal(enum tn__order_kind kind, int error)
     case TN_ERROR_FULL:
         return "it was founded too often: take another id";
     case TN_ERROR_TIMEOUT:
-        return "the change is not complete yet. Repeat the request to wait for it";
+        return kind == TN_ORDER_CANCEL_GROUP
+                   ? "that is not decided yet, and may still happen: see tenure groups"
+                   : "the change is not complete yet. Repeat the request to wait for it";
     default:
         return tn_strerror(error);
     }
@@ -140,7 +171,8 @@ void tn__node_group_failure(const struct tn_node *node, const struct tn__member_
                             struct tn__text *why)
 {
     const struct tn__members_order *order = &change->order;
-    if (order->obstacle.kind == TN_OBSTACLE_NONE) {
+    if (order->obstacle.kind == TN_OBSTACLE_NONE || change->error == TN_ERROR_REMOVED ||
+        change->error == TN_ERROR_CLOSED) {
         tn__node_group_refusal(node, order, change->error, why);
         return;
     }

@@ -21,6 +21,13 @@ struct tn__group_members_report {
 int tn__node_group_members_fill(struct tn_node *node, uint32_t id,
                                 struct tn_group_members *members);
 
+/* Call `on_group` for at most `limit` founded groups, from the id `first` on. Returns the id of the
+ * next one, or TN_NO_GROUP. Call it only if the function above would not fail as busy. */
+typedef void tn__on_listed_group(void *context, const struct tn_group_members *members,
+                                 struct tn__obstacle obstacle);
+uint32_t tn__node_list_groups(struct tn_node *node, uint32_t first, uint32_t limit,
+                              tn__on_listed_group *on_group, void *context);
+
 /* Why the replica has refused this change of a group with this error, and the way out. */
 void tn__node_group_refusal(const struct tn_node *node, const struct tn__members_order *order,
                             int error, struct tn__text *why);

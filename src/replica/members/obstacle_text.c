@@ -109,10 +109,12 @@ static struct wording in_cluster(enum tn__obstacle_kind kind)
                                 "Start it with its data, and wait until another full member has "
                                 "caught up. If it is lost, see tenure recover"};
     case TN_OBSTACLE_HAS_LEADER:
-        return (struct wording){"a member leads it", "Close it at all members first"};
+        return (struct wording){"& has a quorum, and a member leads it",
+                                "Close it at all members first"};
     case TN_OBSTACLE_TOO_LATE:
-        return (struct wording){"it is too late, as the vote of @ has changed already",
-                                "Wait for the end. Then add or remove the member again"};
+        return (struct wording){"it is too late, as @ has the role that the change gives it",
+                                "Wait for the end. Then remove the member, or let it join again "
+                                "with an empty data directory"};
     case TN_OBSTACLE_REPLACED:
         return (struct wording){"a new member has taken the name @, and that can't be undone",
                                 "Let the replacement end, or remove the new member"};

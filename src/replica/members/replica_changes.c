@@ -118,6 +118,13 @@ static int try_change(struct tn__replica *replica, const struct tn__seen *seen,
     int result = tn__order_is_of_group(order)  ? plan_group_order(replica, seen, order, &plan)
                  : order->kind == TN_ORDER_ADD ? plan_announcement(replica, seen, order, &plan)
                                                : tn__plan_member_order(seen, change, &plan);
+    if (order->kind == TN_ORDER_CHANGE_GROUP && !order->is_taken && change->version != 0 &&
+        result == TN_ERROR_BUSY && plan.why.kind != TN_OBSTACLE_READING) {
+        /* The caller saw the change decided in that version, and only waits for its end. */
+        plan.proposes = TN_PROPOSE_NOTHING;
+        plan.why = (struct tn__obstacle){0};
+        result = version < change->version ? TN_ERROR_BUSY : TN_ERROR_CONFLICT;
+    }
     result = carry_out(replica, &plan, result);
     order->obstacle = plan.why;
     if (plan.proposes != TN_PROPOSE_NOTHING && result == TN_ERROR_BUSY) {

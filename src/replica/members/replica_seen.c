@@ -301,7 +301,11 @@ struct tn__obstacle tn__replica_group_obstacle(const struct tn__replica *replica
     if (placement->version != 0) {
         return tn__plan_obstacle(seen, &group, TN_ALL_MEMBERS);
     }
-    const struct tn__obstacle quorum = tn__plan_quorum(seen, &group);
+    struct tn__obstacle quorum = tn__plan_quorum(seen, &group);
+    const struct tn__obstacle cluster = tn__plan_quorum(seen, &seen->cluster);
+    if (quorum.kind != TN_OBSTACLE_NONE && cluster.kind != TN_OBSTACLE_NONE) {
+        quorum = cluster; /* the group's remedy needs the cluster */
+    }
     tn_member_set changing = seen->roster->leaving | seen->roster->wanted;
     return quorum.kind != TN_OBSTACLE_NONE || changing == 0
                ? quorum

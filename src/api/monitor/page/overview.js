@@ -80,6 +80,17 @@ function copiesLine() {
     return isShown ? element("p", `Copies of the newest writes: ${cluster.copies}`) : "";
 }
 
+/** A line for each pending change of members, and for each group without a quorum. */
+function changeLines()
+{
+    const {count, list} = cluster.status.changes ?? {count : 0, list : []};
+    const lines = list.map((/** @type {Json} */ change) => element(
+                               "p", `${change.text[0].toUpperCase()}${change.text.slice(1)}.`,
+                               change.warning ? "warn" : ""));
+    const more = count > list.length ? `${count - list.length} more: see tenure groups.` : "";
+    return element("div", [...lines, more ? element("p", more) : "" ]);
+}
+
 const MEMBER_COLUMNS = [["Name", "name"], ["State"], ["Role"], ["Version", "wide"],
     ["May stop", "wide"], ["Address", "wide"], ["Lag", "number"]];
 
@@ -163,15 +174,21 @@ const overview = {
         const answers = await ofStore(() => whoAndWhat(visit), []);
         const lastLeader = events.find(event => event.kind === "leader");
         const latest = events.filter((event, i) => i < ROWS_IN_OVERVIEW || event === lastLeader);
-        visit.show(section("members", "Members",
-            table(MEMBER_COLUMNS, cluster.members.map(memberRow)), copiesLine()), [
-            chartsSection(history, events), element("div", answers),
-            section("latest", "What has happened", eventsTable(latest),
-                events.length > latest.length ? element("p", link("All events", "events")) : ""),
-            section("locks", "Locks",
-                table(LOCK_COLUMNS, locks.map(lockRow), "No lock is known here."),
-                element("p", link("All locks, with durable ones and elections", "locks"))),
-            section("groups", "Replicated logs", table(GROUP_COLUMNS, cluster.groups.map(groupRow),
-                "None. The key-value store begins one when it is first used."), storeRemark())]);
+        visit.show(
+            section("members", "Members", table(MEMBER_COLUMNS, cluster.members.map(memberRow)),
+                    copiesLine(), changeLines()),
+            [
+                chartsSection(history, events), element("div", answers),
+                section("latest", "What has happened", eventsTable(latest),
+                        events.length > latest.length ? element("p", link("All events", "events"))
+                                                      : ""),
+                section("locks", "Locks",
+                        table(LOCK_COLUMNS, locks.map(lockRow), "No lock is known here."),
+                        element("p", link("All locks, with durable ones and elections", "locks"))),
+                section("groups", "Replicated logs",
+                        table(GROUP_COLUMNS, cluster.groups.map(groupRow),
+                              "None. The key-value store begins one when it is first used."),
+                        storeRemark())
+            ]);
     },
 };

@@ -1,0 +1,70 @@
+/* What a change of members waits for, and how to take it back (docs/troubleshooting.md,
+ * "Obstacles"). node.h changes the members of the cluster, and group_members.h those of a group.
+ *
+ * `why` (may be NULL) gets a text with the reason of an error, and what to do. */
+#ifndef TENURE_CHANGES_H
+#define TENURE_CHANGES_H
+
+#include <tenure/node.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+#define TN_OBSTACLE_NAME_BYTES_MAX 23
+
+/* What a change waits for, as one node sees it. */
+struct tn_obstacle {
+    /* Such as "not_connected". "": nothing waits, and all texts are empty. Later versions may have
+     * further names. */
+    char name[TN_OBSTACLE_NAME_BYTES_MAX + 1];
+    int32_t group;           /* the id of the group in which it is; -1: it is in none */
+    uint32_t needs_operator; /* 0: the wait ends by itself */
+    /* The member that is waited for, often another than the one that changes; "": none. */
+    char member[TN_MEMBER_NAME_BYTES_MAX + 1];
+    char reason[TN_WHY_BYTES_MAX + 1]; /* for people: "c is not connected" */
+    char remedy[TN_WHY_BYTES_MAX + 1];
+};
+
+/* Get what the addition, promotion or removal of this member waits for [any]. Errors:
+ * TN_ERROR_NOT_FOUND (no such member); TN_ERROR_INVALID; TN_ERROR_BUSY; TN_ERROR_CLOSED. */
+TN_EXPORT int tn_node_member_obstacle(struct tn_node *node, const char *name,
+                                      struct tn_obstacle *obstacle);
+
+/* Get why a group is not settled [any]: what its change waits for, or "no_quorum". It waits and
+ * fails as tn_node_group_members(). */
+TN_EXPORT int tn_node_group_obstacle(struct tn_node *node, uint32_t id,
+                                     struct tn_obstacle *obstacle);
+
+/* tn_node_member_add() and tn_node_member_remove(), with the reason of an error. */
+TN_EXPORT int tn_node_member_add_why(struct tn_node *node, const char *name,
+                                     const char *peer_address, tn_time timeout_ns, char *why,
+                                     size_t why_size);
+TN_EXPORT int tn_node_member_remove_why(struct tn_node *node, const char *name, uint32_t version,
+                                        tn_time timeout_ns, char *why, size_t why_size);
+
+/* The two functions below are [not callback]. They return when the cluster has decided, and wait up
+ * to `timeout_ns` for that; 0 means 10 s. A caller that waits for the cancelled change gets
+ * TN_ERROR_CONFLICT. Their errors:
+ *
+ *   TN_ERROR_CONFLICT   no change is pending, or it is too late
+ *   TN_ERROR_TIMEOUT    it may still happen: look at the members
+ *   TN_ERROR_NOT_FOUND, TN_ERROR_NO_QUORUM, and the others of the functions that begin a change */
+
+/* Take the pending change of a member back. A member that is leaving stays, if it still votes and
+ * no new member has its name. It also stays in each group in which it still votes. That needs
+ * feature level 4, or the error is TN_ERROR_VERSION. A learner that waits for its vote is
+ * removed. */
+TN_EXPORT int tn_node_member_cancel(struct tn_node *node, const char *name, tn_time timeout_ns,
+                                    char *why, size_t why_size);
+
+/* Take the pending change of a group back: the removed members stay, and the added ones that do not
+ * vote yet leave. It is too late while a removed member has lost its vote, and is not outside. */
+TN_EXPORT int tn_node_group_cancel(struct tn_node *node, uint32_t id, tn_time timeout_ns, char *why,
+                                   size_t why_size);
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif

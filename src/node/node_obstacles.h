@@ -1,0 +1,48 @@
+/* Obstacles (base/obstacle.h) as programs and operators get them: of one member, of a failed
+ * change, and of the whole cluster. Call these functions on the loop. */
+#ifndef TN_NODE_NODE_OBSTACLES_H
+#define TN_NODE_NODE_OBSTACLES_H
+
+#include <tenure/changes.h>
+
+#include "base/member_change.h"
+#include "base/text.h"
+
+void tn__node_describe_obstacle(const struct tn_node *node, struct tn__obstacle obstacle,
+                                struct tn_obstacle *described);
+
+/* What the change of each member waits for, by its place in the roster. */
+void tn__node_member_obstacles(const struct tn_node *node,
+                               struct tn__obstacle obstacles[TN_MEMBERS_MAX]);
+
+/* Append why an order about this member of the cluster has failed, and what to do. */
+void tn__node_member_failure(const struct tn_node *node, const struct tn__members_order *order,
+                             const char *name, int error, struct tn__text *why);
+
+/* A member with a pending change, or a group with one or without a quorum. */
+struct tn__pending_change {
+    tn_node_id member; /* 0: it is a group */
+    uint32_t group;    /* its id */
+    /* It needs an operator. That is no warning for a learner that only lacks a third member, or
+     * room for one more witness, because a cluster may stay so on purpose. */
+    bool is_blocked;
+    struct tn__obstacle obstacle;
+};
+
+#define TN_PENDING_LISTED_MAX 20U
+
+struct tn__pending_changes {
+    uint32_t count;                         /* of all */
+    uint32_t by_obstacle[TN_OBSTACLES_END]; /* the same, by kind */
+    /* The first ones: members before groups, and blocked ones before all others. */
+    struct tn__pending_change list[TN_PENDING_LISTED_MAX];
+};
+
+/* Takes a time in proportion to the number of groups. */
+void tn__node_pending_changes(const struct tn_node *node, struct tn__pending_changes *pending);
+
+/* Append "the removal of c waits: b is not connected. Start it, ...". */
+void tn__node_add_pending_change(const struct tn_node *node,
+                                 const struct tn__pending_change *change, struct tn__text *text);
+
+#endif
