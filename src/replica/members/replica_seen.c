@@ -51,6 +51,17 @@ bool tn__replica_is_followed(const struct tn__replica_group *group,
                                           : !needs_version && tn__members_govern(roster, newest));
 }
 
+bool tn__replica_has_recent_voters(const struct tn__replica_group *group,
+                                   const struct tn_log_status *status)
+{
+    const struct tn_log_configuration newest = tn__replica_newest_configuration(group);
+    tn_member_set named = tn__members_meant(&group->replica->members.roster,
+                                            newest.voters | newest.learners, newest.version);
+    bool has_returned = group->placement.version != 0 && status->state == TN_LOG_STATE_DAMAGED;
+    return status->voters != 0 && (named >> tn__replica_self(group->replica) & 1U) != 0 &&
+           !has_returned;
+}
+
 static void see_log(const struct tn__replica_group *here, struct tn__seen_group *group)
 {
     const struct tn__roster *roster = &here->replica->members.roster;
@@ -60,8 +71,8 @@ static void see_log(const struct tn__replica_group *here, struct tn__seen_group 
     bool is_placed = group->placement.version != 0;
     tn_log_status(here->log, here->replica->now, &status);
     log->is_disputed = here->is_disputed;
-    if (status.voters != 0 && roster->version != 0 &&
-        (status.able != 0 || group->placement.is_followed == 0)) {
+    if (roster->version != 0 && (status.able != 0 || group->placement.is_followed == 0) &&
+        tn__replica_has_recent_voters(here, &status)) {
         log->voters = tn__members_meant(roster, newest.voters, newest.version);
     }
     if (is_placed && status.able == 0) {

@@ -26,6 +26,11 @@ struct tn__obstacle tn__replica_group_obstacle(const struct tn__replica *replica
 
 struct tn_log_configuration tn__replica_newest_configuration(const struct tn__replica_group *group);
 
+/* Is the newest configuration here one that the group may still have? Not while a newcomer replays
+ * those from before its time, or a member that has deleted its log and comes back. */
+bool tn__replica_has_recent_voters(const struct tn__replica_group *group,
+                                   const struct tn_log_status *status);
+
 /* G2: is `newest` the configuration that the roster, or the group's placement, demands? */
 bool tn__replica_is_followed(const struct tn__replica_group *group,
                              const struct tn_log_configuration *newest);

@@ -67,7 +67,8 @@ struct tn__reported_group tn__replica_own_state(const struct tn__replica_group *
                tn__log_witnesses_ahead(group->log, &unheard) != 0) {
         own.state = TN_GROUP_BEHIND;
     }
-    if (group->placement.is_followed == 0 && status.voters != 0 && !group->is_witnessed) {
+    if (group->placement.is_followed == 0 && !group->is_witnessed &&
+        tn__replica_has_recent_voters(group, &status)) {
         tn_member_set voters = tn__replica_newest_configuration(group).voters;
         own.voters = voters != group->placement.voters ? voters : 0;
     }
