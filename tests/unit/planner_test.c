@@ -78,6 +78,7 @@ static void read_group(const char *text)
     group->soundness.damaged = marked(members, "%");
     group->soundness.closed = marked(members, "/");
     group->only_copy = marked(members, "=");
+    group->unheard = marked(members, "?");
     group->log.voters = group->placement.voters ^ marked(members, "^");
     group->log.is_followed = marked(members, "^") == 0;
     group->log.caught_up = ~marked(members, "<");
@@ -349,6 +350,7 @@ static void Z3_an_order_is_accepted_only_if_it_would_end(void **state)
         {"a b c!", ": c", "join c", "ONLY_COPY only_copy 7 c"},
         {"a b c-!", ": c al", "join c", "ONLY_COPY only_copy 7 c"},
         {"a! b cw", "*: a=", "remove a", "ONLY_COPY only_copy 7 a"},
+        {"a b! cw", "*: b= c?", "join b", "BUSY unconfirmed 7 c"},
         {"a b c! d e", ": a b c", "remove b", "NO_QUORUM not_connected 7 c"},
         {"a b c dw ew", ": a b d e", "remove a", "ONLY_COPY witness_majority 7 a"},
         {"a b c dw", ": a d", "group -a", "ONLY_COPY last_voter 7 a"},

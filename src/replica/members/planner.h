@@ -61,6 +61,7 @@ struct tn__seen_group {
     struct tn__soundness soundness;
     struct tn__seen_log log;
     tn_member_set only_copy; /* X6: no other member that stays is known to have all of it */
+    tn_member_set unheard;   /* witnesses whose positions may show that this node has it, too */
     tn_member_set stuck;     /* of a dry run: leavers that can't leave */
 };
 

@@ -83,6 +83,11 @@ static int keep_copies(const struct tn__seen *seen, tn_member_set removed, tn_me
         tn_member_set full = group->placement.voters & ~seen->roster->witnesses;
         bool is_sole = group->placement.version != 0 && tn__members_in(full) == 1;
         tn_member_set needed = (removed & group->only_copy) | (is_sole ? replaced & full : 0);
+        if ((needed & group->soundness.absent) != 0 && group->unheard != 0 && !is_sole) {
+            plan->proposes = TN_PROPOSE_NOTHING;
+            return refuse(seen, plan, TN_ERROR_BUSY, TN_OBSTACLE_UNCONFIRMED, group->placement.key,
+                          group->unheard);
+        }
         if (needed != 0) {
             plan->proposes = TN_PROPOSE_NOTHING;
             return refuse(seen, plan, TN_ERROR_ONLY_COPY, TN_OBSTACLE_ONLY_COPY,
@@ -112,7 +117,7 @@ int tn__plan_admission(const struct tn__seen *seen, const struct tn__newcomer *n
         replaced |= strcmp(roster->names[i], newcomer->name) == 0 ? tn__member_bit(i) : 0;
     }
     error = keep_copies(seen, replaced & ~roster->leaving, replaced, plan);
-    return error == TN_ERROR_BUSY ? propose(seen, NULL, 0, plan) : error;
+    return plan->why.kind == TN_OBSTACLE_NONE ? propose(seen, NULL, 0, plan) : error;
 }
 
 /* ---- Members of the cluster ------------------------------------------------------------------ */

@@ -75,20 +75,21 @@ struct tn__copies tn__replica_fewest_copies(const struct tn__replica *replica)
 }
 
 /* Just after a start, this member may not know yet that it lacks slots. */
-tn_member_set tn__replica_only_copies(const struct tn__replica_group *group)
+tn_member_set tn__replica_only_copies(const struct tn__replica_group *group, tn_member_set *unheard)
 {
     const struct tn__replica *replica = group->replica;
     const struct tn__roster *roster = &replica->members.roster;
+    *unheard = 0;
     if (roster->witnesses == 0 || !has_copies(group)) {
         return 0;
     }
     const struct tn__copies copies = count_copies(group);
     tn_member_set known = copies.holders | copies.awaited;
     tn_member_set away = roster->voters & ~tn__replica_view(replica).connected;
-    tn_member_set unheard;
-    (void)tn__log_witnesses_ahead(group->log, &unheard);
-    bool is_unsure = copies.holders == tn__member_bit(replica->frames.options.self) &&
-                     (unheard & replica->frames.connected[TN_CHANNEL_CONTROL]) != 0;
-    tn_member_set only = (tn__members_in(known) == 1 ? known : 0) | (is_unsure ? away : 0);
+    if (copies.holders == tn__member_bit(replica->frames.options.self)) {
+        (void)tn__log_witnesses_ahead(group->log, unheard);
+        *unheard &= replica->frames.connected[TN_CHANNEL_CONTROL];
+    }
+    tn_member_set only = (tn__members_in(known) == 1 ? known : 0) | (*unheard != 0 ? away : 0);
     return only & group->peers & ~roster->witnesses;
 }

@@ -19,7 +19,9 @@ struct tn__copies {
 struct tn__copies tn__replica_fewest_copies(const struct tn__replica *replica);
 
 /* The members that may have the only copy of this group. Without witnesses there is none: each
- * majority has the state, and the rules for voters cover that. */
-tn_member_set tn__replica_only_copies(const struct tn__replica_group *group);
+ * majority has the state, and the rules for voters cover that. `unheard` gets the witnesses whose
+ * positions this member needs to rule that out. */
+tn_member_set tn__replica_only_copies(const struct tn__replica_group *group,
+                                      tn_member_set *unheard);
 
 #endif

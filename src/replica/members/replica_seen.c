@@ -142,7 +142,7 @@ struct tn__seen_group tn__replica_see_group(const struct tn__replica *replica,
     const struct tn__replica_group *here = tn__replica_here(replica, placement->key);
     struct tn__seen_group group = {.placement = *placement, .soundness = seen->common};
     see_members(replica, placement->key, &group);
-    group.only_copy = here != NULL ? tn__replica_only_copies(here) : 0;
+    group.only_copy = here != NULL ? tn__replica_only_copies(here, &group.unheard) : 0;
     return group;
 }
 
