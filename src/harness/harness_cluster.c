@@ -10,6 +10,7 @@
 #include "base/numbers.h"
 #include "base/random.h"
 #include "sim/faults/faults.h"
+#include "sim/judges/members_truth.h"
 
 #define FOUNDERS 3U
 #define STANDBY 2U
@@ -190,7 +191,10 @@ void tn__harness_run_seed(struct tn__harness *harness)
     }
     tn__world_observe(world, see, cluster);
     const struct tn__faults_options plan = choose_faults(cluster);
+    struct tn__log_judge *logs = tn__log_judge_new(world);
+    struct tn__members_truth *truth = tn__members_truth_new(world, logs);
     struct tn__faults *faults = tn__faults_new(world, &plan);
+    tn__faults_operate(faults, truth);
     tn__world_wake(world, world->now + TN_SECOND, propose_burst, cluster, 0);
     /* All members may be paused for an hour. */
     tn_time until = world->now + harness->options.values_count * BURST_GAP_NS_MAX + TN_SECOND;
@@ -198,6 +202,7 @@ void tn__harness_run_seed(struct tn__harness *harness)
         pass_time(cluster);
     }
     cluster->values_left = 0;
+    tn__members_truth_heal(truth);
     heal(cluster, faults);
     for (uint32_t i = 0; i < world->nodes_count; i++) {
         tn__world_crash(world, i, TN_SIM_DISK_LOSE_ALL, 0);
@@ -205,6 +210,8 @@ void tn__harness_run_seed(struct tn__harness *harness)
     heal(cluster, faults);
     tn__world_free(world);
     tn__faults_free(faults);
+    free(truth);
+    tn__log_judge_free(logs);
     free(cluster->records);
     free(cluster);
 }

@@ -29,12 +29,21 @@ enum tn__scope {
     X(MOVED, MEMBERS, 4, "the only member moves to another machine")                               \
     X(BESIDE_LIST, MEMBERS, 15, "a member votes that an old list does not name")                   \
     X(AGAINST_LIST, MEMBERS, 1, "a newcomer is refused, as an old list would be outvoted")         \
+    X(FOLLOWER, MEMBERS, 40, "a follower joins")                                                   \
+    X(ANNOUNCED, MEMBERS, 40, "a member is added before it starts")                                \
+    X(CANCELLED, MEMBERS, 60, "the change of a member is cancelled")                               \
+    X(LOST_IN_CHANGE, MEMBERS, 100, "a machine is lost in the middle of a change")                 \
+    X(REPLACED_AT_ONCE, MEMBERS, 20, "a machine is replaced as soon as it may stop")               \
+    X(REMEDY, MEMBERS, 150, "the operator applies the remedy of an obstacle")                      \
     X(POSITION, WITNESSES, 1, "a witness stores a safe position")                                  \
     X(ONE_COPY, WITNESSES, 120, "a witness drops slots that have one copy")                        \
     X(WITNESS_SERVES, WITNESSES, 100, "a full member fetches slots from a witness")                \
     X(GROUP_MOVED, GROUPS, 100, "a group gets a new member, and that is answered")                 \
     X(PART_DELETED, GROUPS, 250, "a member deletes its part of a group")                           \
     X(RETURNED, GROUPS, 1, "such a member votes in that group again")                              \
+    X(GROUP_CANCELLED, GROUPS, 100, "the change of a group is cancelled")                          \
+    X(GROUP_LOST, GROUPS, 30, "a lost machine takes the majority of a group along")                \
+    X(DISSOLVED, GROUPS, 30, "a group is dissolved")                                               \
     X(DOWNGRADED, UPGRADES, 1, "a member goes back to its former program")                         \
     X(LEVEL_STORED, UPGRADES, 220, "a member stores a higher feature level")                       \
     X(DISCONNECTED, MEMBERS, 15, "a silent connection ends")                                       \

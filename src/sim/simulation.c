@@ -10,12 +10,14 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/random.h"
+#include "sim/judges/answer_judge.h"
 #include "sim/judges/convergence_judge.h"
 #include "sim/judges/lead_judge.h"
 #include "sim/judges/lock_trials.h"
 #include "sim/judges/members_judge.h"
 #include "sim/judges/placement_judge.h"
 #include "sim/judges/progress_judge.h"
+#include "sim/judges/step_judge.h"
 
 #define CRC_OFFSET 12U /* of a frame's checksum, which stands for all its bytes */
 #define STEADY_LEASES 10U
@@ -32,6 +34,9 @@ struct tn__simulation {
     struct tn__witness_judge *witnesses;
     struct tn__placement_judge *placements;
     struct tn__progress_judge *progress;
+    struct tn__members_truth *truth;
+    struct tn__step_judge *steps;
+    struct tn__answer_judge *member_answers;
     struct tn__faults *faults;
     struct tn__lock_clients *locks;
     struct tn__lock_trials *lock_trials;
@@ -248,9 +253,14 @@ static void await_members(struct tn__simulation *simulation)
 
 /* ---- Logs ------------------------------------------------------------------------------------ */
 
-/* One more call of each client, on average. */
+/* One more call of each client, on average. A client may keep to one group. */
 static bool have_gone_on(const struct tn__simulation *simulation)
 {
+    for (uint32_t g = 0; g < simulation->world->options.groups_count; g++) {
+        if (tn__log_judge_is_dissolved(simulation->logs, g)) {
+            return true; /* the judge of progress has tried the other groups */
+        }
+    }
     return simulation->world->counts.answers >=
            simulation->answers + 4ULL * simulation->swarm.clients.count;
 }
@@ -526,6 +536,7 @@ static void run_calm(struct tn__simulation *simulation)
 {
     tn__lock_clients_stop(simulation->locks);
     tn__faults_heal(simulation->faults);
+    tn__members_truth_heal(simulation->truth);
     begin_phase(simulation, TN_SIMULATION_HEALED);
     /* A change takes up to a minute. Without checkpoints the clients would fill the disk. */
     tn__log_clients_rest(simulation->clients, true);
@@ -606,11 +617,15 @@ void tn__simulation_run(const struct tn__simulation_request *request,
     simulation.witnesses = tn__witness_judge_new(world, simulation.logs);
     simulation.placements = tn__placement_judge_new(world, simulation.logs, simulation.witnesses);
     simulation.progress = tn__progress_judge_new(world, simulation.logs);
+    simulation.truth = tn__members_truth_new(world, simulation.logs);
+    simulation.steps = tn__step_judge_new(simulation.truth);
+    simulation.member_answers = tn__answer_judge_new(simulation.truth);
     simulation.service = tn__service_judge_new(world, command_ns(&simulation.swarm));
     simulation.callers = tn__service_clients_new(world, &simulation.swarm.callers);
     simulation.locks = tn__lock_clients_new(world, &simulation.swarm.locks);
     simulation.clients = tn__log_clients_new(world, simulation.logs, &simulation.swarm.clients);
     simulation.faults = tn__faults_new(world, &simulation.swarm.faults);
+    tn__faults_operate(simulation.faults, simulation.truth);
     uint64_t events = request->events_max != 0 ? request->events_max : simulation.swarm.events;
     tn_time until = request->span_ns != 0 ? world->now + request->span_ns : TN_TIME_NEVER - 1;
     while (world->events < events && !has_failed(&simulation) && tn__world_step(world, until)) {
@@ -623,6 +638,9 @@ void tn__simulation_run(const struct tn__simulation_request *request,
     if (!has_failed(&simulation) && !simulation.swarm.spares_last_crash) {
         restart_all(&simulation);
     }
+    if (has_failed(&simulation) && world->violations.list[0].process == TN_WORLD_NONE) {
+        tn__faults_explain(simulation.faults);
+    }
     tn__world_check(world);
     tn__log_judge_histories(simulation.logs);
     fill_result(&simulation, result);
@@ -632,6 +650,9 @@ void tn__simulation_run(const struct tn__simulation_request *request,
     free(simulation.witnesses);
     free(simulation.placements);
     free(simulation.progress);
+    free(simulation.truth);
+    free(simulation.steps);
+    free(simulation.member_answers);
     tn__log_judge_free(simulation.logs);
     tn__faults_free(simulation.faults);
     tn__lock_clients_free(simulation.locks);

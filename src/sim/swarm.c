@@ -403,7 +403,7 @@ static void draw_lasting(uint64_t *random, struct tn__swarm *swarm)
     tn__fault_set faults = kind < 4 ? kinds[kind] : TN_LASTING_FAULTS;
     faults &= world->groups_count == 0 ? ~BIT(STAYS_FULL) : faults;
     faults &= world->lease.diskless != 0 ? ~BIT(DISK_HANGS) : faults;
-    bool voters_change = world->standby_count != 0;
+    bool voters_change = world->standby_count != 0 && world->changes == 0;
     if (lasts && !voters_change) {
         swarm->faults.faults |= faults;
     }

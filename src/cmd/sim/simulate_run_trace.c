@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "cmd/sim/simulate_run.h"
+#include "replica/members/obstacle_text.h"
 
 #define TRACED_BYTES_MAX 48U /* of a message of etcd, or a command of the store */
 
@@ -12,6 +13,9 @@ static const char *const sight_names[TN_SIGHT_KINDS_END] = {
     [TN_SIGHT_ORDERED] = "ordered",
     [TN_SIGHT_PLACED] = "placed",
     [TN_SIGHT_GROUP_CHANGED] = "group changed",
+    [TN_SIGHT_MEMBER_WAITS] = "waits",
+    [TN_SIGHT_GROUP_WAITS] = "group waits",
+    [TN_SIGHT_OBSTACLE] = "obstacle",
     [TN_SIGHT_DELETED] = "deleted",
     [TN_SIGHT_STARTED] = "started",
     [TN_SIGHT_NOT_STARTED] = "not started",
@@ -122,10 +126,44 @@ static void print_service(const struct tn__sight *sight)
     }
 }
 
+static void print_change(const struct tn__sight *sight)
+{
+    static const char *const kinds[] = {
+        [TN_ORDER_REMOVE] = "remove",
+        [TN_ORDER_PROMOTE] = "promote",
+        [TN_ORDER_MOVE] = "move",
+        [TN_ORDER_ADD] = "add",
+        [TN_ORDER_CANCEL] = "cancel",
+        [TN_ORDER_FOUND_GROUP] = "found group",
+        [TN_ORDER_CHANGE_GROUP] = "change group",
+        [TN_ORDER_DISSOLVE_GROUP] = "dissolve group",
+        [TN_ORDER_CANCEL_GROUP] = "cancel group",
+    };
+    const struct tn__members_order *order = sight->order;
+    const struct tn__obstacle *obstacle = sight->obstacle;
+    if (order != NULL) {
+        printf(" %s %u", kinds[order->kind],
+               tn__order_is_of_group(order) ? order->group : order->member);
+    }
+    if (order != NULL && order->kind == TN_ORDER_CHANGE_GROUP) {
+        printf(" added %s removed %s", order->added, order->removed);
+    }
+    if (sight->kind == TN_SIGHT_ORDERED) {
+        printf(" error %d", -(int)sight->word);
+    } else if (sight->kind == TN_SIGHT_MEMBER_WAITS) {
+        printf(" %" PRIu64, sight->word);
+    }
+    if (obstacle != NULL) {
+        printf(" for %s member %u group %d", tn__obstacle_name(obstacle->kind), obstacle->member,
+               (int)obstacle->group);
+    }
+}
+
 void tn__run_trace(void *context, const struct tn__sight *sight)
 {
     (void)context;
-    if (sight_names[sight->kind] == NULL) {
+    if (sight_names[sight->kind] == NULL ||
+        (sight->obstacle != NULL && sight->obstacle->kind == TN_OBSTACLE_NONE)) {
         return;
     }
     printf("%14.9f %u.%u %s", (double)sight->real / 1e9, sight->process, sight->group,
@@ -165,18 +203,17 @@ void tn__run_trace(void *context, const struct tn__sight *sight)
         printf(" version %u voters %x ready %x held %x wanted %x leaving %x",
                sight->roster->version, sight->roster->voters, sight->roster->ready,
                sight->roster->held, sight->roster->wanted, sight->roster->leaving);
+        for (uint32_t i = 0; i < sight->roster->count; i++) {
+            printf(" %s:%u%s", sight->roster->names[i], sight->roster->ids[i],
+                   tn__roster_is_witness(sight->roster, i) ? "w" : "");
+        }
     }
     if (sight->placement != NULL) {
         const struct tn__placement *placement = sight->placement;
         printf(" version %u members %x voters %x leaving %x followed %u", placement->version,
                placement->members, placement->voters, placement->leaving, placement->is_followed);
     }
-    if (sight->kind == TN_SIGHT_GROUP_CHANGED) {
-        printf(" added %s removed %s", sight->order->added, sight->order->removed);
-    } else if (sight->order != NULL) {
-        printf(" %s %u error %d", sight->order->kind == TN_ORDER_REMOVE ? "remove" : "promote",
-               sight->order->member, -(int)sight->word);
-    }
+    print_change(sight);
     if (sight->outcome != NULL) {
         printf(" command %" PRIu64 " slot %" PRIu64 " error %d repeated %u", sight->word,
                sight->outcome->slot, sight->outcome->error, sight->outcome->repeated);

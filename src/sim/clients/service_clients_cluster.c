@@ -1,5 +1,5 @@
 /* Simulated etcd clients: the monitor, which logs in as root. It asks for status, health, hashes,
- * members and backups, and moves the leader. It changes no voters: faults_operator.c does that. */
+ * members and backups, and moves the leader. It changes no voters: operator_calls.c does that. */
 #include <string.h>
 
 #include "kv/kv_import.h"

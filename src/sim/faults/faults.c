@@ -297,7 +297,10 @@ void tn__faults_heal(struct tn__faults *faults)
     if (faults->options.retimes != 0) {
         tn__faults_retime_all(faults);
     }
-    if ((faults->options.faults & TN_MEMBER_FAULTS) != 0) { /* nodes execute the records again */
+    if (faults->shape->changes != 0) {
+        tn__operator_heal(faults);
+    } else if ((faults->options.faults & TN_MEMBER_FAULTS) != 0) {
+        /* Nodes execute the records again. */
         tn__faults_wake(faults, 1, tn__faults_voters_wake, 0);
     }
     tn__faults_want_all(faults);

@@ -117,7 +117,7 @@ static inline tn__fault_set tn__fault_bit(enum tn__fault fault)
     return (tn__fault_set)1 << (uint32_t)fault;
 }
 
-/* The changes of voters (J1 to J10): without groups decided by the log of faults_members.c, else by
+/* The changes of voters (J1 to J10): without groups decided by the log of faults_voters.c, else by
  * the cluster's own log. */
 #define TN_MEMBER_FAULTS                                                                           \
     (tn__fault_bit(TN_FAULT_MEMBERS) | tn__fault_bit(TN_FAULT_MEMBERS_IN_A_ROW))
@@ -163,11 +163,18 @@ struct tn__faults *tn__faults_new(struct tn__world *world,
                                   const struct tn__faults_options *options);
 void tn__faults_free(struct tn__faults *faults);
 
+/* Let an operator change the members, if the world has a cluster log (operator.h). */
+struct tn__members_truth;
+void tn__faults_operate(struct tn__faults *faults, const struct tn__members_truth *truth);
+
 /* End all faults but the lasting ones, start or resume the nodes, and let each want every name. */
 void tn__faults_heal(struct tn__faults *faults);
 
 /* After healing: has every change of members come to its end, and does every node know of it? */
 bool tn__faults_settled(const struct tn__faults *faults);
+
+/* A run has not converged: add the obstacles that each member names to its violations. */
+void tn__faults_explain(const struct tn__faults *faults);
 
 /* Every node that runs wants every name. */
 void tn__faults_want_all(struct tn__faults *faults);

@@ -49,9 +49,7 @@ bool tn__faults_may_hurt(struct tn__faults *faults, uint32_t process)
     tn_maybe(tn__faults_all_sound(faults));
     tn_member_set unsound = faults->hurt | tn__faults_lasting(faults);
     if (faults->shape->changes != 0) {
-        tn_member_set down = faults->shape->has_witnesses != 0 ? 1U << process : 0;
-        return (unsound & ~(1U << process)) == 0 &&
-               tn__faults_cluster_may_lose(faults, process, down);
+        return tn__operator_may_lose(faults, process);
     }
     tn_member_set hurt = (unsound | faults->deleters | 1U << process) & voters;
     uint32_t may = ((uint32_t)__builtin_popcount(voters) - 1) / 2;

@@ -6,14 +6,14 @@
  *   faults_disk.c      writes, and disks that lie
  *   faults_lasting.c   faults that the healing does not end
  *   faults_connections.c  connections that a cut ends
- *   faults_members.c   members come and go
- *   faults_operator.c  the same by etcd's API
+ *   faults_voters.c    the voters of a world of leases change
+ *   operator.h         the members of a cluster of whole nodes come and go
  */
 #ifndef TN_SIM_FAULTS_INTERNAL_H
 #define TN_SIM_FAULTS_INTERNAL_H
 
 #include "base/random.h"
-#include "sim/faults/faults.h"
+#include "sim/faults/operator.h"
 
 #define MILLION 1000000U
 
@@ -25,44 +25,6 @@ struct tn__voters_log {
     uint32_t count;
     uint32_t executed[TN_MEMBERS_MAX]; /* by node: the newest record that it has executed */
     struct tn_request proposal;        /* not decided yet; configuration 0: none */
-};
-
-/* An operator's call that waits for its answer (G6). */
-struct tn__cluster_call {
-    struct tn__members_order order; /* member 0: there is none */
-    uint32_t process;               /* that has the call, while it has this restart word */
-    uint64_t restart_word;          /* 0: no process has it */
-    /* By etcd's API. */
-    struct tn__world_stream *stream; /* NULL: no request is sent */
-    int outcome;                     /* TN_ERROR_BUSY: none has come */
-};
-
-/* What is asked of a cluster that changes. */
-struct tn__cluster_changes {
-    bool is_witness; /* the newcomer */
-    bool asks;       /* a newcomer for admission */
-    bool moves;      /* the leaver was the only member, and each refusal of its removal must pass */
-    char name[2];    /* of the newcomer */
-    char address[4];
-    enum tn__calling calling; /* what the operator wants it to become */
-    bool reserves;            /* MemberAdd comes before its admission */
-    struct tn__cluster_call reservation;
-    char leaver[2];                  /* a member that is to be removed; "": none is */
-    struct tn__cluster_call removal; /* of the same member, if the operator waits for the answer */
-    struct tn__cluster_call promotion;
-    uint8_t disk_id[16];
-    uint32_t newcomers;  /* that ever were */
-    uint32_t mute_looks; /* after all faults: how often a member was found that does not vote */
-};
-
-/* An operator waits for a change of a group's members. */
-struct tn__group_call {
-    struct tn__member_change change;
-    struct tn__world *world;
-    uint64_t restart_word; /* of the process that has the call; 0: it is over */
-    uint32_t process;
-    char added[2 * TN_WORLD_NODES_MAX];
-    char removed[2 * TN_WORLD_NODES_MAX];
 };
 
 /* Of one machine, whose process has ended. */
@@ -110,9 +72,7 @@ struct tn__faults {
     uint64_t tokens[TN_WORLD_NODES_MAX][TN_WORLD_GROUPS_MAX]; /* OVERLAP: last tenures */
     tn_time change_at; /* when the next change of members may begin */
     struct tn__voters_log voters;
-    struct tn__cluster_changes cluster;
-    struct tn__group_call group_calls[2];
-    uint32_t stuck_polls; /* after all faults: how often a group's change was found unfinished */
+    struct tn__operator op;
 
     /* A mistake at a start, of one node at a time. */
     uint32_t mistaken;                                  /* the node; TN_WORLD_NONE: none */
@@ -195,6 +155,8 @@ void tn__faults_watch_connections(struct tn__faults *faults);
 void tn__faults_lasting_begin(struct tn__faults *faults);
 /* Just before the healing: a lasting fault begins if none has yet, and all other `ailing` ends. */
 void tn__faults_lasting_heal(struct tn__faults *faults);
+/* A member whose disk hangs may be elected later, and would keep the lead too. It then dies. */
+void tn__faults_end_hanging_leaders(struct tn__faults *faults);
 /* A new machine has got this place. */
 void tn__faults_lasting_end(struct tn__faults *faults, uint32_t process);
 
@@ -213,6 +175,8 @@ enum tn__sim_disk_crash tn__faults_crash_kind(struct tn__faults *faults);
 
 /* The program closes the group, if it can now, and opens it again. */
 void tn__faults_reopen(struct tn__faults *faults, uint32_t process, uint32_t group);
+/* Or it deletes the group. */
+void tn__faults_delete_group(struct tn__faults *faults, uint32_t process, uint32_t group);
 
 /* A process has ended. `restart_word` 0: its machine, too. */
 void tn__faults_reporter_begin(struct tn__faults *faults, uint32_t of, uint64_t restart_word);
@@ -237,22 +201,13 @@ bool tn__faults_has_state(const struct tn__faults *faults, uint32_t process,
 /* Has each disk that lied got back what it may have lost? */
 bool tn__faults_all_sound(struct tn__faults *faults);
 
-/* ---- faults_members.c ------------------------------------------------------------------------ */
+/* ---- faults_voters.c ------------------------------------------------------------------------- */
 
 void tn__faults_voters_begin(struct tn__faults *faults);
 tn__happening tn__faults_voters_wake;
-
-/* May this member lose data now? `down`: the members that need not run. */
-bool tn__faults_cluster_may_lose(const struct tn__faults *faults, uint32_t process,
-                                 tn_member_set down);
-
-/* ---- faults_placements.c --------------------------------------------------------------------- */
-
-void tn__faults_move_groups(struct tn__faults *faults);
-/* Is no change of a group's members under way, and has each member deleted what it has left? */
-bool tn__faults_placements_rest(const struct tn__faults *faults);
-/* The newest placement that a process knows. Precondition: one is up. */
-struct tn__placement tn__faults_placement(const struct tn__faults *faults, uint32_t group);
+/* Does this member know the newest voters, and vote if it is one of them? */
+bool tn__faults_follows(const struct tn__faults *faults, uint32_t process, uint32_t version,
+                        tn_member_set voters);
 
 /* ---- faults_levels.c ------------------------------------------------------------------------- */
 
@@ -264,15 +219,5 @@ bool tn__faults_are_upgraded(const struct tn__faults *faults);
 /* faults_times.c. */
 tn__happening tn__faults_retime;
 void tn__faults_retime_all(struct tn__faults *faults);
-
-/* ---- faults_operator.c ----------------------------------------------------------------------- */
-
-/* Send the request to `process`, or look for its answer. The result is as of tn__world_obey(). */
-int tn__faults_send_order(struct tn__faults *faults, struct tn__cluster_call *call,
-                          uint32_t process);
-/* Wait no longer for the answer, if one is pending. The request may still take effect. */
-void tn__faults_give_up(struct tn__cluster_call *call);
-/* As tn__faults_send_order(), with MemberAdd for the newcomer. */
-int tn__faults_reserve(struct tn__faults *faults, uint32_t process);
 
 #endif

@@ -32,68 +32,19 @@ static bool has_sound_majority(tn_member_set voters, tn_member_set unsound)
     return 2 * tn__members_in(voters & ~unsound) > tn__members_in(voters);
 }
 
-/* X5: a witness may drop slots that only one full member has. A sound voter must have them. */
-static bool has_sound_copy(const struct tn__world *world, uint32_t group, tn_member_set voters)
-{
-    bool has = world->exposed[group] == 0;
-    for (uint32_t i = 0; i < world->nodes_count && !has; i++) {
-        if ((voters & tn__member_bit(i)) != 0 && tn__world_is_up(world, i) &&
-            !tn__world_is_witness(world, i)) {
-            struct tn_log_recovered found;
-            (void)tn__wal_found(world->processes[i].wal, group, &found);
-            has = found.committed >= world->exposed[group];
-        }
-    }
-    return has;
-}
-
-/* Can the leases and each group on all members go on, with the voters that this process knows? */
-static bool can_go_on(const struct tn__faults *faults, uint32_t process, tn_member_set unsound)
-{
-    const struct tn__world *world = faults->world;
-    struct tn_lease_status lease;
-    tn_lease_status(world->processes[process].lease, tn__world_local(world, process), &lease);
-    tn_member_set voters =
-        faults->shape->changes != 0 ? tn__world_roster(world, process)->voters : lease.voters;
-    bool can = has_sound_majority(voters, unsound);
-    for (uint32_t g = 0; g < faults->shape->groups_count && can; g++) {
-        const struct tn_log *log = world->processes[process].groups[g].log;
-        if (log == NULL ||
-            (faults->shape->changes != 0 && tn__faults_placement(faults, g).version != 0)) {
-            continue;
-        }
-        struct tn_log_configurations known;
-        tn_log_configurations(log, &known);
-        tn_member_set newest = known.list[known.count - 1].voters;
-        tn_member_set governing = tn__world_log_status(world, process, g).voters;
-        can = governing == 0 /* not founded yet */ ||
-              (has_sound_majority(governing, unsound) && has_sound_majority(newest, unsound) &&
-               has_sound_copy(world, g, governing & ~unsound));
-    }
-    return can;
-}
-
-/* A process that is down may be the only one that knows the newest voters. So where the voters
- * change, all sound members must be up. */
 static bool may_fail(struct tn__faults *faults, uint32_t process)
 {
-    const struct tn__world *world = faults->world;
     tn_member_set before = find_unsound(faults);
     tn_member_set unsound = before | tn__member_bit(process);
     if (unsound == before || faults->mistaken != TN_WORLD_NONE) {
         return false;
     }
-    if ((faults->options.faults & TN_MEMBER_FAULTS) == 0) {
-        return has_sound_majority(faults->shape->lease.voters, unsound) &&
-               (faults->shape->groups_count == 0 ||
-                has_sound_majority(faults->shape->log.voters, unsound));
+    if (faults->shape->changes != 0) {
+        return tn__operator_may_lose(faults, process);
     }
-    bool may = true;
-    for (uint32_t i = 0; i < faults->nodes_count && may; i++) {
-        may = (before & tn__member_bit(i)) != 0 ||
-              (tn__world_is_up(world, i) && can_go_on(faults, i, unsound));
-    }
-    return may;
+    return has_sound_majority(faults->shape->lease.voters, unsound) &&
+           (faults->shape->groups_count == 0 ||
+            has_sound_majority(faults->shape->log.voters, unsound));
 }
 
 /* ---- Beginning and end ----------------------------------------------------------------------- */
@@ -122,6 +73,17 @@ static bool would_keep_the_lead(const struct tn__world *world, uint32_t process)
                           (status.mode == TN_LOG_MODE_FREE || has_witness));
     }
     return would;
+}
+
+void tn__faults_end_hanging_leaders(struct tn__faults *faults)
+{
+    for (uint32_t i = 0; i < faults->nodes_count; i++) {
+        if (tn__faults_ails(faults, TN_FAULT_DISK_HANGS, i) &&
+            would_keep_the_lead(faults->world, i)) {
+            faults->ailing[TN_FAULT_DEAD] |= tn__member_bit(i);
+            tn__world_crash(faults->world, i, TN_SIM_DISK_LOSE_ALL, 0);
+        }
+    }
 }
 
 static void try_fault(struct tn__faults *faults)

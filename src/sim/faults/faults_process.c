@@ -92,7 +92,8 @@ void tn__faults_start(void *context, uint64_t whom)
     struct tn__world *world = faults->world;
     struct tn__sim_disk *disk = world->processes[process].data.disk;
     if (tn__world_is_up(world, process) || !tn__world_is_member(world, process) ||
-        tn__faults_ails(faults, TN_FAULT_DEAD, process)) {
+        tn__faults_ails(faults, TN_FAULT_DEAD, process) ||
+        (faults->op.stopped >> process & 1U) != 0) {
         return;
     }
     if (tn__faults_strikes(faults, TN_FAULT_CLOCK_AT_START, MILLION / 3)) {
@@ -409,6 +410,13 @@ static bool close_group(struct tn__faults *faults, uint32_t process, uint32_t gr
 void tn__faults_reopen(struct tn__faults *faults, uint32_t process, uint32_t group)
 {
     tn_maybe(close_group(faults, process, group, false));
+}
+
+void tn__faults_delete_group(struct tn__faults *faults, uint32_t process, uint32_t group)
+{
+    if (tn__world_close_group(faults->world, process, group)) {
+        tn__faults_wake(faults, 1, settle_group, process * 256 + group * 2 + 1);
+    }
 }
 
 bool tn__faults_begin_operate(struct tn__faults *faults, enum tn__fault fault, uint32_t process)

@@ -97,7 +97,8 @@ bool tn__has_converged(const struct tn__world *world, const struct tn__log_judge
 {
     bool has = true;
     for (uint32_t g = 0; g < world->options.groups_count && has; g++) {
-        has = has_group_converged(world, g, tn__log_judge_committed(logs, g), why);
+        has = tn__log_judge_is_dissolved(logs, g) ||
+              has_group_converged(world, g, tn__log_judge_committed(logs, g), why);
     }
     return has;
 }

@@ -553,6 +553,13 @@ void tn__log_judge_readers(struct tn__log_judge *judge)
 
 /* ---- Life ------------------------------------------------------------------------------------ */
 
+static void only_replay(void *context, const struct tn__sight *sight)
+{
+    for (uint32_t i = 0; sight->kind == TN_SIGHT_COMMIT && i < sight->entries_count; i++) {
+        tn__judge_replay(context, sight, &sight->entries[i]);
+    }
+}
+
 struct tn__log_judge *tn__log_judge_new(struct tn__world *world)
 {
     const struct tn__world_options *options = &world->options;
@@ -560,6 +567,7 @@ struct tn__log_judge *tn__log_judge_new(struct tn__world *world)
     tn_assert(judge != NULL);
     judge->world = world;
     judge->rosters_count = 1;
+    judge->roster = world->hello.members;
     for (uint32_t i = 0; i < options->nodes_count && i < TN_WORLD_NODES_MAX; i++) {
         judge->rosters[1][i] = (tn_node_id)(i + 1);
     }
@@ -571,7 +579,8 @@ struct tn__log_judge *tn__log_judge_new(struct tn__world *world)
             .from = 1, .version = by_options ? 1 : 0, .voters = options->log.voters};
     }
     if (options->groups_count > 0) {
-        tn__world_observe(world, tn__log_judge_see, judge);
+        tn__world_observe(world, world->program.open != NULL ? only_replay : tn__log_judge_see,
+                          judge);
     }
     return judge;
 }
@@ -596,4 +605,10 @@ void tn__log_judge_free(struct tn__log_judge *judge)
 uint64_t tn__log_judge_committed(const struct tn__log_judge *judge, uint32_t group)
 {
     return judge->groups[group].replayed;
+}
+
+bool tn__log_judge_is_dissolved(const struct tn__log_judge *judge, uint32_t group)
+{
+    const struct tn__placement *placement = &judge->groups[group].placement;
+    return placement->version != 0 && placement->members == 0;
 }

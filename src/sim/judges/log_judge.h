@@ -66,7 +66,8 @@ struct tn__log_operation {
 
 struct tn__log_judge; /* Opaque. */
 
-/* Of a new world, which the judge observes if there are logs. */
+/* Of a new world, which the judge observes if there are logs. With a program's own machine it only
+ * follows the members and the configurations, for members_truth.h. */
 struct tn__log_judge *tn__log_judge_new(struct tn__world *world);
 void tn__log_judge_free(struct tn__log_judge *judge);
 
@@ -94,6 +95,9 @@ void tn__log_judge_readers(struct tn__log_judge *judge);
 
 /* After the run: every history, by the log's order and by search (check/linear.h). */
 void tn__log_judge_histories(struct tn__log_judge *judge);
+
+/* group_members.h: such a group "has no members any more, and commits nothing". */
+bool tn__log_judge_is_dissolved(const struct tn__log_judge *judge, uint32_t group);
 
 /* The highest slot that anybody committed. */
 uint64_t tn__log_judge_committed(const struct tn__log_judge *judge, uint32_t group);

@@ -94,6 +94,7 @@ struct tn__judged_group {
     uint32_t configurations_count;
     uint32_t founded_by;   /* G5: by the members of this version; 0: not yet, or by the options */
     uint32_t placed_in;    /* G8: the version of its first placement; 0: it has none */
+    struct tn__placement placement; /* the newest one that is decided; version 0: none */
     uint64_t names;        /* of all members that it has had since, by tn__judged_name_bit() */
     uint64_t recorded_in;  /* G7: the slot of the record; 0: there is none */
     uint32_t window_slots; /* of the record, or else of the world's options */
@@ -110,6 +111,7 @@ struct tn__log_judge {
     /* By version, if the cluster changes: whose the places are. */
     tn_node_id rosters[TN__JUDGED_ROSTERS_MAX][TN_WORLD_NODES_MAX];
     uint32_t rosters_count;
+    struct tn__roster roster; /* the newest one */
 };
 
 /* The process that is seen has broken a rule. */

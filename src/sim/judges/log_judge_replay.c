@@ -161,6 +161,10 @@ static void note_placement(struct tn__log_judge *judge, const uint8_t *bytes,
             group->names |= tn__judged_name_bit(process->roster.names[i]);
         }
     }
+    group->placement = (struct tn__placement){.version = roster->version,
+                                              .members = members,
+                                              .voters = tn__get_u32(bytes + 12),
+                                              .leaving = tn__get_u32(bytes + 16)};
     group->founded_by = founds ? roster->version : group->founded_by;
     group->placed_in = group->placed_in == 0 ? roster->version : group->placed_in;
     for (; members != 0; members &= members - 1) {
@@ -185,6 +189,7 @@ static void note_members(struct tn__log_judge *judge, const uint8_t *bytes, uint
         roster.version == judge->rosters_count + 1) {
         tn_assert(++judge->rosters_count < TN__JUDGED_ROSTERS_MAX);
         memcpy(judge->rosters[roster.version], roster.ids, sizeof(judge->rosters[0]));
+        judge->roster = roster;
         if (head != 0) {
             note_placement(judge, bytes, &roster);
         }
@@ -246,8 +251,9 @@ void tn__judge_replay(struct tn__log_judge *judge, const struct tn__sight *sight
             uint64_t token = tn__get_u64(bytes + lead);
             group->leader_version = token > group->leader_token ? number : group->leader_version;
             group->leader_token = token > group->leader_token ? token : group->leader_token;
-        } else if (lead > 0 && judge->world->options.store != 0) {
-            /* A command of the store: service_judge.h. */
+        } else if (lead > 0 &&
+                   (judge->world->options.store != 0 || judge->world->program.open != NULL)) {
+            /* A command of the store (service_judge.h), or of a program's machine. */
         } else if (lead == 0 ||
                    !tn__log_command_read(&command, bytes + lead, value->bytes - lead)) {
             BROKEN("inv.P5", SLOT " holds no command", number);

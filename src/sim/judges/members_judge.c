@@ -5,14 +5,12 @@
 
 #include "base/assert.h"
 #include "sim/judges/log_judge_internal.h"
+#include "sim/judges/members_truth.h"
 
-/* The operator's requests of one kind: removals or promotions. */
+/* For each member id, how many orders of one kind are pending, have succeeded or have an unknown
+ * outcome. */
 struct judged_requests {
-    tn_node_id open;       /* target of the pending removal or promotion; 0: none is pending */
-    uint64_t restart_word; /* incarnation id of the process that serves the pending request */
-    /* The members whose removal or promotion is legitimate, because the operator's request for it
-     * has succeeded or has an unknown outcome. */
-    uint32_t allowed;
+    uint32_t counts[TN_TRUTH_IDS_MAX + 1];
 };
 
 struct tn__members_judge {
@@ -27,21 +25,6 @@ struct tn__members_judge {
      * checker counts that as a move to another machine. */
     tn_node_id sole;
 };
-
-static uint32_t bit_of(tn_node_id id)
-{
-    tn_assert(id <= 32);
-    return id != 0 ? 1U << (id - 1) : 0;
-}
-
-static uint32_t ids_of(const struct tn__roster *roster, tn_member_set places)
-{
-    uint32_t ids = 0;
-    for (uint32_t i = 0; i < roster->count; i++) {
-        ids |= (places >> i & 1U) != 0 ? bit_of(roster->ids[i]) : 0;
-    }
-    return ids;
-}
 
 static void count_if(struct tn__members_judge *judge, enum tn__change change, bool has_happened)
 {
@@ -69,57 +52,73 @@ static void judge_success(struct tn__members_judge *judge, const struct tn__sigh
     for (uint32_t g = 0; g < judge->world->options.groups_count; g++) {
         const struct tn__judged_group *group = &judge->logs->groups[g];
         uint64_t next = group->replayed + 1;
-        if (sight->order->kind == TN_ORDER_REMOVE &&
-            (voters_of(group, next, UINT64_MAX) & bit_of(id)) != 0) {
+        if (sight->order->kind == TN_ORDER_REMOVE && !tn__log_judge_is_dissolved(judge->logs, g) &&
+            (voters_of(group, next, UINT64_MAX) & tn__truth_bit(id)) != 0) {
             BROKEN("G6.removed", "member %u still votes in group %u", id, g);
         }
         if (sight->order->kind == TN_ORDER_PROMOTE && group->placed_in == 0 &&
             judge->world->options.founders[g][0] == '\0' &&
-            (voters_of(group, 1, next) & bit_of(id)) == 0) {
+            (voters_of(group, 1, next) & tn__truth_bit(id)) == 0) {
             BROKEN("G6.promoted", "member %u does not vote in group %u yet", id, g);
         }
     }
 }
 
+static void count_answer(struct tn__members_judge *judge, enum tn__order_kind kind, int error)
+{
+    bool is_refused = error != TN_OK && error != TN_ERROR_BUSY && error != TN_ERROR_TIMEOUT;
+    count_if(judge, TN_CHANGE_NOT_REMOVED, is_refused && kind == TN_ORDER_REMOVE);
+    count_if(judge, TN_CHANGE_NOT_PROMOTED, is_refused && kind == TN_ORDER_PROMOTE);
+    if (error == TN_OK) {
+        count_if(judge, TN_CHANGE_REMOVED, kind == TN_ORDER_REMOVE);
+        count_if(judge, TN_CHANGE_PROMOTED, kind == TN_ORDER_PROMOTE);
+        count_if(judge, TN_CHANGE_ANNOUNCED, kind == TN_ORDER_ADD);
+        count_if(judge, TN_CHANGE_CANCELLED, kind == TN_ORDER_CANCEL);
+        count_if(judge, TN_CHANGE_GROUP_CANCELLED, kind == TN_ORDER_CANCEL_GROUP);
+        count_if(judge, TN_CHANGE_DISSOLVED, kind == TN_ORDER_DISSOLVE_GROUP);
+    }
+}
+
+/* To cancel the addition of a member removes it. */
 static void see_ordered(struct tn__members_judge *judge, const struct tn__sight *sight)
 {
-    bool removes = sight->order->kind == TN_ORDER_REMOVE;
-    struct judged_requests *requests = removes ? &judge->removals : &judge->promotions;
-    uint64_t restart_word = judge->world->processes[sight->process].restart_word;
-    tn_node_id id = sight->order->member;
+    enum tn__order_kind kind = sight->order->kind;
+    struct judged_requests *requests =
+        kind == TN_ORDER_PROMOTE ? &judge->promotions : &judge->removals;
     int error = -(int)sight->word;
-    /* The operator's pending request (requests->open) may have taken effect without a success
-     * response in three cases. First, it was never answered: this response is about another member,
-     * or comes from another process. Second, it has timed out. Third, it has failed with "not
-     * found", possibly because it had already removed its target. */
-    if (requests->open != id || requests->restart_word != restart_word ||
-        error == TN_ERROR_NOT_FOUND || error == TN_ERROR_TIMEOUT) {
-        requests->allowed |= bit_of(requests->open);
+    count_answer(judge, kind, error);
+    if (kind != TN_ORDER_REMOVE && kind != TN_ORDER_CANCEL && kind != TN_ORDER_PROMOTE) {
+        return;
     }
-    requests->open = error == TN_ERROR_BUSY ? id : 0;
-    requests->restart_word = restart_word;
-    if (error == TN_OK) {
-        requests->allowed |= bit_of(id);
+    /* "Not found" may mean that the order has removed its member already. */
+    bool is_unknown = error == TN_ERROR_TIMEOUT || error == TN_ERROR_NOT_FOUND ||
+                      error == TN_ERROR_REMOVED || error == TN_ERROR_CLOSED;
+    if (error == TN_ERROR_BUSY) {
+        requests->counts[sight->order->member]++;
+    } else if (error == TN_OK) {
         judge_success(judge, sight);
+    } else if (!is_unknown) {
+        requests->counts[sight->order->member]--;
     }
-    count_if(judge, removes ? TN_CHANGE_REMOVED : TN_CHANGE_PROMOTED, error == TN_OK);
-    count_if(judge, removes ? TN_CHANGE_NOT_REMOVED : TN_CHANGE_NOT_PROMOTED,
-             error != TN_OK && error != TN_ERROR_BUSY && error != TN_ERROR_TIMEOUT);
 }
 
 /* ---- Rosters --------------------------------------------------------------------------------- */
 
 static uint32_t requested(const struct judged_requests *requests)
 {
-    return requests->allowed | bit_of(requests->open);
+    uint32_t members = 0;
+    for (tn_node_id id = 1; id <= TN_TRUTH_IDS_MAX; id++) {
+        members |= requests->counts[id] > 0 ? tn__truth_bit(id) : 0;
+    }
+    return members;
 }
 
 static void judge_unrequested_changes(struct tn__members_judge *judge,
                                       const struct tn__sight *sight)
 {
     const struct tn__roster *roster = sight->roster;
-    uint32_t leave = ids_of(roster, roster->leaving) & ~requested(&judge->removals);
-    uint32_t vote = ids_of(roster, roster->voters | roster->wanted) & judge->learners &
+    uint32_t leave = tn__truth_ids(roster, roster->leaving) & ~requested(&judge->removals);
+    uint32_t vote = tn__truth_ids(roster, roster->voters | roster->wanted) & judge->learners &
                     ~requested(&judge->promotions);
     if (leave != 0) {
         BROKEN("G6.refused", "member %d leaves without an order", __builtin_ctz(leave) + 1);
@@ -184,9 +183,9 @@ static void see(void *context, const struct tn__sight *sight)
     } else if (sight->kind == TN_SIGHT_ORDERED) {
         see_ordered(judge, sight);
     } else if (sight->kind == TN_SIGHT_DISMISSED) {
-        judge->removals.allowed |= bit_of((tn_node_id)sight->word);
+        judge->removals.counts[sight->word]++;
     } else if (sight->kind == TN_SIGHT_STARTED && process->calling == TN_CALLING_LEARNER) {
-        judge->learners |= bit_of(process->id);
+        judge->learners |= tn__truth_bit(process->id);
     }
 }
 

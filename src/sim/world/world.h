@@ -220,14 +220,18 @@ enum tn__sight_kind {
     TN_SIGHT_TURN_ENDED,    /* word: enum tn_event_kind of the lease machine's event; 0: none */
     TN_SIGHT_ADMITTED,      /* the process is another member from now on, with an empty disk */
     TN_SIGHT_MEMBERS,       /* roster: the process has learned it */
-    TN_SIGHT_ORDERED,       /* order; word: the answer of tn__world_obey(), negated */
+    TN_SIGHT_ORDERED,       /* order; word: its answer, negated; TN_ERROR_BUSY: it is given */
     TN_SIGHT_DISMISSED,     /* word: the id of a member that may have to leave, without an order */
     TN_SIGHT_STORED,        /* stored: the key-value store has executed a command; word: its slot */
     TN_SIGHT_ASKED,         /* parcel: a client of etcd's server sends it; word: its stream */
     TN_SIGHT_ANSWERED,      /* parcel: such a client gets it; word: its stream */
     TN_SIGHT_PLACED,        /* group; placement: as the process resolves it now */
     TN_SIGHT_GROUP_CHANGED, /* order: a change of a group's members is answered as made */
-    TN_SIGHT_DELETED, /* group; word: the last slot. The member has left it, and drops its log */
+    TN_SIGHT_DELETED,  /* group; word: the last slot. The member has left it, and drops its log */
+    TN_SIGHT_MAY_STOP, /* word: the id of a member that may stop, as the process answers */
+    TN_SIGHT_MEMBER_WAITS, /* obstacle, or none; word: the id of the member whose change has it */
+    TN_SIGHT_GROUP_WAITS,  /* obstacle, or none; group */
+    TN_SIGHT_OBSTACLE,     /* obstacle of a refusal or a time-out; order, unless a node joins */
     TN_SIGHT_KINDS_END,
 };
 
@@ -255,6 +259,7 @@ struct tn__sight {
     const struct tn__roster *roster;
     const struct tn__members_order *order;
     const struct tn__placement *placement;
+    const struct tn__obstacle *obstacle;
     const struct tn__world_stored *stored; /* world_service.h has these two */
     const struct tn__world_parcel *parcel;
     const char *text;
@@ -455,7 +460,8 @@ struct tn__world {
     tn_member_set lasting;  /* processes whose fault never ends; the plan of faults writes it */
     uint32_t unfoundable;   /* the groups whose founders can't found them, a bit each */
     bool were_upgraded;     /* all members of a roster have run the newest program at one instant */
-    bool is_list_dropped;   /* the first name starts without its list from now on */
+    uint32_t dropped_lists; /* these first names start without their list from now on */
+    struct tn__obstacle admission; /* of the last call of tn__world_admit() */
     struct tn__hello hello; /* what all members have in common */
     struct tn__world_entry *entries; /* a heap by (at, number) */
     uint32_t entries_count;
@@ -617,8 +623,8 @@ static inline bool tn__world_is_listed(const struct tn__world *world, const char
 
 /* The list with which a machine of this name starts. */
 struct tn__listed tn__world_list_of(const struct tn__world *world, const char *name);
-/* The machine of the first name ends, and will start without its list. */
-void tn__world_drop_list(struct tn__world *world);
+/* The machine of this name ends, and will start without its list. */
+void tn__world_drop_list(struct tn__world *world, const char *name);
 /* Do both accept each other, if need be after a greeting? Both run. */
 bool tn__world_greet(struct tn__world *world, uint32_t process, uint32_t peer);
 /* A running process that refuses a directory of `process` which has counted so many starts, as it
@@ -639,9 +645,18 @@ int tn__world_remove(struct tn__world *world, uint32_t process, const char *name
 /* As tn__replica_begin_change(). The process must not crash before the change is over. */
 void tn__world_begin_change(struct tn__world *world, uint32_t process,
                             struct tn__member_change *change);
-/* Show the observers that such a change of a group's members is done. */
-void tn__world_group_changed(struct tn__world *world, uint32_t process,
-                             const struct tn__members_order *order);
+/* Show the observers an order that is about to be given to this process, and later its answer. */
+void tn__world_show_order(struct tn__world *world, uint32_t process,
+                          const struct tn__members_order *order);
+void tn__world_answer(struct tn__world *world, uint32_t process,
+                      const struct tn__member_change *change);
+/* MAY STOP of the member in this place, as a running process answers. Observers see each yes. */
+bool tn__world_may_stop(struct tn__world *world, uint32_t process, uint32_t place);
+/* The obstacles of all pending changes, and of groups without a quorum, as a running process shows
+ * them to a user. Returns how many there are. Observers see each answer. */
+#define TN_WORLD_OBSTACLES_MAX (TN_WORLD_NODES_MAX + TN_WORLD_GROUPS_MAX)
+uint32_t tn__world_obstacles(struct tn__world *world, uint32_t process,
+                             struct tn__obstacle list[TN_WORLD_OBSTACLES_MAX]);
 /* Give a running process an order. Errors: those of tn__replica_obey(); TN_ERROR_VERSION (its
  * feature level has no orders). */
 int tn__world_obey(struct tn__world *world, uint32_t process, struct tn__members_order *order);

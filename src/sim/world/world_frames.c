@@ -232,11 +232,23 @@ static bool greet(struct tn__world_process *process, struct tn__world_process *p
 /* As in the runtime: after a greeting, and about twice a second. Only the planner needs that. */
 #define REPORT_NS (500 * TN_MILLISECOND)
 
+/* The runtime reports a disk that hangs from the first verdict of stall.h until the write ends. */
+static uint32_t find_disk_fault(const struct tn__world_process *process)
+{
+    for (uint32_t g = 0; g < process->world->options.groups_count; g++) {
+        const struct tn__replica_group *group = tn__replica_here(process->replica, g);
+        if (group != NULL && group->stall.verdict != TN_STALL_NONE) {
+            return TN_TROUBLE_DISK_FAULT;
+        }
+    }
+    return 0;
+}
+
 static void report_health(struct tn__world_process *process)
 {
     if (process->world->options.changes != 0) {
         process->reported_at = process->world->now;
-        TN__GIVE(process, tn__replica_report_health, 0);
+        TN__GIVE(process, tn__replica_report_health, find_disk_fault(process));
     }
 }
 

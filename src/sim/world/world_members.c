@@ -14,6 +14,7 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "replica/members/replica_placements.h"
+#include "replica/members/replica_seen.h"
 #include "sim/world/world_internal.h"
 
 bool tn__world_is_outside(const struct tn__world *world, uint32_t process, uint32_t group)
@@ -27,18 +28,20 @@ bool tn__world_is_outside(const struct tn__world *world, uint32_t process, uint3
 struct tn__listed tn__world_list_of(const struct tn__world *world, const char *name)
 {
     struct tn__listed list = {0};
-    bool has_list = tn__world_is_listed(world, name) && !(world->is_list_dropped && name[0] == 'a');
+    bool has_list =
+        tn__world_is_listed(world, name) && (world->dropped_lists >> (name[0] - 'a') & 1U) == 0;
     for (; has_list && list.count < world->options.listed_count; list.count++) {
         list.names[list.count] = tn__crc32c(0, world->hello.members.names[list.count], 1);
     }
     return list;
 }
 
-void tn__world_drop_list(struct tn__world *world)
+void tn__world_drop_list(struct tn__world *world, const char *name)
 {
-    world->is_list_dropped = true;
+    const char first = name[0]; /* the text may be that of the process which ends */
+    world->dropped_lists |= 1U << (first - 'a');
     for (uint32_t i = 0; i < world->nodes_count; i++) {
-        if (world->processes[i].greeting.hello.name[0] == 'a') {
+        if (world->processes[i].greeting.hello.name[0] == first) {
             tn__world_crash(world, i, TN_SIM_DISK_PROCESS_ONLY, 0);
         }
     }
@@ -59,10 +62,11 @@ int tn__world_admit(struct tn__world *world, uint32_t process, const struct tn__
                     uint32_t *place)
 {
     struct tn__world_process *node = &world->processes[process];
-    struct tn__obstacle obstacle;
-    int error = TN__GIVE(node, tn__replica_admit, newcomer, &obstacle);
+    int error = TN__GIVE(node, tn__replica_admit, newcomer, &world->admission);
     if (error == TN_ERROR_BUSY) {
         (void)dismiss(node, newcomer->name);
+    } else if (error != TN_OK && world->admission.kind != TN_OBSTACLE_NONE) {
+        TN__TELL(node, .kind = TN_SIGHT_OBSTACLE, .obstacle = &world->admission);
     }
     const struct tn__roster roster = *tn__world_roster(world, process);
     uint32_t level = node->replica->levels.decided;
@@ -134,11 +138,69 @@ void tn__world_begin_change(struct tn__world *world, uint32_t process,
     tn__sim_turn_end(node);
 }
 
-void tn__world_group_changed(struct tn__world *world, uint32_t process,
-                             const struct tn__members_order *order)
+void tn__world_show_order(struct tn__world *world, uint32_t process,
+                          const struct tn__members_order *order)
 {
-    TN__TELL(&world->processes[process], .kind = TN_SIGHT_GROUP_CHANGED, .group = order->group,
-             .order = order);
+    struct tn__sight sight = {
+        .kind = TN_SIGHT_ORDERED, .order = order, .word = (uint64_t)-TN_ERROR_BUSY};
+    tn__world_tell(world, &sight, process);
+}
+
+void tn__world_answer(struct tn__world *world, uint32_t process,
+                      const struct tn__member_change *change)
+{
+    const struct tn__members_order *order = &change->order;
+    struct tn__sight sight = {
+        .kind = TN_SIGHT_ORDERED, .order = order, .word = (uint64_t)-change->error};
+    tn__world_tell(world, &sight, process);
+    if (change->error != TN_OK && order->obstacle.kind != TN_OBSTACLE_NONE) {
+        TN__TELL(&world->processes[process], .kind = TN_SIGHT_OBSTACLE, .order = order,
+                 .obstacle = &order->obstacle);
+    }
+    if (order->kind == TN_ORDER_CHANGE_GROUP && change->error == TN_OK) {
+        TN__TELL(&world->processes[process], .kind = TN_SIGHT_GROUP_CHANGED, .group = order->group,
+                 .order = order);
+    }
+}
+
+bool tn__world_may_stop(struct tn__world *world, uint32_t process, uint32_t place)
+{
+    const struct tn__world_process *node = &world->processes[process];
+    bool may_stop = (tn__replica_may_stop(node->replica) >> place & 1U) != 0;
+    if (may_stop) {
+        TN__TELL(node, .kind = TN_SIGHT_MAY_STOP,
+                 .word = tn__world_roster(world, process)->ids[place]);
+    }
+    return may_stop;
+}
+
+uint32_t tn__world_obstacles(struct tn__world *world, uint32_t process,
+                             struct tn__obstacle list[TN_WORLD_OBSTACLES_MAX])
+{
+    const struct tn__world_process *node = &world->processes[process];
+    const struct tn__roster *roster = tn__world_roster(world, process);
+    struct tn__placement placement;
+    struct tn__seen seen;
+    uint32_t count = 0;
+    tn__replica_see(node->replica, &seen);
+    for (uint32_t i = 0; i < roster->count; i++) {
+        if (roster->ids[i] != 0) {
+            list[count] = tn__replica_member_obstacle(&seen, i);
+            TN__TELL(node, .kind = TN_SIGHT_MEMBER_WAITS, .word = roster->ids[i],
+                     .obstacle = &list[count]);
+            count += list[count].kind != TN_OBSTACLE_NONE;
+        }
+    }
+    for (uint32_t g = 0; g + 1 < world->options.groups_count && seen.is_current; g++) {
+        if (tn__replica_placement(node->replica, g, &placement) == TN_OK &&
+            placement.members != 0) {
+            list[count] = tn__replica_group_obstacle(node->replica, &seen, &placement);
+            TN__TELL(node, .kind = TN_SIGHT_GROUP_WAITS, .group = g, .obstacle = &list[count]);
+            count += list[count].kind != TN_OBSTACLE_NONE;
+        }
+    }
+    tn__replica_free_seen(node->replica, &seen);
+    return count;
 }
 
 int tn__world_obey(struct tn__world *world, uint32_t process, struct tn__members_order *order)

@@ -1,0 +1,117 @@
+/* Machines that are stopped for long, or lost with their disks.
+ *
+ * A machine can be lost at any time, also in the middle of a change. A group with members of its
+ * own may lose its majority by that. Only two predicates below limit the losses, and the disks that
+ * lie. Each has the sentence of the manual that allows it. Sets of members are bits of ids. */
+#include "sim/faults/faults_internal.h"
+
+#define STOP_NS (4 * TN_SECOND)
+
+/* The members that are lost, may have lost data, or have a fault that lasts. */
+static uint32_t find_failed(const struct tn__faults *faults)
+{
+    tn_member_set processes = faults->hurt | tn__faults_lasting(faults);
+    uint32_t existing = 0;
+    for (uint32_t i = 0; i < faults->nodes_count; i++) {
+        if (tn__world_is_member(faults->world, i) && (processes >> i & 1U) == 0) {
+            existing |= tn__truth_bit(faults->world->processes[i].id);
+        }
+    }
+    return ~existing;
+}
+
+/* recovery.md: "If a majority is lost for good, continue with one survivor." The operator does not
+ * run `tenure recover`, so the other voters must stay a majority. A node may be proposing a step
+ * just now, so that holds after each next step, too. */
+static bool keeps_majority(const struct tn__faults *faults, uint32_t gone)
+{
+    const struct tn__members_truth *truth = faults->op.truth;
+    const struct tn__roster *roster = truth->roster;
+    uint32_t voters = tn__truth_ids(roster, roster->voters);
+    uint32_t next = tn__truth_ids(roster, (roster->leaving & roster->voters) | roster->ready);
+    bool keeps = true;
+    for (; next != 0; next &= next - 1) {
+        keeps = keeps && tn__truth_is_majority(~gone, voters ^ (next & (~next + 1)));
+    }
+    for (uint32_t g = 0; g < faults->shape->groups_count; g++) {
+        keeps =
+            keeps && (tn__truth_group(truth, g).is_placed || tn__truth_survives(truth, g, gone));
+    }
+    return keeps;
+}
+
+/* witness.md: a replacement "is refused while the lost member has the only copy of some writes",
+ * and only `tenure recover` helps then. So each full voter that stays must have the slots that a
+ * witness may have dropped (X5). */
+static bool keeps_copies(const struct tn__faults *faults, uint32_t gone)
+{
+    const struct tn__members_truth *truth = faults->op.truth;
+    bool keeps = true;
+    for (uint32_t g = 0; g < faults->shape->groups_count; g++) {
+        const struct tn__true_group group = tn__truth_group(truth, g);
+        uint32_t voters = group.is_placed ? 0 : (group.voters | group.log_voters) & ~gone;
+        for (uint32_t i = 0; i < faults->nodes_count; i++) {
+            keeps = keeps && ((voters & tn__truth_bit(faults->world->processes[i].id)) == 0 ||
+                              tn__world_is_witness(faults->world, i) ||
+                              truth->processes[i].stored[g] >= faults->world->exposed[g]);
+        }
+    }
+    return keeps;
+}
+
+bool tn__operator_may_lose(const struct tn__faults *faults, uint32_t process)
+{
+    if (faults->op.truth == NULL) {
+        return false;
+    }
+    uint32_t gone = find_failed(faults) | tn__truth_bit(faults->world->processes[process].id);
+    return keeps_majority(faults, gone) && keeps_copies(faults, gone);
+}
+
+/* Z5 promises what holds "if any one member that may stop does so at once". It can't cover a second
+ * failure of which the node has not learned yet, or an order that is given at the same time. */
+bool tn__operator_is_informed(const struct tn__faults *faults, uint32_t process)
+{
+    const struct tn__members_truth *truth = faults->op.truth;
+    uint32_t unknown = find_failed(faults) & tn__truth_ids(truth->roster, UINT32_MAX);
+    uint32_t known = UINT32_MAX;
+    for (uint32_t g = 0; g < faults->shape->groups_count; g++) {
+        known &= tn__truth_unsound(truth, process, g);
+    }
+    return (unknown & ~known) == 0 && !tn__operator_is_calling(faults) &&
+           tn__world_roster(faults->world, process)->version == truth->roster->version;
+}
+
+tn_member_set tn__operator_lost(const struct tn__faults *faults, const struct tn__roster *roster)
+{
+    tn_member_set lost = 0;
+    for (uint32_t i = 0; i < roster->count; i++) {
+        if (roster->ids[i] != 0 &&
+            tn__truth_process_of(faults->op.truth, roster->ids[i]) == TN_WORLD_NONE) {
+            lost |= 1U << i;
+        }
+    }
+    return lost;
+}
+
+void tn__operator_destroy(struct tn__faults *faults, uint32_t process)
+{
+    faults->op.stopped &= ~(1U << process);
+    tn__world_lose(faults->world, process);
+    tn__world_keep_connections(faults->world);
+}
+
+void tn__operator_stop(struct tn__faults *faults, uint32_t process)
+{
+    faults->op.stopped |= 1U << process;
+    faults->op.start_at[process] = faults->world->now + tn__faults_span(faults, STOP_NS);
+    tn__world_crash(faults->world, process, tn__faults_crash_kind(faults), 0);
+}
+
+void tn__operator_start(struct tn__faults *faults, uint32_t process)
+{
+    if ((faults->op.stopped >> process & 1U) != 0) {
+        faults->op.stopped &= ~(1U << process);
+        tn__faults_start(faults, process);
+    }
+}

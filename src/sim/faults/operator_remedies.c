@@ -1,0 +1,317 @@
+/* What the operator does when a change waits, or an order is refused: only what the remedy of the
+ * obstacle names (replica/members/obstacle_text.c). Where that offers a choice, the operator picks
+ * at random. It knows which machines it has stopped, and which are lost or stay faulty.
+ *
+ * Without an obstacle it only does what operations.md says of a member that is down ("Start it
+ * again"), and of one that cannot come back ("Replace it, or use tenure members remove"). */
+#include "base/feature_level.h"
+#include "replica/members/obstacle_text.h"
+#include "sim/faults/faults_internal.h"
+
+/* The operator takes the first remedy when nothing has changed for so long, at most. */
+#define PATIENCE_NS (4 * TN_SECOND)
+
+/* An obstacle, as the operator has read it at a process. */
+struct notice {
+    struct tn__faults *faults;
+    uint32_t process;
+    const struct tn__roster *roster;
+    struct tn__obstacle obstacle;
+    tn_member_set member; /* the place of the member that it names, or none */
+    uint32_t machine;     /* of that member; TN_WORLD_NONE: it is lost, or none is named */
+    bool is_of_group;     /* the commands of `tenure groups` apply */
+};
+
+static bool flip(struct tn__faults *faults)
+{
+    return tn__faults_below(faults, 2) == 0;
+}
+
+/* ---- The commands ---------------------------------------------------------------------------- */
+
+static void change_group(const struct notice *notice, tn_member_set added, tn_member_set removed)
+{
+    tn_maybe(tn__operator_order_group(notice->faults, notice->process, TN_ORDER_CHANGE_GROUP,
+                                      notice->obstacle.group, added, removed));
+}
+
+static void order_for_group(const struct notice *notice, enum tn__order_kind kind)
+{
+    tn_maybe(tn__operator_order_group(notice->faults, notice->process, kind, notice->obstacle.group,
+                                      0, 0));
+}
+
+/* One of these members leaves the group of the obstacle, or the cluster. */
+static void remove_one(const struct notice *notice, tn_member_set members)
+{
+    int32_t place = tn__operator_pick(notice->faults, members);
+    if (place >= 0 && notice->is_of_group) {
+        change_group(notice, 0, 1U << place);
+    } else if (place >= 0) {
+        tn_maybe(tn__operator_order(notice->faults, notice->process, TN_ORDER_REMOVE,
+                                    notice->roster->ids[place], false));
+    }
+}
+
+/* The members of the group of the obstacle that stay, or those of the cluster. */
+static tn_member_set find_staying(const struct notice *notice)
+{
+    return notice->is_of_group
+               ? tn__operator_staying_in(notice->faults, notice->process, notice->obstacle.group)
+               : tn__roster_members(notice->roster) & ~notice->roster->leaving;
+}
+
+/* A group that has all full voters needs a new one. False: no machine is left for it. */
+static bool add_full_member(const struct notice *notice)
+{
+    const struct tn__roster *roster = notice->roster;
+    tn_member_set others = roster->voters & ~roster->witnesses & ~roster->leaving;
+    int32_t place = notice->is_of_group
+                        ? tn__operator_pick(notice->faults, others & ~find_staying(notice))
+                        : -1;
+    if (place >= 0) {
+        change_group(notice, 1U << place, 0);
+        return true;
+    }
+    return tn__operator_has_room(notice->faults, roster) &&
+           tn__operator_introduce(notice->faults, roster, -1);
+}
+
+/* ---- Bringing a member back ------------------------------------------------------------------ */
+
+/* Z1 keeps the cluster's quorum beside a fault that lasts, so the operator ends such a fault only
+ * in two cases. A disk that is full fails only when a file has to grow, maybe after the step
+ * (recovery.md: "Free space on the file system"). And below this feature level a member does not
+ * confirm that its disk answers (members.md: "Only then does it use the level"). */
+static bool may_have_failed_unnoticed(const struct tn__faults *faults, uint32_t machine)
+{
+    return tn__faults_ails(faults, TN_FAULT_STAYS_FULL, machine) ||
+           (tn__world_stays_faulty(faults->world, machine) &&
+            faults->shape->level < TN_FEATURE_GROUP_REPORTS);
+}
+
+static bool start_if_stopped(const struct notice *notice)
+{
+    bool is_stopped = notice->machine != TN_WORLD_NONE &&
+                      (notice->faults->op.stopped >> notice->machine & 1U) != 0;
+    if (is_stopped) {
+        tn__operator_start(notice->faults, notice->machine);
+    }
+    return is_stopped;
+}
+
+/* "Bring that member back with its data, or give the group up." The obstacle names only one of the
+ * missing voters. recovery.md: "First try to bring members back". */
+static void bring_back(const struct notice *notice)
+{
+    struct tn__faults *faults = notice->faults;
+    int32_t stopped = tn__operator_pick(faults, faults->op.stopped);
+    tn_member_set unnoticed = 0;
+    for (uint32_t i = 0; i < faults->nodes_count && faults->is_calm; i++) {
+        unnoticed |= may_have_failed_unnoticed(faults, i) ? 1U << i : 0;
+    }
+    if (stopped >= 0) {
+        tn__operator_start(faults, (uint32_t)stopped);
+    } else if (notice->is_of_group &&
+               tn__truth_group(faults->op.truth, notice->obstacle.group).is_placed) {
+        order_for_group(notice, TN_ORDER_DISSOLVE_GROUP);
+    } else if (unnoticed != 0) {
+        uint32_t machine = (uint32_t)tn__operator_pick(faults, unnoticed);
+        tn__faults_lasting_end(faults, machine);
+        tn__world_crash(faults->world, machine, TN_SIM_DISK_LOSE_ALL, 0);
+        tn__faults_start(faults, machine);
+    }
+}
+
+/* ---- One remedy ------------------------------------------------------------------------------ */
+
+static void drop_a_list(const struct notice *notice)
+{
+    tn_member_set listed = 0;
+    for (uint32_t i = 0; i < notice->roster->count; i++) {
+        bool has_list =
+            tn__world_list_of(notice->faults->world, notice->roster->names[i]).count > 0;
+        listed |= has_list && tn__world_runs(notice->faults->world, i) ? 1U << i : 0;
+    }
+    int32_t place = tn__operator_pick(notice->faults, listed);
+    if (place >= 0) {
+        tn__world_drop_list(notice->faults->world, notice->roster->names[place]);
+    }
+}
+
+static void keep_a_voter(const struct notice *notice)
+{
+    uint64_t choice = notice->is_of_group ? tn__faults_below(notice->faults, 8) : 0;
+    if ((choice >= 4 || !add_full_member(notice)) && notice->is_of_group) {
+        order_for_group(notice, choice == 7 ? TN_ORDER_DISSOLVE_GROUP : TN_ORDER_CANCEL_GROUP);
+    }
+}
+
+static void apply(const struct notice *notice)
+{
+    struct tn__faults *faults = notice->faults;
+    switch (notice->obstacle.kind) {
+    case TN_OBSTACLE_NOT_CONNECTED:
+    case TN_OBSTACLE_DISK:
+        if (flip(faults) || !start_if_stopped(notice)) {
+            remove_one(notice, notice->member);
+        }
+        break;
+    case TN_OBSTACLE_CLOSED:
+        if (notice->machine != TN_WORLD_NONE && tn__world_runs(faults->world, notice->machine)) {
+            tn__operator_run_program(faults, notice->machine);
+        }
+        break;
+    case TN_OBSTACLE_NO_QUORUM:
+    case TN_OBSTACLE_ONLY_COPY:
+        bring_back(notice);
+        break;
+    case TN_OBSTACLE_THIRD_MEMBER:
+        tn_maybe(add_full_member(notice));
+        break;
+    case TN_OBSTACLE_WITNESS_MAJORITY:
+        if (flip(faults) || !add_full_member(notice)) {
+            remove_one(notice, find_staying(notice) & notice->roster->witnesses);
+        }
+        break;
+    case TN_OBSTACLE_LAST_VOTER:
+        keep_a_voter(notice);
+        break;
+    case TN_OBSTACLE_OLD_LIST:
+        drop_a_list(notice);
+        break;
+    case TN_OBSTACLE_LEAVES_CLUSTER:
+        tn_maybe(tn__operator_order(faults, notice->process, TN_ORDER_CANCEL,
+                                    notice->obstacle.member, false));
+        break;
+    default: /* the remedy is to wait, or the order needs none */
+        return;
+    }
+    faults->world->counts.changes[TN_CHANGE_REMEDY]++;
+}
+
+static void apply_remedy(struct tn__faults *faults, uint32_t process, struct tn__obstacle obstacle)
+{
+    const struct tn__roster *roster = tn__world_roster(faults->world, process);
+    int32_t place = obstacle.member != 0 ? tn__roster_find(roster, obstacle.member) : -1;
+    const struct notice notice = {
+        .faults = faults,
+        .process = process,
+        .roster = roster,
+        .obstacle = obstacle,
+        .member = place >= 0 ? 1U << place : 0,
+        .machine = tn__truth_process_of(faults->op.truth, obstacle.member),
+        .is_of_group = obstacle.group != TN_NO_GROUP && faults->shape->moves_groups != 0};
+    apply(&notice);
+}
+
+/* ---- Which obstacle -------------------------------------------------------------------------- */
+
+/* A user would add a third machine. A simulated cluster has only so many places and ids. */
+static bool lacks_machine(const struct tn__faults *faults, uint32_t process,
+                          struct tn__obstacle obstacle)
+{
+    return obstacle.kind == TN_OBSTACLE_THIRD_MEMBER &&
+           !tn__operator_has_room(faults, tn__world_roster(faults->world, process));
+}
+
+/* One at random of those that need an operator. Kind TN_OBSTACLE_NONE: there is none. */
+static struct tn__obstacle pick_obstacle(struct tn__faults *faults, uint32_t process)
+{
+    struct tn__obstacle list[TN_WORLD_OBSTACLES_MAX];
+    uint32_t count = tn__world_obstacles(faults->world, process, list);
+    tn_member_set open = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        if (tn__obstacle_needs_operator(list[i].kind) && !lacks_machine(faults, process, list[i])) {
+            open |= 1U << i;
+        }
+    }
+    return open != 0 ? list[tn__operator_pick(faults, open)] : (struct tn__obstacle){0};
+}
+
+bool tn__operator_take_advice(struct tn__faults *faults, uint32_t process)
+{
+    struct tn__obstacle obstacle = faults->op.refusal;
+    faults->op.refusal = (struct tn__obstacle){0};
+    if (!tn__obstacle_needs_operator(obstacle.kind) || tn__faults_below(faults, 4) == 0) {
+        obstacle = pick_obstacle(faults, process);
+    }
+    apply_remedy(faults, process, obstacle);
+    return obstacle.kind != TN_OBSTACLE_NONE;
+}
+
+static void tend_machines(struct tn__faults *faults, uint32_t process)
+{
+    const struct tn__roster *roster = tn__world_roster(faults->world, process);
+    int32_t lost = tn__operator_pick(faults, tn__operator_lost(faults, roster) & ~roster->leaving);
+    int32_t stopped = tn__operator_pick(faults, faults->op.stopped);
+    if (stopped >= 0) {
+        tn__operator_start(faults, (uint32_t)stopped);
+    } else if (lost >= 0 && (flip(faults) || !tn__operator_has_room(faults, roster) ||
+                             !tn__operator_introduce(faults, roster, lost))) {
+        tn_maybe(tn__operator_order(faults, process, TN_ORDER_REMOVE, roster->ids[lost], false));
+    }
+}
+
+/* A member with a fault may show old obstacles. But below this feature level only that member knows
+ * of its disk (operations.md: "run tenure status there"). */
+static bool is_worth_asking(const struct tn__faults *faults, uint32_t process)
+{
+    return !tn__world_stays_faulty(faults->world, process) ||
+           (tn__replica_level(faults->world->processes[process].replica) < TN_FEATURE_HEALTH &&
+            !tn__faults_ails(faults, TN_FAULT_CUT_OFF, process));
+}
+
+void tn__operator_remedy(struct tn__faults *faults, uint32_t process)
+{
+    struct tn__operator *op = &faults->op;
+    tn_time now = faults->world->now;
+    if (!faults->is_calm || op->orders_left > 0 || now < op->remedy_at ||
+        !tn__truth_is_quiet(op->truth, op->patience_ns) || op->newcomer.state != TN_NEWCOMER_NONE ||
+        !is_worth_asking(faults, process)) {
+        tn_maybe(pick_obstacle(faults, process).kind == TN_OBSTACLE_NONE); /* for the judge */
+        return;
+    }
+    op->patience_ns = op->truth->notice_ns / 2 + tn__faults_below(faults, PATIENCE_NS);
+    op->remedy_at = now + TN_SECOND;
+    if (!tn__operator_take_advice(faults, process)) {
+        tend_machines(faults, process);
+    }
+}
+
+bool tn__operator_sees_no_obstacle(const struct tn__faults *faults, uint32_t process)
+{
+    struct tn__obstacle list[TN_WORLD_OBSTACLES_MAX];
+    uint32_t count = tn__world_obstacles(faults->world, process, list);
+    while (count > 0 && lacks_machine(faults, process, list[count - 1])) {
+        count--;
+    }
+    return count == 0;
+}
+
+void tn__faults_explain(const struct tn__faults *faults)
+{
+    struct tn__world *world = faults->world;
+    uint32_t process;
+    if (faults->op.truth == NULL) {
+        return;
+    }
+    const char *unfinished = tn__operator_unfinished(faults, &process);
+    if (unfinished != NULL) {
+        tn__world_object(world, process, "operator", "%s", unfinished);
+    }
+    for (uint32_t i = 0; i < faults->nodes_count; i++) {
+        struct tn__obstacle list[TN_WORLD_OBSTACLES_MAX];
+        uint32_t count = tn__world_runs(world, i) ? tn__world_obstacles(world, i, list) : 0;
+        char bytes[sizeof(world->violations.list[0].text)];
+        struct tn__text text;
+        tn__text_init(&text, bytes, sizeof(bytes));
+        for (uint32_t k = 0; k < count; k++) {
+            tn__text_add(&text, "%s", k > 0 ? "; " : "");
+            tn__obstacle_add_reason(&text, list[k], tn__world_roster(world, i));
+        }
+        if (count > 0) {
+            tn__world_object(world, i, "obstacle", "%s", bytes);
+        }
+    }
+}

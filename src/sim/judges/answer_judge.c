@@ -1,0 +1,145 @@
+/* See answer_judge.h. Sets of members are bits of ids. */
+#include "sim/judges/answer_judge.h"
+
+#include <stdlib.h>
+
+#include "replica/members/obstacle_text.h"
+#include "sim/judges/log_judge_internal.h"
+#include "sim/judges/obstacle_truth.h"
+
+/* Besides some lease times, a step waits at most for the next coordinator, for an absent leaver,
+ * and for elections. */
+#define WAIT_NS_MAX (40 * TN_SECOND)
+
+struct tn__answer_judge {
+    struct tn__world *world;
+    const struct tn__members_truth *truth;
+};
+
+static void object_to(struct tn__answer_judge *judge, const struct tn__sight *sight,
+                      const char *rule, const char *what)
+{
+    char bytes[120];
+    struct tn__text text;
+    tn__text_init(&text, bytes, sizeof(bytes));
+    tn__obstacle_add_reason(&text, *sight->obstacle, judge->truth->roster);
+    BROKEN(rule, "%s: %s", what, bytes);
+}
+
+static bool is_upgraded(const struct tn__answer_judge *judge, const struct tn__sight *sight)
+{
+    return tn__replica_level(judge->world->processes[sight->process].replica) == TN_FEATURE_LEVEL;
+}
+
+/* ---- Pending changes ------------------------------------------------------------------------- */
+
+/* A node whose own disk or link has failed may wait for ever. The promises hold at the highest
+ * feature level, where members report their disks. */
+static bool is_overdue(const struct tn__answer_judge *judge, const struct tn__sight *sight)
+{
+    const struct tn__members_truth *truth = judge->truth;
+    return !tn__world_stays_faulty(judge->world, sight->process) && is_upgraded(judge, sight) &&
+           tn__truth_is_quiet(truth, WAIT_NS_MAX + 2 * truth->notice_ns);
+}
+
+static void judge_wait(struct tn__answer_judge *judge, const struct tn__sight *sight)
+{
+    if (!tn__obstacle_is_true(judge->truth, sight->process, *sight->obstacle, NULL)) {
+        object_to(judge, sight, "Z4.true", "the obstacle is false");
+    } else if (!tn__obstacle_needs_operator(sight->obstacle->kind) && is_overdue(judge, sight)) {
+        object_to(judge, sight, "Z3.ends", "a wait does not end");
+    }
+}
+
+static bool is_replaced(const struct tn__members_truth *truth, uint32_t place)
+{
+    const struct tn__roster *roster = truth->roster;
+    return (tn__truth_lost(truth) & tn__truth_bit(roster->ids[place])) != 0 &&
+           tn__roster_find_name(roster, roster->names[place]) != (int32_t)place;
+}
+
+static void see_member_obstacle(struct tn__answer_judge *judge, const struct tn__sight *sight)
+{
+    const struct tn__roster *roster = judge->truth->roster;
+    const struct tn__obstacle *obstacle = sight->obstacle;
+    uint32_t place = (uint32_t)tn__roster_find(roster, (tn_node_id)sight->word);
+    tn_member_set rests = (roster->voters | roster->followers | roster->held) & ~roster->leaving;
+    if (obstacle->kind == TN_OBSTACLE_NONE) {
+        if ((rests >> place & 1U) == 0) {
+            BROKEN("Z4.named", "the change of member %u has no obstacle", roster->ids[place]);
+        }
+        return;
+    }
+    judge_wait(judge, sight);
+    if ((roster->voters >> place & 1U) != 0 && is_replaced(judge->truth, place) &&
+        obstacle->kind == TN_OBSTACLE_NO_QUORUM && obstacle->group != TN_NO_GROUP &&
+        tn__truth_group(judge->truth, obstacle->group).is_placed &&
+        (tn__truth_group(judge->truth, obstacle->group).members &
+         tn__truth_bit(roster->ids[place])) != 0) {
+        object_to(judge, sight, "Z4.replaced", "a replaced member keeps its vote");
+    }
+}
+
+/* A node that is cut off can't tell which links of the others are down. */
+static void judge_settled(struct tn__answer_judge *judge, const struct tn__sight *sight)
+{
+    const struct tn__members_truth *truth = judge->truth;
+    const struct tn__true_group group = tn__truth_group(truth, sight->group);
+    uint32_t unsound = tn__truth_unsound(truth, sight->process, sight->group);
+    bool sees_all = tn__truth_is_quiet(truth, truth->notice_ns) &&
+                    !tn__world_stays_faulty(judge->world, sight->process) &&
+                    is_upgraded(judge, sight);
+    if (sees_all && !tn__truth_is_majority(~unsound, group.voters)) {
+        BROKEN("Z5.settled", "group %u is settled, and has no quorum", sight->group);
+    } else if (group.is_placed &&
+               (group.leaving != 0 || !tn__truth_survives(truth, sight->group, ~group.voters))) {
+        BROKEN("Z5.settled", "group %u is settled, and needs a former voter", sight->group);
+    }
+}
+
+/* ---- MAY STOP -------------------------------------------------------------------------------- */
+
+static void judge_may_stop(struct tn__answer_judge *judge, const struct tn__sight *sight)
+{
+    const struct tn__members_truth *truth = judge->truth;
+    tn_node_id id = (tn_node_id)sight->word;
+    for (uint32_t g = 0; g < judge->world->options.groups_count; g++) {
+        uint32_t unsound = tn__truth_unsound(truth, sight->process, g);
+        if (tn__truth_survives(truth, g, unsound) &&
+            !tn__truth_survives(truth, g, unsound | tn__truth_bit(id))) {
+            BROKEN("Z5.may_stop", "member %u may stop, and log %u has no quorum without it", id, g);
+        }
+    }
+}
+
+/* ---- Observing ------------------------------------------------------------------------------- */
+
+static void see_for_answers(void *context, const struct tn__sight *sight)
+{
+    struct tn__answer_judge *judge = context;
+    const struct tn__obstacle *obstacle = sight->obstacle;
+    if ((obstacle == NULL && sight->kind != TN_SIGHT_MAY_STOP) ||
+        tn__world_roster(judge->world, sight->process)->version != judge->truth->roster->version) {
+        return;
+    }
+    if (obstacle == NULL) {
+        judge_may_stop(judge, sight);
+    } else if (sight->kind == TN_SIGHT_MEMBER_WAITS) {
+        see_member_obstacle(judge, sight);
+    } else if (sight->kind == TN_SIGHT_GROUP_WAITS) {
+        (obstacle->kind == TN_OBSTACLE_NONE ? judge_settled : judge_wait)(judge, sight);
+    } else if (!tn__obstacle_is_true(judge->truth, sight->process, *obstacle, sight->order)) {
+        object_to(judge, sight, "Z6", "the reason of a refusal is false");
+    }
+}
+
+struct tn__answer_judge *tn__answer_judge_new(const struct tn__members_truth *truth)
+{
+    struct tn__answer_judge *judge = malloc(sizeof(*judge));
+    tn_assert(judge != NULL);
+    *judge = (struct tn__answer_judge){.world = truth->world, .truth = truth};
+    if (truth->world->options.changes != 0) {
+        tn__world_observe(truth->world, see_for_answers, judge);
+    }
+    return judge;
+}

@@ -1,0 +1,25 @@
+/* The judge of what a node answers about changes of members. It compares each answer that the
+ * simulated operator gets with what is true of the members (members_truth.h). An answer of a node
+ * that lacks the newest roster is not judged.
+ *
+ *   Z3.ends      An obstacle whose remedy is to wait ends in time, once the network is healed.
+ *   Z4.named     A pending change has an obstacle.
+ *   Z4.true      That obstacle is true, or was so a moment ago.
+ *   Z4.replaced  A lost member whose name a successor has taken loses its vote in the cluster,
+ *                whatever its groups.
+ *   Z5.settled   A settled group has a quorum, and needs no former voter.
+ *   Z5.may_stop  If MAY STOP is yes, each log that has a quorum keeps one without that member.
+ *   Z6           The reason of a refusal or a time-out is true, or was so a moment ago.
+ *
+ * That each remedy works (Z4) is judged by the run: it must converge with no other help. */
+#ifndef TN_SIM_ANSWER_JUDGE_H
+#define TN_SIM_ANSWER_JUDGE_H
+
+#include "sim/judges/members_truth.h"
+
+struct tn__answer_judge;
+
+/* It observes a world whose members change, after `truth`. Free it with free(). */
+struct tn__answer_judge *tn__answer_judge_new(const struct tn__members_truth *truth);
+
+#endif

@@ -1,0 +1,312 @@
+/* See members_truth.h. */
+#include "sim/judges/members_truth.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/numbers.h"
+#include "sim/judges/log_judge_internal.h"
+
+#define SAMPLE_NS (50 * TN_MILLISECOND)
+
+/* A write that takes longer may be taken for a trouble of the disk. */
+#define SLOW_WRITE_NS (100 * TN_MILLISECOND)
+
+/* ---- What is decided ------------------------------------------------------------------------- */
+
+static uint32_t ids_in(const tn_node_id *ids, tn_member_set places)
+{
+    uint32_t members = 0;
+    for (uint32_t i = 0; i < TN_WORLD_NODES_MAX; i++) {
+        members |= (places >> i & 1U) != 0 ? tn__truth_bit(ids[i]) : 0;
+    }
+    return members;
+}
+
+uint32_t tn__truth_ids(const struct tn__roster *roster, tn_member_set places)
+{
+    return ids_in(roster->ids, places);
+}
+
+uint32_t tn__truth_process_of(const struct tn__members_truth *truth, tn_node_id id)
+{
+    for (uint32_t i = 0; i < truth->world->nodes_count; i++) {
+        if (truth->world->processes[i].id == id && tn__world_is_member(truth->world, i)) {
+            return i;
+        }
+    }
+    return TN_WORLD_NONE;
+}
+
+uint32_t tn__truth_lost(const struct tn__members_truth *truth)
+{
+    uint32_t lost = tn__truth_ids(truth->roster, UINT32_MAX);
+    for (uint32_t i = 0; i < truth->world->nodes_count; i++) {
+        if (tn__world_is_member(truth->world, i)) {
+            lost &= ~tn__truth_bit(truth->world->processes[i].id);
+        }
+    }
+    return lost;
+}
+
+struct tn__true_group tn__truth_group(const struct tn__members_truth *truth, uint32_t group)
+{
+    const struct tn__judged_group *judged = &truth->logs->groups[group];
+    const struct tn__placement *placement = &judged->placement;
+    const struct tn__roster *roster = truth->roster;
+    struct tn__true_group found = {
+        .members = tn__truth_ids(roster, UINT32_MAX),
+        .voters = tn__truth_ids(roster, roster->voters),
+        .leaving = tn__truth_ids(roster, roster->leaving),
+        .log_voters = judged->configurations[judged->configurations_count - 1].voters};
+    if (placement->version != 0) {
+        const tn_node_id *ids = truth->logs->rosters[placement->version];
+        found.is_placed = true;
+        found.members = ids_in(ids, placement->members);
+        found.voters = ids_in(ids, placement->voters);
+        found.leaving = (found.leaving | ids_in(ids, placement->leaving)) & found.members;
+    }
+    return found;
+}
+
+bool tn__truth_survives(const struct tn__members_truth *truth, uint32_t group, uint32_t gone)
+{
+    const struct tn__judged_group *judged = &truth->logs->groups[group];
+    const struct tn__true_group decided = tn__truth_group(truth, group);
+    uint64_t stored = 0;
+    for (uint32_t i = 0; i < truth->world->nodes_count; i++) {
+        if ((decided.log_voters & ~gone & tn__truth_bit(truth->world->processes[i].id)) != 0) {
+            stored = tn__larger(stored, truth->processes[i].stored[group]);
+        }
+    }
+    bool survives =
+        decided.is_placed ? decided.members != 0 : tn__truth_is_majority(~gone, decided.voters);
+    for (uint32_t i = judged->configurations_count; i-- > 0;) {
+        const struct tn__judged_configuration *one = &judged->configurations[i];
+        survives = survives && (one->version == 0 || tn__truth_is_majority(~gone, one->voters));
+        if (one->from <= stored + 1) {
+            break;
+        }
+    }
+    return survives;
+}
+
+/* ---- Who is sound ---------------------------------------------------------------------------- */
+
+static bool has_lasted(const struct tn__members_truth *truth, tn_time since, tn_time span)
+{
+    return since != 0 && since != TN_TIME_NEVER && truth->world->now >= since + span;
+}
+
+uint32_t tn__truth_unsound(const struct tn__members_truth *truth, uint32_t observer, uint32_t group)
+{
+    const struct tn__truth_process *own = &truth->processes[observer];
+    bool gets_reports =
+        has_lasted(truth, truth->healed_at, truth->notice_ns) &&
+        has_lasted(truth, own->runs_since, truth->notice_ns) &&
+        tn__replica_level(truth->world->processes[observer].replica) == TN_FEATURE_LEVEL;
+    uint32_t unsound = 0;
+    for (uint32_t i = 0; i < TN_TRUTH_IDS_MAX; i++) {
+        unsound |= has_lasted(truth, own->apart_since[i], TN_TRUTH_APART_NS) ? 1U << i : 0;
+    }
+    for (uint32_t i = 0; i < truth->world->nodes_count && gets_reports; i++) {
+        const struct tn__truth_process *other = &truth->processes[i];
+        if (has_lasted(truth, other->stalled_since, truth->notice_ns) ||
+            has_lasted(truth, other->damaged_since[group], truth->notice_ns)) {
+            unsound |= tn__truth_bit(truth->world->processes[i].id);
+        }
+    }
+    return unsound;
+}
+
+uint32_t tn__truth_troubled(const struct tn__members_truth *truth, uint32_t observer,
+                            uint32_t group, uint32_t troubles)
+{
+    const struct tn__truth_process *own = &truth->processes[observer];
+    tn_time now = truth->world->now;
+    uint32_t sound = 0;
+    if (!has_lasted(truth, truth->healed_at, truth->notice_ns) ||
+        !has_lasted(truth, own->runs_since, truth->notice_ns)) {
+        return UINT32_MAX;
+    }
+    for (uint32_t i = 0; i < truth->world->nodes_count; i++) {
+        if (!tn__world_runs(truth->world, i)) {
+            continue;
+        }
+        tn_node_id id = truth->world->processes[i].id;
+        tn_time last = (troubles & TN_TRUTH_APART) != 0 ? own->apart_at[id - 1] : 0;
+        for (uint32_t k = 0; k < TN_TRUTH_TROUBLES; k++) {
+            last =
+                tn__larger(last, (troubles >> k & 1U) * truth->processes[i].troubled_at[group][k]);
+        }
+        sound |= now >= last + truth->notice_ns ? tn__truth_bit(id) : 0;
+    }
+    return ~sound;
+}
+
+uint32_t tn__truth_doubtful(const struct tn__members_truth *truth, uint32_t observer,
+                            uint32_t group)
+{
+    return tn__truth_troubled(truth, observer, group, UINT32_MAX);
+}
+
+bool tn__truth_is_quiet(const struct tn__members_truth *truth, tn_time span)
+{
+    return has_lasted(truth, truth->healed_at, span) &&
+           truth->world->now >= tn__larger(truth->changed_at, truth->moved_at) + span;
+}
+
+/* ---- Samples --------------------------------------------------------------------------------- */
+
+static void record(tn_time *since, bool holds, tn_time now)
+{
+    *since = !holds ? 0 : *since != 0 ? *since : now;
+}
+
+static void record_troubles(struct tn__members_truth *truth, uint32_t index, uint32_t group,
+                            uint32_t troubles)
+{
+    for (uint32_t k = 0; k < TN_TRUTH_TROUBLES; k++) {
+        if ((troubles >> k & 1U) != 0) {
+            truth->processes[index].troubled_at[group][k] = truth->world->now;
+        }
+    }
+}
+
+static void sample_connections(struct tn__members_truth *truth, uint32_t index)
+{
+    const struct tn__world *world = truth->world;
+    const struct tn__world_process *own = &world->processes[index];
+    /* A cut ends a connection some seconds later, and not at both sides at once. */
+    tn_member_set connected =
+        own->replica != NULL ? own->replica->frames.connected[TN_CHANNEL_CONTROL] : 0;
+    uint32_t reached = 0;
+    for (uint32_t i = 0; i < world->nodes_count; i++) {
+        if (((connected | 1U << index) >> i & 1U) != 0 && tn__world_is_up(world, i)) {
+            reached |= tn__truth_bit(world->processes[i].id);
+        }
+    }
+    for (uint32_t i = 0; i < truth->roster->last_id; i++) {
+        bool is_apart = tn__world_runs(world, index) && (reached >> i & 1U) == 0;
+        record(&truth->processes[index].apart_since[i], is_apart, world->now);
+        if (is_apart) {
+            truth->processes[index].apart_at[i] = world->now;
+        }
+    }
+}
+
+static uint32_t find_troubles_of_log(const struct tn__world *world, uint32_t index, uint32_t group)
+{
+    uint32_t state = tn__world_log_status(world, index, group).state;
+    bool is_damaged = state == TN_LOG_STATE_DAMAGED || state == TN_LOG_STATE_STOPPED;
+    return (state == 0 || tn__world_is_outside(world, index, group) ? TN_TRUTH_CLOSED : 0) |
+           (is_damaged ? TN_TRUTH_DAMAGED : 0) |
+           (state == TN_LOG_STATE_BEHIND ? TN_TRUTH_BEHIND : 0);
+}
+
+static void sample_process(struct tn__members_truth *truth, uint32_t index)
+{
+    const struct tn__world *world = truth->world;
+    const struct tn__world_process *process = &world->processes[index];
+    const struct tn__log_writer *writer = &process->writer;
+    struct tn__truth_process *own = &truth->processes[index];
+    tn_time local = tn__world_local(world, index);
+    struct tn_lease_status lease;
+    tn_lease_status(process->lease, local, &lease);
+    bool writes = writer->job == TN_LOG_JOB_WRITE || writer->disk != TN_LOG_DISK_SOUND ||
+                  (writer->job != TN_LOG_JOB_NONE && writer->gathered);
+    record(&own->stalled_since, writes && writer->durable == own->batch, world->now);
+    own->batch = writer->durable;
+    bool is_failing = has_lasted(truth, own->stalled_since, SLOW_WRITE_NS) ||
+                      writer->disk != TN_LOG_DISK_SOUND || lease.ceiling_failed != 0;
+    uint32_t common = (is_failing ? TN_TRUTH_DISK : 0) |
+                      (lease.restart_wait_end > local ? TN_TRUTH_RESTARTING : 0);
+    for (uint32_t g = 0; g < world->options.groups_count; g++) {
+        uint32_t troubles = find_troubles_of_log(world, index, g);
+        record(&own->damaged_since[g], troubles == TN_TRUTH_DAMAGED, world->now);
+        record_troubles(truth, index, g, common | troubles);
+    }
+}
+
+static void sample(struct tn__members_truth *truth)
+{
+    truth->sampled_at = truth->world->now;
+    for (uint32_t i = 0; i < truth->world->nodes_count; i++) {
+        sample_connections(truth, i);
+        if (tn__world_runs(truth->world, i)) {
+            sample_process(truth, i);
+        }
+    }
+}
+
+/* ---- Observing ------------------------------------------------------------------------------- */
+
+/* A process starts, ends, stands still or goes on. */
+static void see_move(struct tn__members_truth *truth, const struct tn__sight *sight)
+{
+    struct tn__truth_process *own = &truth->processes[sight->process];
+    tn_node_id id = truth->world->processes[sight->process].id;
+    truth->moved_at = own->runs_since = sight->real;
+    own->stalled_since = 0;
+    memset(own->apart_since, 0, sizeof(own->apart_since));
+    memset(own->damaged_since, 0, sizeof(own->damaged_since));
+    for (uint32_t i = 0; i < truth->world->nodes_count && sight->kind == TN_SIGHT_STARTED; i++) {
+        truth->processes[i].apart_since[id - 1] = 0;
+    }
+    for (uint32_t g = 0; g < TN_WORLD_GROUPS_MAX; g++) {
+        record_troubles(truth, sight->process, g, UINT32_MAX);
+    }
+}
+
+static void see_stored(struct tn__members_truth *truth, const struct tn__sight *sight,
+                       uint64_t slot)
+{
+    uint64_t *stored = &truth->processes[sight->process].stored[sight->group];
+    *stored = tn__larger(*stored, slot);
+}
+
+static void see_for_truth(void *context, const struct tn__sight *sight)
+{
+    struct tn__members_truth *truth = context;
+    if (truth->version != truth->roster->version) {
+        truth->version = truth->roster->version;
+        truth->changed_at = sight->real;
+    }
+    if (sight->kind == TN_SIGHT_TURN_ENDED && sight->real >= truth->sampled_at + SAMPLE_NS) {
+        sample(truth);
+    } else if (sight->kind == TN_SIGHT_STARTED || sight->kind == TN_SIGHT_CRASHED ||
+               sight->kind == TN_SIGHT_PAUSED || sight->kind == TN_SIGHT_RESUMED) {
+        see_move(truth, sight);
+    } else if (sight->kind == TN_SIGHT_ADMITTED) {
+        truth->processes[sight->process] = (struct tn__truth_process){0};
+    } else if (sight->kind == TN_SIGHT_RECOVERED) {
+        truth->processes[sight->process].stored[sight->group] = sight->recovered->committed;
+    } else if (sight->kind == TN_SIGHT_DURABLE) {
+        see_stored(truth, sight, sight->record->committed);
+    } else if (sight->kind == TN_SIGHT_EVENT && sight->word == TN_LOG_EVENT_CHECKPOINT) {
+        see_stored(truth, sight, sight->event->recovered->committed);
+    }
+}
+
+struct tn__members_truth *tn__members_truth_new(struct tn__world *world,
+                                                const struct tn__log_judge *logs)
+{
+    struct tn__members_truth *truth = malloc(sizeof(*truth));
+    tn_assert(truth != NULL);
+    /* A member detects a hanging disk after two lease times of its own clock (stall.h). */
+    *truth = (struct tn__members_truth){.world = world,
+                                        .logs = logs,
+                                        .roster = &logs->roster,
+                                        .notice_ns = TN_TRUTH_APART_NS +
+                                                     4 * world->options.lease.tables[0].proposer_ns,
+                                        .healed_at = TN_TIME_NEVER};
+    if (world->options.changes != 0) {
+        tn__world_observe(world, see_for_truth, truth);
+    }
+    return truth;
+}
+
+void tn__members_truth_heal(struct tn__members_truth *truth)
+{
+    truth->healed_at = truth->world->now;
+}

@@ -1,0 +1,115 @@
+/* What is true of the members of a simulated cluster: what the cluster log has decided, what each
+ * disk has, and which member has been unsound for how long. The judges of the promises Z1 to Z6
+ * (docs/members.md) compare the planner's decisions with it. It shares no code with the planner.
+ *
+ * A member is *sound* for a log if it is connected, and can store and vote there. No node can know
+ * that at once. So each question has two answers, with a margin between them:
+ *
+ *   unsound    The observer must know it. The member has had no connection to the observer for
+ *              TN_TRUTH_APART_NS. Or the network is healed, and the member's disk or log has been
+ *              out of order for `notice_ns`, which is time enough to detect and report that.
+ *   doubtful   The observer may think so. The member has had any trouble within `notice_ns`, or
+ *              the network is not healed yet.
+ *
+ * Sets of members are bits of ids here, not of places: bit 0 stands for member id 1. */
+#ifndef TN_SIM_MEMBERS_TRUTH_H
+#define TN_SIM_MEMBERS_TRUTH_H
+
+#include "base/assert.h"
+#include "sim/judges/log_judge.h"
+
+#define TN_TRUTH_IDS_MAX 32U
+#define TN_TRUTH_APART_NS (2 * TN_SECOND)
+
+/* Troubles of a member in one log, as bits of a set. */
+enum tn__truth_trouble {
+    TN_TRUTH_APART = 1 << 0,      /* it is down, paused, or not connected to the observer */
+    TN_TRUTH_DISK = 1 << 1,       /* a write is slow, or has failed */
+    TN_TRUTH_DAMAGED = 1 << 2,    /* the log is damaged, or has stopped */
+    TN_TRUTH_CLOSED = 1 << 3,     /* the group is not open, or the member is outside it */
+    TN_TRUTH_BEHIND = 1 << 4,     /* it needs a checkpoint */
+    TN_TRUTH_RESTARTING = 1 << 5, /* its restart wait is not over */
+};
+#define TN_TRUTH_TROUBLES 6U
+
+/* A time that is named `since` is 0 while its condition does not hold. */
+struct tn__truth_process {
+    tn_time apart_since[TN_TRUTH_IDS_MAX]; /* from each member, while this process runs */
+    tn_time apart_at[TN_TRUTH_IDS_MAX];    /* when that was last seen */
+    tn_time stalled_since;                 /* one write of its log is pending */
+    tn_time damaged_since[TN_WORLD_GROUPS_MAX];
+    tn_time troubled_at[TN_WORLD_GROUPS_MAX][TN_TRUTH_TROUBLES]; /* when each was last seen */
+    tn_time runs_since;                   /* its start, or the end of its pause */
+    uint64_t batch;                       /* the last one that it has written */
+    uint64_t stored[TN_WORLD_GROUPS_MAX]; /* its disk calls this slot committed */
+};
+
+struct tn__members_truth {
+    struct tn__world *world;
+    const struct tn__log_judge *logs;
+    const struct tn__roster *roster; /* the newest one that is decided */
+    tn_time notice_ns;
+    tn_time healed_at;  /* TN_TIME_NEVER: faults still begin */
+    tn_time changed_at; /* when `roster` was decided */
+    tn_time moved_at;   /* when a process last started, ended or went on after a pause */
+    tn_time sampled_at;
+    uint32_t version; /* of the roster at `changed_at` */
+    struct tn__truth_process processes[TN_WORLD_NODES_MAX];
+};
+
+/* The members of a group, as the cluster log has decided them. */
+struct tn__true_group {
+    bool is_placed;   /* else it is on all members */
+    uint32_t members; /* 0: it is dissolved */
+    uint32_t voters;
+    uint32_t leaving;
+    uint32_t log_voters; /* of the newest configuration in its own log */
+};
+
+/* It observes a world whose members change, after `logs`. Free it with free(). */
+struct tn__members_truth *tn__members_truth_new(struct tn__world *world,
+                                                const struct tn__log_judge *logs);
+
+/* From now on frames arrive soon, and no fault begins. */
+void tn__members_truth_heal(struct tn__members_truth *truth);
+
+static inline uint32_t tn__truth_bit(tn_node_id id)
+{
+    tn_assert(id <= TN_TRUTH_IDS_MAX);
+    return id != 0 ? 1U << (id - 1) : 0;
+}
+
+static inline bool tn__truth_is_majority(uint32_t members, uint32_t voters)
+{
+    return 2 * __builtin_popcount(members & voters) > __builtin_popcount(voters);
+}
+
+/* The members in these places of a roster. */
+uint32_t tn__truth_ids(const struct tn__roster *roster, tn_member_set places);
+
+/* The process that has the directory of this member; TN_WORLD_NONE: no machine has it. */
+uint32_t tn__truth_process_of(const struct tn__members_truth *truth, tn_node_id id);
+
+/* The members of the roster whose directory no machine has. */
+uint32_t tn__truth_lost(const struct tn__members_truth *truth);
+
+struct tn__true_group tn__truth_group(const struct tn__members_truth *truth, uint32_t group);
+
+/* The two answers above, for the process `observer` and the log of `group`. */
+uint32_t tn__truth_unsound(const struct tn__members_truth *truth, uint32_t observer,
+                           uint32_t group);
+uint32_t tn__truth_doubtful(const struct tn__members_truth *truth, uint32_t observer,
+                            uint32_t group);
+
+/* As tn__truth_doubtful(), for a set of enum tn__truth_trouble. */
+uint32_t tn__truth_troubled(const struct tn__members_truth *truth, uint32_t observer,
+                            uint32_t group, uint32_t troubles);
+
+/* Has the network been healed for `span`, without a new roster, a start or a crash? */
+bool tn__truth_is_quiet(const struct tn__members_truth *truth, tn_time span);
+
+/* Can the group commit without the members `gone`, also after a restart of all others? These need a
+ * majority of each configuration that their disks do not show to be over. */
+bool tn__truth_survives(const struct tn__members_truth *truth, uint32_t group, uint32_t gone);
+
+#endif

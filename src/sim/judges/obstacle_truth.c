@@ -1,0 +1,173 @@
+/* See obstacle_truth.h. Sets of members are bits of ids. */
+#include "sim/judges/obstacle_truth.h"
+
+#include "sim/judges/log_judge_internal.h"
+
+/* What an obstacle is about. */
+struct claim {
+    const struct tn__members_truth *truth;
+    uint32_t observer;
+    uint32_t log; /* the group, or the cluster log */
+    bool is_of_cluster;
+    struct tn__true_group group; /* as it would be with the order that is refused */
+    uint32_t member;
+    uint32_t witnesses;
+    uint32_t leaders; /* the full voters of the cluster: only they get a group's lease */
+};
+
+static uint32_t count_of(uint32_t members)
+{
+    return (uint32_t)__builtin_popcount(members);
+}
+
+/* The members that have had one of these troubles. A trouble in any log may hold the cluster up. */
+static uint32_t find_troubled(const struct claim *claim, uint32_t troubles)
+{
+    uint32_t troubled = 0;
+    for (uint32_t g = 0; g < claim->truth->world->options.groups_count; g++) {
+        if (g == claim->log || claim->is_of_cluster) {
+            troubled |= tn__truth_troubled(claim->truth, claim->observer, g, troubles);
+        }
+    }
+    return troubled;
+}
+
+static bool has_had(const struct claim *claim, uint32_t troubles)
+{
+    return (find_troubled(claim, troubles) & claim->member) != 0;
+}
+
+static bool lacks_quorum(const struct claim *claim)
+{
+    const struct tn__true_group *group = &claim->group;
+    uint32_t missing = tn__truth_troubled(claim->truth, claim->observer, claim->log,
+                                          TN_TRUTH_APART | TN_TRUTH_DISK | TN_TRUTH_DAMAGED);
+    bool is_lost = !tn__truth_survives(claim->truth, claim->log, missing) ||
+                   !tn__truth_is_majority(~missing, group->voters) ||
+                   (group->log_voters & ~missing & claim->leaders) == 0;
+    return is_lost && (claim->member & missing) != 0;
+}
+
+/* The other full voters that stay. */
+static uint32_t find_keepers(const struct claim *claim)
+{
+    return claim->group.voters & ~claim->group.leaving & ~claim->witnesses & ~claim->member;
+}
+
+static bool is_voter(const struct claim *claim)
+{
+    return ((claim->group.voters | claim->group.log_voters) & claim->member) != 0;
+}
+
+static bool is_only_copy(const struct claim *claim)
+{
+    uint32_t doubtful = tn__truth_doubtful(claim->truth, claim->observer, claim->log);
+    return (claim->member & claim->group.members & ~claim->witnesses) != 0 &&
+           (find_keepers(claim) & ~doubtful) == 0;
+}
+
+static bool has_namesake(const struct tn__roster *roster, tn_node_id id)
+{
+    int32_t place = tn__roster_find(roster, id);
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < roster->count && place >= 0; i++) {
+        count += roster->names[i][0] == roster->names[place][0];
+    }
+    return count > 1;
+}
+
+/* The reasons why a change can't be cancelled. */
+static bool is_true_of_cancelling(const struct claim *claim, struct tn__obstacle obstacle)
+{
+    const struct tn__roster *roster = claim->truth->roster;
+    const struct tn__true_group *group = &claim->group;
+    uint32_t changing = (group->leaving | (group->members & ~group->voters)) &
+                        ~tn__truth_ids(roster, roster->followers | roster->held);
+    switch (obstacle.kind) {
+    case TN_OBSTACLE_TOO_LATE:
+        return (claim->member & (group->voters ^ group->leaving)) != 0;
+    case TN_OBSTACLE_REPLACED:
+        return has_namesake(roster, obstacle.member);
+    case TN_OBSTACLE_LEAVES_CLUSTER:
+        return (claim->member & tn__truth_ids(roster, roster->leaving)) != 0;
+    default:
+        return claim->is_of_cluster ? (changing & claim->member) == 0 : group->leaving == 0;
+    }
+}
+
+static bool is_true(const struct claim *claim, struct tn__obstacle obstacle)
+{
+    const struct tn__members_truth *truth = claim->truth;
+    const struct tn__true_group *group = &claim->group;
+    switch (obstacle.kind) {
+    case TN_OBSTACLE_RESTART_WAIT:
+        return has_had(claim, TN_TRUTH_RESTARTING);
+    case TN_OBSTACLE_REPAIRING:
+        return has_had(claim, TN_TRUTH_DAMAGED);
+    case TN_OBSTACLE_NOT_CONNECTED:
+        return has_had(claim, TN_TRUTH_APART);
+    case TN_OBSTACLE_DISK:
+        return has_had(claim, TN_TRUTH_DISK | TN_TRUTH_DAMAGED);
+    case TN_OBSTACLE_CLOSED:
+        return has_had(claim, TN_TRUTH_CLOSED);
+    case TN_OBSTACLE_SETTINGS: /* they never differ here, but a comparison takes a moment */
+        return !tn__truth_is_quiet(truth, truth->notice_ns);
+    case TN_OBSTACLE_NO_QUORUM:
+        return lacks_quorum(claim);
+    case TN_OBSTACLE_THIRD_MEMBER:
+        return count_of(group->voters) == 1 && !is_voter(claim);
+    case TN_OBSTACLE_WITNESS_MAJORITY:
+        return count_of(group->members & claim->witnesses) > count_of(find_keepers(claim));
+    case TN_OBSTACLE_LAST_VOTER:
+        return is_voter(claim) && (find_keepers(claim) & claim->leaders) == 0;
+    case TN_OBSTACLE_OLD_LIST:
+        return truth->world->options.listed_count != 0;
+    case TN_OBSTACLE_ONLY_COPY:
+        return is_only_copy(claim);
+    case TN_OBSTACLE_HAS_LEADER:
+        return !tn__truth_is_quiet(truth, truth->notice_ns) ||
+               tn__truth_is_majority(~tn__truth_unsound(truth, claim->observer, claim->log),
+                                     group->log_voters);
+    case TN_OBSTACLE_TOO_LATE:
+    case TN_OBSTACLE_REPLACED:
+    case TN_OBSTACLE_LEAVES_CLUSTER:
+    case TN_OBSTACLE_NOTHING_PENDING:
+        return is_true_of_cancelling(claim, obstacle);
+    default: /* a delay, which is judged by its end */
+        return true;
+    }
+}
+
+static void add_order(struct claim *claim, const struct tn__members_order *order)
+{
+    const struct tn__roster *roster = claim->truth->roster;
+    if (order->kind == TN_ORDER_REMOVE) {
+        claim->group.leaving |= tn__truth_bit(order->member) & claim->group.members;
+    } else if (order->kind == TN_ORDER_CHANGE_GROUP && order->group == claim->log) {
+        claim->group.members |= tn__truth_ids(roster, order->added_places);
+        claim->group.leaving |= tn__truth_ids(roster, order->removed_places);
+    }
+}
+
+bool tn__obstacle_is_true(const struct tn__members_truth *truth, uint32_t observer,
+                          struct tn__obstacle obstacle, const struct tn__members_order *order)
+{
+    const struct tn__roster *roster = truth->roster;
+    uint32_t cluster_log = truth->world->options.groups_count - 1;
+    uint32_t log = obstacle.group == TN_NO_GROUP ? cluster_log : obstacle.group;
+    if (log > cluster_log) {
+        return false;
+    }
+    struct claim claim = {.truth = truth,
+                          .observer = observer,
+                          .log = log,
+                          .is_of_cluster = log == cluster_log,
+                          .group = tn__truth_group(truth, log),
+                          .member = tn__truth_bit(obstacle.member),
+                          .witnesses = tn__truth_ids(roster, roster->witnesses),
+                          .leaders = tn__truth_ids(roster, roster->voters & ~roster->witnesses)};
+    if (order != NULL) {
+        add_order(&claim, order);
+    }
+    return is_true(&claim, obstacle);
+}

@@ -1,0 +1,13 @@
+/* Whether an obstacle that a node names is true in the simulated world (Z4, Z6). It shares no code
+ * with the planner. A trouble of a member counts if it was there a moment ago (members_truth.h). */
+#ifndef TN_SIM_OBSTACLE_TRUTH_H
+#define TN_SIM_OBSTACLE_TRUTH_H
+
+#include "sim/judges/members_truth.h"
+
+/* `observer`: the process that names it, and has the newest roster. `order`: the one that it
+ * refuses, or NULL. */
+bool tn__obstacle_is_true(const struct tn__members_truth *truth, uint32_t observer,
+                          struct tn__obstacle obstacle, const struct tn__members_order *order);
+
+#endif

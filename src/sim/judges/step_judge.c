@@ -1,0 +1,161 @@
+/* See step_judge.h. Sets of members are bits of ids. */
+#include "sim/judges/step_judge.h"
+
+#include <stdlib.h>
+
+#include "replica/members/placement_list.h"
+#include "sim/judges/log_judge_internal.h"
+
+struct tn__step_judge {
+    struct tn__world *world;
+    const struct tn__members_truth *truth;
+    uint32_t have_voted[TN_WORLD_GROUPS_MAX]; /* since they were last added to the group */
+};
+
+static int first_id(uint32_t members)
+{
+    return __builtin_ctz(members) + 1;
+}
+
+/* ---- Z1 -------------------------------------------------------------------------------------- */
+
+static void judge_quorum(struct tn__step_judge *judge, const struct tn__sight *sight,
+                         uint32_t group, uint32_t before, uint32_t after)
+{
+    uint32_t unsound = tn__truth_unsound(judge->truth, sight->process, group);
+    uint32_t counted = (before & unsound) == 0 ? after : before & ~unsound;
+    if ((after & ~before & unsound) != 0) {
+        BROKEN("Z1.sound", "member %d is to get a vote, and is unsound in log %u",
+               first_id(after & ~before), group);
+    } else if (!tn__truth_is_majority(~unsound, before) || !tn__truth_is_majority(counted, after)) {
+        BROKEN("Z1.quorum", "member %d is to %s its vote, while member %d is unsound in log %u",
+               first_id(before ^ after), (after & ~before) != 0 ? "get" : "lose",
+               first_id(before & unsound), group);
+    }
+}
+
+static void judge_cluster_step(struct tn__step_judge *judge, const struct tn__sight *sight,
+                               const struct tn__roster *next)
+{
+    const struct tn__world_options *options = &judge->world->options;
+    uint32_t after = tn__truth_ids(next, next->voters);
+    for (uint32_t g = 0; g < options->groups_count; g++) {
+        const struct tn__true_group group = tn__truth_group(judge->truth, g);
+        uint32_t unsound = tn__truth_unsound(judge->truth, sight->process, g);
+        if (!group.is_placed && group.voters != after &&
+            (tn__world_decides_members(options, g) ||
+             tn__truth_is_majority(~unsound, group.voters))) {
+            judge_quorum(judge, sight, g, group.voters, after);
+        }
+    }
+}
+
+/* A member may fail between a step and the configuration that follows it in the group's log. */
+static void judge_configuration(struct tn__step_judge *judge, const struct tn__sight *sight,
+                                const struct tn_log_value *value)
+{
+    const struct tn__members_truth *truth = judge->truth;
+    uint32_t before = tn__truth_group(truth, sight->group).log_voters;
+    uint32_t after = tn__truth_ids(truth->roster, value->voters);
+    uint32_t unsound = tn__truth_unsound(truth, sight->process, sight->group);
+    if (value->version == truth->roster->version && after != before &&
+        tn__truth_is_majority(~unsound, before) && !tn__truth_is_majority(~unsound, after)) {
+        BROKEN("Z1.quorum", "log %u is to get voters that need the unsound member %d", sight->group,
+               first_id(after & unsound));
+    }
+}
+
+/* ---- Z2 -------------------------------------------------------------------------------------- */
+
+/* The added members that are to vote in the group, and do not yet. */
+static uint32_t find_awaited(const struct tn__roster *roster, const struct tn__placement *next)
+{
+    return tn__truth_ids(roster, next->members & ~next->voters & ~next->leaving &
+                                     ~roster->witnesses & ~roster->followers & ~roster->held);
+}
+
+static void judge_copies(struct tn__step_judge *judge, const struct tn__sight *sight,
+                         const struct tn__roster *roster, const struct tn__placement *next)
+{
+    const struct tn__true_group group = tn__truth_group(judge->truth, next->key);
+    uint32_t awaited = find_awaited(roster, next);
+    uint32_t leavers = group.leaving & tn__truth_ids(roster, ~roster->witnesses);
+    uint32_t demoted = leavers & group.voters & group.log_voters &
+                       ~tn__truth_ids(roster, next->voters) &
+                       ~tn__truth_doubtful(judge->truth, sight->process, next->key);
+    /* A member that leaves the cluster takes its log along. */
+    uint32_t released = leavers & judge->have_voted[next->key] & ~tn__truth_lost(judge->truth) &
+                        ~tn__truth_ids(roster, next->members | roster->leaving);
+    if (awaited != 0 && demoted != 0) {
+        BROKEN("Z2.vote", "the sound member %d is to lose its vote in group %u before %d has one",
+               first_id(demoted), next->key, first_id(awaited));
+    } else if (awaited != 0 && released != 0) {
+        BROKEN("Z2.log", "member %d is to delete its log of group %u before member %d votes",
+               first_id(released), next->key, first_id(awaited));
+    }
+}
+
+static void judge_group_step(struct tn__step_judge *judge, const struct tn__sight *sight,
+                             const struct tn__roster *roster, const struct tn__placement *next)
+{
+    const struct tn__true_group group = tn__truth_group(judge->truth, next->key);
+    uint32_t after = tn__truth_ids(roster, next->voters);
+    /* A step back to the voters of the group's log changes no vote. */
+    if (after != group.voters && after != group.log_voters) {
+        judge_quorum(judge, sight, next->key, group.voters, after);
+    }
+    judge_copies(judge, sight, roster, next);
+}
+
+/* ---- Observing ------------------------------------------------------------------------------- */
+
+static void see_cluster_value(struct tn__step_judge *judge, const struct tn__sight *sight,
+                              const struct tn_log_value *value)
+{
+    const uint8_t *bytes = tn__payload_bytes(value->handle);
+    struct tn__log_envelope envelope;
+    struct tn__placement_value placed;
+    struct tn__roster next;
+    uint32_t at = tn__log_envelope_read(&envelope, bytes, value->bytes);
+    bool is_placement = tn__placement_value_read(bytes + at, value->bytes - at, &placed);
+    at += is_placement ? TN_PLACEMENT_VALUE_BYTES : 0;
+    if (tn__roster_read(bytes + at, value->bytes - at, &next) == 0 ||
+        next.version != judge->truth->roster->version + 1) {
+        return;
+    }
+    judge_cluster_step(judge, sight, &next);
+    if (is_placement && !placed.founds && placed.placement.members != 0) {
+        judge_group_step(judge, sight, &next, &placed.placement);
+    }
+}
+
+static void see_for_steps(void *context, const struct tn__sight *sight)
+{
+    struct tn__step_judge *judge = context;
+    const struct tn__world_options *options = &judge->world->options;
+    if (sight->kind != TN_SIGHT_EVENT || sight->word != TN_LOG_EVENT_PROPOSE) {
+        return;
+    }
+    const struct tn_log_value *value = &sight->event->entries[0].value;
+    if (value->kind == TN_LOG_VALUE_CONFIGURATION) {
+        judge_configuration(judge, sight, value);
+    } else if (value->kind == TN_LOG_VALUE_PAYLOAD &&
+               tn__world_decides_members(options, sight->group)) {
+        for (uint32_t g = 0; g < options->groups_count; g++) {
+            const struct tn__true_group group = tn__truth_group(judge->truth, g);
+            judge->have_voted[g] = (judge->have_voted[g] | group.log_voters) & group.members;
+        }
+        see_cluster_value(judge, sight, value);
+    }
+}
+
+struct tn__step_judge *tn__step_judge_new(const struct tn__members_truth *truth)
+{
+    struct tn__step_judge *judge = malloc(sizeof(*judge));
+    tn_assert(judge != NULL);
+    *judge = (struct tn__step_judge){.world = truth->world, .truth = truth};
+    if (truth->world->options.changes != 0) {
+        tn__world_observe(truth->world, see_for_steps, judge);
+    }
+    return judge;
+}
