@@ -39,7 +39,7 @@ struct tn__soundness {
 
 /* This node's copy of a log. */
 struct tn__seen_log {
-    /* Of the newest configuration. If the log is not open here, as its members report it. */
+    /* Of the next slot. If the log is not open here, as its members report them. */
     tn_member_set voters;
     /* A leader's knowledge: who answers its heartbeats, and who has stored what X8 demands. At
      * other nodes: all members, and the voters. */

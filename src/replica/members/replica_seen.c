@@ -73,7 +73,7 @@ static void see_log(const struct tn__replica_group *here, struct tn__seen_group 
     log->is_disputed = here->is_disputed;
     if (roster->version != 0 && (status.able != 0 || group->placement.is_followed == 0) &&
         tn__replica_has_recent_voters(here, &status)) {
-        log->voters = tn__members_meant(roster, newest.voters, newest.version);
+        log->voters = tn__members_meant(roster, status.voters, status.configuration);
     }
     if (is_placed && status.able == 0) {
         return; /* its placement shows how far it is */

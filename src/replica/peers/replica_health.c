@@ -69,8 +69,7 @@ struct tn__reported_group tn__replica_own_state(const struct tn__replica_group *
     }
     if (group->placement.is_followed == 0 && !group->is_witnessed &&
         tn__replica_has_recent_voters(group, &status)) {
-        tn_member_set voters = tn__replica_newest_configuration(group).voters;
-        own.voters = voters != group->placement.voters ? voters : 0;
+        own.voters = status.voters != group->placement.voters ? status.voters : 0;
     }
     return own;
 }
