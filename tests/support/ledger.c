@@ -228,7 +228,7 @@ static uint64_t digest(void *data)
 static const char *invariant(void *data)
 {
     const struct ledger *ledger = data;
-    bool is_broken = ledger->fault == LEDGER_INVARIANT && ledger->state.balances[1] > 30;
+    bool is_broken = ledger->fault == LEDGER_INVARIANT && ledger->state.balances[1] > 20;
     return is_broken ? "account 1 is over its limit" : NULL;
 }
 
