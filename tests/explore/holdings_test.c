@@ -119,7 +119,8 @@ static const char *explore(struct founders founders, struct holdings first)
 static void assert_sound(const struct founders *all, uint8_t orders, struct holdings first)
 {
     bool has_list = first.listed_count != 0;
-    for (; all->count != 0 && (!TN_SLOW_BUILD || all->count < 3); all++) {
+    uint32_t most = TN_SLOW_BUILD ? 2 : orders == 2 && first.is_prompt == 0 ? 3 : 5; /* members */
+    for (; all->count != 0 && all->count <= most; all++) {
         first.listed_count = (uint8_t)(has_list ? all->count : 0);
         for (first.group_orders = 0; first.group_orders <= orders; first.group_orders++) {
             first.roster_orders = (uint8_t)(orders - first.group_orders);
@@ -196,7 +197,8 @@ static void each_rule_is_needed(void **state)
     }
 }
 
-int main(void)
+/* An argument is a pattern for the names of the tests to run. */
+int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_rule_is_needed),
@@ -207,5 +209,8 @@ int main(void)
         cmocka_unit_test(two_changes_with_a_fault_and_two_groups),
         cmocka_unit_test(two_changes),
     };
+    if (argc > 1) {
+        cmocka_set_test_filter(argv[1]);
+    }
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -468,6 +468,10 @@ static struct tn__step plan_readiness(const struct tn__seen *seen, tn_member_set
     if ((seen->own & member) != 0 && seen->calling != TN_CALLING_UNKNOWN) {
         return (struct tn__step){.kind = TN_STEP_READY, .member = member};
     }
+    const struct tn__step logs = check_logs(seen, 0); /* they have to name the learner */
+    if (seen->closed_of_all == TN_NO_GROUP && tn__obstacle_needs_operator(logs.why.kind)) {
+        return logs;
+    }
     bool restarts = (seen->restarting & member) != 0;
     return wait_for_actor(seen, member,
                           wait_for(seen,
