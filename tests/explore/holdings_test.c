@@ -77,7 +77,9 @@ static void reach_successors(struct search *search, uint32_t index)
         bool is_spent = event->budget != 0 && ((const uint8_t *)&state)[event->budget] == 0;
         for (uint32_t argument = 0; argument < event->arguments_count && !is_spent; argument++) {
             struct holdings next = state;
-            ((uint8_t *)&next)[event->budget] -= event->budget != 0;
+            if (event->budget != 0) {
+                ((uint8_t *)&next)[event->budget]--;
+            }
             if (event->step(&next, argument)) {
                 holdings_normalise(&next);
                 search_reach(search, &next, (struct search_step){event->name, index, argument});

@@ -46,17 +46,18 @@ static bool step_cluster(struct holdings *state, uint32_t member)
     return true;
 }
 
-static bool propose(struct holdings *state, const struct tn__placement *placement)
+static bool propose(struct holdings *state, const struct tn__placement *placement,
+                    tn_member_set voters, uint32_t version)
 {
     struct holdings_group *group = &state->groups[placement->key];
     struct holdings_configuration *next = &group->proposed[group->proposed[0].version != 0];
-    if (next->version != 0 || group->proposed[0].version == state->roster.version) {
+    if (next->version != 0 || group->proposed[0].version == version) {
         return false;
     }
     group->bound |=
         (uint16_t)((placement->version != 0 || state->witnesses != 0) << (next - group->proposed));
-    *next = (struct holdings_configuration){(uint16_t)placement->members,
-                                            (uint16_t)placement->voters, state->roster.version};
+    *next = (struct holdings_configuration){(uint16_t)placement->members, (uint16_t)voters,
+                                            (uint16_t)version};
     return true;
 }
 
@@ -81,7 +82,10 @@ static bool step_group(struct holdings *state, uint32_t key)
     }
     note_risk(state);
     if (step.kind == TN_STEP_CONFIGURE) {
-        return propose(state, &group.placement);
+        return propose(state, &group.placement, group.placement.voters, state->roster.version);
+    }
+    if (step.kind == TN_STEP_ENROL) { /* only the order of versions counts here, so make room */
+        return propose(state, &group.placement, group.log.voters, state->roster.version++);
     }
     const struct tn__placement next = tn__plan_apply_to_placement(&group, step);
     holdings_judge_step(state, &group.placement, step);

@@ -58,7 +58,9 @@ static bool admit(struct holdings *state, uint8_t name, enum role role)
                                           .follows = role == FOLLOWER,
                                           .list = holdings_list(state, name)};
     uint8_t place = state->places_count;
-    tn_assert(place < PLACES);
+    if (place == PLACES) {
+        return false; /* the remedies go on for ever */
+    }
     if (tn__plan_admission(ask(state), &newcomer, false, &plan) == TN_ERROR_CONFLICT) {
         plan.why.kind = TN_OBSTACLE_OLD_LIST;
     }

@@ -145,6 +145,8 @@ static void see_log(const struct holdings *state, uint32_t self, bool leads,
     seen->log.is_stored = is_known || state->lack == LACKS_STORING;
     seen->log.is_known = is_known || state->lack == LACKS_KNOWING;
     if (leads) {
+        seen->log.unnamed = ~(tn_member_set)group->log[slot].members;
+        seen->log.able = group->log[slot].members;
         seen->log.is_changing = group->proposed[0].version != 0 && state->lack != LACKS_ONE_CHANGE;
         seen->log.caught_up = state->lack == LACKS_LEARNING
                                   ? TN_ALL_MEMBERS

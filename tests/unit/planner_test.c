@@ -5,7 +5,7 @@
  *
  *   w witness   f follower   l learner   r ready learner   h held   + wanted   - leaving
  *   ! absent    # disk       % damaged   / closed          ? unconfirmed       ~ restart wait
- *   < has not caught up      = has the only copy
+ *   < has not caught up      = has the only copy   _ not in the log's configuration
  *
  * A group begins with marks of its own and a colon: * on all members, u placement not followed yet,
  * s not stored, c a configuration is undecided. ^ marks a member whose vote differs in its log. */
@@ -81,6 +81,7 @@ static void read_group(const char *text)
     group->unheard = marked(members, "?");
     group->log.voters = group->placement.voters ^ marked(members, "^");
     group->log.is_followed = marked(members, "^") == 0;
+    group->log.unnamed = marked(members, "_");
     group->log.caught_up = ~marked(members, "<");
     group->log.is_stored = group->log.is_known = !HAS("s");
     group->log.is_changing = HAS("c");
@@ -162,8 +163,9 @@ static void check_rows(const struct row *rows, size_t count,
 
 static void tell_step(struct tn__seen *seen, const char *subject, struct tn__text *text)
 {
-    static const char *const kinds[] = {"done", "wait",      "ready", "fall behind", "give",
-                                        "take", "configure", "undo",  "confirm",     "release"};
+    static const char *const kinds[] = {"done", "wait",    "ready",     "fall behind",
+                                        "give", "take",    "configure", "enrol",
+                                        "undo", "confirm", "release"};
     const struct tn__step step =
         tn__plan_next(seen, strcmp(subject, "group") == 0 ? seen->groups : &seen->cluster,
                       subject[1] == '\0' ? member_of(subject[0]) : TN_ALL_MEMBERS);
@@ -267,6 +269,7 @@ static void Z4_a_lost_group_holds_up_nothing_outside_itself(void **state)
         {"a b c", ": b c%", "group", "wait no_quorum 7 c"},
         {"a b c dr", ": b c%", "cluster", "give d"},
         {"a b c dr", "*: b% c%", "cluster", "give d"},
+        {"a b c d", "*: d^_", "group", "enrol"},
         {"a b c-! Cr", ": b c", "cluster", "take c"},
         {"a b cl-! C", ": b c", "cluster", "wait no_quorum 7 c"},
         {"a b c-!", ": b c", "cluster", "wait no_quorum 7 c"},
@@ -332,6 +335,7 @@ static void Z3_an_order_is_accepted_only_if_it_would_end(void **state)
     static const struct row rows[] = {
         {"a", NULL, "remove a", "LAST_VOTER last_voter a"},
         {"a br", NULL, "remove a", "LAST_VOTER last_voter a"},
+        {"a- b! c- dr", NULL, "remove b", "leaving: a b c"},
         {"a b c!", NULL, "remove b", "NO_QUORUM not_connected c"},
         {"a b c#", NULL, "remove b", "NO_QUORUM disk c"},
         {"a b c~?", NULL, "remove b", "leaving: b"},

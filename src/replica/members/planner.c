@@ -42,8 +42,8 @@ static const struct tn__seen_group *log_on_all(const struct tn__seen *seen, uint
 }
 
 /* The obstacle names the first of `members`, if there is one. */
-static struct tn__step wait_for(const struct tn__seen *seen, enum tn__obstacle_kind kind,
-                                uint32_t key, tn_member_set members)
+static struct tn__step waiting(const struct tn__seen *seen, enum tn__obstacle_kind kind,
+                               uint32_t key, tn_member_set members)
 {
     tn_node_id id = members != 0 ? seen->roster->ids[__builtin_ctz(members)] : 0;
     return (struct tn__step){.kind = TN_STEP_WAIT, .why = {kind, key, id}};
@@ -72,16 +72,16 @@ static struct tn__step check_sound(const struct tn__seen *seen, const struct tn_
     uint32_t key = group->placement.key;
     uint32_t removes = is_placed(group) ? key : TN_NO_GROUP;
     if ((members & soundness->absent) != 0) {
-        return wait_for(seen, TN_OBSTACLE_NOT_CONNECTED, removes, members & soundness->absent);
+        return waiting(seen, TN_OBSTACLE_NOT_CONNECTED, removes, members & soundness->absent);
     }
     if ((members & soundness->faulty) != 0) {
-        return wait_for(seen, TN_OBSTACLE_DISK, removes, members & soundness->faulty);
+        return waiting(seen, TN_OBSTACLE_DISK, removes, members & soundness->faulty);
     }
     if ((members & soundness->closed) != 0) {
-        return wait_for(seen, TN_OBSTACLE_CLOSED, key, members & soundness->closed);
+        return waiting(seen, TN_OBSTACLE_CLOSED, key, members & soundness->closed);
     }
     members &= soundness->damaged;
-    return members != 0 ? wait_for(seen, TN_OBSTACLE_REPAIRING, key, members) : done;
+    return members != 0 ? waiting(seen, TN_OBSTACLE_REPAIRING, key, members) : done;
 }
 
 /* The members that may be sound, but have not shown it yet. */
@@ -100,8 +100,8 @@ static struct tn__step check_proven(const struct tn__seen *seen, const struct tn
         return step;
     }
     return (members & group->soundness.behind) != 0
-               ? wait_for(seen, TN_OBSTACLE_CATCHING_UP, key, members & group->soundness.behind)
-               : wait_for(seen, TN_OBSTACLE_UNCONFIRMED, key, members);
+               ? waiting(seen, TN_OBSTACLE_CATCHING_UP, key, members & group->soundness.behind)
+               : waiting(seen, TN_OBSTACLE_UNCONFIRMED, key, members);
 }
 
 /* The voters of the cluster that can get the lease of a group. */
@@ -129,7 +129,7 @@ struct tn__obstacle tn__plan_quorum(const struct tn__seen *seen, const struct tn
     missing &= voters & tn__roster_members(seen->roster);
     return has_quorum || group->placement.members == 0
                ? done.why
-               : wait_for(seen, TN_OBSTACLE_NO_QUORUM, group->placement.key, missing).why;
+               : waiting(seen, TN_OBSTACLE_NO_QUORUM, group->placement.key, missing).why;
 }
 
 static bool is_lost(const struct tn__seen *seen, const struct tn__seen_group *group)
@@ -145,8 +145,8 @@ static bool keeps_quorum(tn_member_set counted, tn_member_set voters, tn_member_
 }
 
 /* Z1: may the voters of this log become `after`? */
-static struct tn__step check_quorum(const struct tn__seen *seen, const struct tn__seen_group *group,
-                                    tn_member_set after)
+static struct tn__step check_majorities(const struct tn__seen *seen,
+                                        const struct tn__seen_group *group, tn_member_set after)
 {
     tn_member_set voters = group->placement.voters;
     tn_member_set unsound = tn__unsound(group);
@@ -157,8 +157,8 @@ static struct tn__step check_quorum(const struct tn__seen *seen, const struct tn
     if (!keeps_quorum(~unsound, voters, after)) {
         tn_member_set leavers = unsound & after & group->placement.leaving;
         bool is_next = (unsound & voters & ~after) == 0 && leavers != 0;
-        return is_next ? wait_for(seen, TN_OBSTACLE_TURN,
-                                  is_placed(group) ? group->placement.key : TN_NO_GROUP, leavers)
+        return is_next ? waiting(seen, TN_OBSTACLE_TURN,
+                                 is_placed(group) ? group->placement.key : TN_NO_GROUP, leavers)
                        : check_sound(seen, group, (after & unsound) != 0 ? after : voters);
     }
     return keeps_quorum(~(unsound | unproven(seen, group)), voters, after)
@@ -201,7 +201,7 @@ static struct tn__step check_reach(const struct tn__seen *seen, const struct tn_
     }
     struct tn__step step = check_sound(seen, group, lacking);
     return is_done(step) && lacking != 0
-               ? wait_for(seen, TN_OBSTACLE_CATCHING_UP, group->placement.key, lacking)
+               ? waiting(seen, TN_OBSTACLE_CATCHING_UP, group->placement.key, lacking)
                : step;
 }
 
@@ -231,11 +231,14 @@ static struct tn__step plan_log(const struct tn__seen *seen, const struct tn__se
         is_majority(log->able, log->voters)) {
         return (struct tn__step){.kind = TN_STEP_UNDO};
     }
+    if ((placement->voters & log->unnamed) != 0) {
+        return step_if(!log->is_changing, TN_STEP_ENROL, group, 0);
+    }
     struct tn__step step = check_reach(seen, group, promoted & ~seen->roster->leaving);
     if (!is_done(step)) {
         return step;
     }
-    return log->is_disputed ? wait_for(seen, TN_OBSTACLE_SETTINGS, placement->key, 0)
+    return log->is_disputed ? waiting(seen, TN_OBSTACLE_SETTINGS, placement->key, 0)
                             : step_if(log->leads && !(must_learn && log->is_changing),
                                       TN_STEP_CONFIGURE, group, 0);
 }
@@ -256,7 +259,7 @@ enum {
 static struct tn__step check_logs(const struct tn__seen *seen, uint32_t demands)
 {
     if (seen->closed_of_all != TN_NO_GROUP) {
-        return wait_for(seen, TN_OBSTACLE_CLOSED, seen->closed_of_all, seen->own);
+        return waiting(seen, TN_OBSTACLE_CLOSED, seen->closed_of_all, seen->own);
     }
     struct tn__step step = done;
     for (uint32_t i = 0; i <= seen->groups_count && is_done(step); i++) {
@@ -276,13 +279,13 @@ static struct tn__step wait_for_actor(const struct tn__seen *seen, tn_member_set
                                       struct tn__step otherwise)
 {
     if (seen->closed_of_all != TN_NO_GROUP && (actors & seen->own) != 0) {
-        return wait_for(seen, TN_OBSTACLE_CLOSED, seen->closed_of_all, seen->own);
+        return waiting(seen, TN_OBSTACLE_CLOSED, seen->closed_of_all, seen->own);
     }
     for (uint32_t i = 0; i < seen->groups_count; i++) {
         const struct tn__seen_group *group = log_on_all(seen, i);
         tn_member_set closed = group != NULL ? actors & group->soundness.closed : 0;
         if (closed != 0) {
-            return wait_for(seen, TN_OBSTACLE_CLOSED, group->placement.key, closed);
+            return waiting(seen, TN_OBSTACLE_CLOSED, group->placement.key, closed);
         }
     }
     return otherwise;
@@ -335,13 +338,13 @@ static struct tn__step check_follower(const struct tn__seen *seen,
         return is_passed && !needs_as_leader(seen, group, leaver) ? done : step;
     }
     if (group->log.is_disputed) {
-        return wait_for(seen, TN_OBSTACLE_SETTINGS, group->placement.key, 0);
+        return waiting(seen, TN_OBSTACLE_SETTINGS, group->placement.key, 0);
     }
     /* A program may open its groups when its member votes. The group itself waits for that. */
     struct tn__seen_group opened = *group;
     opened.soundness.closed &= voters;
     opened.log.able |= ~voters;
-    return has_quorum ? check_quorum(seen, &opened, after) : done;
+    return has_quorum ? check_majorities(seen, &opened, after) : done;
 }
 
 /* G1 */
@@ -359,7 +362,7 @@ static struct tn__step check_cluster(const struct tn__seen *seen, tn_member_set 
     tn_member_set voters = seen->roster->voters;
     tn_member_set granting = ~(tn__unsound(&seen->cluster) | seen->restarting);
     if (!keeps_lists(seen, after)) {
-        return wait_for(seen, TN_OBSTACLE_OLD_LIST, TN_NO_GROUP, voters ^ after);
+        return waiting(seen, TN_OBSTACLE_OLD_LIST, TN_NO_GROUP, voters ^ after);
     }
     struct tn__step step = done;
     for (uint32_t i = 0; i <= seen->groups_count && is_done(step); i++) {
@@ -367,16 +370,16 @@ static struct tn__step check_cluster(const struct tn__seen *seen, tn_member_set 
             step = check_follower(seen, log_on_all(seen, i), after);
         } else if (i < seen->groups_count && is_placed(&seen->groups[i]) &&
                    needs_as_leader(seen, &seen->groups[i], voters & ~after)) {
-            step = wait_for(seen, TN_OBSTACLE_TURN, seen->groups[i].placement.key, voters & ~after);
+            step = waiting(seen, TN_OBSTACLE_TURN, seen->groups[i].placement.key, voters & ~after);
         }
     }
     if (!is_done(step)) {
         return step;
     }
     if (is_majority(granting, voters) && !keeps_quorum(granting, voters, after)) {
-        return wait_for(seen, TN_OBSTACLE_RESTART_WAIT, TN_NO_GROUP, after & seen->restarting);
+        return waiting(seen, TN_OBSTACLE_RESTART_WAIT, TN_NO_GROUP, after & seen->restarting);
     }
-    return seen->may_change ? done : wait_for(seen, TN_OBSTACLE_LEASE_WAIT, TN_NO_GROUP, 0);
+    return seen->may_change ? done : waiting(seen, TN_OBSTACLE_LEASE_WAIT, TN_NO_GROUP, 0);
 }
 
 /* ---- Votes ----------------------------------------------------------------------------------- */
@@ -413,13 +416,13 @@ static struct tn__step check_goal(const struct tn__seen *seen, const struct tn__
 {
     const struct tn__roster *roster = seen->roster;
     if ((roster->ready & ~roster->held) == member && needs_third(roster, member)) {
-        return wait_for(seen, TN_OBSTACLE_THIRD_MEMBER, TN_NO_GROUP, member);
+        return waiting(seen, TN_OBSTACLE_THIRD_MEMBER, TN_NO_GROUP, member);
     }
     if ((roster->ready & member) != 0 && is_surplus(seen, &seen->cluster, member)) {
-        return wait_for(seen, TN_OBSTACLE_WITNESS_MAJORITY, TN_NO_GROUP, member);
+        return waiting(seen, TN_OBSTACLE_WITNESS_MAJORITY, TN_NO_GROUP, member);
     }
     return is_surplus(seen, group, member)
-               ? wait_for(seen, TN_OBSTACLE_WITNESS_MAJORITY, group->placement.key, member)
+               ? waiting(seen, TN_OBSTACLE_WITNESS_MAJORITY, group->placement.key, member)
                : done;
 }
 
@@ -450,7 +453,7 @@ static struct tn__step change_vote(const struct tn__seen *seen, const struct tn_
                                    enum tn__step_kind kind, tn_member_set member)
 {
     tn_member_set after = group->placement.voters ^ member;
-    struct tn__step step = check_quorum(seen, group, after);
+    struct tn__step step = check_majorities(seen, group, after);
     step = is_done(step) && is_cluster(group) ? check_cluster(seen, after) : step;
     if (!is_done(step)) {
         return step;
@@ -474,9 +477,9 @@ static struct tn__step plan_readiness(const struct tn__seen *seen, tn_member_set
     }
     bool restarts = (seen->restarting & member) != 0;
     return wait_for_actor(seen, member,
-                          wait_for(seen,
-                                   restarts ? TN_OBSTACLE_RESTART_WAIT : TN_OBSTACLE_CATCHING_UP,
-                                   TN_NO_GROUP, member));
+                          waiting(seen,
+                                  restarts ? TN_OBSTACLE_RESTART_WAIT : TN_OBSTACLE_CATCHING_UP,
+                                  TN_NO_GROUP, member));
 }
 
 static struct tn__step give_vote(const struct tn__seen *seen, const struct tn__seen_group *group,
@@ -497,7 +500,7 @@ static struct tn__step give_vote(const struct tn__seen *seen, const struct tn__s
         return check_sound(seen, group, others);
     }
     if (!is_cluster(group) && (roster->voters & member) == 0) {
-        return wait_for(seen, TN_OBSTACLE_TURN, TN_NO_GROUP, member);
+        return waiting(seen, TN_OBSTACLE_TURN, TN_NO_GROUP, member);
     }
     /* X2. A witness gets no vote that would keep a full voter from being removed, if that one
      * leaves or is not sound. */
@@ -507,13 +510,13 @@ static struct tn__step give_vote(const struct tn__seen *seen, const struct tn__s
         !(tn__has_full_majorities(after, roster->witnesses) &&
           tn__has_full_majorities(staying, roster->witnesses))) {
         return making_room(seen, group) != 0
-                   ? wait_for(seen, TN_OBSTACLE_TURN, placement->key, making_room(seen, group))
+                   ? waiting(seen, TN_OBSTACLE_TURN, placement->key, making_room(seen, group))
                    : check_sound(seen, group, after & ~roster->witnesses & ~placement->leaving);
     }
     step = change_vote(seen, group, TN_STEP_GIVE_VOTE, member);
     bool is_next = step.kind != TN_STEP_WAIT || step.why.kind == TN_OBSTACLE_UNDER_WAY;
     return is_next && !is_cluster(group) && (group->log.caught_up & member) == 0
-               ? wait_for(seen, TN_OBSTACLE_CATCHING_UP, placement->key, member)
+               ? waiting(seen, TN_OBSTACLE_CATCHING_UP, placement->key, member)
                : step;
 }
 
@@ -528,18 +531,18 @@ static struct tn__step take_vote(const struct tn__seen *seen, const struct tn__s
         enum tn__obstacle_kind kind = room != 0      ? TN_OBSTACLE_TURN
                                       : leaders == 0 ? TN_OBSTACLE_LAST_VOTER
                                                      : TN_OBSTACLE_WITNESS_MAJORITY;
-        return wait_for(seen, kind, placement->key, room != 0 ? room : member);
+        return waiting(seen, kind, placement->key, room != 0 ? room : member);
     }
     tn_member_set awaited =
         (tn__unsound(group) & member) == 0 ? awaited_by(seen, group, member) : 0;
     if (awaited != 0) {
-        return wait_for(seen, TN_OBSTACLE_TURN, placement->key, awaited);
+        return waiting(seen, TN_OBSTACLE_TURN, placement->key, awaited);
     }
     struct tn__step step = change_vote(seen, group, TN_STEP_TAKE_VOTE, member);
     bool keeps_state = is_cluster(group) || (leaders & group->log.caught_up) != 0;
     return step.kind == TN_STEP_WAIT || keeps_state
                ? step
-               : wait_for(seen, TN_OBSTACLE_CATCHING_UP, placement->key, leaders);
+               : waiting(seen, TN_OBSTACLE_CATCHING_UP, placement->key, leaders);
 }
 
 /* ---- The end of a change --------------------------------------------------------------------- */
@@ -572,7 +575,7 @@ static struct tn__step release_from_cluster(const struct tn__seen *seen, tn_memb
     for (uint32_t i = 0; i < seen->groups_count; i++) {
         const struct tn__placement *placement = &seen->groups[i].placement;
         if (placement->version != 0 && (placement->members & member) != 0) {
-            return wait_for(seen, TN_OBSTACLE_TURN, placement->key, member);
+            return waiting(seen, TN_OBSTACLE_TURN, placement->key, member);
         }
     }
     if (seen->has_never_voted && (member & seen->own & ~seen->roster->witnesses) != 0) {
@@ -599,7 +602,7 @@ static struct tn__step release_from_group(const struct tn__seen *seen,
     bool is_replaced = tn__roster_is_replaced(seen->roster, (uint32_t)__builtin_ctz(member));
     tn_member_set awaited = is_replaced ? 0 : awaited_by(seen, group, member);
     if (awaited != 0) {
-        return wait_for(seen, TN_OBSTACLE_TURN, group->placement.key, awaited);
+        return waiting(seen, TN_OBSTACLE_TURN, group->placement.key, awaited);
     }
     struct tn__step step = check_stored(seen, group);
     return is_done(step) ? step_if(group->log.leads, TN_STEP_RELEASE, group, member) : step;
@@ -681,7 +684,7 @@ static struct tn__step plan_cluster(const struct tn__seen *seen, tn_member_set m
         return log;
     }
     if (!seen->is_current) {
-        return wait_for(seen, TN_OBSTACLE_READING, TN_NO_GROUP, 0);
+        return waiting(seen, TN_OBSTACLE_READING, TN_NO_GROUP, 0);
     }
     const struct tn__step step = plan_members(seen, &seen->cluster, members);
     return is_done(step) ? check_logs(seen, 0) : step;
@@ -704,7 +707,8 @@ static struct tn__step plan_group(const struct tn__seen *seen, const struct tn__
         }
     }
     const struct tn__obstacle quorum = tn__plan_quorum(seen, &seen->cluster);
-    bool needs_cluster = !is_done(step) && step.kind != TN_STEP_CONFIGURE;
+    bool needs_cluster =
+        !is_done(step) && step.kind != TN_STEP_CONFIGURE && step.kind != TN_STEP_ENROL;
     return needs_cluster && quorum.kind != TN_OBSTACLE_NONE
                ? (struct tn__step){.kind = TN_STEP_WAIT, .why = quorum}
                : step;

@@ -13,6 +13,7 @@
  *   GIVE_VOTE    both      the leader of that log
  *   TAKE_VOTE    both      the same
  *   CONFIGURE    each log  its leader: the log gets the members that are decided (G2)
+ *   ENROL        each log  its leader: first the new voters become learners, if it was lost
  *   UNDO         group     its leader: a member has failed between a step and CONFIGURE
  *   CONFIRM      both      the promoted member, or the group's leader: the change is stored
  *   RELEASE      both      the leaver, or the group's leader: the leaver is outside (J10)
@@ -41,8 +42,9 @@ struct tn__soundness {
 struct tn__seen_log {
     /* Of the next slot. If the log is not open here, as its members report them. */
     tn_member_set voters;
-    /* A leader's knowledge: who answers its heartbeats, and who has stored what X8 demands. At
-     * other nodes: all members, and the voters. */
+    /* A leader's knowledge: whom that configuration lacks, who answers its heartbeats, and who has
+     * stored what X8 demands. At other nodes: none, all members, and the voters. */
+    tn_member_set unnamed;
     tn_member_set able;
     tn_member_set caught_up;
     bool is_disputed; /* G7: the settings of its members differ, or are not compared yet */
@@ -115,6 +117,7 @@ enum tn__step_kind {
     TN_STEP_GIVE_VOTE,
     TN_STEP_TAKE_VOTE,
     TN_STEP_CONFIGURE,
+    TN_STEP_ENROL,
     TN_STEP_UNDO,
     TN_STEP_CONFIRM,
     TN_STEP_RELEASE,
@@ -134,7 +137,7 @@ struct tn__step {
 struct tn__step tn__plan_next(const struct tn__seen *seen, const struct tn__seen_group *group,
                               tn_member_set members);
 
-/* Make the roster or the placement that a step proposes. Not for WAIT, DONE and CONFIGURE. */
+/* Make the roster or the placement that a step proposes. Not for steps of a log. */
 void tn__plan_apply_to_roster(const struct tn__seen *seen, struct tn__step step,
                               struct tn__roster *roster);
 struct tn__placement tn__plan_apply_to_placement(const struct tn__seen_group *group,

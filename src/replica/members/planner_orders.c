@@ -16,8 +16,8 @@ static void begin_plan(const struct tn__seen *seen, struct tn__order_plan *plan)
     plan->why = (struct tn__obstacle){0};
 }
 
-static int refuse(const struct tn__seen *seen, struct tn__order_plan *plan, int error,
-                  enum tn__obstacle_kind kind, uint32_t key, tn_member_set members)
+static int answer_with(const struct tn__seen *seen, struct tn__order_plan *plan, int error,
+                       enum tn__obstacle_kind kind, uint32_t key, tn_member_set members)
 {
     tn_node_id id = members != 0 ? seen->roster->ids[__builtin_ctz(members)] : 0;
     plan->why = (struct tn__obstacle){kind, key, id};
@@ -57,7 +57,7 @@ static int propose(const struct tn__seen *seen, const struct tn__seen_group *gro
                    tn_member_set removed, struct tn__order_plan *plan)
 {
     if (!seen->is_current) { /* G11: a group may need a member */
-        return refuse(seen, plan, TN_ERROR_BUSY, TN_OBSTACLE_READING, TN_NO_GROUP, 0);
+        return answer_with(seen, plan, TN_ERROR_BUSY, TN_OBSTACLE_READING, TN_NO_GROUP, 0);
     }
     plan->why = tn__plan_dead_end(seen, plan, group);
     if (plan->why.kind == TN_OBSTACLE_NONE) {
@@ -70,7 +70,7 @@ static int propose(const struct tn__seen *seen, const struct tn__seen_group *gro
         return error_of(plan->why, group != NULL);
     }
     plan->proposes = group != NULL ? TN_PROPOSE_PLACEMENT : TN_PROPOSE_ROSTER;
-    return refuse(seen, plan, TN_ERROR_BUSY, TN_OBSTACLE_UNDER_WAY, TN_NO_GROUP, 0);
+    return answer_with(seen, plan, TN_ERROR_BUSY, TN_OBSTACLE_UNDER_WAY, TN_NO_GROUP, 0);
 }
 
 /* X6, G11: withdraw the proposal if a group's data would go with a member. `removed` begin to
@@ -90,14 +90,14 @@ static int keep_copies(const struct tn__seen *seen, tn_member_set removed, tn_me
         }
         if (needed != 0) {
             plan->proposes = TN_PROPOSE_NOTHING;
-            return refuse(seen, plan, TN_ERROR_ONLY_COPY, TN_OBSTACLE_ONLY_COPY,
-                          group->placement.key, needed);
+            return answer_with(seen, plan, TN_ERROR_ONLY_COPY, TN_OBSTACLE_ONLY_COPY,
+                               group->placement.key, needed);
         }
     }
     if ((removed & seen->cluster.only_copy) != 0) {
         plan->proposes = TN_PROPOSE_NOTHING;
-        return refuse(seen, plan, TN_ERROR_ONLY_COPY, TN_OBSTACLE_CLOSED, seen->closed_group,
-                      seen->own);
+        return answer_with(seen, plan, TN_ERROR_ONLY_COPY, TN_OBSTACLE_CLOSED, seen->closed_group,
+                           seen->own);
     }
     return TN_ERROR_BUSY;
 }
@@ -156,8 +156,9 @@ static int plan_removal(const struct tn__seen *seen, tn_member_set member, bool 
                         struct tn__order_plan *plan)
 {
     const struct tn__roster *roster = seen->roster;
-    if ((roster->voters & ~roster->leaving) == member) { /* a learner is no successor */
-        return refuse(seen, plan, TN_ERROR_LAST_VOTER, TN_OBSTACLE_LAST_VOTER, TN_NO_GROUP, member);
+    if (roster->voters == member) { /* a learner is no successor */
+        return answer_with(seen, plan, TN_ERROR_LAST_VOTER, TN_OBSTACLE_LAST_VOTER, TN_NO_GROUP,
+                           member);
     }
     plan->roster.version++;
     tn__members_mark_leaving(&plan->roster, member);
@@ -192,7 +193,7 @@ static int promote_member(const struct tn__seen *seen, tn_member_set member,
         return await_end(seen, &seen->cluster, member, plan);
     }
     if ((roster->ready & member) == 0) {
-        return refuse(seen, plan, TN_ERROR_HELD, TN_OBSTACLE_CATCHING_UP, TN_NO_GROUP, member);
+        return answer_with(seen, plan, TN_ERROR_HELD, TN_OBSTACLE_CATCHING_UP, TN_NO_GROUP, member);
     }
     plan->roster.version++;
     plan->roster.held &= ~member;
@@ -221,7 +222,7 @@ static int stay_in_groups(const struct tn__seen *seen, tn_member_set member,
                           struct tn__order_plan *plan)
 {
     if (!seen->is_current) {
-        return refuse(seen, plan, TN_ERROR_BUSY, TN_OBSTACLE_READING, TN_NO_GROUP, 0);
+        return answer_with(seen, plan, TN_ERROR_BUSY, TN_OBSTACLE_READING, TN_NO_GROUP, 0);
     }
     for (uint32_t i = 0; i < seen->groups_count; i++) {
         const struct tn__seen_group *group = &seen->groups[i];
@@ -246,16 +247,18 @@ static int cancel_member(const struct tn__seen *seen, struct tn__members_order *
         return leaves ? TN_OK : stay_in_groups(seen, member, plan);
     }
     if ((tn__plan_changing(roster) & member) == 0 && order->removed_places == 0) {
-        return refuse(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_NOTHING_PENDING, TN_NO_GROUP,
-                      member);
+        return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_NOTHING_PENDING, TN_NO_GROUP,
+                           member);
     }
     for (uint32_t i = 0; i < roster->count; i++) {
         if (i != place && strcmp(roster->names[i], roster->names[place]) == 0) {
-            return refuse(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_REPLACED, TN_NO_GROUP, member);
+            return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_REPLACED, TN_NO_GROUP,
+                               member);
         }
     }
     if (leaves != votes) {
-        return refuse(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_TOO_LATE, TN_NO_GROUP, member);
+        return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_TOO_LATE, TN_NO_GROUP,
+                           member);
     }
     if (!leaves) {
         int error = plan_removal(seen, member, false, plan);
@@ -347,15 +350,15 @@ static int cancel_group(const struct tn__seen *seen, const struct tn__seen_group
         return TN_OK;
     }
     if ((leavers & ~placement->voters) != 0) {
-        return refuse(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_TOO_LATE, key,
-                      leavers & ~placement->voters);
+        return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_TOO_LATE, key,
+                           leavers & ~placement->voters);
     }
     if (leave_cluster != 0 && (leavers | learners) == (leavers & leave_cluster)) {
-        return refuse(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_LEAVES_CLUSTER, key,
-                      leave_cluster);
+        return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_LEAVES_CLUSTER, key,
+                           leave_cluster);
     }
     if ((leavers | learners) == 0) {
-        return refuse(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_NOTHING_PENDING, key, 0);
+        return answer_with(seen, plan, TN_ERROR_CONFLICT, TN_OBSTACLE_NOTHING_PENDING, key, 0);
     }
     order->added_places = leavers & ~leave_cluster;
     order->removed_places = learners;
@@ -372,7 +375,7 @@ static int dissolve_group(const struct tn__seen *seen, const struct tn__seen_gro
         return TN_ERROR_NO_QUORUM;
     }
     if (has_leader && tn__plan_quorum(seen, group).kind == TN_OBSTACLE_NONE) {
-        return refuse(seen, plan, TN_ERROR_HELD, TN_OBSTACLE_HAS_LEADER, key, 0);
+        return answer_with(seen, plan, TN_ERROR_HELD, TN_OBSTACLE_HAS_LEADER, key, 0);
     }
     plan->placement = (struct tn__placement){.key = key};
     plan->proposes = TN_PROPOSE_PLACEMENT;

@@ -14,7 +14,7 @@
 /* ---- One attempt ----------------------------------------------------------------------------- */
 
 /* `result` is the planner's. */
-static int carry_out(struct tn__replica *replica, const struct tn__order_plan *plan, int result)
+static int propose_plan(struct tn__replica *replica, const struct tn__order_plan *plan, int result)
 {
     if (plan->proposes == TN_PROPOSE_PLACEMENT) {
         const struct tn__placement_value value = {.placement = plan->placement};
@@ -41,7 +41,7 @@ int tn__replica_admit(struct tn__replica *replica, const struct tn__newcomer *ne
     int result = tn__plan_admission(&seen, newcomer, false, &plan);
     tn__replica_free_seen(replica, &seen);
     *obstacle = plan.why;
-    return carry_out(replica, &plan, result);
+    return propose_plan(replica, &plan, result);
 }
 
 static int plan_announcement(struct tn__replica *replica, const struct tn__seen *seen,
@@ -56,8 +56,8 @@ static int plan_announcement(struct tn__replica *replica, const struct tn__seen 
 }
 
 /* A dissolved group is founded anew under its next key. */
-static int found_group(struct tn__replica *replica, struct tn__members_order *order,
-                       const struct tn__placement *placement, bool exists)
+static int order_founding(struct tn__replica *replica, struct tn__members_order *order,
+                          const struct tn__placement *placement, bool exists)
 {
     tn_member_set named;
     if (exists && placement->members != 0) {
@@ -95,7 +95,7 @@ static int plan_group_order(struct tn__replica *replica, const struct tn__seen *
         return TN_ERROR_BUSY;
     }
     if (order->kind == TN_ORDER_FOUND_GROUP) {
-        return found_group(replica, order, &placement, error == TN_OK);
+        return order_founding(replica, order, &placement, error == TN_OK);
     }
     const struct tn__seen_group group = tn__replica_see_group(replica, seen, &placement);
     bool has_leader = tn__replica_find_leader(replica, placement.key) != 0;
@@ -125,7 +125,7 @@ static int try_change(struct tn__replica *replica, const struct tn__seen *seen,
         plan.why = (struct tn__obstacle){0};
         result = version < change->version ? TN_ERROR_BUSY : TN_ERROR_CONFLICT;
     }
-    result = carry_out(replica, &plan, result);
+    result = propose_plan(replica, &plan, result);
     order->obstacle = plan.why;
     if (plan.proposes != TN_PROPOSE_NOTHING && result == TN_ERROR_BUSY) {
         order->proposed_in = version;

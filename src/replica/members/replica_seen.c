@@ -92,6 +92,7 @@ static void see_log(const struct tn__replica_group *here, struct tn__seen_group 
     if (status.able != 0) {
         log->leads = true;
         log->is_changing = tn__log_is_changing(here->log);
+        log->unnamed = ~tn__members_meant(roster, newest.voters | newest.learners, newest.version);
         log->able = status.able;
         log->caught_up = tn__log_may_get_vote(here->log) &
                          (is_placed ? tn__log_holders(here->log) | roster->witnesses : UINT32_MAX);

@@ -132,6 +132,9 @@ static struct tn__step take_step(struct tn__replica *replica, const struct tn__s
     if (step.kind == TN_STEP_CONFIGURE) {
         propose_configuration(here, placement->voters, placement->members & ~placement->voters,
                               seen->roster->version);
+    } else if (step.kind == TN_STEP_ENROL) { /* the roster's version would mean "followed" */
+        propose_configuration(here, group->log.voters, placement->members & ~group->log.voters,
+                              seen->roster->version - 1);
     } else if (step.kind > TN_STEP_WAIT && group == &seen->cluster) {
         struct tn__roster next = *seen->roster;
         tn__plan_apply_to_roster(seen, step, &next);

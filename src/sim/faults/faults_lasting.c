@@ -60,9 +60,9 @@ static void begin_fault(struct tn__faults *faults, enum tn__fault fault, uint32_
     tn__faults_watch_connections(faults);
 }
 
-/* A leader whose disk hangs stops all writes in two kinds of group. runtime.md, of a free one: "Free
- * groups have no lease, and keep their leader." Of one with a witness, whose disk is never ahead:
- * "A majority of the other voters must have been ahead of its disk for one lease time." */
+/* A leader whose disk hangs stops all writes in two kinds of group. runtime.md, of a free one:
+ * "Free groups have no lease, and keep their leader." Of one with a witness, whose disk is never
+ * ahead: "A majority of the other voters must have been ahead of its disk for one lease time." */
 static bool would_keep_the_lead(const struct tn__world *world, uint32_t process)
 {
     bool would = false;

@@ -46,8 +46,8 @@ static uint64_t reached_by(const struct tn__world *world, uint32_t process, uint
     return tn__executor_executed(executor);
 }
 
-/* log.md, X4: "It gets only positions while all full voters keep up and are a majority." So a witness
- * without a vote gets nothing while no position is due. */
+/* log.md, X4: "It gets only positions while all full voters keep up and are a majority." So a
+ * witness without a vote gets nothing while no position is due. */
 static bool is_idle_witness(const struct tn__world *world, uint32_t process, uint32_t group)
 {
     return world->processes[process].groups[group].executor->options.is_witness &&

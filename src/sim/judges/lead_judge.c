@@ -68,9 +68,9 @@ static void set_stuck(const struct trial *trial, tn_member_set processes)
     }
 }
 
-/* Propose one command at the leader, and run until it is committed. A state machine that set_stuck()
- * has marked blocks when it reaches this command. Returns false if it is not committed in time,
- * which is a violation. */
+/* Propose one command at the leader, and run until it is committed. A state machine that
+ * set_stuck() has marked blocks when it reaches this command. Returns false if it is not committed
+ * in time, which is a violation. */
 static bool commit_at(const struct trial *trial, uint32_t leader)
 {
     struct tn__world *world = trial->world;

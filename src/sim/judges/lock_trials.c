@@ -270,8 +270,9 @@ static bool are_answered(const struct tn__lock_trials *trials)
     return !waits;
 }
 
-/* lease.md, C3: "A lease that opens with less than two thirds of its time left is renewed before the
- * grant". Two round trips can take that long on a fast clock, if a shortened lease time has stayed. */
+/* lease.md, C3: "A lease that opens with less than two thirds of its time left is renewed before
+ * the grant". Two round trips can take that long on a fast clock, if a shortened lease time has
+ * stayed. */
 static bool may_renew_first(const struct tn__lock_trials *trials, uint32_t process)
 {
     return 16 * trials->options.delay_ns > trials->world->processes[process].replica->lease_ns[0];
@@ -341,8 +342,8 @@ static void judge_race(struct tn__lock_trials *trials)
     }
 }
 
-/* promises.md: "With `TN_OBSERVE_OWNER`, a collision beside a silent member costs a lease time: tries
- * can all fail, and a waiter can lose its turns." See is_stuck() in lease_attempts.c. */
+/* promises.md: "With `TN_OBSERVE_OWNER`, a collision beside a silent member costs a lease time:
+ * tries can all fail, and a waiter can lose its turns." See is_stuck() in lease_attempts.c. */
 static bool do_collisions_stall(const struct tn__world *world)
 {
     return world->lasting != 0 && world->options.lease.tables[0].observe == TN_OBSERVE_OWNER;
@@ -389,7 +390,8 @@ static bool is_queue_over(const struct tn__lock_trials *trials)
 void tn__lock_trials_queue(struct tn__lock_trials *trials)
 {
     const struct tn__lock_trials_options *options = &trials->options;
-    if (do_collisions_stall(trials->world) || !begin_trial(trials, 2 + (uint32_t)draw(trials, ENTRANTS_MAX - 1))) {
+    if (do_collisions_stall(trials->world) ||
+        !begin_trial(trials, 2 + (uint32_t)draw(trials, ENTRANTS_MAX - 1))) {
         return;
     }
     if (trials->entrants_count > 2 && draw(trials, 2) == 0) {
