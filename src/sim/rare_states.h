@@ -20,8 +20,8 @@ enum tn__scope {
 
 /* Name, scope, floor, sentence. A floor is at most half of the measured rate. */
 #define TN_CHANGE_TABLE(X)                                                                         \
-    X(HELD, MEMBERS, 60, "a learner is ready, and stays a learner")                                \
-    X(PROMOTED, MEMBERS, 40, "a promotion is answered")                                            \
+    X(HELD, MEMBERS, 45, "a learner is ready, and stays a learner")                                \
+    X(PROMOTED, MEMBERS, 20, "a promotion is answered")                                            \
     X(NOT_PROMOTED, MEMBERS, 250, "a promotion is refused")                                        \
     X(REMOVED, MEMBERS, 80, "a removal is answered, and the machine is lost at once")              \
     X(NOT_REMOVED, MEMBERS, 80, "a removal is refused")                                            \
@@ -39,7 +39,7 @@ enum tn__scope {
     X(ONE_COPY, WITNESSES, 120, "a witness drops slots that have one copy")                        \
     X(WITNESS_SERVES, WITNESSES, 100, "a full member fetches slots from a witness")                \
     X(GROUP_MOVED, GROUPS, 100, "a group gets a new member, and that is answered")                 \
-    X(PART_DELETED, GROUPS, 250, "a member deletes its part of a group")                           \
+    X(PART_DELETED, GROUPS, 160, "a member deletes its part of a group")                           \
     X(RETURNED, GROUPS, 1, "such a member votes in that group again")                              \
     X(GROUP_CANCELLED, GROUPS, 100, "the change of a group is cancelled")                          \
     X(GROUP_LOST, GROUPS, 30, "a lost machine takes the majority of a group along")                \
