@@ -85,8 +85,8 @@ static int keep_copies(const struct tn__seen *seen, tn_member_set removed, tn_me
         tn_member_set needed = (removed & group->only_copy) | (is_sole ? replaced & full : 0);
         if ((needed & group->soundness.absent) != 0 && group->unheard != 0 && !is_sole) {
             plan->proposes = TN_PROPOSE_NOTHING;
-            return refuse(seen, plan, TN_ERROR_BUSY, TN_OBSTACLE_UNCONFIRMED, group->placement.key,
-                          group->unheard);
+            return answer_with(seen, plan, TN_ERROR_BUSY, TN_OBSTACLE_UNCONFIRMED,
+                               group->placement.key, group->unheard);
         }
         if (needed != 0) {
             plan->proposes = TN_PROPOSE_NOTHING;
