@@ -6,6 +6,7 @@
  *   w witness   f follower   l learner   r ready learner   h held   + wanted   - leaving
  *   ! absent    # disk       % damaged   / closed          ? unconfirmed       ~ restart wait
  *   < has not caught up      = has the only copy   _ not in the log's configuration
+ *   @ this node, which has not read the cluster log yet
  *
  * A group begins with marks of its own and a colon: * on all members, u placement not followed yet,
  * s not stored, c a configuration is undecided. ^ marks a member whose vote differs in its log. */
@@ -117,6 +118,7 @@ static struct tn__seen *see(const struct row *row)
     scene.seen.unconfirmed = marked(text, "?");
     scene.seen.restarting = scene.seen.unfit = marked(text, "~");
     scene.seen.calling = marked(text, "<") != 0 ? TN_CALLING_UNKNOWN : TN_CALLING_OWN;
+    scene.seen.is_current = marked(text, "@") == 0;
     scene.seen.gone = 0;
     scene.seen.groups = scene.groups;
     scene.seen.scratch = scene.groups + 1;
@@ -185,6 +187,7 @@ static void Z1_no_step_of_the_cluster_takes_a_quorum_away(void **state)
         {"a b c- dr", NULL, "cluster", "give d"},
         {"a b c-! dr", NULL, "cluster", "take c"},
         {"a b c-# dr", NULL, "cluster", "take c"},
+        {"a b c d e-! fr", NULL, "cluster", "take e"},
         {"a b c-! dr", NULL, "d", "wait under_way"},
         {"a b c! dr", NULL, "cluster", "wait not_connected c"},
         {"a b c d! er", NULL, "cluster", "give e"},
@@ -232,6 +235,7 @@ static void Z2_a_replacement_keeps_the_copies(void **state)
         {"a br", ": a- bl", "group", "wait third_member b"},
         {"a br", ": a bl", "group", "done"},
         {"a b c", ": a- b<", "group", "wait catching_up 7 b"},
+        {"a b c dl-", ": a- d", "group", "take d"},
         {"a bl- c d!", ": a- b- dl", "group", "wait not_connected 7 d"},
         {"a b c- Cl<", NULL, "c", "wait catching_up C"},
         {"a b c- dl<", NULL, "cluster", "take c"},
@@ -254,6 +258,7 @@ static void a_change_ends_when_the_voters_have_stored_it(void **state)
         {"a b cl-", "*s: ", "cluster", "wait under_way 7"},
         {"a b cl-", "*: ", "cluster", "release c"},
         {"a b cl-", ": a b cl", "cluster", "wait under_way 7"},
+        {"a b c-", "us: a cl", "cluster", "wait under_way 7"},
         {"a! b cw dl-", "*s: ", "cluster", "wait not_connected a"},
         {"a b cl-! Cl<", "*s: ", "c", "release c"},
         {"a b+", "*s: ", "cluster", "wait under_way 7"},
@@ -278,6 +283,22 @@ static void Z4_a_lost_group_holds_up_nothing_outside_itself(void **state)
         {"a b c dw-", ": a b d", "cluster", "take d"},
     };
     check_rows(rows, COUNT(rows), tell_step);
+}
+
+static void G6_a_learner_that_is_ready_keeps_the_role_for_which_it_was_added(void **state)
+{
+    (void)state;
+    static const enum tn__calling callings[] = {TN_CALLING_OWN, TN_CALLING_LEARNER,
+                                                TN_CALLING_VOTER};
+    for (size_t i = 0; i < COUNT(callings); i++) {
+        struct tn__seen *seen = see(&(struct row){.cluster = "a bl"});
+        struct tn__roster next = scene.roster;
+        seen->calling = callings[i];
+        tn__plan_apply_to_roster(seen, tn__plan_next(seen, &seen->cluster, TN_ALL_MEMBERS), &next);
+        assert_int_equal(next.ready, 2);
+        assert_int_equal(next.held, callings[i] == TN_CALLING_LEARNER ? 2 : 0);
+        assert_int_equal(next.wanted, callings[i] == TN_CALLING_VOTER ? 2 : 0);
+    }
 }
 
 /* ---- Orders ---------------------------------------------------------------------------------- */
@@ -388,6 +409,7 @@ static void G6_a_strict_order_is_accepted_only_if_it_is_the_next_change(void **s
         {"a b c! dh", NULL, "promote d", "HELD not_connected c"},
         {"a b+", NULL, "promote b", "BUSY under_way"},
         {"a b", "*: b^", "promote b", "BUSY under_way 7"},
+        {"a@ b", NULL, "promote b", "BUSY reading"},
         {"a b", "*: ", "promote b", "OK"},
     };
     check_rows(rows, COUNT(rows), tell_order);
@@ -490,6 +512,7 @@ int main(void)
         cmocka_unit_test(Z2_a_replacement_keeps_the_copies),
         cmocka_unit_test(a_change_ends_when_the_voters_have_stored_it),
         cmocka_unit_test(Z4_a_lost_group_holds_up_nothing_outside_itself),
+        cmocka_unit_test(G6_a_learner_that_is_ready_keeps_the_role_for_which_it_was_added),
         cmocka_unit_test(Z3_an_order_is_accepted_only_if_it_would_end),
         cmocka_unit_test(G6_a_strict_order_is_accepted_only_if_it_is_the_next_change),
         cmocka_unit_test(Z4_a_change_can_be_cancelled_until_the_vote_is_lost),
