@@ -232,6 +232,7 @@ struct tn__replica_group_options {
     /* This group is the cluster log. Its state machine is tn__replica_cluster_machine(). */
     bool decides_members;
     const struct tn__recovery *recovery; /* of all groups; NULL: nothing is known of closed ones */
+    const struct tn__log_writer *writer; /* likewise */
     const char *founders; /* G8: the names of its first members, with commas; NULL: all members */
 };
 
@@ -310,6 +311,7 @@ struct tn__replica {
     struct tn__health health;
     struct tn__member_changes changes;
     const struct tn__recovery *recovery; /* NULL: no group was added yet */
+    const struct tn__log_writer *writer; /* likewise */
 
     struct tn_lease *lease;
     struct tn__outbox_line node_file;
@@ -617,6 +619,12 @@ uint32_t tn__replica_closed_group_of_all(const struct tn__replica *replica);
 /* Has every group of the log got back what damage may have taken (W3)? False as well if a group of
  * the log is not open. */
 bool tn__replica_is_whole(const struct tn__replica *replica);
+
+/* W3: would a restart find damage, although each group may be repaired by now (repair.h)? */
+static inline bool tn__replica_is_fragile(const struct tn__replica *replica)
+{
+    return replica->writer != NULL && replica->writer->damaged;
+}
 
 /* Has a transfer found the newest checkpoint of a group damaged (K2)? */
 bool tn__replica_has_damaged_checkpoint(const struct tn__replica *replica);

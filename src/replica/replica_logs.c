@@ -199,6 +199,7 @@ int tn__replica_add(struct tn__replica *replica, const struct tn__replica_group_
     group->presence = TN__GROUP_HERE;
     enter_order(replica, group);
     replica->recovery = options->recovery;
+    replica->writer = options->writer;
     tn_assert(group->is_witnessed ==
               (tn__replica_is_witness(replica) && !options->decides_members));
     if (group->is_witnessed) {
@@ -352,7 +353,8 @@ static void post_all(struct tn__replica *replica, struct tn__replica_group *grou
         /* The leader of the cluster log decides who votes, for all groups. Without group reports
          * it learns of their damage by this flag. */
         if (message->kind == TN_LOG_HEARTBEAT_ANSWER && group->id == replica->members.group &&
-            tn__replica_level(replica) < TN_FEATURE_GROUP_REPORTS && tn__replica_is_mute(replica)) {
+            tn__replica_level(replica) < TN_FEATURE_GROUP_REPORTS &&
+            (tn__replica_is_mute(replica) || tn__replica_is_fragile(replica))) {
             message->flags |= TN_LOG_FLAG_MUTE;
         }
         if (message->kind == TN_LOG_PREPARE) {

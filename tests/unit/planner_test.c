@@ -5,8 +5,8 @@
  *
  *   w witness   f follower   l learner   r ready learner   h held   + wanted   - leaving
  *   ! absent    # disk       % damaged   / closed          ? unconfirmed       ~ restart wait
- *   < has not caught up      = has the only copy   _ not in the log's configuration
- *   @ this node, which has not read the cluster log yet
+ *   < has not caught up      = has the only copy   & a restart would find damage
+ *   _ not in the log's configuration               @ this node, which has not read the cluster log
  *
  * A group begins with marks of its own and a colon: * on all members, u placement not followed yet,
  * s not stored, c a configuration is undecided. ^ marks a member whose vote differs in its log. */
@@ -116,6 +116,7 @@ static struct tn__seen *see(const struct row *row)
     scene.seen = tn__plan_ideal_view(roster, view);
     scene.seen.cluster.soundness.faulty = marked(text, "#");
     scene.seen.unconfirmed = marked(text, "?");
+    scene.seen.fragile = marked(text, "&");
     scene.seen.restarting = scene.seen.unfit = marked(text, "~");
     scene.seen.calling = marked(text, "<") != 0 ? TN_CALLING_UNKNOWN : TN_CALLING_OWN;
     scene.seen.is_current = marked(text, "@") == 0;
@@ -194,6 +195,9 @@ static void Z1_no_step_of_the_cluster_takes_a_quorum_away(void **state)
         {"a b c dr#", NULL, "cluster", "wait disk d"},
         {"a b- c#", NULL, "cluster", "wait disk c"},
         {"a b- c?", NULL, "cluster", "wait unconfirmed c"},
+        {"a b- c&", NULL, "cluster", "wait repairing c"},
+        {"a b-! c&", NULL, "cluster", "take b"},
+        {"a b c& dr", NULL, "cluster", "give d"},
         {"a b- c~", NULL, "cluster", "wait restart_wait c"},
         {"a~ b-~ c~", NULL, "cluster", "take b"},
         {"a b! c! dr", NULL, "cluster", "wait no_quorum b"},

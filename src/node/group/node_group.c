@@ -179,6 +179,7 @@ static int open_on_loop(struct tn_node *node, void *argument)
         .leased_table = (uint8_t)group->table,
         .decides_members = group->id == TN_CLUSTER_GROUP,
         .recovery = &groups->store.recovery,
+        .writer = &groups->store.writer,
         .founders = group->founders,
     };
     if (group->founders != NULL && node->config.roster.version == 0) {

@@ -26,7 +26,8 @@ static struct wording of_delay(enum tn__obstacle_kind kind)
     case TN_OBSTACLE_CATCHING_UP:
         return (struct wording){"@ is catching up", "Wait"};
     case TN_OBSTACLE_REPAIRING:
-        return (struct wording){"@ repairs its damaged log from the other members", "Wait"};
+        return (struct wording){"@ repairs its damaged log from the other members",
+                                "Wait. That needs each of its groups open, and with a quorum"};
     case TN_OBSTACLE_TURN:
         return (struct wording){"the change of @ comes first", "Wait, or cancel that change"};
     default:

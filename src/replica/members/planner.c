@@ -161,6 +161,10 @@ static struct tn__step check_majorities(const struct tn__seen *seen,
                                  is_placed(group) ? group->placement.key : TN_NO_GROUP, leavers)
                        : check_sound(seen, group, (after & unsound) != 0 ? after : voters);
     }
+    tn_member_set firm = ~(unsound | seen->fragile);
+    if (is_majority(firm, voters) && !is_majority(firm, after)) {
+        return waiting(seen, TN_OBSTACLE_REPAIRING, TN_NO_GROUP, after & seen->fragile);
+    }
     return keeps_quorum(~(unsound | unproven(seen, group)), voters, after)
                ? done
                : check_proven(seen, group, voters & ~unsound);

@@ -83,6 +83,7 @@ struct tn__seen {
     uint32_t closed_of_all; /* the same, among the groups on all members */
 
     tn_member_set unconfirmed; /* their disks are not known to have stored this roster */
+    tn_member_set fragile;     /* W3: a restart would find damage, which needs the others */
     tn_member_set restarting;  /* in their restart wait */
     tn_member_set unfit;       /* they have reported a serious trouble (health.h) */
     tn_member_set gone;        /* absent for so long that they won't end their removal themselves */

@@ -133,7 +133,7 @@ static int demand_turn(const struct tn__seen *seen, tn_member_set member,
     leader.cluster.placement = tn__placement_of_all(roster, TN_NO_GROUP);
     leader.cluster.log.leads = true;
     /* These only delay an order that is taken, as do placed groups and closed ones. */
-    leader.unconfirmed = leader.restarting = leader.groups_count = 0;
+    leader.unconfirmed = leader.fragile = leader.restarting = leader.groups_count = 0;
     leader.groups = seen->scratch;
     for (uint32_t i = 0; i < seen->groups_count; i++) {
         leader.groups[leader.groups_count] = seen->groups[i];

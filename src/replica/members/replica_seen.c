@@ -191,6 +191,13 @@ static bool allocate_groups(const struct tn__replica *replica, struct tn__seen *
 
 /* ---- The cluster ----------------------------------------------------------------------------- */
 
+static void see_disk(struct tn__seen *seen, tn_member_set member, uint32_t flags, uint32_t version)
+{
+    seen->common.faulty |= (flags & TN_DISK_FAULTY) != 0 ? member : 0;
+    seen->fragile |= (flags & TN_DISK_FRAGILE) != 0 ? member : 0;
+    seen->unconfirmed |= version < seen->roster->version ? member : 0;
+}
+
 /* Below the level of group reports, a trouble of a member counts in each of its logs. */
 static void see_member(const struct tn__replica *replica, uint32_t place, struct tn__seen *seen)
 {
@@ -205,12 +212,10 @@ static void see_member(const struct tn__replica *replica, uint32_t place, struct
         seen->reached[place] = tn__roster_members(seen->roster) & ~health->unreached[place];
     }
     if (member == seen->own) {
-        seen->common.faulty |= tn__replica_has_faulty_disk(replica) ? member : 0;
-        seen->unconfirmed |= tn__replica_confirmed(replica) < seen->roster->version ? member : 0;
+        see_disk(seen, member, tn__replica_disk_flags(replica), tn__replica_confirmed(replica));
     } else if ((health->have_group_reports & member) != 0) {
         const struct tn__span report = tn__replica_group_report(replica, place);
-        seen->common.faulty |= tn__group_report_is_faulty(report) ? member : 0;
-        seen->unconfirmed |= tn__group_report_version(report) < seen->roster->version ? member : 0;
+        see_disk(seen, member, tn__group_report_flags(report), tn__group_report_version(report));
     } else if (seen->level >= TN_FEATURE_GROUP_REPORTS) {
         seen->unconfirmed |= member;
         seen->unfit |= member;

@@ -4,13 +4,11 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 
-#define FLAG_FAULTY 1U
-
-size_t tn__group_report_begin(uint8_t *bytes, uint32_t version, bool is_faulty)
+size_t tn__group_report_begin(uint8_t *bytes, uint32_t version, uint32_t flags)
 {
     tn__put_u64(bytes, TN_GROUP_REPORT_KIND);
     tn__put_u32(bytes + 8, version);
-    tn__put_u32(bytes + 12, is_faulty ? FLAG_FAULTY : 0);
+    tn__put_u32(bytes + 12, flags);
     return TN_GROUP_REPORT_HEAD_BYTES;
 }
 
@@ -61,9 +59,9 @@ uint32_t tn__group_report_version(struct tn__span report)
     return tn__get_u32(report.at + 8);
 }
 
-bool tn__group_report_is_faulty(struct tn__span report)
+uint32_t tn__group_report_flags(struct tn__span report)
 {
-    return (tn__get_u32(report.at + 12) & FLAG_FAULTY) != 0;
+    return tn__get_u32(report.at + 12);
 }
 
 struct tn__reported_group tn__group_report_find(struct tn__span report, uint32_t key)

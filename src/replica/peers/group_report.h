@@ -4,7 +4,7 @@
  *   offset  bytes  field (little-endian)
  *        0      8  TN_GROUP_REPORT_KIND
  *        8      4  a roster version: the sender's disk has answered since it learned that one
- *       12      4  flags: 1 = its disk is full, has failed, or hangs
+ *       12      4  enum tn__disk_flag; unknown bits are ignored
  *       16  10 * n ranges of groups, by rising key:
  *                    the first key 4, the number of keys 2, enum tn__group_state 2, voters 2
  *
@@ -24,6 +24,11 @@
 #define TN_GROUP_REPORT_BYTES_MAX                                                                  \
     (TN_GROUP_REPORT_HEAD_BYTES + TN_GROUP_REPORT_RANGE_BYTES * (TN_GROUPS_MAX + 2U))
 
+enum tn__disk_flag {
+    TN_DISK_FAULTY = 1,  /* it is full, has failed, or hangs */
+    TN_DISK_FRAGILE = 2, /* a restart would find damage (W3) */
+};
+
 enum tn__group_state {
     TN_GROUP_CLOSED = 0,
     TN_GROUP_SOUND,
@@ -38,7 +43,7 @@ struct tn__reported_group {
 };
 
 /* Both return the length of the report. Keys must be added in rising order. */
-size_t tn__group_report_begin(uint8_t *bytes, uint32_t version, bool is_faulty);
+size_t tn__group_report_begin(uint8_t *bytes, uint32_t version, uint32_t flags);
 size_t tn__group_report_add(uint8_t *bytes, size_t length, uint32_t key,
                             struct tn__reported_group group);
 
@@ -47,7 +52,7 @@ bool tn__group_report_valid(struct tn__span note);
 
 /* These take a valid report. */
 uint32_t tn__group_report_version(struct tn__span report);
-bool tn__group_report_is_faulty(struct tn__span report);
+uint32_t tn__group_report_flags(struct tn__span report);
 struct tn__reported_group tn__group_report_find(struct tn__span report, uint32_t key);
 
 #endif

@@ -75,7 +75,7 @@ struct tn__reported_group tn__replica_own_state(const struct tn__replica_group *
 }
 
 /* The cluster log has no lease, so the shortest one measures a hang. */
-bool tn__replica_has_faulty_disk(const struct tn__replica *replica)
+uint32_t tn__replica_disk_flags(const struct tn__replica *replica)
 {
     struct tn_lease_status lease = {0};
     tn_time lease_ns = TN_TIME_NEVER;
@@ -92,7 +92,8 @@ bool tn__replica_has_faulty_disk(const struct tn__replica *replica)
         is_faulty = group->line.appended > group->line.durable &&
                     tn__stall_hangs(&group->stall, replica->now, lease_ns);
     }
-    return is_faulty;
+    return (is_faulty ? TN_DISK_FAULTY : 0) |
+           (tn__replica_is_fragile(replica) ? TN_DISK_FRAGILE : 0);
 }
 
 uint32_t tn__replica_confirmed(const struct tn__replica *replica)
@@ -106,8 +107,8 @@ uint32_t tn__replica_confirmed(const struct tn__replica *replica)
 
 static size_t write_group_report(const struct tn__replica *replica, uint8_t *bytes)
 {
-    size_t length = tn__group_report_begin(bytes, replica->health.confirmed,
-                                           tn__replica_has_faulty_disk(replica));
+    size_t length =
+        tn__group_report_begin(bytes, replica->health.confirmed, tn__replica_disk_flags(replica));
     for (uint32_t i = 0; i < replica->groups_count; i++) {
         const struct tn__replica_group *group = &replica->groups[replica->order[i]];
         if (group->presence == TN__GROUP_HERE && !tn__replica_is_outside(group)) {

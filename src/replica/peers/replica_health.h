@@ -8,8 +8,8 @@
 /* What this member reports of a group; NULL is a closed one. */
 struct tn__reported_group tn__replica_own_state(const struct tn__replica_group *group);
 
-/* Is this member's disk full, or has it failed, or does it hang? */
-bool tn__replica_has_faulty_disk(const struct tn__replica *replica);
+/* What this member reports of its disk: enum tn__disk_flag. */
+uint32_t tn__replica_disk_flags(const struct tn__replica *replica);
 
 /* The newest roster version since which this member's disk has answered. Each roster is a write of
  * the cluster log, so a disk that hangs shows here before a step relies on it. */

@@ -336,6 +336,7 @@ void tn__sim_add_group(struct tn__world_group *group)
         .priority = group->priority,
         .decides_members = tn__world_decides_members(wanted, group->index),
         .recovery = &process->recovery,
+        .writer = &process->writer,
         .founders = names_founders ? wanted->founders[group->index] : NULL};
     if (group->log != NULL && (wanted->unopened >> group->index & 1U) == 0) {
         tn_time now = tn__sim_now(process);
