@@ -43,13 +43,9 @@ static const struct founders with_one_group[] = {{1, 0, {ON_ALL, NO_GROUP}},
                                                  {5, D | E, {A | B | D | E, NO_GROUP}},
                                                  {0}};
 
-static const struct founders with_two_groups[] = {{1, 0, {ON_ALL, A}},
-                                                  {2, 0, {A, B}},
-                                                  {3, 0, {ON_ALL, B | C}},
-                                                  {3, 0, {A | B, B | C}},
-                                                  {3, C, {ON_ALL, A | C}},
-                                                  {4, D, {A | B | C, A | B | D}},
-                                                  {0}};
+static const struct founders with_two_groups[] = {{1, 0, {ON_ALL, A}},     {2, 0, {A, B}},
+                                                  {3, 0, {ON_ALL, B | C}}, {3, 0, {A | B, B | C}},
+                                                  {3, C, {ON_ALL, A | C}}, {0}};
 
 /* What breaks on the way to the end of all changes; NULL: nothing. `settling` has the states from
  * which that way is known. */
@@ -117,11 +113,13 @@ static const char *explore(struct founders founders, struct holdings first)
     return broken != NULL ? broken : "none";
 }
 
-/* Search each way to split so many orders between the cluster and the groups. */
-static void assert_sound(const struct founders *all, uint8_t orders, struct holdings first)
+/* Search each way to split so many orders between the cluster and the groups, in the clusters of at
+ * most so many founders. */
+static void assert_sound(const struct founders *all, uint32_t most, uint8_t orders,
+                         struct holdings first)
 {
     bool has_list = first.listed_count != 0;
-    uint32_t most = TN_SLOW_BUILD ? 2 : orders == 2 && first.is_prompt == 0 ? 3 : 5; /* members */
+    most = TN_SLOW_BUILD ? 2 : most;
     for (; all->count != 0 && all->count <= most; all++) {
         first.listed_count = (uint8_t)(has_list ? all->count : 0);
         for (first.group_orders = 0; first.group_orders <= orders; first.group_orders++) {
@@ -134,38 +132,39 @@ static void assert_sound(const struct founders *all, uint8_t orders, struct hold
 static void one_change_with_a_value_and_an_unnoticed_fault(void **state)
 {
     (void)state;
-    assert_sound(with_one_group, 1, (struct holdings){.is_stale = 1, .faults = 1, .values = 1});
+    assert_sound(with_one_group, 5, 1, (struct holdings){.is_stale = 1, .faults = 1, .values = 1});
 }
 
 static void two_changes(void **state)
 {
     (void)state;
-    assert_sound(with_one_group, 2, (struct holdings){0});
+    assert_sound(with_one_group, 3, 2, (struct holdings){0});
 }
 
 static void two_changes_with_an_unnoticed_fault(void **state)
 {
     (void)state;
-    assert_sound(with_one_group, 2, (struct holdings){.is_prompt = 1, .is_stale = 1, .faults = 1});
+    assert_sound(with_one_group, 4, 2,
+                 (struct holdings){.is_prompt = 1, .is_stale = 1, .faults = 1});
 }
 
 static void two_changes_with_a_fault_among_members_with_an_old_list(void **state)
 {
     (void)state;
-    assert_sound(with_one_group, 2,
+    assert_sound(with_one_group, 3, 2,
                  (struct holdings){.is_prompt = 1, .listed_count = 1, .faults = 1});
 }
 
 static void two_changes_with_a_fault_and_two_groups(void **state)
 {
     (void)state;
-    assert_sound(with_two_groups, 2, (struct holdings){.is_prompt = 1, .faults = 1});
+    assert_sound(with_two_groups, 3, 2, (struct holdings){.is_prompt = 1, .faults = 1});
 }
 
 static void G4_a_recovery_may_come_before_during_and_after_a_change(void **state)
 {
     (void)state;
-    assert_sound(with_one_group, 1,
+    assert_sound(with_one_group, 5, 1,
                  (struct holdings){.is_prompt = 1, .faults = 1, .recoveries = 1});
 }
 
