@@ -9,6 +9,8 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/crc32c.h"
+#include "replica/peers/group_report.h"
+#include "replica/peers/health.h"
 #include "wire/frame.h"
 #include "start/takeover.h"
 #include "service/etcd_note.h"
@@ -60,6 +62,19 @@ static void read_lock(const uint8_t *bytes, const struct tn__frame_header *heade
     }
 }
 
+/* Each range of a valid report is found by its first key. */
+static void read_group_report(struct tn__span report)
+{
+    (void)tn__group_report_version(report);
+    (void)tn__group_report_is_faulty(report);
+    for (size_t at = TN_GROUP_REPORT_HEAD_BYTES; at < report.count;
+         at += TN_GROUP_REPORT_RANGE_BYTES) {
+        const struct tn__reported_group found =
+            tn__group_report_find(report, tn__get_u32(report.at + at));
+        tn_assert(found.state == tn__get_u16(report.at + at + 6));
+    }
+}
+
 static void read_note(const uint8_t *bytes, const struct tn__frame_header *header)
 {
     const struct tn__span body = {bytes + TN_FRAME_HEADER_BYTES,
@@ -67,6 +82,14 @@ static void read_note(const uint8_t *bytes, const struct tn__frame_header *heade
     struct tn__note note;
     if (tn__note_read(body, &note) && note.count > 0) {
         (void)tn__note_item(&note, note.count - 1);
+    }
+    if (tn__is_group_report(body) && tn__group_report_valid(body)) {
+        read_group_report(body);
+    }
+    if (tn__health_is_note(body)) {
+        static const tn_node_id ids[] = {1, 2, 3};
+        struct tn__health health = {0};
+        (void)tn__health_take_note(&health, 1, ids, 3, body);
     }
 }
 

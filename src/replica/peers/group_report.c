@@ -44,12 +44,16 @@ bool tn__group_report_valid(struct tn__span note)
         (note.count - TN_GROUP_REPORT_HEAD_BYTES) % TN_GROUP_REPORT_RANGE_BYTES != 0) {
         return false;
     }
+    uint64_t end = 0; /* of the former range */
     for (size_t at = TN_GROUP_REPORT_HEAD_BYTES; at < note.count;
          at += TN_GROUP_REPORT_RANGE_BYTES) {
-        if (tn__get_u16(note.at + at + 6) > TN_GROUP_FAULTY ||
+        uint64_t first = tn__get_u32(note.at + at);
+        uint16_t count = tn__get_u16(note.at + at + 4);
+        if (first < end || count == 0 || tn__get_u16(note.at + at + 6) > TN_GROUP_FAULTY ||
             tn__get_u16(note.at + at + 8) >> TN_MEMBERS_MAX != 0) {
             return false;
         }
+        end = first + count;
     }
     return true;
 }
